@@ -5,7 +5,7 @@ use stentor_engine::conversation::relate::poll::OPTIONS;
 use stentor_proto::internal::PollRules;
 
 /// The content type of a poll.
-const POLL: &[u8] = b"application/vnd.stentor.poll+json";
+pub const POLL: &str = "application/vnd.stentor.poll+json";
 
 #[derive(Deserialize)]
 struct Poll {
@@ -22,8 +22,8 @@ fn one() -> u32 {
 }
 
 /// What a poll allows; `None` for what is none.
-pub(crate) fn rules(content_type: &[u8], body: &[u8]) -> Option<PollRules> {
-    if !content_type.eq_ignore_ascii_case(POLL) {
+pub fn rules(content_type: &[u8], body: &[u8]) -> Option<PollRules> {
+    if !content_type.eq_ignore_ascii_case(POLL.as_bytes()) {
         return None;
     }
     let Poll { question, options, choices, ends_ms } = serde_json::from_slice(body).ok()?;
@@ -38,7 +38,7 @@ mod tests {
 
     #[test]
     fn only_a_question_with_options_is_a_poll() {
-        let rules_of = |body: &str| rules(POLL, body.as_bytes());
+        let rules_of = |body: &str| rules(POLL.as_bytes(), body.as_bytes());
         let told = |options, choices, ends_ms| Some(PollRules { options, choices, ends_ms });
         assert_eq!(rules_of(r#"{"question":"tea?","options":["yes","no"]}"#), told(2, 1, 0));
         assert_eq!(rules_of(r#"{"question":"?","options":["a"],"choices":3,"ends_ms":9,"more":1}"#), told(1, 3, 9));

@@ -1,9 +1,12 @@
 //! Says in the shards that this broker leads that a time has come: of messages that were to be sent later, and of others that
 //! vanish. Whoever leads next says it again, which changes nothing.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use futures_util::{StreamExt, stream};
+use futures_util::{
+    StreamExt,
+    stream::{self, FuturesUnordered},
+};
 use stentor_engine::{
     command,
     key::{Kind, Parts, RowKey},
@@ -13,6 +16,7 @@ use stentor_proto::{
     ids::{AppId, ConversationId},
     internal::Command,
 };
+use tokio::time::{MissedTickBehavior, interval};
 
 use crate::{node::Node, router, shard::HostedShard};
 
@@ -21,17 +25,28 @@ const LOOK: Duration = Duration::from_secs(1);
 /// Of one shard at a time.
 const PAGE: usize = 1_000;
 
-/// Runs until the broker stops.
+/// Runs until the broker stops. A shard that gives no answer keeps no other one waiting.
 pub(crate) async fn run(node: Arc<Node>) {
+    let (mut look, mut busy, mut under_way) = (interval(LOOK), BTreeSet::new(), FuturesUnordered::new());
+    look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            () = tokio::time::sleep(LOOK) => {}
+            _ = look.tick() => {}
+            Some(shard) = under_way.next() => {
+                busy.remove(&shard);
+                continue;
+            }
             () = node.stop.cancelled() => return,
         }
-        let all = node.replicas.all();
-        let busy = all.iter().filter(|hosted| hosted.ready() && !hosted.reader.due(node.wall_ms(), 1).is_empty());
-        for hosted in busy {
-            tell(&node, hosted).await;
+        let is_due = |hosted: &HostedShard| hosted.ready() && !hosted.reader.due(node.wall_ms(), 1).is_empty();
+        for hosted in node.replicas.all().iter().filter(|hosted| is_due(hosted)) {
+            if busy.insert(hosted.shard) {
+                let (node, hosted) = (&node, hosted.clone());
+                under_way.push(async move {
+                    tell(node, &hosted).await;
+                    hosted.shard
+                });
+            }
         }
     }
 }

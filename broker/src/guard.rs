@@ -4,8 +4,7 @@
 use stentor_engine::{
     access::{self, View},
     conversation::guard,
-    key::{Entity, Kind, RowKey},
-    limits,
+    key::{Entity, Kind},
     rights::{self, Rights},
     rows::Row,
 };
@@ -21,8 +20,8 @@ use stentor_proto::{
 };
 
 use crate::{
+    pages,
     reads::{NotRead, bad_id},
-    rosters::sub,
     shard::HostedShard,
 };
 
@@ -145,8 +144,7 @@ async fn bans(
     request: &ListBansRequest,
     now: StampMs,
 ) -> Result<ListBansResponse, NotRead> {
-    let after = (!request.after.is_empty()).then(|| entity.ban(&request.after));
-    let (rows, next) = page(hosted, entity, Kind::Ban, after, request.limit).await?;
+    let (rows, next) = pages::page(hosted, (entity, Kind::Ban), &request.after, request.limit).await?;
     let mut bans = Vec::with_capacity(rows.len());
     for (user, row) in rows {
         let Row::Ban(row) = row else { return Err(Reason::Internal.into()) };
@@ -164,27 +162,10 @@ async fn applicants(
     entity: &Entity,
     request: &ListApplicantsRequest,
 ) -> Result<ListApplicantsResponse, NotRead> {
-    let after = (!request.after.is_empty()).then(|| entity.applicant(&request.after));
-    let (rows, next) = page(hosted, entity, Kind::Applicant, after, request.limit).await?;
+    let (rows, next) = pages::page(hosted, (entity, Kind::Applicant), &request.after, request.limit).await?;
     let applicant = |(user, row)| match row {
         Row::Applicant(row) => Ok(Applicant { user, asked_ms: row.asked_ms, link: guard::link_name(&row.link) }),
         _ => Err(Reason::Internal.into()),
     };
     Ok(ListApplicantsResponse { applicants: rows.into_iter().map(applicant).collect::<Result<_, NotRead>>()?, next })
-}
-
-/// Rows whose keys end with a user, and after whom the next page begins.
-async fn page(
-    hosted: &HostedShard,
-    entity: &Entity,
-    kind: Kind,
-    after: Option<RowKey>,
-    limit: u32,
-) -> Result<(Vec<(String, Row)>, String), NotRead> {
-    let limit = if limit == 0 { limits::LIST_PAGE } else { limit.min(limits::LIST_PAGE) } as usize;
-    let rows = hosted.reader.scan(entity.key(kind, &[]).as_bytes(), after.as_ref(), limit).await?;
-    let is_full = rows.len() == limit;
-    let rows = rows.into_iter().map(|(key, row)| Ok((sub(&key)?, row))).collect::<Result<Vec<_>, NotRead>>()?;
-    let next = rows.last().filter(|_| is_full).map(|(user, _)| user.clone()).unwrap_or_default();
-    Ok((rows, next))
 }

@@ -34,6 +34,7 @@ mod network;
 mod news;
 mod node;
 mod outbox;
+mod pages;
 mod parking;
 mod queue;
 mod raft;

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use stentor_engine::{
-    key::{Entity, Kind, Parts, RowKey},
+    key::{Entity, Kind},
     limits,
     rows::Row,
     user::{self, set_view},
@@ -18,6 +18,7 @@ use stentor_proto::{
 };
 
 use crate::{
+    pages::{self, limit, sub},
     reads::{NotRead, bad_id, may_answer, user_head},
     shard::HostedShard,
 };
@@ -118,17 +119,6 @@ async fn page(
     Ok((found, next))
 }
 
-fn limit(asked: u32) -> usize {
-    let most = limits::LIST_PAGE;
-    if asked == 0 { most as usize } else { asked.min(most) as usize }
-}
-
-/// The id that a row's key ends with.
-fn sub(key: &RowKey) -> Result<String, NotRead> {
-    let parts = Parts::of(key.as_bytes()).ok_or(Reason::Internal)?;
-    Ok(String::from_utf8_lossy(parts.sub).into_owned())
-}
-
 /// Whom a user blocks, a page at a time.
 pub(crate) async fn blocked(
     hosted: &HostedShard,
@@ -144,13 +134,9 @@ pub(crate) async fn blocked(
         let users = row.filter(is_blocked).map(|_| lookup.only.clone()).into_iter().collect();
         return Ok(ListBlockedResponse { users, next: String::new() });
     }
-    let of = user.key(Kind::Blocked, &[]);
-    let after = (!list.after.is_empty()).then(|| user::blocked_key(&user, &list.after));
-    let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), limit(list.limit)).await?;
-    let last = rows.last().filter(|_| rows.len() == limit(list.limit));
-    let next = last.map(|(key, _)| sub(key)).transpose()?.unwrap_or_default();
-    let users = rows.iter().filter(|(_, row)| is_blocked(row)).map(|(key, _)| sub(key));
-    Ok(ListBlockedResponse { users: users.collect::<Result<_, _>>()?, next })
+    let (rows, next) = pages::page(hosted, (&user, Kind::Blocked), &list.after, list.limit).await?;
+    let users = rows.into_iter().filter(|(_, row)| is_blocked(row)).map(|(user, _)| user);
+    Ok(ListBlockedResponse { users: users.collect(), next })
 }
 
 /// What users tell of themselves, as far as a page has room for it.

@@ -5,7 +5,7 @@ use stentor_engine::{
     access,
     apply::LEVEL,
     conversation::receive,
-    key::{Entity, Kind, Parts, RowKey},
+    key::{Entity, Kind, RowKey},
     limits, rights,
     rows::Row,
     rules::Rules,
@@ -19,6 +19,7 @@ use stentor_proto::{
 };
 
 use crate::{
+    pages::{limit, sub},
     reads::{NotRead, Reader, bad_id, may_answer},
     shard::HostedShard,
 };
@@ -39,7 +40,7 @@ pub(crate) async fn participants(
     may_answer(hosted, false).await?;
     Reader::open(hosted, &lookup.app, &request.conversation, &lookup.user, lookup.admin).await?.may_read()?;
     let entity = Entity::conversation(&lookup.app, &request.conversation);
-    let limit = if request.limit == 0 { SCAN_ROWS } else { SCAN_ROWS.min(request.limit as usize) };
+    let limit = limit(request.limit);
     let of = entity.key(Kind::Participant, &[]);
     let mut after = (!request.after.is_empty()).then(|| entity.participant(&request.after));
     let mut page = ListParticipantsResponse::default();
@@ -96,10 +97,4 @@ async fn device_rows(hosted: &HostedShard, lookup: &Lookup) -> Result<Vec<(Strin
         _ => Err(Reason::Internal.into()),
     };
     rows.into_iter().map(device).collect()
-}
-
-/// The id that a row's key ends with.
-pub(crate) fn sub(key: &RowKey) -> Result<String, NotRead> {
-    let parts = Parts::of(key.as_bytes()).ok_or(Reason::Internal)?;
-    Ok(String::from_utf8_lossy(parts.sub).into_owned())
 }

@@ -17,7 +17,7 @@ use crate::{
 
 /// Rows of one scan.
 const ROWS: usize = 16;
-/// Bytes of messages after which an answer ends.
+/// Bytes of messages after which an answer ends: one message more fits any frame.
 const BYTES: usize = 48 * 1024;
 
 /// The user's own, the next one first.
@@ -36,6 +36,11 @@ pub(crate) async fn messages(
         let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
         let is_last = rows.len() < ROWS;
         for (key, row) in rows {
+            if bytes >= BYTES {
+                let last = messages.last().map(|last: &ScheduledMessage| (last.at_ms, last.id));
+                let next = last.map(|(at_ms, id)| format!("{}.{id}", if at_ms == 0 { MOST } else { at_ms }));
+                return Ok(ListScheduledResponse { messages, next: next.unwrap_or_default() });
+            }
             let number = |range| {
                 let parts = Parts::of(key.as_bytes())?;
                 Some(u64::from_be_bytes(parts.sub.get::<std::ops::Range<usize>>(range)?.try_into().ok()?))
@@ -59,10 +64,8 @@ pub(crate) async fn messages(
             }
             after = Some(key);
         }
-        if is_last || bytes >= BYTES {
-            let last = messages.last().filter(|_| !is_last);
-            let next = last.map(|last| format!("{}.{}", if last.at_ms == 0 { MOST } else { last.at_ms }, last.id));
-            return Ok(ListScheduledResponse { messages, next: next.unwrap_or_default() });
+        if is_last {
+            return Ok(ListScheduledResponse { messages, next: String::new() });
         }
     }
 }

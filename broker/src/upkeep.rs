@@ -139,7 +139,7 @@ async fn purge(store: &Store, hosted: &HostedShard, purged: Option<RaftLogId>) -
 }
 
 /// Files are written anew at most so often, as all shards' writes wait for it.
-const SCRUB: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
+const SCRUB: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(15)];
 
 /// Takes what was erased out of the files, some time after it was.
 pub(crate) async fn scrubs(node: Arc<Node>) {

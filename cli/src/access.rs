@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use stentor_proto::{
-    ids::{ConversationId, UserId},
+    ids::UserId,
     v1::{
         AnswerApplicantRequest, CreateLinkRequest, ExplainRequest, JoinLink, JoinRequest, ListApplicantsRequest,
         ListBansRequest, ListLinksRequest, Permissions, Refusal, RestrictRequest, Restriction, RevokeLinkRequest, Role,
@@ -18,7 +18,7 @@ use crate::{
     args::{AccessVerb, LinkVerb, Needed, NeededArgs, RestrictArgs},
     event_line::{moment, permissions, short},
     failure::Failure,
-    message::own_key,
+    message::{checked, own_key},
     output::Output,
 };
 
@@ -51,11 +51,6 @@ pub(crate) async fn run(api: &Api, verb: AccessVerb, output: Output) -> Result<(
         AccessVerb::Refuse { of } => answer(api, of, true, output).await,
         AccessVerb::Explain { conversation, subject, .. } => explain(api, conversation, subject, output).await,
     }
-}
-
-fn checked(conversation: String) -> Result<String, Failure> {
-    ConversationId::new(&conversation)?;
-    Ok(conversation)
 }
 
 fn change(needed: &NeededArgs) -> Permissions {

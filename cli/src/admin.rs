@@ -4,6 +4,7 @@
 mod backup;
 mod explain;
 mod hold;
+mod pages;
 pub(crate) mod placement;
 mod revoke;
 mod top;

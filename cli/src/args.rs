@@ -516,6 +516,11 @@ fn duration(text: &str) -> Result<Duration, String> {
     whole.map(Duration::from_secs).ok_or_else(|| "it is a number with s, m, h or d behind it, a year at most".into())
 }
 
+/// The same, or `0s`.
+fn duration_or_none(text: &str) -> Result<Duration, String> {
+    if text == "0s" { Ok(Duration::ZERO) } else { duration(text) }
+}
+
 /// A year.
 const MOST_SECONDS: u64 = 366 * 24 * 3_600;
 

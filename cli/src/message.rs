@@ -4,7 +4,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use rand::Rng;
 use serde_json::json;
+use stentor_api::{POLL, poll_rules};
 use stentor_proto::{
+    Bytes,
     ids::ConversationId,
     v1::{
         DeleteRequest, EditRequest, EndPollRequest, ListScheduledRequest, PinRequest, ReactRequest, ScheduleRequest,
@@ -15,9 +17,6 @@ use stentor_proto::{
 use crate::{
     api::Api, args::MessageVerb, context, event_line::moment, failure::Failure, output::Output, text::one_line,
 };
-
-/// What a poll is sent as.
-const POLL: &str = "application/vnd.stentor.poll+json";
 
 /// Calls the verb.
 pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure> {
@@ -75,7 +74,11 @@ async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
                 let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 poll["ends_ms"] = json!((now + lasts).as_millis() as u64);
             }
-            let (conversation, body) = (checked(conversation)?, poll.to_string().into());
+            let (conversation, body) = (checked(conversation)?, Bytes::from(poll.to_string()));
+            if poll_rules(POLL.as_bytes(), &body).is_none() {
+                let whole = "a poll has a question, 1 to 100 options that say something, and at least one choice";
+                return Err(Failure::misuse(whole));
+            }
             let send = Send { conversation, content_type: POLL.into(), body, client_id: own_key(), ..Send::default() };
             let ask = |channel| async { MessagesClient::new(channel).send(api.request(send.clone())).await };
             tell(output, api.call(ask).await?.seq)
@@ -152,7 +155,8 @@ async fn scheduled(api: &Api, conversation: &str) -> Result<Vec<ScheduledMessage
     }
 }
 
-fn checked(conversation: String) -> Result<String, Failure> {
+/// A conversation's id, if it is one.
+pub(crate) fn checked(conversation: String) -> Result<String, Failure> {
     ConversationId::new(&conversation)?;
     Ok(conversation)
 }

@@ -1,5 +1,6 @@
 //! `stentor presence`: who is here, and what others see of oneself.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
@@ -7,9 +8,8 @@ use stentor_proto::{
     ids::{ConversationId, UserId},
     reason::Reason,
     v1::{
-        ConversationKind, GetPresenceRequest, GetPresenceResponse, ListRequest, ListResponse, PresenceState, Refusal,
-        SetPresenceRequest, SetPresenceResponse, UserPresence, conversations_client::ConversationsClient,
-        presence_client::PresenceClient,
+        ConversationKind, GetPresenceRequest, GetPresenceResponse, PresenceState, Refusal, SetPresenceRequest,
+        SetPresenceResponse, UserPresence, presence_client::PresenceClient,
     },
 };
 use stentor_transport::{grpc::Channel, status};
@@ -18,7 +18,7 @@ use tonic::{Response, Status, Streaming};
 use crate::{
     api::{self, Api},
     args::{PresenceArgs, PresenceVerb, ShownState},
-    context,
+    context, conversation,
     event_line::{moment, short},
     failure::Failure,
     output::Output,
@@ -87,26 +87,13 @@ async fn changes(
     PresenceClient::new(channel).watch(api.request(request)).await
 }
 
-async fn list(api: Api, channel: Channel, request: ListRequest) -> Result<Response<ListResponse>, Status> {
-    ConversationsClient::new(channel).list(api.request(request)).await
-}
-
 /// Those with whom the caller has a direct conversation.
 async fn partners(api: &Api) -> Result<Vec<String>, Failure> {
-    let (mut users, mut after) = (Vec::new(), String::new());
-    loop {
-        let request = ListRequest { after, ..ListRequest::default() };
-        let page = api.call(|channel| list(api.clone(), channel, request.clone())).await?;
-        let direct = page.conversations.iter().filter(|listed| listed.kind() == ConversationKind::Direct);
-        let pairs = direct.filter_map(|listed| listed.conversation.strip_prefix("direct/")?.split_once('/'));
-        users.extend(pairs.flat_map(|(one, other)| [one.to_owned(), other.to_owned()]));
-        after = page.next;
-        if after.is_empty() {
-            users.sort_unstable();
-            users.dedup();
-            return if users.is_empty() { Err(nobody()) } else { Ok(users) };
-        }
-    }
+    let all = conversation::all(api, None).await?;
+    let direct = all.iter().filter(|listed| listed.kind() == ConversationKind::Direct);
+    let pairs = direct.filter_map(|listed| listed.conversation.strip_prefix("direct/")?.split_once('/'));
+    let users: BTreeSet<_> = pairs.flat_map(|(one, other)| [one.to_owned(), other.to_owned()]).collect();
+    if users.is_empty() { Err(nobody()) } else { Ok(users.into_iter().collect()) }
 }
 
 fn nobody() -> Failure {

@@ -194,6 +194,7 @@ impl Client {
     }
 }
 
-fn ms(lasts: Option<Duration>) -> u64 {
+/// 0 stands for no time, and none is as short.
+pub(crate) fn ms(lasts: Option<Duration>) -> u64 {
     lasts.map_or(0, |lasts| lasts.as_millis().max(1) as u64)
 }

@@ -17,7 +17,7 @@ use stentor_proto::{
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::{
-    Builder, ClientError, Connection, From, Identity, Incoming, Message, Sent,
+    Builder, ClientError, Connection, From, Identity, Incoming, Message, Sent, access,
     shared::{Command, SendTicket, Shared},
 };
 
@@ -72,7 +72,7 @@ impl Client {
         message: Message,
         after: Duration,
     ) -> Result<Sent, ClientError> {
-        let send = v1::Send { vanish_after_ms: after.as_millis() as u64, ..self.made(message) };
+        let send = v1::Send { vanish_after_ms: access::ms(Some(after)), ..self.made(message) };
         self.queue(conversation, send).await?.await
     }
 

@@ -9,7 +9,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    Client, ClientError,
+    Client, ClientError, access,
     requests::{Repeat, other_answer},
     shared::Command,
 };
@@ -73,7 +73,7 @@ impl Client {
             archived: view.archived,
             favourite: view.favourite,
             muted: view.muted,
-            mute_for_ms: view.mute_lasts.map_or(0, |lasts| lasts.as_millis().max(1) as u64),
+            mute_for_ms: access::ms(view.mute_lasts),
             unread: view.unread,
             draft: view.draft,
         });

@@ -110,14 +110,6 @@ impl View {
         if self.admin || self.role().is_some() { Ok(()) } else { Err(Reason::NotAParticipant) }
     }
 
-    /// Whether the reader may write now.
-    ///
-    /// # Errors
-    /// As [`may_write`].
-    pub fn may_write(&self) -> Result<(), Reason> {
-        if self.admin { Ok(()) } else { may_write(self.role(), &self.conversation) }
-    }
-
     /// Whether one of the two users of a direct conversation blocks the other.
     pub fn is_blocked(&self) -> bool {
         self.conversation.blocked
@@ -274,16 +266,6 @@ pub fn may_send(role: Option<Role>) -> Result<(), Reason> {
         Some(Role::Writer | Role::Admin | Role::Owner) => Ok(()),
         Some(_) => Err(Reason::PermissionDenied),
     }
-}
-
-/// Whether somebody of this role writes there now. While one of the two of a direct conversation blocks the other, only an admin
-/// token does, which has an owner's role: they themselves have none like it.
-///
-/// # Errors
-/// As [`may_send`].
-pub fn may_write(role: Option<Role>, conversation: &ConversationRow) -> Result<(), Reason> {
-    may_send(role)?;
-    if conversation.blocked && role < Some(Role::Owner) { Err(Reason::PermissionDenied) } else { Ok(()) }
 }
 
 /// Whether a participant of role `actor` may change one who has, and is to have, at most role `subject`. Nobody reaches

@@ -216,6 +216,8 @@ pub fn row_crc(key: &[u8], message: &[u8]) -> u32 {
 pub trait Rows {
     /// A row; `Ok(None)` when it is known not to exist.
     fn get(&mut self, key: &RowKey) -> Result<Option<&Row>, NotLoaded>;
+    /// This row is asked for soon: what has to be loaded can be loaded at once.
+    fn expect(&mut self, _: &RowKey) {}
     /// A row that will be changed in place. Must have been read by [`Self::get`] in the same command.
     fn get_mut(&mut self, key: &RowKey) -> Option<&mut Row>;
     /// Adds or replaces a row.

@@ -24,19 +24,9 @@ pub fn push_harmless(out: &mut String, c: char) {
 
 /// A time as people and programs read it (RFC 3339, UTC), to the next second.
 pub fn utc(ms: u64) -> String {
-    let seconds = ms.div_ceil(1_000);
-    let (days, second) = (seconds / 86_400, seconds % 86_400);
-    // Years begin in March here, so that a leap day is the last one. In 400 years there are 146,097 days.
-    let shifted = days + 719_468;
-    let (era, day_of_era) = (shifted / 146_097, shifted % 146_097);
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    let year = era * 400 + year_of_era + u64::from(month <= 2);
-    let (hour, minute, second) = (second / 3_600, second / 60 % 60, second % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z")
+    // It shows no later year.
+    let seconds = ms.div_ceil(1_000).min(253_402_300_799) as i64;
+    prost_types::Timestamp { seconds, nanos: 0 }.to_string()
 }
 
 #[cfg(test)]

@@ -296,8 +296,9 @@ fn begin(state: &mut ShardState, log_id: RaftLogId, bundle: Bytes, asked: Asked)
 
 /// Everything that the entry, and those behind it, will ask for and that memory does not have.
 fn wanted(core: &ShardCore, first: RowKey, run: &EntryRun, job: &ApplyJob) -> Vec<RowKey> {
-    let mut keys = vec![first];
-    let state = core.state.lock();
+    let mut state = core.state.lock();
+    let mut keys = state.cache.take_expected();
+    keys.push(first);
     let mut visit = |key: RowKey| {
         if keys.len() < limits::LOAD_KEYS && state.cache.peek(&key).is_none() {
             keys.push(key);

@@ -222,9 +222,11 @@ impl Block {
             is_changed |= other.is_some();
             part.push(other.as_deref().unwrap_or(&record));
         }
-        let mut value = Vec::new();
-        part.encode(key, &mut value);
-        Ok(is_changed.then_some(value))
+        Ok(is_changed.then(|| {
+            let mut value = Vec::new();
+            part.encode(key, &mut value);
+            value
+        }))
     }
 
     fn records_at(&self) -> Option<usize> {

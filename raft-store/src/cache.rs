@@ -12,6 +12,7 @@ use std::{
 use foldhash::fast::FixedState;
 use stentor_engine::{
     key::{Entity, Kind, Parts, RowKey},
+    limits,
     rows::{NotLoaded, Row, Rows},
 };
 use stentor_proto::ids::Seq;
@@ -107,6 +108,8 @@ pub(crate) struct Cache {
     clean: Sieve,
     /// Bytes that the clean rows of one shard may take; shrinks as shards open.
     budget: Arc<AtomicUsize>,
+    /// Rows that a command will ask for.
+    expected: Vec<RowKey>,
     /// A command waits for rows that are being loaded, or were: none leaves until it has them all.
     waited_for: bool,
     /// Counts what could make a row that is being loaded stale.
@@ -127,6 +130,7 @@ impl Cache {
             frozen: None,
             clean: Sieve::default(),
             budget,
+            expected: Vec::new(),
             waited_for: false,
             generation: 0,
             appended: 0,
@@ -189,11 +193,12 @@ impl Cache {
         if let Some(row) = self.frozen.as_ref().and_then(|frozen| frozen.rows.get(key)) {
             return Some(row.as_ref());
         }
-        if key.kind() == Some(Kind::Conversation) {
-            // All heads are resident: what is not here does not exist.
-            return Some(self.heads.get(key));
+        match key.kind() {
+            // All heads are resident, and all keys of what waits for a time: what is not here does not exist.
+            Some(Kind::Conversation) => Some(self.heads.get(key)),
+            Some(Kind::Due) if !self.due.contains(&(at_ms(key), key.clone())) => Some(None),
+            _ => self.clean.get(key),
         }
-        self.clean.get(key)
     }
 
     /// Runs of events in memory, older first.
@@ -211,6 +216,11 @@ impl Cache {
             self.clean.insert(key, row);
         }
         true
+    }
+
+    /// What a command will ask for, and memory does not have.
+    pub(crate) fn take_expected(&mut self) -> Vec<RowKey> {
+        std::mem::take(&mut self.expected)
     }
 
     /// Whether a command waits for rows.
@@ -302,6 +312,12 @@ impl Cache {
 impl Rows for Cache {
     fn get(&mut self, key: &RowKey) -> Result<Option<&Row>, NotLoaded> {
         self.peek(key).ok_or_else(|| NotLoaded(key.clone()))
+    }
+
+    fn expect(&mut self, key: &RowKey) {
+        if self.expected.len() < limits::LOAD_KEYS && self.peek(key).is_none() {
+            self.expected.push(key.clone());
+        }
     }
 
     fn get_mut(&mut self, key: &RowKey) -> Option<&mut Row> {

@@ -26,7 +26,7 @@ use tokio::{
 
 use crate::{
     cache::{Drained, Layer},
-    db::{Db, DbError},
+    db::{Batch, Db, DbError},
     erased::Erasing,
     exec::{Exec, Worker},
     quarantine::Quarantine,
@@ -186,10 +186,9 @@ impl Writer {
         let unsent = unsent(&job.layer);
         let is_less = erasing.is_any() || !unsent.is_empty();
         if is_less {
-            let mut blocks = erasing.blocks(&self.db, &mut batch)?;
-            blocks.extend(unsent);
-            let log = job.row.applied_any.then(|| wire::log_id(job.row.term, job.row.index));
-            self.scrubs.erased((job.core.shard, &job.core.slots), log, blocks, &mut batch);
+            // Before the rows that say so: whoever stops in between applies them again.
+            erasing.blocks(&self.db, |part, blocks| self.erase(job, part, blocks))?;
+            self.note(job, unsent, &mut batch);
         }
         let key = RowKey::applied(job.core.shard);
         batch.put(key.as_bytes(), Row::from(job.row.clone()).encode(&key));
@@ -199,6 +198,20 @@ impl Writer {
             self.scrubs.written(job.core.shard, self.db.sequence());
         }
         Ok(())
+    }
+
+    /// Writes some blocks without what was erased.
+    fn erase(&self, job: &WriteJob, mut part: Batch, blocks: Vec<Vec<u8>>) -> Result<(), DbError> {
+        self.note(job, blocks, &mut part);
+        self.stats.unflushed.fetch_add(part.size_in_bytes() as u64, Relaxed);
+        self.db.write(part)?;
+        self.scrubs.written(job.core.shard, self.db.sequence());
+        Ok(())
+    }
+
+    fn note(&self, job: &WriteJob, keys: Vec<Vec<u8>>, batch: &mut Batch) {
+        let log = job.row.applied_any.then(|| wire::log_id(job.row.term, job.row.index));
+        self.scrubs.erased((job.core.shard, &job.core.slots), log, keys, batch);
     }
 }
 

@@ -22,6 +22,9 @@ use crate::{
     shard::entity_prefix,
 };
 
+/// Bytes of blocks that are written at a time.
+const PART_BYTES: usize = 4 << 20;
+
 /// Which events of a conversation are erased: stretches, ascending, both ends included.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Erased(Vec<(u64, u64)>);
@@ -128,9 +131,14 @@ impl Erasing {
         run.with(|seq, event| erased.without(seq, event)).map(Cow::Owned).map_err(DbError::Corrupt)
     }
 
-    /// Writes blocks anew that were stored before; their keys.
-    pub(crate) fn blocks(&self, db: &Db, batch: &mut Batch) -> Result<Vec<Vec<u8>>, DbError> {
-        let mut keys = Vec::new();
+    /// Gives blocks anew that were stored before, with their keys, some at a time: the end of a legal hold may change a whole
+    /// conversation.
+    pub(crate) fn blocks(
+        &self,
+        db: &Db,
+        mut write: impl FnMut(Batch, Vec<Vec<u8>>) -> Result<(), DbError>,
+    ) -> Result<(), DbError> {
+        let (mut batch, mut keys) = (db.batch(), Vec::new());
         for (entity, erased) in &self.0 {
             let prefix = [entity, &[Kind::Block as u8][..]].concat();
             let mut iter = db.iter(KeyRange::new(prefix.clone(), prefix_end(&prefix)));
@@ -154,13 +162,16 @@ impl Erasing {
                         batch.put(key, value);
                         keys.push(key.to_vec());
                     }
+                    if batch.size_in_bytes() > PART_BYTES {
+                        write(std::mem::replace(&mut batch, db.batch()), std::mem::take(&mut keys))?;
+                    }
                     done = block.next();
                     iter.next();
                 }
             }
             iter.status()?;
         }
-        Ok(keys)
+        if keys.is_empty() { Ok(()) } else { write(batch, keys) }
     }
 }
 

@@ -78,9 +78,44 @@ impl Stale {
     }
 }
 
+/// What files of one replica may still have, by how far it has come.
+#[derive(Debug, Default)]
+struct Stages {
+    /// Of late: a log that is purged at once takes from slower replicas what they need.
+    new: Option<Stale>,
+    /// Nothing is added any more, and the log is to be purged.
+    closed: Option<Stale>,
+    /// Files are being written anew.
+    at_work: Option<Stale>,
+}
+
+fn merge(into: &mut Option<Stale>, stale: Option<Stale>) {
+    match (into, stale) {
+        (Some(before), Some(stale)) => before.add(stale),
+        (none, stale @ Some(_)) => *none = stale,
+        (_, None) => {}
+    }
+}
+
+impl Stages {
+    fn each(&mut self) -> impl Iterator<Item = &mut Stale> {
+        [&mut self.new, &mut self.closed, &mut self.at_work].into_iter().flatten()
+    }
+
+    /// Notes all of it, or that there is nothing.
+    fn write(&self, shard: ShardId, batch: &mut Batch) {
+        let (key, mut all) = (RowKey::scrub(shard), None);
+        [&self.new, &self.closed, &self.at_work].into_iter().for_each(|stage| merge(&mut all, stage.clone()));
+        match all {
+            Some(all) => batch.put(key.as_bytes(), Row::from(all.to_row()).encode(&key)),
+            None => batch.delete(key.as_bytes()),
+        }
+    }
+}
+
 /// What files of all replicas here may still have. Each has a row, so that a restart forgets none.
 #[derive(Debug, Default)]
-pub(crate) struct Scrubs(Mutex<BTreeMap<ShardId, Stale>>);
+pub(crate) struct Scrubs(Mutex<BTreeMap<ShardId, Stages>>);
 
 impl Scrubs {
     /// As the last process has left it.
@@ -94,7 +129,8 @@ impl Scrubs {
             {
                 let row = Row::decode(key, value).map_err(|error| DbError::Corrupt(error.to_string()))?;
                 if let Row::Scrub(row) = row {
-                    found.insert(ShardId(u32::from_be_bytes(shard)), Stale::from_row(row));
+                    let stages = Stages { new: Some(Stale::from_row(row)), ..Stages::default() };
+                    found.insert(ShardId(u32::from_be_bytes(shard)), stages);
                 }
             }
             iter.next();
@@ -105,16 +141,9 @@ impl Scrubs {
 
     fn note(&self, shard: ShardId, stale: Stale, batch: &mut Batch) {
         let mut all = self.0.lock();
-        let merged = match all.remove(&shard) {
-            Some(mut before) => {
-                before.add(stale);
-                before
-            }
-            None => stale,
-        };
-        let key = RowKey::scrub(shard);
-        batch.put(key.as_bytes(), Row::from(merged.to_row()).encode(&key));
-        all.insert(shard, merged);
+        let stages = all.entry(shard).or_default();
+        merge(&mut stages.new, Some(stale));
+        stages.write(shard, batch);
     }
 
     /// A checkpoint up to `log` takes something out of these blocks; `batch` is to be written with it.
@@ -137,47 +166,45 @@ impl Scrubs {
 
     /// The batch is written: pictures from before keep what was in the blocks.
     pub(crate) fn written(&self, shard: ShardId, sequence: u64) {
-        if let Some(stale) = self.0.lock().get_mut(&shard) {
-            stale.sequence = sequence;
+        if let Some(stages) = self.0.lock().get_mut(&shard) {
+            stages.each().for_each(|stale| stale.sequence = sequence);
         }
     }
 
     /// Up to where a shard's log should be purged, though there is room: once slower replicas had so long to get it.
     pub(crate) fn purgeable(&self, shard: ShardId, after: Duration) -> Option<RaftLogId> {
-        self.0.lock().get(&shard).filter(|stale| stale.since.elapsed() >= after)?.log
+        let mut all = self.0.lock();
+        let stages = all.get_mut(&shard)?;
+        if stages.closed.is_none() {
+            stages.closed = stages.new.take_if(|stale| stale.since.elapsed() >= after);
+        }
+        stages.closed.as_ref()?.log
     }
 
     pub(crate) fn is_pending(&self, shard: ShardId) -> bool {
         self.0.lock().contains_key(&shard)
     }
 
+    /// What can leave the files now, with what an earlier attempt has left.
     fn take(&self, is_purged: impl Fn(ShardId, Option<RaftLogId>) -> bool) -> BTreeMap<ShardId, Stale> {
         let mut all = self.0.lock();
-        let (taken, left) =
-            std::mem::take(&mut *all).into_iter().partition(|(shard, stale)| is_purged(*shard, stale.log));
-        *all = left;
-        taken
-    }
-
-    /// It is not done, and comes again.
-    fn put_back(&self, stale: BTreeMap<ShardId, Stale>) {
-        let mut all = self.0.lock();
-        for (shard, mut before) in stale {
-            if let Some(newer) = all.remove(&shard) {
-                before.add(newer);
+        let taken = all.iter_mut().filter_map(|(&shard, stages)| {
+            for stage in [&mut stages.closed, &mut stages.new] {
+                merge(&mut stages.at_work, stage.take_if(|stale| is_purged(shard, stale.log)));
             }
-            all.insert(shard, before);
-        }
+            Some((shard, stages.at_work.clone()?))
+        });
+        taken.collect()
     }
 
-    /// Forgets the rows of those for which nothing came since.
-    fn done(&self, db: &Db, stale: &BTreeMap<ShardId, Stale>) -> Result<(), DbError> {
-        let all = self.0.lock();
-        let mut batch = db.batch();
-        stale
-            .keys()
-            .filter(|shard| !all.contains_key(shard))
-            .for_each(|&shard| batch.delete(RowKey::scrub(shard).as_bytes()));
+    /// Forgets what was taken, in memory and on disk.
+    fn done(&self, db: &Db) -> Result<(), DbError> {
+        let (mut all, mut batch) = (self.0.lock(), db.batch());
+        for (&shard, stages) in all.iter_mut().filter(|(_, stages)| stages.at_work.is_some()) {
+            stages.at_work = None;
+            stages.write(shard, &mut batch);
+        }
+        all.retain(|_, stages| stages.each().next().is_some());
         db.write(batch)
     }
 }
@@ -202,10 +229,10 @@ impl Store {
         let written = self.parts.disk.exec().run(move || write_anew(&log_db, &state_db, &asked)).await;
         let refused = |error| self.parts.refused(ShardId(0), "writing files anew", error);
         if written.map_err(|_| StoreError::Closed)?.map_err(refused)? {
-            scrubs.done(&self.parts.state_db, &stale).map_err(refused)?;
+            scrubs.done(&self.parts.state_db).map_err(refused)?;
             return Ok(true);
         }
-        scrubs.put_back(stale);
+        // It comes again.
         Ok(false)
     }
 }
@@ -250,6 +277,27 @@ fn spans(keys: &BTreeSet<&[u8]>, tables: &[(Vec<u8>, Vec<u8>)]) -> Vec<(Vec<u8>,
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn what_is_erased_while_files_are_written_has_its_own_time() {
+        let (scrubs, shard) = (Scrubs::default(), ShardId(1));
+        let note = |index, block: &str| {
+            let (log, blocks) = (Some(wire::log_id(1, index)), [block.as_bytes().to_vec()].into());
+            let stale = Stale { log, blocks, ..Stale::new(&(0..1)) };
+            merge(&mut scrubs.0.lock().entry(shard).or_default().new, Some(stale));
+        };
+        let index = |log: Option<RaftLogId>| log.map(|log| log.index);
+        note(5, "a");
+        assert_eq!(index(scrubs.purgeable(shard, Duration::from_secs(60))), None, "slower replicas may need it");
+        assert_eq!(index(scrubs.purgeable(shard, Duration::ZERO)), Some(5));
+        note(9, "b");
+        assert_eq!(index(scrubs.purgeable(shard, Duration::ZERO)), Some(5), "the other one waits for its turn");
+        let taken = || scrubs.take(|_, log| index(log) <= Some(5)).remove(&shard).unwrap().blocks;
+        assert_eq!((taken().len(), taken().len()), (1, 1), "again, as it was not done");
+        let mut stages = scrubs.0.lock();
+        let left: Vec<_> = stages.get_mut(&shard).unwrap().each().flat_map(|stale| stale.blocks.clone()).collect();
+        assert_eq!(left, [b"b", b"a"], "a crash forgets neither");
+    }
 
     #[test]
     fn what_lies_in_one_table_is_written_once() {

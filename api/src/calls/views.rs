@@ -18,8 +18,8 @@ use stentor_transport::token::Claims;
 use super::{Calls, conversation_id};
 use crate::Cluster;
 
-/// The caller's list follows a new conversation a moment later: so long it is waited for, in ms, before each further attempt.
-const NOT_LISTED_MS: [u64; 5] = [20, 50, 100, 200, 400];
+/// The caller's list follows a new conversation a moment later: so long it is waited for, in ms, before each attempt.
+const NOT_LISTED_MS: [u64; 6] = [0, 20, 50, 100, 200, 400];
 /// What stands around a conversation in a list.
 const AROUND_BYTES: usize = 8;
 
@@ -47,10 +47,10 @@ impl<C: Cluster> Calls<C> {
         };
         let made = command::set_view(&claims.app, &claims.user, view);
         for pause_ms in NOT_LISTED_MS {
+            tokio::time::sleep(Duration::from_millis(pause_ms)).await;
             match self.change_own(claims, &made).await {
                 Err(refusal) if refusal.reason == Reason::NotAParticipant.code() => {
                     self.state(claims, &conversation).await?;
-                    tokio::time::sleep(Duration::from_millis(pause_ms)).await;
                 }
                 done => return done.map(|_| SetViewResponse {}),
             }

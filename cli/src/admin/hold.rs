@@ -4,9 +4,10 @@ use stentor_client::Event;
 use stentor_proto::{
     ids::{ConversationId, key_crc},
     record,
-    v1::{HistoryRequest, HoldRequest, admin_client::AdminClient, item, messages_client::MessagesClient},
+    v1::{HoldRequest, admin_client::AdminClient, item},
 };
 
+use super::pages::Pages;
 use crate::{args::ContextArgs, context, event_line, failure::Failure, output::Output};
 
 /// Begins a hold, or ends it.
@@ -32,30 +33,14 @@ pub(super) async fn held(context: &ContextArgs, conversation: String, output: Ou
     ConversationId::new(&conversation)?;
     let (api, app) = (super::api(context)?, context::app(context)?);
     let crc = key_crc(app.as_bytes(), conversation.as_bytes());
-    let mut after = 0;
-    loop {
-        let request = HistoryRequest {
-            conversation: conversation.clone(),
-            after_seq: Some(after),
-            held: true,
-            with_deleted: true,
-            ..HistoryRequest::default()
-        };
-        let page = |channel| async { MessagesClient::new(channel).history(api.request(request.clone())).await };
-        let page = Box::pin(api.call(page)).await?;
+    let mut pages = Pages::held(&api, &conversation);
+    while let Some(page) = pages.next().await? {
         for item in &page.items {
-            match &item.item {
-                Some(item::Item::Record(event)) => {
-                    let event = Event::from(record::decode(event, crc).map_err(Failure::failed)?);
-                    after = event.seq.0;
-                    event_line::print(output, &conversation, &event)?;
-                }
-                Some(item::Item::Hidden(hidden)) => after = hidden.to,
-                None => {}
+            if let Some(item::Item::Record(event)) = &item.item {
+                let event = Event::from(record::decode(event, crc).map_err(Failure::failed)?);
+                event_line::print(output, &conversation, &event)?;
             }
         }
-        if !page.more || page.items.is_empty() {
-            return Ok(());
-        }
     }
+    Ok(())
 }

@@ -10,7 +10,6 @@ mod line;
 mod listing;
 mod logs;
 mod moment;
-mod pages;
 mod parts;
 mod related;
 mod source;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{AccessVerb, ContextArgs, duration};
+use super::{AccessVerb, ContextArgs, duration, duration_or_none};
 
 /// What to do with conversations.
 #[derive(Debug, Subcommand)]
@@ -65,7 +65,7 @@ pub(crate) enum ConversationVerb {
         #[arg(long)]
         picture: Option<String>,
         /// Messages are deleted so long after they were sent; 0s: they stay
-        #[arg(long, value_name = "TIME", value_parser = duration)]
+        #[arg(long, value_name = "TIME", value_parser = duration_or_none)]
         vanish_after: Option<Duration>,
         /// A field of the application; may be repeated
         #[arg(long = "field", value_name = "NAME=VALUE", value_parser = field)]

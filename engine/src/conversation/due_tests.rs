@@ -118,6 +118,32 @@ fn messages_vanish_in_their_time_with_all_that_was_said_of_them() {
 }
 
 #[test]
+fn a_reply_that_vanishes_counts_no_more_and_one_that_was_deleted_only_once() {
+    let mut tea = Tea::new();
+    let question = tea.send(1_000, 0);
+    let mut replies = [(); 3].map(|()| {
+        let items = vec![RunItem { vanish_after_ms: 10_000, reply_to: question, ..item("x") }];
+        let run = SendRun { actor: actor("bob"), items, ..SendRun::default() };
+        let Outcome::Accepted { seq, .. } = tea.at(1_000, &command::send_run(&app(), &id(), run, LEVEL)) else {
+            panic!("refused")
+        };
+        seq.0
+    });
+    replies.reverse();
+    let count = |tea: &mut Tea| {
+        let key = Entity::conversation("app", "tea").related(Seq(question));
+        state::read::<RelatedRow>(&mut tea.0, &key).unwrap().map_or(0, |row| row.replies)
+    };
+    let relation = Relation::Deleted as i32;
+    let (author, answers) = ("bob".into(), question);
+    let delete = Relate { actor: actor("bob"), author, seq: replies[0], relation, answers, ..Relate::default() };
+    tea.at(2_000, &relate(&app(), &id(), delete));
+    assert_eq!(count(&mut tea), 2);
+    tea.at(11_000, &due(&app(), &id(), 11_000, 0));
+    assert_eq!((count(&mut tea), tea.due()), (0, vec![]));
+}
+
+#[test]
 fn many_vanish_in_several_steps() {
     let parts = [Stay { from: 3, to: 102 }, Stay { from: 200, to: 500 }];
     let (now, later) = split(&parts);

@@ -44,16 +44,12 @@ impl Operation for Restore {
             Some(Kind::Conversation | Kind::Gaps | Kind::Details | Kind::Hold | Kind::Access | Kind::Links) => {
                 row.sub.is_empty()
             }
-            Some(
-                Kind::SendState
-                | Kind::ClientKey
-                | Kind::ClientScope
-                | Kind::ClientOrder
-                | Kind::Outbox
-                | Kind::Related
-                | Kind::Erased
-                | Kind::Due,
-            ) => !row.sub.is_empty(),
+            Some(Kind::SendState | Kind::ClientKey | Kind::ClientScope | Kind::ClientOrder | Kind::Outbox) => {
+                !row.sub.is_empty()
+            }
+            // A seq; a time and a number.
+            Some(Kind::Related | Kind::Erased) => row.sub.len() == 8,
+            Some(Kind::Due) => row.sub.len() == 16,
             _ => false,
         };
         let whole =

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use stentor_proto::{
     ids::Seq,
-    internal::{ConversationRow, DetailsRow, DueRow, RunItem, Stay},
+    internal::{ConversationRow, DetailsRow, DueRow, ReplyRow, RunItem, Stay},
 };
 
 use crate::{
@@ -81,6 +81,9 @@ impl Vanishing {
         match row.vanish.last_mut() {
             Some(last) if last.to + 1 == seq.0 => last.to = seq.0,
             _ => row.vanish.push(Stay { from: seq.0, to: seq.0 }),
+        }
+        if item.reply_to > 0 {
+            row.replies.push(ReplyRow { seq: seq.0, to: item.reply_to });
         }
         at_ms
     }

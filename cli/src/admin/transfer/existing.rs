@@ -8,7 +8,7 @@ use stentor_proto::{
     v1::item,
 };
 
-use super::{conversation::Taken, line::EventLine, pages::Pages, survey::Survey};
+use super::{super::pages::Pages, conversation::Taken, line::EventLine, survey::Survey};
 use crate::{api::Api, failure::Failure};
 
 /// The first event of the file that the conversation there does not have, or has otherwise. It may have further ones.

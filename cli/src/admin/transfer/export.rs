@@ -26,10 +26,9 @@ use tempfile::{NamedTempFile, TempPath};
 use super::{
     line::{About, EventLine, Gap, Head, Hidden, MEMBERS, Member, Members, Span, VERSION},
     listing::{Listing, Next},
-    pages::Pages,
 };
 use crate::{
-    admin::{ask, backup::cluster::Cluster},
+    admin::{ask, backup::cluster::Cluster, pages::Pages},
     api::Api,
     args::ContextArgs,
     context, conversation,

@@ -391,14 +391,12 @@ impl EventLine {
     }
 
     fn event_kind(&self, relation: Relation) -> Result<EventKind, String> {
-        let is_alone = matches!(relation, Relation::Unspecified | Relation::Reply);
-        let is_counted = !is_alone;
+        let is_said = matches!(relation, Relation::Unspecified | Relation::Reply);
         match self.kind.as_str() {
-            "" if is_counted => Ok(EventKind::Unspecified),
-            "" => Ok(EventKind::Message),
-            "unspecified" if is_counted => Ok(EventKind::Unspecified),
+            "" if is_said => Ok(EventKind::Message),
+            "" | "unspecified" if !is_said => Ok(EventKind::Unspecified),
             name => by_name("EVENT_KIND_", name, EventKind::from_str_name)
-                .filter(|&kind| kind != EventKind::Unspecified && !is_counted)
+                .filter(|&kind| is_said && kind != EventKind::Unspecified)
                 .ok_or_else(|| format!("an event like this cannot be of the kind {name:?}")),
         }
     }

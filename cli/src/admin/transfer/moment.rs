@@ -1,12 +1,13 @@
 //! When something was written, by what a chat log says of it: often a clock alone. Must never give two readings of one file
 //! different times.
 
-use chrono::{Datelike, Days, Local, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone};
+use chrono::{Datelike, Days, FixedOffset, Local, Month, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone};
 
-const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 /// What stands before a date on a line of its own.
 const DAYS: [&[u8]; 5] =
     [b"--- Log opened ", b"--- Day changed ", b"**** BEGIN LOGGING AT ", b"Session Start: ", b"Session Time: "];
+/// Nobody has written later.
+const LAST_YEAR: i32 = 9_999;
 /// A clock that goes back by more has passed midnight; by less, somebody has set it.
 const HALF_A_DAY: TimeDelta = TimeDelta::hours(12);
 
@@ -46,8 +47,8 @@ impl Written {
     fn word(&mut self, word: &str) {
         if word.contains(':') {
             self.clock(word);
-        } else if let Some(month) = MONTHS.iter().position(|known| *known == word) {
-            self.month = Some(month as u32 + 1);
+        } else if let Ok(month) = word.parse::<Month>() {
+            self.month = Some(month.number_from_month());
         } else if matches!(word, "am" | "a.m." | "pm" | "p.m.") {
             self.half(word.starts_with('p'));
         } else if matches!(word, "utc" | "gmt" | "z" | "+0000") {
@@ -77,11 +78,10 @@ impl Written {
         match behind.as_bytes() {
             [b'a' | b'p', ..] => self.half(behind.starts_with('p')),
             [b'z', ..] => self.zone = Some(0),
-            [sign @ (b'+' | b'-'), ..] => {
-                let digits: String = behind.chars().filter(char::is_ascii_digit).collect();
-                let (hours, minutes) = digits.split_at(digits.len().min(2));
-                let seconds = 3_600 * hours.parse().unwrap_or(0) + 60 * minutes.parse().unwrap_or(0);
-                self.zone = Some(if *sign == b'-' { -seconds } else { seconds });
+            [b'+' | b'-', ..] => {
+                // Some leave out the minutes.
+                let zone = behind.parse::<FixedOffset>().or_else(|_| format!("{behind}00").parse());
+                self.zone = zone.ok().map(|zone| zone.local_minus_utc());
             }
             _ => {}
         }
@@ -126,7 +126,7 @@ impl Written {
                 (if year < 100 { 2_000 + year } else { year }, month, day)
             }
         };
-        NaiveDate::from_ymd_opt(year, month, day)
+        NaiveDate::from_ymd_opt(year, month, day).filter(|date| date.year() <= LAST_YEAR)
     }
 }
 
@@ -245,6 +245,21 @@ mod tests {
         }
         assert_eq!(at(&mut Calendar::new(date(2006, 1, 2), false), "3/4/07, 1:34 PM"), "2007-03-04 13:34:00.000");
         assert_eq!(Calendar::new(date(2006, 1, 2), true).at(&read(b"25:00")), None);
+    }
+
+    #[test]
+    fn times_that_cannot_be_are_no_more_than_a_clock() {
+        for (text, expected) in [
+            ("12:34+0199999999", "2006-01-02 12:34:00.000"),
+            ("12:34+99", "2006-01-02 12:34:00.000"),
+            ("31/12/262142 23:59", "2006-01-02 23:59:00.000"),
+            ("12:34-0130", "2006-01-02 14:04:00.000"),
+            ("12:34+01", "2006-01-02 11:34:00.000"),
+        ] {
+            let mut calendar = Calendar::new(date(2006, 1, 2), true);
+            assert_eq!(at(&mut calendar, text), expected, "{text}");
+            assert!(at(&mut calendar, "00:01").ends_with("00:01:00.000"));
+        }
     }
 
     #[test]

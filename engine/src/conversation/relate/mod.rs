@@ -247,7 +247,8 @@ pub fn is_empty(related: &RelatedRow) -> bool {
 /// Counts what an event tells that was applied before.
 pub fn recount(related: &mut RelatedRow, event: &EventHeader, body: &Bytes) {
     if event.relation() == Relation::Reply {
-        return reply::count(related, event.seq);
+        // One without content does not count.
+        return if event.erased { () } else { reply::count(related, event.seq) };
     }
     let Some(kind) = kind(event.relation) else { return };
     let actor = Actor { user: event.sender.clone(), ..Actor::default() };
