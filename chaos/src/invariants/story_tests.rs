@@ -527,7 +527,8 @@ fn call(what: u8, count: u32) -> Call {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
+    // Four of five runs have no read that could be made stale.
+    #![proptest_config(ProptestConfig { cases: 400, max_global_rejects: 20_000, ..ProptestConfig::default() })]
 
     #[test]
     fn a_correct_run_breaks_nothing(steps in steps(), history_full: bool) {

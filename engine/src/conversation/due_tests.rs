@@ -1,3 +1,5 @@
+//! Scheduled and vanishing messages, applied to rows in memory.
+
 use bytes::BytesMut;
 use stentor_proto::{
     ids::{StampMs, UserId},

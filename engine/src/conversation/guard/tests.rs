@@ -1,3 +1,5 @@
+//! Permissions, bans, mutes and join links, applied to rows in memory.
+
 use bytes::BytesMut;
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, DeviceId, StampMs, UserId},

@@ -1,3 +1,5 @@
+//! Reactions, edits, deletions, pins and votes, applied to rows in memory.
+
 use bytes::BytesMut;
 use stentor_proto::{
     ids::{DeviceId, StampMs, UserId},
