@@ -29,6 +29,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         // And few conversations and events.
         .boxed(".stentor.v1.Conversation.permissions")
         .boxed(".stentor.v1.Event.access")
+        .boxed(".stentor.v1.Event.details")
+        .boxed(".stentor.v1.Conversation.details")
+        .boxed(".stentor.internal.v1.LookupDone.result.traces")
         // The transport crate owns sockets; generated clients take any tower service.
         .build_transport(false)
         .compile_fds(descriptors)?;

@@ -51,11 +51,12 @@ fn relate(events: &mut [Event], (app, conversation): (&str, &str), related: &[Re
         event.reactions.clone_from(&about.reactions);
         (event.reactions_seq, event.edited_seq) = (about.reactions_seq, about.edited_seq);
         (event.replies, event.replied_seq) = (about.replies, about.replied_seq);
+        event.unread_replies = about.unread_replies;
         (event.pinned, event.poll) = (about.pinned, about.poll.clone());
         if !about.edit.is_empty() {
             let edit = Item { item: Some(item::Item::Record(about.edit.clone())) };
             let edit = named(app, conversation, &[edit])?.pop().unwrap_or_default();
-            (event.content, event.content_type) = (edit.content, edit.content_type);
+            (event.content, event.content_type, event.entities) = (edit.content, edit.content_type, edit.entities);
         }
     }
     Ok(())
@@ -70,7 +71,8 @@ fn event(record::Event { header, body }: record::Event) -> Event {
     let is_said =
         matches!(header.kind(), EventKind::Message | EventKind::Action) || header.relation() == Relation::Edit;
     let has_content = is_said && !header.erased;
-    let details = (header.relation() == Relation::Details).then(|| Details::decode(body.clone()).unwrap_or_default());
+    let details =
+        (header.relation() == Relation::Details).then(|| Details::decode(body.clone()).unwrap_or_default().into());
     let access =
         header.relation().tells_access().then(|| AccessChange::decode(body.clone()).unwrap_or_default().into());
     let EventHeader {
@@ -88,6 +90,9 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         erased,
         choices,
         vanishes_ms,
+        vanish_after_read_ms,
+        from_seq,
+        entities,
         ..
     } = header;
     let (device, mut client_id) = (text(&header.device), text(&header.client_id));
@@ -114,23 +119,19 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         conversation_kind,
         version,
         epoch,
-        hidden: None,
         relation,
         about_seq,
         reaction: text(&header.reaction),
-        reactions: Vec::new(),
-        reactions_seq: 0,
         time_ms,
-        edited_seq: 0,
-        replies: 0,
-        replied_seq: 0,
         deleted: erased,
-        pinned: false,
-        poll: None,
         choices,
         details,
         access,
         vanishes_ms,
+        vanish_after_read_ms,
+        from_seq,
+        entities,
+        ..Event::default()
     }
 }
 

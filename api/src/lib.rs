@@ -18,6 +18,5 @@ pub use cluster::{Cluster, Subscription, until_disowned};
 pub use event::{named, of_page};
 pub use grpc::{Answers, Api, caller, while_good};
 pub use names::{check_new_user, clean_user};
-pub use poll::{POLL, rules as poll_rules};
 pub use receipts::{Receipts, tell_receipts};
 pub use routes::{BadServices, Health, routes};

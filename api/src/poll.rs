@@ -5,7 +5,7 @@ use stentor_engine::conversation::relate::poll::OPTIONS;
 use stentor_proto::internal::PollRules;
 
 /// The content type of a poll.
-pub const POLL: &str = "application/vnd.stentor.poll+json";
+const POLL: &str = "application/vnd.stentor.poll+json";
 
 #[derive(Deserialize)]
 struct Poll {
@@ -22,7 +22,7 @@ fn one() -> u32 {
 }
 
 /// What a poll allows; `None` for what is none.
-pub fn rules(content_type: &[u8], body: &[u8]) -> Option<PollRules> {
+pub(crate) fn rules(content_type: &[u8], body: &[u8]) -> Option<PollRules> {
     if !content_type.eq_ignore_ascii_case(POLL.as_bytes()) {
         return None;
     }

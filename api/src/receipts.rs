@@ -8,14 +8,12 @@ use parking_lot::Mutex;
 use stentor_engine::{
     command,
     conversation::receive::receive,
-    effect::Outcome,
     limits,
     receipts::{self, Key},
 };
 use stentor_proto::{
     ids::{AppId, ConversationId, Seq, UserId},
     internal::Position,
-    reason::Reason,
 };
 use tokio::{
     sync::Notify,
@@ -103,11 +101,5 @@ async fn tell(cluster: &impl Cluster, of: Key, positions: Vec<Position>) {
     }
     let Ok(shard) = cluster.shard_of(app, conversation.as_str()) else { return };
     let patience = Duration::from_millis(limits::RECEIPT_PATIENCE_MS);
-    let told = timeout(patience, cluster.propose(shard, command::encode(&command))).await;
-    if let Ok(Ok(outcomes)) = told
-        && let [Outcome::Refused { reason: Reason::TooManyParticipants, .. }] = outcomes[..]
-    {
-        let receipts = cluster.receipts();
-        receipts.waiting.lock().too_large(&of, receipts.now_ms());
-    }
+    let _ = timeout(patience, cluster.propose(shard, command::encode(&command))).await;
 }

@@ -236,8 +236,10 @@ impl<'a, T: Target> Copying<'a, T> {
             self.add(kind, sub, row).await?;
         }
         for (sub, mut row) in std::mem::take(&mut self.erased) {
-            row.parts.retain(|part| part.from <= last.seq);
-            row.parts.iter_mut().for_each(|part| part.to = part.to.min(last.seq));
+            for parts in [&mut row.parts, &mut row.senders, &mut row.subjects] {
+                parts.retain(|part| part.from <= last.seq);
+                parts.iter_mut().for_each(|part| part.to = part.to.min(last.seq));
+            }
             self.add(Kind::Erased, sub, row.into()).await?;
         }
         if let Some(mut gaps) = self.gaps.take() {

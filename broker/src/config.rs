@@ -250,6 +250,8 @@ pub struct StoreTuning {
     pub keep_log_bytes: u64,
     /// So long after a deletion, in ms, the log is purged past it, though slower replicas may need it.
     pub erase_after_ms: u64,
+    /// So often, in ms, leaders look for events that are older than their retention.
+    pub expire_every_ms: u64,
 }
 
 impl Default for StoreTuning {
@@ -263,6 +265,7 @@ impl Default for StoreTuning {
             tail_bytes: store.tail_bytes,
             keep_log_bytes: store.keep_log_bytes,
             erase_after_ms: store.erase_after.as_millis() as u64,
+            expire_every_ms: 60 * 60 * 1_000,
         }
     }
 }

@@ -16,11 +16,13 @@ pub(crate) async fn add(
         return Ok(());
     }
     let Some(Row::Details(row)) = hosted.reader.row(&entity.details()).await? else { return Ok(()) };
-    shown.details = row.details;
+    shown.space = row.details.as_ref().is_some_and(|details| !details.conversations.is_empty());
+    shown.details = row.details.map(Box::new);
     match &mut shown.details {
         Some(details) if in_list => {
             details.description = None;
             details.fields.clear();
+            details.conversations.clear();
         }
         _ => {}
     }

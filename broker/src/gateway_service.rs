@@ -420,6 +420,8 @@ async fn look(node: &Node, lookup: Lookup) -> LookupDone {
         Ok(Found::Presence(last)) => lookup_done::Result::Presence(last),
         Ok(Found::Access(told)) => lookup_done::Result::Access(told),
         Ok(Found::Scheduled(messages)) => lookup_done::Result::Scheduled(messages),
+        Ok(Found::Receipts(counts)) => lookup_done::Result::Receipts(counts),
+        Ok(Found::Traces(traces)) => lookup_done::Result::Traces(traces),
         Ok(Found::Profiles(profiles)) => lookup_done::Result::Profiles(profiles),
         Ok(Found::Blocked(page)) => lookup_done::Result::Blocked(page),
         Err(NotRead::NotLeader { leader, retry_here }) => {

@@ -45,7 +45,7 @@ pub(crate) async fn conversations(
     for (conversation, row) in &listed {
         keys.push(user::read_key(&user, conversation));
         keys.extend(device.map(|device| user.delivered(device, conversation)));
-        keys.extend(row.view.filter(|view| view.draft).map(|_| user::draft_key(&user, conversation)));
+        keys.extend(row.view.as_ref().filter(|view| view.draft).map(|_| user::draft_key(&user, conversation)));
     }
     let mut rows: VecDeque<Option<Row>> = hosted.reader.rows(keys).await?.into();
     let mut next_row = || rows.pop_front().flatten();
@@ -59,7 +59,7 @@ pub(crate) async fn conversations(
         delivered: device.map_or(0, |_| cursor(next_row())),
         removed: row.removed,
         seq: row.seq,
-        view: row.view.map(|view| set_view::shown(&view, draft(view, &mut next_row), now_ms)),
+        view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), now_ms)),
     };
     Ok(UserState { conversations: listed.into_iter().map(state).collect(), next, head, session_no })
 }
@@ -71,7 +71,7 @@ fn cursor(row: Option<Row>) -> u64 {
     }
 }
 
-fn draft(view: ViewRow, next_row: &mut impl FnMut() -> Option<Row>) -> String {
+fn draft(view: &ViewRow, next_row: &mut impl FnMut() -> Option<Row>) -> String {
     match view.draft.then(next_row).flatten() {
         Some(Row::Draft(draft)) => draft.text,
         _ => String::new(),
@@ -101,7 +101,7 @@ async fn page(
         for (key, row) in rows {
             let Row::UserConversation(row) = row else { return Err(Reason::Internal.into()) };
             let is_news = lookup.changed_after == 0 || row.user_seq > lookup.changed_after;
-            let is_archived = row.view.is_some_and(|view| view.archived);
+            let is_archived = row.view.as_ref().is_some_and(|view| view.archived);
             if is_news && list.archived.is_none_or(|wanted| wanted == is_archived) {
                 found.push((sub(&key)?, row));
             }

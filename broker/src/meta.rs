@@ -85,9 +85,16 @@ pub(crate) struct MetaView {
     pub(crate) position: u64,
     /// Whose tokens are refused.
     pub(crate) revoked: Vec<Revoke>,
+    /// The age in ms at which events are removed, by app.
+    pub(crate) retentions: BTreeMap<Bytes, u64>,
 }
 
 impl MetaView {
+    /// The retention of an app; 0: it has none.
+    pub(crate) fn retention_ms(&self, app: &[u8]) -> u64 {
+        self.retentions.get(app).copied().unwrap_or_default()
+    }
+
     /// The placement's version, that fences callers.
     pub(crate) fn version(&self) -> u64 {
         self.placement.version
@@ -202,7 +209,7 @@ pub(crate) enum MetaError {
 async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<MetaView>, MetaError> {
     let (entity, position) = (Entity::meta(), reader.applied().borrow().map_or(0, |id| id.index));
     let (mut cluster, mut placement, mut brokers, mut apps) = (None, None, Vec::new(), Vec::new());
-    let mut revoked = Vec::new();
+    let (mut revoked, mut retentions) = (Vec::new(), BTreeMap::new());
     let (mut all, mut removed) = (BTreeMap::new(), BTreeSet::new());
     let mut after: Option<RowKey> = None;
     loop {
@@ -226,6 +233,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
                 }
                 Row::App(row) => apps.extend(app_info(&key, row.keys)),
                 Row::Revoked(row) => revoked = row.revoked,
+                Row::Retention(row) => drop(retentions.insert(key.name().sub, row.retention_ms)),
                 _ => {}
             }
         }
@@ -255,6 +263,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         apps,
         position,
         revoked,
+        retentions,
     }))
 }
 

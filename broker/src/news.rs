@@ -1,11 +1,14 @@
 //! What a list tells of a conversation besides its description: when something last happened, and how much of it its reader
-//! has not read. Must never read more than a page for somebody who was away for long.
+//! has not read. Must never read more than a page and the newest mentions for somebody who was away for long.
+
+use std::collections::BTreeSet;
 
 use stentor_engine::{
     access::{Segment, View, is_unread},
     delivery::header,
     key::Entity,
     limits,
+    rows::Row,
 };
 use stentor_proto::{
     Bytes,
@@ -18,6 +21,8 @@ use crate::{reads::NotRead, shard::HostedShard};
 
 /// So many events before the unread ones are looked through for a message, where the page has none.
 const LOOKED_BACK: u64 = 32;
+/// Unread mentions that are told.
+const MENTIONS: usize = 100;
 
 /// Adds it to what `show` tells a user who has read up to `read`.
 pub(crate) async fn add(
@@ -26,15 +31,15 @@ pub(crate) async fn add(
     (user, read): (&str, Seq),
     shown: &mut Conversation,
 ) -> Result<(), NotRead> {
-    let head = view.head();
-    let visible = |after| view.segments(after, head).into_iter().filter_map(ends);
-    if let Some((_, last)) = visible(Seq(0)).next_back() {
+    // All of its events may have expired.
+    shown.newest_ms = view.created_ms();
+    if let Some((_, last)) = view.visible(Seq(0)).next_back() {
         let newest = hosted.reader.events_before(entity, last.next(), 1, 1).await?;
         shown.newest_ms = newest.last().map_or(Ok(0), |record| decoded(record).map(|header| header.shown_ms()))?;
     }
     let after = read.max(Seq(shown.since_seq.saturating_sub(1)));
     let (mut unread, mut left) = (Unread::default(), limits::PAGE_BYTES);
-    for (from, to) in visible(after) {
+    for (from, to) in view.visible(after) {
         let records = match left {
             0 => Vec::new(),
             _ => hosted.reader.events(entity, from, to, left).await?,
@@ -52,7 +57,28 @@ pub(crate) async fn add(
         unread.last_no = number_before(hosted, (entity, view), after).await?;
     }
     shown.unread = unread.total(view.messages());
+    if shown.unread > 0 && view.has_mentions() {
+        shown.mentions = mentions(hosted, (entity, view), (user, after)).await?;
+    }
     Ok(())
+}
+
+/// The newest messages of others behind `after` that mention a user and are not deleted.
+async fn mentions(
+    hosted: &HostedShard,
+    (entity, view): (&Entity, &View),
+    (user, after): (&str, Seq),
+) -> Result<Vec<u64>, NotRead> {
+    let rows = hosted.reader.rows(vec![entity.mentions(user), entity.mentions("")]).await?;
+    let seqs = rows.into_iter().flat_map(|row| if let Some(Row::Mentions(row)) = row { row.seqs } else { Vec::new() });
+    let seqs: BTreeSet<Seq> = seqs.map(Seq).filter(|&seq| seq > after && view.sees(seq)).collect();
+    let mut unread = Vec::new();
+    for &seq in seqs.iter().skip(seqs.len().saturating_sub(MENTIONS)) {
+        for record in hosted.reader.events(entity, seq, seq, 1).await? {
+            unread.extend(is_unread(&decoded(&record)?, user).then_some(seq.0));
+        }
+    }
+    Ok(unread)
 }
 
 /// What is known of the events that a user has not read.

@@ -21,13 +21,14 @@ use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, ConversationId, DeviceId, Seq, SessionNo, StampMs, UserId},
     internal::{
-        AccessTold, Command, ConversationRow, Heads, LastPresenceDone, Lookup, ParticipantRow, Read, UserState, lookup,
+        AccessTold, Command, ConversationRow, Heads, LastPresenceDone, Lookup, ParticipantRow, Read, Traces, UserState,
+        lookup,
     },
     reason::Reason,
     v1::{
-        Conversation, ConversationState, GetProfilesResponse, HistoryRequest, HistoryResponse, Item,
-        ListBlockedResponse, ListDevicesResponse, ListParticipantsResponse, ListScheduledResponse, ReceivedPosition,
-        Refusal, item,
+        Conversation, ConversationState, CountReceiptsResponse, GetProfilesResponse, HistoryRequest, HistoryResponse,
+        Item, ListBlockedResponse, ListDevicesResponse, ListParticipantsResponse, ListScheduledResponse,
+        ReceivedPosition, Refusal, item,
     },
 };
 use stentor_raft_store::ReadError;
@@ -36,8 +37,9 @@ use crate::{
     batcher::{NotProposed, forwarded},
     deleted, details, guard, lists, news,
     raft::READ_LEASE,
-    related, rosters, scheduled,
+    receipts, related, rosters, scheduled,
     shard::HostedShard,
+    threads, traces,
 };
 
 /// Why a read has no answer.
@@ -109,8 +111,8 @@ pub(crate) async fn may_answer(hosted: &HostedShard, linearizable: bool) -> Resu
 /// One reader of one conversation.
 pub(crate) struct Reader<'a> {
     hosted: &'a HostedShard,
-    entity: Entity,
-    view: View,
+    pub(crate) entity: Entity,
+    pub(crate) view: View,
     /// He gets deleted messages as they were, where a legal hold keeps them.
     held: bool,
 }
@@ -287,6 +289,9 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read) -> Result<HistoryRes
         0 => limits::PAGE_BYTES,
         n => n.min(limits::PAGE_BYTES),
     };
+    if request.thread > 0 {
+        return Box::pin(threads::page(hosted, &reader, (&read.user, request), max_bytes)).await;
+    }
     let mut page = match (request.after_seq, request.before_seq) {
         (Some(_), Some(_)) => return Err(Reason::Malformed.into()),
         (Some(after), None) => reader.forward(Seq(after), limit, max_bytes).await?,
@@ -351,7 +356,7 @@ fn head_state(
         return Ok(refused_state(conversation, Reason::UnknownConversation));
     };
     let participant = participant_of(participant)?;
-    let told = participant.as_ref().filter(|_| row.participants <= receive::PARTICIPANTS).map(receive::position);
+    let told = participant.as_ref().map(receive::position);
     let told = told.map(|(delivered, read)| ReceivedPosition { user: String::new(), delivered, read });
     let view = View::new(row, participant);
     let mut state =
@@ -385,6 +390,10 @@ pub(crate) enum Found {
     Blocked(ListBlockedResponse),
     /// Who may do what in a conversation.
     Access(AccessTold),
+    /// How many have received and read events.
+    Receipts(CountReceiptsResponse),
+    /// What is left of a user who is being erased.
+    Traces(Box<Traces>),
 }
 
 /// Reads of a user's shard, or one conversation's description, at this time by the wall clock.
@@ -418,6 +427,10 @@ pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, now: StampMs) 
         lookup::What::Scheduled(request) => {
             ConversationId::check(request.conversation.as_bytes()).map_err(bad_id)?;
             scheduled::messages(hosted, lookup, request).await.map(Found::Scheduled)
+        }
+        lookup::What::Receipts(request) => receipts::count(hosted, lookup, request).await.map(Found::Receipts),
+        lookup::What::Traces(place) => {
+            Box::pin(traces::find(hosted, lookup, place)).await.map(|it| Found::Traces(it.into()))
         }
         lookup::What::Devices(_) => rosters::devices(hosted, lookup).await.map(Found::Devices),
         lookup::What::Presence(_) => rosters::last_presence(hosted, lookup).await.map(Found::Presence),

@@ -50,7 +50,7 @@ use crate::{
     },
     node::{Node, NodeParts, Outgoing},
     parking::Parking,
-    release, room, scrape, upgrade, upkeep,
+    release, retention, room, scrape, upgrade, upkeep,
 };
 
 /// Why a broker did not start. Nothing runs, and nothing on disk has changed.
@@ -231,6 +231,7 @@ fn begin(
     tasks.spawn(upkeep::rounds(node.clone()));
     tasks.spawn(upkeep::scrubs(node.clone()));
     tasks.spawn(due::run(node.clone()));
+    tasks.spawn(retention::run(node.clone()));
     tasks.spawn(upkeep::failures(node.clone()));
     tasks.spawn(gateway_service::beats(node.clone()));
     tasks.spawn(room::run(node.clone()));

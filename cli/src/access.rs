@@ -203,7 +203,7 @@ fn link_value(link: &JoinLink) -> Value {
 }
 
 async fn join(api: &Api, token: String, output: Output) -> Result<(), Failure> {
-    let request = JoinRequest { token };
+    let request = JoinRequest { token, ..JoinRequest::default() };
     let join = |channel| async { ConversationsClient::new(channel).join(api.request(request.clone())).await };
     let joined = api.call(join).await?;
     if output.json() {

@@ -2,6 +2,7 @@
 //! reached.
 
 mod backup;
+mod erase;
 mod explain;
 mod hold;
 mod pages;
@@ -58,6 +59,8 @@ pub(crate) async fn run(verb: AdminVerb, output: Output) -> Result<(), Failure> 
             placement::remove_from(&context, &prefix, least, output).await
         }
         AdminVerb::Hold { context, conversation, release } => hold::hold(&context, conversation, release, output).await,
+        AdminVerb::Retention { context, time } => erase::retention(&context, time, output).await,
+        AdminVerb::EraseUser { context, erased } => erase::user(&context, erased, output).await,
         AdminVerb::Held { context, conversation } => hold::held(&context, conversation, output).await,
         AdminVerb::Backup(verb) => Box::pin(backup::run(verb, output)).await,
         AdminVerb::Restore(args) => Box::pin(backup::restore(args, output)).await,

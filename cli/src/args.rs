@@ -6,10 +6,12 @@ mod admin;
 mod backup;
 pub(crate) mod bench;
 pub(crate) mod config;
+mod content;
 mod conversation;
 pub(crate) mod kubernetes;
 mod message;
 mod profile;
+mod time;
 
 use std::{path::PathBuf, time::Duration};
 
@@ -19,11 +21,15 @@ pub(crate) use backup::{BackupVerb, PlaceArgs, RestoreArgs};
 use bench::BenchVerb;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use config::ConfigVerb;
+pub(crate) use content::{ContentVerb, EntityArgs, InArgs};
 pub(crate) use conversation::{ConversationVerb, HistoryShown, KeptArgs, Kind, Role};
+pub(crate) use conversation::{SpaceVerb, UpdateArgs};
 use kubernetes::KubernetesVerb;
 pub(crate) use message::MessageVerb;
+pub(crate) use message::ReadVerb;
 pub(crate) use profile::{BlockArgs, ProfileVerb};
 use stentor_transport::Address;
+use time::{duration, duration_or_none, retention};
 
 /// Stentor: ordered, durable conversations for chat.
 #[derive(Debug, Parser)]
@@ -498,31 +504,6 @@ pub(crate) enum ShownState {
     /// Not here, whatever the devices say
     Offline,
 }
-
-/// `30m`.
-fn duration(text: &str) -> Result<Duration, String> {
-    let seconds = |unit| match unit {
-        's' => Some(1),
-        'm' => Some(60),
-        'h' => Some(3_600),
-        'd' => Some(24 * 3_600),
-        _ => None,
-    };
-    let parts =
-        text.char_indices().next_back().and_then(|(at, unit)| Some((text[..at].parse::<u64>().ok()?, seconds(unit)?)));
-    let whole = parts
-        .and_then(|(count, unit)| count.checked_mul(unit))
-        .filter(|&seconds| (1..=MOST_SECONDS).contains(&seconds));
-    whole.map(Duration::from_secs).ok_or_else(|| "it is a number with s, m, h or d behind it, a year at most".into())
-}
-
-/// The same, or `0s`.
-fn duration_or_none(text: &str) -> Result<Duration, String> {
-    if text == "0s" { Ok(Duration::ZERO) } else { duration(text) }
-}
-
-/// A year.
-const MOST_SECONDS: u64 = 366 * 24 * 3_600;
 
 #[cfg(test)]
 mod tests {

@@ -1,5 +1,7 @@
 //! `stentor conversation`: create, add, remove, show, list, over the public gRPC API in a user's name.
 
+mod update;
+
 use std::{
     cmp::Reverse,
     time::{SystemTime, UNIX_EPOCH},
@@ -10,8 +12,8 @@ use stentor_proto::{
     ids::{ConversationId, UserId},
     reason::Reason,
     v1::{
-        self, ConversationKind, CreateRequest, Details, ListParticipantsRequest, ListParticipantsResponse, ListRequest,
-        ParticipantRequest, ShowRequest, UpdateRequest, conversations_client::ConversationsClient,
+        self, ConversationKind, CreateRequest, ListParticipantsRequest, ListParticipantsResponse, ListRequest,
+        ParticipantRequest, ShowRequest, conversations_client::ConversationsClient,
     },
 };
 
@@ -22,7 +24,7 @@ use crate::{
     api::Api,
     args::{ConversationVerb, HistoryShown, Kind, Role},
     context,
-    event_line::{details, short},
+    event_line::{details, short, span},
     failure::Failure,
     message::own_key,
     output::Output,
@@ -55,26 +57,8 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
             let answer = api.change(|c| remove(api.clone(), c, request.clone())).await?;
             changed(output, &conversation, answer, &format!("removed {participant}"))
         }
-        ConversationVerb::Update {
-            conversation,
-            title,
-            description,
-            picture,
-            vanish_after,
-            fields,
-            expect_version,
-            ..
-        } => {
-            ConversationId::new(&conversation)?;
-            let vanish_after_ms = vanish_after.map(|after| after.as_millis() as u64);
-            let fields = fields.into_iter().collect();
-            let details = Some(Details { title, description, picture, vanish_after_ms, fields });
-            let client_id = own_key();
-            let request = UpdateRequest { conversation, details, expect_version, client_id };
-            let answer = api.call(|c| update(api.clone(), c, request.clone())).await?;
-            let answer = v1::ParticipantResponse { seq: answer.seq, version: answer.version, repeat: answer.repeat };
-            changed(output, &request.conversation, answer, "updated")
-        }
+        ConversationVerb::Update(args) => update::details(&api, args, output).await,
+        ConversationVerb::Space(verb) => update::space(&api, verb, output).await,
         ConversationVerb::Show { conversation, .. } => {
             let request = ShowRequest { conversation, linearizable: true };
             let shown = api.call(|c| show(api.clone(), c, request.clone())).await?;
@@ -99,10 +83,6 @@ async fn add(api: Api, channel: Channel, request: ParticipantRequest) -> GrpcAns
 
 async fn remove(api: Api, channel: Channel, request: ParticipantRequest) -> GrpcAnswer<v1::ParticipantResponse> {
     ConversationsClient::new(channel).remove_participant(api.request(request)).await
-}
-
-async fn update(api: Api, channel: Channel, request: UpdateRequest) -> GrpcAnswer<v1::UpdateResponse> {
-    ConversationsClient::new(channel).update(api.request(request)).await
 }
 
 async fn show(api: Api, channel: Channel, request: ShowRequest) -> GrpcAnswer<v1::Conversation> {
@@ -229,6 +209,12 @@ fn value(c: &v1::Conversation) -> Value {
     if let Some(set) = &c.details {
         value["details"] = details(set);
     }
+    if !c.mentions.is_empty() {
+        value["mentions"] = json!(c.mentions);
+    }
+    if c.space {
+        value["space"] = json!(true);
+    }
     if !c.pinned.is_empty() {
         value["pinned"] = json!(c.pinned);
     }
@@ -261,7 +247,13 @@ fn print_one(output: Output, c: &v1::Conversation, users: Option<&[v1::Participa
         text.map_or(Ok(()), |text| output.text(&format!("  {name}: {}", one_line(&text))))?;
     }
     if let Some(after_ms) = set.vanish_after_ms {
-        output.text(&format!("  messages vanish after {} s", after_ms / 1_000))?;
+        let from = if set.vanish_from_read.is_some() { ", once they are read" } else { "" };
+        output.text(&format!("  messages vanish after {} s{from}", after_ms / 1_000))?;
+    }
+    set.retention_ms.map_or(Ok(()), |ms| output.text(&format!("  events are kept for {}", span(ms))))?;
+    set.open_to.map_or(Ok(()), |space| output.text(&format!("  open to {}", one_line(&space))))?;
+    for (id, name) in &set.conversations {
+        output.text(&format!("  has {}: {}", one_line(id), one_line(name)))?;
     }
     set.fields.iter().try_for_each(|(name, value)| output.text(&format!("  {name} = {}", one_line(value))))?;
     if !c.pinned.is_empty() {
@@ -293,7 +285,12 @@ fn print(output: Output, conversations: &[v1::Conversation], listed: bool) -> Re
         let mut row =
             vec![c.conversation.clone(), kind(c), c.head.to_string(), c.participants.to_string(), role(c.role())];
         let kept = || c.view.as_ref().and_then(view::line).unwrap_or_default();
-        row.extend(listed.then(|| [c.unread.to_string(), kept()]).into_iter().flatten());
+        row.extend(
+            listed
+                .then(|| [format!("{}{}", c.unread, if c.mentions.is_empty() { "" } else { " @" }), kept()])
+                .into_iter()
+                .flatten(),
+        );
         row
     };
     let mut rows = vec![["conversation", "kind", "head", "participants", "role"].map(str::to_owned).to_vec()];

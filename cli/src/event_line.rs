@@ -1,6 +1,9 @@
 //! An event, or a hidden stretch, as a line of output. Must never let what somebody wrote reach a terminal as control
 //! characters.
 
+pub(crate) mod parts;
+pub(crate) mod words;
+
 use std::{collections::BTreeMap, fmt::Display};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -11,6 +14,7 @@ use stentor_client::{
     About, AccessChange, Details, Event, EventKind, Hidden, Permissions, PollResult, Related, Restriction, Role,
 };
 
+use self::parts::{DetailsLine, EntityLine};
 use crate::{
     failure::Failure,
     output::Output,
@@ -58,6 +62,12 @@ struct Line<'a> {
     pinned: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     poll: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unread_replies: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    vanish_after_read_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    entities: Vec<EntityLine>,
 }
 
 /// What an event does about an earlier one, or its conversation.
@@ -74,6 +84,9 @@ fn about(about: &About) -> BTreeMap<&'static str, Value> {
         About::Unpin(seq) => [("unpins", json!(seq.0))].into(),
         About::Vote(seq, choices) => [("votes_in", json!(seq.0)), ("choices", json!(choices))].into(),
         About::PollEnd(seq) => [("ends_poll", json!(seq.0))].into(),
+        About::Opened { from, to, vanish } => {
+            [("opens", json!({ "from": from.0, "to": to.0, "vanishes_ms": vanish.0 }))].into()
+        }
         About::Details(changed) => [("details", details(changed))].into(),
         About::Access(changed) => access(changed),
         _ => BTreeMap::new(),
@@ -119,20 +132,7 @@ pub(crate) fn permissions(told: &Permissions) -> Value {
 
 /// What people have set in a conversation.
 pub(crate) fn details(details: &Details) -> Value {
-    let mut value = json!({});
-    let texts = [("title", &details.title), ("description", &details.description), ("picture", &details.picture)];
-    for (name, text) in texts {
-        if let Some(text) = text {
-            value[name] = json!(text);
-        }
-    }
-    if let Some(after_ms) = details.vanish_after_ms {
-        value["vanish_after_ms"] = json!(after_ms);
-    }
-    if !details.fields.is_empty() {
-        value["fields"] = json!(details.fields);
-    }
-    value
+    json!(DetailsLine::from(details.clone()))
 }
 
 /// `message`, `action`, `created`…
@@ -183,6 +183,9 @@ pub(crate) fn print(output: Output, conversation: &str, event: &Event) -> Result
         vanishes_ms: event.vanishes.map(|at| at.0),
         pinned: related.is_some_and(|related| related.pinned),
         poll: related.and_then(|related| related.poll.as_ref()).map(poll),
+        unread_replies: related.map(|related| related.unread_replies).filter(|&unread| unread > 0),
+        vanish_after_read_ms: event.vanishes_after_read.map(|after| after.as_millis() as u64),
+        entities: event.entities.iter().map(EntityLine::from).collect(),
     })
 }
 
@@ -205,11 +208,11 @@ pub(crate) fn print_hidden(output: Output, hidden: &Hidden) -> Result<(), Failur
 }
 
 fn human(event: &Event) -> String {
-    let text = one_line(&String::from_utf8_lossy(&event.body));
-    let (sender, subject) = (one_line(&event.sender), one_line(&event.subject));
+    let text = one_line(&words::content(event).unwrap_or_else(|| String::from_utf8_lossy(&event.body).into_owned()));
+    let (sender, subject) = (one_line(words::name(&event.sender)), one_line(words::name(&event.subject)));
     let blanks = " ".repeat(SENDER.saturating_sub(columns(&sender)));
     let said = match (event.kind, &event.about) {
-        (EventKind::Message | EventKind::Action, _) if event.deleted => "-- deleted".to_owned(),
+        _ if event.deleted => "-- deleted".to_owned(),
         (EventKind::Message, Some(About::Reply(seq))) => format!("(to {seq}) {text}"),
         (EventKind::Message, _) => text,
         (EventKind::Action, _) => format!("* {text}"),
@@ -218,15 +221,10 @@ fn human(event: &Event) -> String {
         (EventKind::ParticipantRemoved, _) => format!("-- removed {subject}"),
         (_, Some(About::Edit(seq))) => format!("-- edited {seq}: {text}"),
         (_, Some(about)) => format!("-- {}", done(about, &event.subject)),
-        (kind, _) => format!("-- {} {subject}", kind_name(kind)).trim_end().to_owned(),
+        (kind, _) => format!("-- {} {}", kind_name(kind), one_line(&event.subject)).trim_end().to_owned(),
     };
-    let mut line = format!("{:>7}  {}  {sender}{blanks}  {said}", event.seq.0, time(&Local, event.stamp_ms.0));
-    if let Some(related) = &event.related {
-        line += if related.edited { " (edited)" } else { "" };
-        line += if related.pinned { " (pinned)" } else { "" };
-        counts(related).for_each(|(reaction, count)| line += &format!("  {} {count}", one_line(reaction)));
-    }
-    line
+    let notes = one_line(&words::notes(event));
+    format!("{:>7}  {}  {sender}{blanks}  {said}{notes}", event.seq.0, time(&Local, event.stamp_ms.0))
 }
 
 /// What was done, in words, and to whom.
@@ -245,11 +243,12 @@ pub(crate) fn done(about: &About, subject: &str) -> String {
             format!("voted in {seq} for {}", choices.join(", "))
         }
         About::PollEnd(seq) => format!("ended the poll {seq}"),
+        About::Opened { to, vanish, .. } => format!("read up to {to}, which vanishes at {}", moment(vanish.0)),
         About::Details(changed) => match &changed.title {
             Some(title) => format!("named the conversation {}", one_line(title)),
             None => "changed the conversation's details".to_owned(),
         },
-        About::Access(changed) => access_done(changed, &one_line(subject)),
+        About::Access(changed) => access_done(changed, &one_line(words::name(subject))),
         _ => "did something that this version does not know".to_owned(),
     }
 }
@@ -267,6 +266,13 @@ fn access_done(changed: &AccessChange, subject: &str) -> String {
         (Restriction::Ban, _) => format!("banned {subject}{until}"),
         (Restriction::Mute, _) => format!("muted {subject}{until}"),
     }
+}
+
+/// A length of time in the largest unit that says it exactly.
+pub(crate) fn span(ms: u64) -> String {
+    let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "min"), (1_000, "s")];
+    let (size, unit) = units.into_iter().find(|(size, _)| ms.is_multiple_of(*size)).unwrap_or((1, "ms"));
+    format!("{} {unit}", ms / size)
 }
 
 /// A moment, by this machine's time zone.

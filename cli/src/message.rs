@@ -1,12 +1,13 @@
 //! `stentor message`: what people do about messages, over the public gRPC API in a user's name.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+mod content;
+mod read;
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rand::Rng;
 use serde_json::json;
-use stentor_api::{POLL, poll_rules};
 use stentor_proto::{
-    Bytes,
     ids::ConversationId,
     v1::{
         DeleteRequest, EditRequest, EndPollRequest, ListScheduledRequest, PinRequest, ReactRequest, ScheduleRequest,
@@ -22,10 +23,10 @@ use crate::{
 pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure> {
     let api = Api::new(&context::api(verb.context())?)?;
     match verb {
-        MessageVerb::Reply { conversation, seq, text, .. } => {
+        MessageVerb::Reply { conversation, seq, text, entities, .. } => {
             ConversationId::new(&conversation)?;
-            let client_id = own_key();
-            let send = Send { conversation, reply_to: existing(seq)?, text, client_id, ..Send::default() };
+            let (client_id, entities) = (own_key(), content::entities(&text, entities)?);
+            let send = Send { entities, conversation, reply_to: existing(seq)?, text, client_id, ..Send::default() };
             let reply = |channel| async { MessagesClient::new(channel).send(api.request(send.clone())).await };
             let sent = api.call(reply).await?;
             if output.json() {
@@ -40,10 +41,11 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
             let react = |channel| async { MessagesClient::new(channel).react(api.request(request.clone())).await };
             tell(output, api.call(react).await?.seq)
         }
-        MessageVerb::Edit { conversation, seq, text, .. } => {
+        MessageVerb::Edit { conversation, seq, text, entities, .. } => {
+            let entities = content::entities(&text, entities)?;
             ConversationId::new(&conversation)?;
             let (seq, client_id) = (existing(seq)?, own_key());
-            let request = EditRequest { conversation, seq, text, client_id, ..EditRequest::default() };
+            let request = EditRequest { conversation, seq, text, client_id, entities, ..EditRequest::default() };
             let edit = |channel| async { MessagesClient::new(channel).edit(api.request(request.clone())).await };
             tell(output, api.call(edit).await?.seq)
         }
@@ -62,27 +64,14 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
         MessageVerb::Schedule { .. } | MessageVerb::Scheduled { .. } | MessageVerb::Unschedule { .. } => {
             later(&api, verb, output).await
         }
+        MessageVerb::Content(verb) => content::send(&api, verb, output).await,
+        MessageVerb::Read(verb) => Box::pin(read::run(verb, output)).await,
         verb => polls(&api, verb, output).await,
     }
 }
 
 async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        MessageVerb::Poll { conversation, question, options, choices, lasts, .. } => {
-            let mut poll = json!({ "question": question, "options": options, "choices": choices });
-            if let Some(lasts) = lasts {
-                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-                poll["ends_ms"] = json!((now + lasts).as_millis() as u64);
-            }
-            let (conversation, body) = (checked(conversation)?, Bytes::from(poll.to_string()));
-            if poll_rules(POLL.as_bytes(), &body).is_none() {
-                let whole = "a poll has a question, 1 to 100 options that say something, and at least one choice";
-                return Err(Failure::misuse(whole));
-            }
-            let send = Send { conversation, content_type: POLL.into(), body, client_id: own_key(), ..Send::default() };
-            let ask = |channel| async { MessagesClient::new(channel).send(api.request(send.clone())).await };
-            tell(output, api.call(ask).await?.seq)
-        }
         MessageVerb::Vote { conversation, seq, options, .. } => {
             let from_zero = |option: u32| option.checked_sub(1).ok_or_else(|| Failure::misuse("options count from 1"));
             let choices = options.into_iter().map(from_zero).collect::<Result<_, _>>()?;
@@ -102,11 +91,10 @@ async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
 }
 
 async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failure> {
-    let now_ms = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
     match verb {
         MessageVerb::Schedule { conversation, text, after, .. } => {
             let message = Some(Send { conversation: checked(conversation)?, text, ..Send::default() });
-            let request = ScheduleRequest { message, at_ms: now_ms() + after.as_millis() as u64 };
+            let request = ScheduleRequest { message, at_ms: from_now(after) };
             let schedule =
                 |channel| async { MessagesClient::new(channel).schedule(api.request(request.clone())).await };
             let id = api.change(schedule).await?.id;
@@ -153,6 +141,11 @@ async fn scheduled(api: &Api, conversation: &str) -> Result<Vec<ScheduledMessage
         }
         after = told.next;
     }
+}
+
+/// The time in ms that it is after this one.
+fn from_now(after: Duration) -> u64 {
+    (SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default() + after).as_millis() as u64
 }
 
 /// A conversation's id, if it is one.

@@ -45,10 +45,10 @@ fn request(verb: ConversationVerb) -> Option<SetViewRequest> {
 
 /// For programs.
 pub(crate) fn value(view: &ConversationView) -> Value {
-    let ConversationView { archived, favourite, muted, muted_until_ms, unread, draft } = view;
+    let ConversationView { archived, favourite, muted, muted_until_ms, unread, draft, saved } = view;
     json!({
         "archived": archived, "favourite": favourite, "muted": muted, "muted_until_ms": muted_until_ms,
-        "marked_unread": unread, "draft": draft,
+        "marked_unread": unread, "draft": draft, "saved": saved,
     })
 }
 

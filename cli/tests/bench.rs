@@ -75,6 +75,7 @@ fn every_scenario_runs_and_its_counts_are_right() {
     let fanout = bench(&cluster, "fanout --conversations 2 --devices 6 --devices-per-user 2 --stuck 1 --window 4");
     assert!(figure(&fanout, "sent_count") > 0.0);
     bench(&cluster, "fanout --devices 3 --rate 50 --size 3");
+    bench(&cluster, "fanout --devices 3 --offline 5 --receipts --typing --rate 20");
     let cursors = bench(&cluster, "cursors --devices 4 --window 8");
     assert!(figure(&cursors, "delivery_count") > 0.0);
     bench(&cluster, "connect --concurrency 2");

@@ -1,36 +1,74 @@
 //! What is deleted is gone: for readers at once, and from the disks of all brokers.
 
-use std::{fs, path::Path};
+mod retention;
+mod user;
 
-use serde_json::json;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
-use crate::support::brokers::{Brokers, eventually};
+use serde_json::{Value, json};
+
+use crate::support::{
+    Cluster,
+    brokers::{Brokers, eventually},
+};
 
 const SHARDS: u32 = 2;
+const BROKERS: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
 /// Nobody else writes these.
 const GONE: &str = "9174-gone-7361-5512";
 const EDITED: &str = "2604-edited-8123-7740";
+const VANISHES: &str = "7028-vanishes-5530-1846";
 const HELD: &str = "6650-held-1198-3407";
 const STAYS: &str = "3391-stays-4417-0926";
 
+/// All files below a folder.
+fn files(dir: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
+}
+
+fn has(file: &Path, text: &str) -> bool {
+    String::from_utf8_lossy(&fs::read(file).unwrap_or_default()).contains(text)
+}
+
 /// How many files of a folder have this text.
 fn files_with(dir: &Path, text: &str) -> usize {
-    let Ok(entries) = fs::read_dir(dir) else { return 0 };
-    let has = |path: &Path| {
-        let bytes = fs::read(path).unwrap_or_default();
-        bytes.windows(text.len()).any(|window| window == text.as_bytes())
-    };
-    let paths = entries.flatten().map(|entry| entry.path());
-    paths.map(|path| if path.is_dir() { files_with(&path, text) } else { usize::from(has(&path)) }).sum()
+    files(dir).iter().filter(|file| has(file, text)).count()
+}
+
+impl Brokers {
+    /// The JSON lines of a command that must succeed. Its words have no blanks.
+    fn says(&self, command: &str) -> Vec<Value> {
+        let words: Vec<_> = command.split(' ').chain(["--json"]).collect();
+        self.run(&words, b"").well().rows()
+    }
+
+    /// Waits until every broker has this text in some file, or none has.
+    fn until_on_disk(&self, text: &str, is_there: bool) {
+        let is_so = |broker: &&str| (files_with(&self.data_dir(broker), text) > 0) == is_there;
+        eventually(&format!("{text} is on the disks: {is_there}"), || BROKERS.iter().all(is_so).then_some(()));
+    }
+
+    /// Its export comes into another cluster, and out of that as it was.
+    fn can_be_moved(&self) {
+        let (exported, other) = (self.run(&["admin", "export"], b"").well().stdout, Cluster::start());
+        other.run(&["admin", "import", "-"], exported.as_bytes()).well();
+        assert_eq!(other.run(&["admin", "export"], b"").well().stdout, exported);
+        other.run(&["admin", "verify"], b"").well();
+    }
 }
 
 /// Deletions leave the disks within seconds.
 fn quick() -> Brokers {
     let cluster = Brokers::start(SHARDS);
-    for broker in ["broker-1", "broker-2", "broker-3"] {
+    for broker in BROKERS {
         cluster.node("stop", broker);
         cluster.configure(broker, "erase_after_ms", 0);
         cluster.configure(broker, "checkpoint_interval_ms", 300);
+        cluster.configure(broker, "expire_every_ms", 300);
     }
     cluster.run(&["cluster", "up"], b"").well();
     cluster
@@ -42,20 +80,20 @@ fn a_deleted_text_is_on_no_disk_unless_a_legal_hold_keeps_it() {
     let (tea, watched) = (cluster.group(&["bob"]), cluster.group(&["bob"]));
     let run = |args: &[&str]| cluster.run(&[args, &["--json"]].concat(), b"").well().rows();
     let sent = |conversation: &str, text: &str| run(&["send", conversation, text])[0]["seq"].to_string();
-    let on_disk =
-        |text: &str| ["broker-1", "broker-2", "broker-3"].map(|broker| files_with(&cluster.data_dir(broker), text));
+    let on_disk = |text: &str| BROKERS.map(|broker| files_with(&cluster.data_dir(broker), text));
     run(&["admin", "hold", &watched]);
     let (gone, held) = (sent(&tea, GONE), sent(&watched, HELD));
     sent(&tea, STAYS);
+    run(&["message", "send", &tea, VANISHES, "--vanish-after", "5s"]);
     run(&["message", "edit", &tea, &gone, EDITED]);
-    for text in [GONE, EDITED, HELD, STAYS] {
+    for text in [VANISHES, GONE, EDITED, HELD, STAYS] {
         eventually("every broker has it", || on_disk(text).iter().all(|&files| files > 0).then_some(()));
     }
     run(&["message", "delete", &tea, &gone]);
     run(&["message", "delete", &watched, &held]);
     let seen = run(&["history", &tea, "--kind", "message"]);
     assert_eq!((&seen[0]["deleted"], &seen[0]["body"], &seen[1]["body"]), (&json!(true), &json!(""), &json!(STAYS)));
-    for text in [GONE, EDITED] {
+    for text in [GONE, EDITED, VANISHES] {
         eventually("no broker has it any more", || (on_disk(text) == [0; 3]).then_some(()));
     }
     assert!(on_disk(STAYS).iter().all(|&files| files > 0));

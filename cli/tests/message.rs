@@ -112,3 +112,38 @@ fn messages_are_sent_later_and_vanish() {
     assert!(sent[0]["seq"].is_u64());
     eventually("it has vanished", || (texts() == [("later".to_owned(), false), (String::new(), true)]).then_some(()));
 }
+
+#[test]
+fn contents_threads_and_spaces_are_shown_in_words() {
+    let cluster = Cluster::start();
+    let run = |command: &str| cluster.run(&command.split(' ').collect::<Vec<_>>(), b"");
+    for (command, said) in [
+        ("conversation create --id tea --participant bob", "tea"),
+        ("message location tea -33.5 151 --live-for 1h", "3"),
+        ("message location tea -33.6 151 --live-for 1h --update 3", "4"),
+        ("message card tea Deploy? --button Yes=y --button Log=https://a.b/?c=d", "5"),
+        ("message press tea 5 y --user bob", "6"),
+        ("message contact tea Carol --phone 555", "7"),
+        ("message sticker tea cats/7 🐈", "8"),
+        ("message send tea hi,@bob --mention bob", "9"),
+        ("history tea --kind message", "location: -33.6, 151 · live until"),
+        ("history tea", "card: Deploy? · [Yes: y] · [Log: https://a.b/?c=d]  (replies: 1, 1 unread)"),
+        ("history tea --json", r#""entities":[{"kind":"mention","start":3,"length":4,"value":"bob"}]"#),
+        ("message thread tea 5 --read", "(to 5) pressed y"),
+        ("history tea", "(replies: 1)"),
+        ("message save tea 7", "set"),
+        ("message saved tea", "contact: Carol · 555"),
+        ("message receipts tea 9", "read by 0"),
+        ("conversation create --id green", "green"),
+        ("conversation space add tea green --name Green --open", "added"),
+        ("conversation show tea --user bob", "has green: Green"),
+        ("conversation space join tea green --user bob", "green"),
+        ("conversation remove green bob", "removed"),
+        ("conversation space remove tea green", "removed"),
+    ] {
+        let told = run(command).well().stdout;
+        assert!(told.contains(said), "{command}: {told}");
+    }
+    assert_eq!(run("conversation space join tea green --user bob").code, 3);
+    assert_eq!(run("message location tea 91 0").code, 2);
+}

@@ -139,7 +139,21 @@ impl Client {
 
     /// Joins the conversation that a link's token names, or asks to be let in.
     pub async fn join(&self, token: &str) -> Result<JoinResponse, ClientError> {
-        match self.call(Call::Join(v1::JoinRequest { token: token.into() }), Repeat::Harmless).await? {
+        self.enter(v1::JoinRequest { token: token.into(), ..v1::JoinRequest::default() }).await
+    }
+
+    /// Joins a conversation that is open to a space in which this user takes part.
+    pub async fn join_from_space(
+        &self,
+        space: &ConversationId,
+        conversation: &ConversationId,
+    ) -> Result<JoinResponse, ClientError> {
+        let (space, conversation) = (space.to_string(), conversation.to_string());
+        self.enter(v1::JoinRequest { token: String::new(), conversation, space }).await
+    }
+
+    async fn enter(&self, request: v1::JoinRequest) -> Result<JoinResponse, ClientError> {
+        match self.call(Call::Join(request), Repeat::Harmless).await? {
             response::Result::Joined(joined) => Ok(joined),
             _ => Err(other_answer()),
         }

@@ -17,7 +17,8 @@ use stentor_proto::{
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::{
-    Builder, ClientError, Connection, From, Identity, Incoming, Message, Sent, access,
+    Builder, ClientError, Connection, From, Identity, Incoming, Message, SendOptions, Sent, access,
+    relations::check_entities,
     shared::{Command, SendTicket, Shared},
 };
 
@@ -61,18 +62,20 @@ impl Client {
 
     /// As [`Client::send`], in answer to an earlier event of the conversation.
     pub async fn reply(&self, conversation: &ConversationId, to: Seq, message: Message) -> Result<Sent, ClientError> {
-        let send = v1::Send { reply_to: to.0, ..self.made(message) };
-        self.queue(conversation, send).await?.await
+        self.send_with(conversation, message, SendOptions { reply_to: Some(to), ..SendOptions::default() }).await
     }
 
-    /// As [`Client::send`]; the message is deleted for everybody so long after it was sent, 5 s to a year.
-    pub async fn send_vanishing(
+    /// As [`Client::send`], with entities, as a reply, or so that it vanishes.
+    pub async fn send_with(
         &self,
         conversation: &ConversationId,
         message: Message,
-        after: Duration,
+        options: SendOptions,
     ) -> Result<Sent, ClientError> {
-        let send = v1::Send { vanish_after_ms: access::ms(Some(after)), ..self.made(message) };
+        let SendOptions { reply_to, entities, vanish_after, vanish_from_read } = options;
+        check_entities(&entities, &message)?;
+        let (reply_to, vanish_after_ms) = (reply_to.map_or(0, |seq| seq.0), access::ms(vanish_after));
+        let send = v1::Send { reply_to, entities, vanish_after_ms, vanish_from_read, ..self.made(message) };
         self.queue(conversation, send).await?.await
     }
 

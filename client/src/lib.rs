@@ -33,6 +33,7 @@ mod access;
 mod builder;
 mod client;
 mod connection;
+pub mod content;
 mod cursors;
 mod dial;
 mod driver;
@@ -50,7 +51,7 @@ pub use client::{Client, SendHandle};
 pub use connection::Connection;
 pub use cursors::{Change, CursorStore, FileCursors, Identity, MemoryCursors, StoreError};
 pub use error::ClientError;
-pub use message::{About, Event, From, Hidden, Incoming, Message, Related, Sent, Signal, Text};
+pub use message::{About, Event, From, Hidden, Incoming, Message, Related, SendOptions, Sent, Signal, Text};
 pub use own::View;
 pub use requests::{Create, Created, History, HistoryPage, Item, ParticipantChanged, SendState, Status};
 pub use stentor_engine::session::client::{Backoff, Full};
@@ -59,10 +60,10 @@ pub use stentor_proto::{
     reason::Reason,
     v1::{
         AccessChange, Applicant, Ban, Conversation, ConversationKind, ConversationView, CreateLinkResponse, Details,
-        EventKind, ExplainResponse, Explanation, HiddenReason, JoinLink, JoinResponse, ListApplicantsResponse,
-        ListBansResponse, ListBlockedResponse, ListParticipantsResponse, ListResponse, Participant, Permission,
-        Permissions, PollResult, PresenceState, Profile, Reaction, ReceivedPosition, Refusal, Restriction, Role,
-        ScheduledMessage, UserPresence, UserProfile,
+        EntityKind, EventKind, ExplainResponse, Explanation, HiddenReason, JoinLink, JoinResponse,
+        ListApplicantsResponse, ListBansResponse, ListBlockedResponse, ListParticipantsResponse, ListResponse,
+        Participant, Permission, Permissions, PollResult, PresenceState, Profile, Reaction, ReceiptCount,
+        ReceivedPosition, Refusal, Restriction, Role, ScheduledMessage, TextEntity, UserPresence, UserProfile,
     },
 };
 pub use stentor_transport::{Host, tls::ClientTls};

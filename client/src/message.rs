@@ -1,6 +1,6 @@
 //! What an application sends and what it gets. Must never lose a byte of a body: bodies are bytes, not text.
 
-use std::{fmt, ops::Deref};
+use std::{fmt, ops::Deref, time::Duration};
 
 use bytes::Bytes;
 use stentor_proto::{
@@ -9,7 +9,7 @@ use stentor_proto::{
     record,
     v1::{
         self, AccessChange, ConversationKind, ConversationView, Details, EventKind, HiddenReason, PollResult, Reaction,
-        ReceivedPosition, Refusal, Relation, Role, UserPresence,
+        ReceivedPosition, Refusal, Relation, Role, TextEntity, UserPresence,
     },
 };
 
@@ -79,6 +79,19 @@ impl Message {
             ..Default::default()
         }
     }
+}
+
+/// What a message can have besides its content.
+#[derive(Debug, Clone, Default)]
+pub struct SendOptions {
+    /// The event that it answers.
+    pub reply_to: Option<Seq>,
+    /// Marked parts of its text: mentions, links, code.
+    pub entities: Vec<TextEntity>,
+    /// It is deleted for everybody after this time, 5 s to a year; `None`: as the conversation says.
+    pub vanish_after: Option<Duration>,
+    /// That time counts from when another participant has read it.
+    pub vanish_from_read: bool,
 }
 
 /// A send that became an event.
@@ -176,6 +189,10 @@ pub struct Event {
     pub deleted: bool,
     /// Its content is deleted then, by the cluster's own time.
     pub vanishes: Option<StampMs>,
+    /// It vanishes earlier, so long after it was first read; [`About::Opened`] tells when.
+    pub vanishes_after_read: Option<Duration>,
+    /// Marked parts of its text.
+    pub entities: Vec<TextEntity>,
     /// In history: what later events say of it, if anything.
     pub related: Option<Box<Related>>,
 }
@@ -190,6 +207,8 @@ pub struct Related {
     pub reactions: Vec<Reaction>,
     /// How many messages answer it.
     pub replies: u32,
+    /// How many of them this user has not read; see [`crate::Client::read_thread`].
+    pub unread_replies: u32,
     /// Whether it is pinned.
     pub pinned: bool,
     /// The votes, if it is a poll that has some, or has ended.
@@ -218,6 +237,15 @@ pub enum About {
     Vote(Seq, Box<[u32]>),
     /// The poll has ended.
     PollEnd(Seq),
+    /// Messages were read for the first time, and vanish therefore.
+    Opened {
+        /// The first one.
+        from: Seq,
+        /// The last one.
+        to: Seq,
+        /// When they vanish.
+        vanish: StampMs,
+    },
     /// What has changed of the conversation's title and the like.
     Details(Box<Details>),
     /// What has changed of who may do what, and who has asked to join. [`Event::subject`] is the user whom it concerns.
@@ -239,6 +267,9 @@ impl About {
             Relation::Unpinned => Some(Self::Unpin(seq)),
             Relation::Voted => Some(Self::Vote(seq, header.choices.as_slice().into())),
             Relation::PollEnded => Some(Self::PollEnd(seq)),
+            Relation::Opened => {
+                Some(Self::Opened { from: Seq(header.from_seq), to: seq, vanish: StampMs(header.vanishes_ms) })
+            }
             Relation::Details => {
                 Details::decode(event.body.clone()).ok().map(|details| Self::Details(Box::new(details)))
             }
@@ -287,7 +318,9 @@ impl std::convert::From<record::Event> for Event {
             epoch: Epoch(header.epoch),
             about,
             deleted: header.erased,
-            vanishes: Some(StampMs(header.vanishes_ms)).filter(|at| at.0 > 0),
+            vanishes: Some(StampMs(header.vanishes_ms)).filter(|at| at.0 > 0 && is_said),
+            vanishes_after_read: Some(header.vanish_after_read_ms).filter(|&ms| ms > 0).map(Duration::from_millis),
+            entities: header.entities,
             related: None,
         }
     }

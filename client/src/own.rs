@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use stentor_proto::{
-    ids::{ConversationId, UserId},
+    ids::{ConversationId, Seq, UserId},
     v1::{self, ListBlockedResponse, Profile, UserProfile, request::Call, response},
 };
 
@@ -32,6 +32,10 @@ pub struct View {
     pub unread: Option<bool>,
     /// What he has begun to write, 4 KiB at most; an empty text removes it.
     pub draft: Option<String>,
+    /// A message that he saves, one of 500 at most.
+    pub save: Option<Seq>,
+    /// One that he saves no more.
+    pub unsave: Option<Seq>,
 }
 
 impl Client {
@@ -76,6 +80,8 @@ impl Client {
             mute_for_ms: access::ms(view.mute_lasts),
             unread: view.unread,
             draft: view.draft,
+            save: view.save.map_or(0, |seq| seq.0),
+            unsave: view.unsave.map_or(0, |seq| seq.0),
         });
         let is_marked = view.unread == Some(true);
         match self.call(call, Repeat::Harmless).await? {

@@ -1,15 +1,21 @@
 //! What an application does about earlier messages, and about a conversation as a whole. Each may be repeated without being done
 //! twice.
 
+use stentor_engine::conversation::entities;
 use stentor_proto::{
     ids::{ConversationId, Seq, Version},
-    v1::{self, Details, request::Call, response},
+    v1::{self, Details, ReceiptCount, TextEntity, request::Call, response},
 };
 
 use crate::{
     Client, ClientError, Message, ParticipantChanged,
     requests::{Repeat, other_answer},
 };
+
+/// Too many would not fit into a frame.
+pub(crate) fn check_entities(marked: &[TextEntity], message: &Message) -> Result<(), ClientError> {
+    entities::check(marked, &message.body).map_err(|reason| ClientError::Refused(reason.refusal()))
+}
 
 impl Client {
     /// Adds this user's reaction to an event, an emoji for example. The event that tells it; `None`: nothing has changed, here
@@ -52,7 +58,20 @@ impl Client {
         seq: Seq,
         message: Message,
     ) -> Result<Option<Seq>, ClientError> {
+        self.edit_with(conversation, seq, message, Vec::new()).await
+    }
+
+    /// As [`Client::edit`], with the entities of the new text.
+    pub async fn edit_with(
+        &self,
+        conversation: &ConversationId,
+        seq: Seq,
+        message: Message,
+        entities: Vec<TextEntity>,
+    ) -> Result<Option<Seq>, ClientError> {
+        check_entities(&entities, &message)?;
         self.relate(Call::Edit(v1::EditRequest {
+            entities,
             conversation: conversation.as_str().into(),
             seq: seq.0,
             content_type: message.content_type,
@@ -96,6 +115,30 @@ impl Client {
     pub async fn end_poll(&self, conversation: &ConversationId, poll: Seq) -> Result<Option<Seq>, ClientError> {
         let (conversation, client_id) = (conversation.as_str().into(), self.own_key("end-poll"));
         self.relate(Call::EndPoll(v1::EndPollRequest { conversation, seq: poll.0, client_id })).await
+    }
+
+    /// This user has read the replies to an event up to this one; without one, all.
+    pub async fn read_thread(
+        &self,
+        conversation: &ConversationId,
+        of: Seq,
+        upto: Option<Seq>,
+    ) -> Result<(), ClientError> {
+        let (conversation, upto_seq) = (conversation.as_str().into(), upto.map_or(0, |seq| seq.0));
+        let call = Call::ReadThread(v1::ReadThreadRequest { conversation, seq: of.0, upto_seq });
+        match self.call(call, Repeat::Harmless).await? {
+            response::Result::ThreadRead(_) => Ok(()),
+            _ => Err(other_answer()),
+        }
+    }
+
+    /// How many participants have received and read each of up to 100 events.
+    pub async fn receipts(&self, conversation: &ConversationId, of: &[Seq]) -> Result<Vec<ReceiptCount>, ClientError> {
+        let (conversation, seqs) = (conversation.as_str().into(), of.iter().map(|seq| seq.0).collect());
+        match self.call(Call::CountReceipts(v1::CountReceiptsRequest { conversation, seqs }), Repeat::Read).await? {
+            response::Result::Receipts(told) => Ok(told.counts),
+            _ => Err(other_answer()),
+        }
     }
 
     async fn relate(&self, call: Call) -> Result<Option<Seq>, ClientError> {

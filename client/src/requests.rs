@@ -189,6 +189,28 @@ pub(crate) enum Repeat {
 impl Client {
     /// Reads history. Every event is verified, and the page is dense.
     pub async fn history(&self, conversation: &ConversationId, which: History) -> Result<HistoryPage, ClientError> {
+        self.read_page(conversation, 0, which).await
+    }
+
+    /// A page of the replies to an event, 100 at most.
+    pub async fn thread(
+        &self,
+        conversation: &ConversationId,
+        of: Seq,
+        which: History,
+    ) -> Result<HistoryPage, ClientError> {
+        if of == Seq(0) {
+            return Err(ClientError::Refused(crate::Reason::UnknownEvent.refusal()));
+        }
+        self.read_page(conversation, of.0, which).await
+    }
+
+    async fn read_page(
+        &self,
+        conversation: &ConversationId,
+        thread: u64,
+        which: History,
+    ) -> Result<HistoryPage, ClientError> {
         let call = Call::History(v1::HistoryRequest {
             conversation: conversation.as_str().into(),
             after_seq: which.after_seq.map(|s| s.0),
@@ -198,9 +220,10 @@ impl Client {
             at_least_seq: which.at_least_seq.0,
             with_deleted: true,
             held: false,
+            thread,
         });
         match self.call(call, Repeat::Read).await? {
-            response::Result::History(page) => self.page(conversation, which.after_seq, page),
+            response::Result::History(page) => self.page(conversation, which.after_seq, thread == 0, page),
             _ => Err(other_answer()),
         }
     }
@@ -209,6 +232,7 @@ impl Client {
         &self,
         conversation: &ConversationId,
         after: Option<Seq>,
+        is_dense: bool,
         page: v1::HistoryResponse,
     ) -> Result<HistoryPage, ClientError> {
         let app = self.shared.identity.get().map_or("", |identity| identity.app.as_str());
@@ -224,7 +248,10 @@ impl Client {
                 Some(item::Item::Hidden(hidden)) => (hidden.from, hidden.to, Item::Hidden(hidden.into())),
                 None => return Err(ClientError::Damaged("an item without content".into())),
             };
-            if expected.is_some_and(|expected| expected != from) || from > to || to == u64::MAX {
+            if expected.is_some_and(|expected| from < expected || is_dense && from > expected)
+                || from > to
+                || to == u64::MAX
+            {
                 return Err(ClientError::Damaged(format!("seq {from} does not follow")));
             }
             expected = Some(to + 1);
@@ -238,10 +265,11 @@ impl Client {
             if !about.edit.is_empty() {
                 let edit = record::decode(&about.edit, key_crc).map_err(|e| ClientError::Damaged(e.to_string()))?;
                 let edit = Event::from(edit);
-                (event.body, event.content_type) = (edit.body, edit.content_type);
+                (event.body, event.content_type, event.entities) = (edit.body, edit.content_type, edit.entities);
             }
-            let v1::Related { edited_seq, reactions, replies, pinned, poll, .. } = about;
-            event.related = Some(Box::new(Related { edited: edited_seq > 0, reactions, replies, pinned, poll }));
+            let v1::Related { edited_seq, reactions, replies, unread_replies, pinned, poll, .. } = about;
+            event.related =
+                Some(Box::new(Related { edited: edited_seq > 0, reactions, replies, unread_replies, pinned, poll }));
         }
         Ok(HistoryPage { items, head: Seq(page.head), more: page.more })
     }

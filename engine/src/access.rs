@@ -120,6 +120,29 @@ impl View {
         self.conversation.related
     }
 
+    /// Whether some message mentions somebody.
+    pub fn has_mentions(&self) -> bool {
+        self.conversation.mentions
+    }
+
+    /// When the conversation was created.
+    pub fn created_ms(&self) -> u64 {
+        self.conversation.created_ms
+    }
+
+    /// How many take part.
+    pub fn participants(&self) -> u32 {
+        self.conversation.participants
+    }
+
+    /// The stretches of events behind `after` that the reader gets, both ends included.
+    pub fn visible(&self, after: Seq) -> impl DoubleEndedIterator<Item = (Seq, Seq)> + use<> {
+        self.segments(after, self.head()).into_iter().filter_map(|segment| match segment {
+            Segment::Visible { from, to } => Some((from, to)),
+            Segment::Hidden { .. } => None,
+        })
+    }
+
     /// Whether some event has lost its content.
     pub fn has_erased(&self) -> bool {
         self.conversation.erased

@@ -9,7 +9,10 @@
 
 use std::{cmp::Ordering, fmt};
 
-use stentor_proto::ids::{Seq, ShardId, Slot};
+use stentor_proto::{
+    ids::{Seq, ShardId, Slot},
+    internal::RowName,
+};
 
 /// Not a slot: rows that belong to a replica and not to its conversations. Slots end at 16,384.
 pub const SHARD_AREA: u16 = 0x8000;
@@ -68,6 +71,12 @@ pub enum Kind {
     Applicant = 0x11,
     /// `DueRow`; sub key: u64 time, u64 number. The keys are always in memory.
     Due = 0x12,
+    /// `MentionsRow`; sub key: user, or nothing for mentions of everybody.
+    Mentions = 0x13,
+    /// `UnopenedRow`; no sub key.
+    Unopened = 0x14,
+    /// `TallyRow`; no sub key.
+    Tally = 0x15,
     /// `UserRow`; no sub key.
     User = 0x21,
     /// `DeviceRow`; sub key: device.
@@ -94,6 +103,8 @@ pub enum Kind {
     Placement = 0x44,
     /// `RevokedRow`; no sub key.
     Revoked = 0x45,
+    /// `RetentionRow`; sub key: app.
+    Retention = 0x46,
     /// `AppliedRow` in the shard area.
     Applied = 0x61,
     /// `ScrubRow` in the shard area.
@@ -123,6 +134,9 @@ impl Kind {
             Links,
             Applicant,
             Due,
+            Mentions,
+            Unopened,
+            Tally,
             User,
             Device,
             UserConversation,
@@ -136,6 +150,7 @@ impl Kind {
             Broker,
             Placement,
             Revoked,
+            Retention,
             Applied,
             Scrub,
         ]
@@ -234,6 +249,26 @@ impl Entity {
         self.key(Kind::Due, &[&at_ms.to_be_bytes(), &no.to_be_bytes()])
     }
 
+    /// Which messages mention a user; without a name, everybody.
+    pub fn mentions(&self, user: &str) -> RowKey {
+        self.key(Kind::Mentions, &[user.as_bytes()])
+    }
+
+    /// Which messages vanish once they are read.
+    pub fn unopened(&self) -> RowKey {
+        self.key(Kind::Unopened, &[])
+    }
+
+    /// The counted receipts of a large conversation.
+    pub fn tally(&self) -> RowKey {
+        self.key(Kind::Tally, &[])
+    }
+
+    /// The row that a command names; `None`: there is no such kind.
+    pub fn named(&self, name: &RowName) -> Option<RowKey> {
+        Some(self.key(Kind::from_byte(name.kind.try_into().ok()?)?, &[&name.sub]))
+    }
+
     /// The legal hold of a conversation.
     pub fn hold(&self) -> RowKey {
         self.key(Kind::Hold, &[])
@@ -301,6 +336,12 @@ impl RowKey {
     /// The key's bytes.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
+    }
+
+    /// As a command of its entity names it.
+    pub fn name(&self) -> RowName {
+        let name = |parts: Parts<'_>| RowName { kind: parts.kind as u32, sub: parts.sub.to_vec().into() };
+        Parts::of(&self.0).map(name).unwrap_or_default()
     }
 
     /// Which row it is, read from the bytes alone.

@@ -273,8 +273,6 @@ pub const RECEIPTS: usize = 100_000;
 pub const RECEIPT_GATHER_MS: u64 = 50;
 /// A conversation hears of positions from one node once in so long, in ms.
 pub const RECEIPT_EVERY_MS: u64 = 1_000;
-/// One that has too many participants is left alone for so long, in ms.
-pub const RECEIPT_SILENCE_MS: u64 = 10 * 60 * 1_000;
 /// Conversations that one node tells at once: what waits behind them gets newer meanwhile.
 pub const RECEIPTS_IN_FLIGHT: usize = 256;
 /// How long one may take to hear it, in ms: less than most elections, since there is always a next time.

@@ -146,6 +146,7 @@ operations! {
     Receive
     SetView UpdateProfile Block BlockTold Blocked
     SetPermissions Restrict ChangeLink Join
+    ReadThread Forget ForgetUser PutRetention
 }
 
 /// Checks whose state a command changes, then the command itself.

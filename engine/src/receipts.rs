@@ -34,8 +34,6 @@ struct Waiting {
     positions: BTreeMap<UserId, (Seq, Seq)>,
     /// Who found no room in the last command, and comes first in the next one.
     first: Option<UserId>,
-    /// It wants to hear nothing before.
-    silent_until_ms: u64,
 }
 
 impl Waiting {
@@ -67,9 +65,8 @@ impl Receipts {
                 new.insert(Waiting::default())
             }
         };
-        if waiting.silent_until_ms > now_ms {
-            return;
-        }
+        // Large conversations leave half of the room to small ones.
+        let is_full = is_full || waiting.positions.len() >= POSITIONS && self.positions >= limits::RECEIPTS / 2;
         match waiting.positions.get_mut(user.as_str()) {
             Some(known) => *known = (known.0.max(delivered), known.1.max(read)),
             None if is_full => {}
@@ -85,10 +82,6 @@ impl Receipts {
         while self.due.first().is_some_and(|(due_ms, _)| *due_ms <= now_ms) {
             let (_, key) = self.due.pop_first()?;
             let Some(waiting) = self.conversations.get_mut(&key) else { continue };
-            if waiting.silent_until_ms > now_ms {
-                self.due.insert((waiting.silent_until_ms, key));
-                continue;
-            }
             let positions = waiting.take();
             if positions.is_empty() {
                 self.conversations.remove(&key);
@@ -104,13 +97,6 @@ impl Receipts {
     /// When [`Self::next`] has something to do.
     pub fn due_ms(&self) -> Option<u64> {
         self.due.first().map(|(due_ms, _)| *due_ms)
-    }
-
-    /// A conversation has too many participants to hear of it: it is left alone for a while.
-    pub fn too_large(&mut self, key: &Key, now_ms: u64) {
-        let Some(waiting) = self.conversations.get_mut(key) else { return };
-        self.positions -= waiting.positions.len();
-        *waiting = Waiting { silent_until_ms: now_ms + limits::RECEIPT_SILENCE_MS, ..Waiting::default() };
     }
 }
 
@@ -168,20 +154,12 @@ mod tests {
     }
 
     #[test]
-    fn a_large_conversation_is_left_alone_for_a_while() {
+    fn a_large_conversation_leaves_room_for_others() {
         let mut receipts = Receipts::default();
-        moved(&mut receipts, 1, "bob", 3, 0, 0);
-        assert!(told(&mut receipts, GATHER).is_some());
-        moved(&mut receipts, 1, "ann", 3, 0, GATHER);
-        receipts.too_large(&tea(1), GATHER + 5);
-        moved(&mut receipts, 1, "bob", 4, 0, 2 * EVERY);
-        moved(&mut receipts, 2, "bob", 4, 0, 2 * EVERY);
-        assert_eq!(told(&mut receipts, 3 * EVERY), Some(vec![("bob".into(), 4, 0)]), "another one");
-        assert_eq!(told(&mut receipts, 5 * EVERY), None);
-        let later = GATHER + 5 + limits::RECEIPT_SILENCE_MS;
-        assert_eq!((receipts.due_ms(), told(&mut receipts, later), receipts.positions), (Some(later), None, 0));
-        moved(&mut receipts, 1, "bob", 5, 0, later);
-        assert!(told(&mut receipts, later + GATHER).is_some());
+        (0..limits::RECEIPTS).for_each(|n| moved(&mut receipts, 1, &format!("u{n}"), 3, 0, 0));
+        moved(&mut receipts, 2, "bob", 4, 0, 0);
+        assert_eq!(told(&mut receipts, GATHER).map(|told| told.len()), Some(POSITIONS));
+        assert_eq!(told(&mut receipts, GATHER), Some(vec![("bob".into(), 4, 0)]));
     }
 
     #[test]

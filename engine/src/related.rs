@@ -34,3 +34,9 @@ pub fn poll(related: &RelatedRow, reader: &str) -> Option<PollResult> {
     result.voters = voters.len() as u32;
     (ended || result.voters > 0).then_some(result)
 }
+
+/// The replies to an event that a reader has not read.
+pub fn unread_replies<'r>(related: &'r RelatedRow, reader: &str) -> &'r [u64] {
+    let read = related.readers.iter().find(|known| known.user == reader.as_bytes()).map_or(0, |known| known.seq);
+    &related.replies[related.replies.partition_point(|&seq| seq <= read)..]
+}

@@ -92,6 +92,9 @@ row_enum! {
     Links(LinksRow as internal::LinksRow) = Links,
     Applicant(ApplicantRow as internal::ApplicantRow) = Applicant,
     Due(DueRow as Box<internal::DueRow>) = Due,
+    Mentions(MentionsRow as internal::MentionsRow) = Mentions,
+    Unopened(UnopenedRow as internal::UnopenedRow) = Unopened,
+    Tally(TallyRow as internal::TallyRow) = Tally,
     User(UserRow as internal::UserRow) = User,
     Device(DeviceRow as Box<internal::DeviceRow>) = Device,
     UserConversation(UserConversationRow as internal::UserConversationRow) = UserConversation,
@@ -104,6 +107,7 @@ row_enum! {
     Broker(BrokerRow as Box<internal::BrokerRow>) = Broker,
     Placement(PlacementRow as internal::PlacementRow) = Placement,
     Revoked(RevokedRow as internal::RevokedRow) = Revoked,
+    Retention(RetentionRow as internal::RetentionRow) = Retention,
     Applied(AppliedRow as Box<internal::AppliedRow>) = Applied,
     Scrub(ScrubRow as internal::ScrubRow) = Scrub,
 }
@@ -165,7 +169,11 @@ impl Row {
             Self::Ban(row) => small(&[row.until_ms]),
             Self::Links(row) => row.links.iter().all(|link| small(&[link.ends_ms])),
             Self::Gaps(row) => stays(&row.gaps),
-            Self::Erased(row) => stays(&row.parts),
+            Self::Erased(row) => stays(&row.parts) && stays(&row.senders) && stays(&row.subjects),
+            Self::Unopened(row) => row
+                .parts
+                .iter()
+                .all(|part| part.from <= part.to && small(&[part.to]) && (part.reply_to == 0 || part.from == part.to)),
             Self::Due(row) => stays(&row.vanish),
             Self::Related(row) => small(&row.edits),
             Self::SendState(row) => {
@@ -226,6 +234,10 @@ pub trait Rows {
     fn remove(&mut self, key: &RowKey);
     /// Appends an event record. `seq` is the one after the last appended of this conversation.
     fn append_event(&mut self, conversation: &Entity, seq: Seq, record: &[u8]);
+    /// Removes the events before `first`, which are `count`.
+    fn expire_events(&mut self, conversation: &Entity, first: Seq, count: u64);
+    /// What this entity has lost must leave the files soon, too.
+    fn scrub(&mut self, _: &Entity) {}
 }
 
 /// Rows in a map: tests, models and the simulation's twin. Everything is always loaded.
@@ -256,6 +268,10 @@ impl Rows for MemoryRows {
 
     fn append_event(&mut self, conversation: &Entity, seq: Seq, record: &[u8]) {
         self.events.insert((conversation.clone(), seq), record.to_vec());
+    }
+
+    fn expire_events(&mut self, conversation: &Entity, first: Seq, _: u64) {
+        self.events.retain(|(of, seq), _| of != conversation || *seq >= first);
     }
 }
 

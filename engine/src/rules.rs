@@ -124,7 +124,7 @@ const FIRST: Rules = Rules {
 const FOURTH: Rules = Rules { stays_make_room: true, devices: 512, ..FIRST };
 
 /// The first level at which users who have much are told to be crowded.
-pub(crate) const ROOM: ApplyLevel = ApplyLevel(4);
+pub const ROOM: ApplyLevel = ApplyLevel(4);
 
 impl Rules {
     /// What holds at a level.

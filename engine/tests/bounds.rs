@@ -311,7 +311,7 @@ fn membership_goes_to_the_outbox_and_leaves_it_when_done() {
     let role = conversation::default_role(ConversationKind::Channel);
     assert_eq!(role, Role::Reader);
     assert_eq!(refused(shard.apply(&send(Send { actor: Some(actor("bob")), ..text("x") }))), Reason::PermissionDenied);
-    assert_eq!(refused(shard.apply(&command::expire(&app(), &id("general"), 5))), Reason::NotBuilt);
+    assert_eq!(refused(shard.apply(&command::expire(&app(), &id("general"), Seq(0), Vec::new()))), Reason::NotBuilt);
 }
 
 #[test]

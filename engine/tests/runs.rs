@@ -225,7 +225,8 @@ fn a_reply_names_an_event_that_is_there_or_comes_before_it_in_the_run() {
     let about: Vec<_> = rows.events.values().map(|event| record::header(event).unwrap()).collect();
     let about: Vec<_> = about.iter().map(|header| (header.relation(), header.about_seq)).collect();
     assert_eq!(about, [(Relation::Unspecified, 0), (Relation::Reply, 1), (Relation::Reply, 2)]);
-    let counted = |row: &Row| if let Row::Related(row) = row { Some((row.replies, row.replied_seq)) } else { None };
+    let counted =
+        |row: &Row| if let Row::Related(row) = row { Some((row.replies.len(), *row.replies.last()?)) } else { None };
     assert_eq!(rows.rows.values().filter_map(counted).collect::<Vec<_>>(), [(1, 2), (1, 3)]);
     // A repeat may come from somebody who has not heard yet that the cluster knows replies.
     let plain = command::send_run(&app(), &id(), run.clone(), ApplyLevel(3));

@@ -202,7 +202,7 @@ fn commands() -> Vec<Vec<u8>> {
         command::change_role(&app, &conversation, actor(), &bob, v1::Role::Owner),
         command::remove(&app, &conversation, actor(), &bob),
         command::add(&app, &conversation, actor(), &bob, v1::Role::Writer),
-        command::expire(&app, &conversation, 1),
+        command::expire(&app, &conversation, 2.into(), Vec::new()),
         command::open_session(&app, &ann, &device, b"0123456789abcdef"),
         command::remove_device(&app, &ann, &device, &[]),
         command::forget_conversation(&app, &ann, &conversation, &[device.clone()]),

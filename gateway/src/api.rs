@@ -118,6 +118,7 @@ impl Cluster for Api {
             Reply::Presence(last) => Ok(lookup_done::Result::Presence(last)),
             Reply::Access(told) => Ok(lookup_done::Result::Access(told)),
             Reply::Scheduled(messages) => Ok(lookup_done::Result::Scheduled(messages)),
+            Reply::Receipts(counts) => Ok(lookup_done::Result::Receipts(counts)),
             Reply::Profiles(profiles) => Ok(lookup_done::Result::Profiles(profiles)),
             Reply::Blocked(page) => Ok(lookup_done::Result::Blocked(page)),
             _ => unexpected(),

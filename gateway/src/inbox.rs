@@ -93,6 +93,7 @@ pub(crate) enum Reply {
     Presence(internal::LastPresenceDone),
     Access(internal::AccessTold),
     Scheduled(v1::ListScheduledResponse),
+    Receipts(v1::CountReceiptsResponse),
     Profiles(v1::GetProfilesResponse),
     Blocked(v1::ListBlockedResponse),
 }

@@ -265,6 +265,9 @@ impl Shard {
                     lookup_done::Result::Presence(last) => Ok(Reply::Presence(last)),
                     lookup_done::Result::Access(told) => Ok(Reply::Access(told)),
                     lookup_done::Result::Scheduled(messages) => Ok(Reply::Scheduled(messages)),
+                    lookup_done::Result::Receipts(counts) => Ok(Reply::Receipts(counts)),
+                    // Only brokers ask for them.
+                    lookup_done::Result::Traces(_) => Err(No::Refused(Reason::Internal.refusal())),
                     lookup_done::Result::Profiles(profiles) => Ok(Reply::Profiles(profiles)),
                     lookup_done::Result::Blocked(page) => Ok(Reply::Blocked(page)),
                     lookup_done::Result::NotLeader(not_leader) => Err(No::Leader(not_leader)),

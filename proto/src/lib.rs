@@ -5,6 +5,7 @@
 
 pub mod bundle;
 mod content;
+mod erasure;
 pub mod frame;
 pub mod ids;
 pub mod reason;

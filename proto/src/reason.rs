@@ -83,6 +83,9 @@ reasons! {
     CursorBeyondHead = 42, "CURSOR_BEYOND_HEAD", false, "a cursor cannot pass the last event";
     BehindRetention = 43, "BEHIND_RETENTION", false, "what was asked for has expired";
     TooManyScheduled = 44, "TOO_MANY_SCHEDULED", false, "too many messages of the conversation wait to be sent";
+    BadEntity = 45, "BAD_ENTITY", false, "an entity lies outside of the text or has a wrong value, or there are too many";
+    TooManyReplies = 46, "TOO_MANY_REPLIES", false, "the event has too many replies";
+    LegalHold = 47, "LEGAL_HOLD", false, "a legal hold keeps the conversation as it is";
     SessionSuperseded = 50, "SESSION_SUPERSEDED", false, "a newer session of this device took over";
     UnknownDevice = 51, "UNKNOWN_DEVICE", false, "there is no such device";
     TooManyDevices = 52, "TOO_MANY_DEVICES", false, "the user has too many devices";
@@ -114,6 +117,7 @@ reasons! {
     TooManyLinks = 95, "TOO_MANY_LINKS", false, "the conversation has too many links";
     BadProfile = 100, "BAD_PROFILE", false, "the profile, or a name, picture or field of it, is too long or has characters that it cannot have";
     TooManyBlocks = 101, "TOO_MANY_BLOCKS", false, "the user blocks too many others";
+    TooManySaved = 102, "TOO_MANY_SAVED", false, "the user has saved too many messages of the conversation";
 }
 
 impl Reason {

@@ -11,11 +11,11 @@ use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
 use thiserror::Error;
 
-use crate::v1::EventHeader;
+use crate::v1::{AccessChange, EventHeader, Relation};
 
 /// Bytes before the header.
 pub const PREFIX_BYTES: usize = 20;
-/// No header is longer: ids and a content type, all bounded.
+/// No header is longer: ids, a content type and entities, all bounded.
 pub const MAX_HEADER_BYTES: usize = 4 * 1024;
 /// No body is longer, whatever the configured limit.
 pub const MAX_BODY_BYTES: usize = 1024 * 1024;
@@ -128,10 +128,38 @@ impl EventHeader {
 pub fn without_content(record: &[u8]) -> Result<Vec<u8>, BadRecord> {
     let mut header = header(record)?;
     (header.content_type, header.reaction) = (Bytes::new(), Bytes::new());
-    header.erased = true;
-    let mut key_crc = record.get(12..16).ok_or(BadRecord::Truncated)?;
+    (header.entities, header.choices, header.erased) = (Vec::new(), Vec::new(), true);
+    again(record, &header, &[])
+}
+
+/// The same event without its sender, or without the user of whom it tells. Again, it changes nothing.
+///
+/// # Errors
+/// The bytes are no record.
+pub fn without_names(record: &[u8], sender: bool, subject: bool) -> Result<Vec<u8>, BadRecord> {
+    let Event { mut header, mut body } = decode(&Bytes::copy_from_slice(record), key_crc_of(record)?)?;
+    if sender {
+        (header.sender, header.device, header.client_id, header.send_no) = Default::default();
+    }
+    if subject {
+        header.subject.clear();
+    }
+    if subject && header.relation() == Relation::Link {
+        let mut told = AccessChange::decode(body).unwrap_or_default();
+        told.link.iter_mut().for_each(|link| link.created_by.clear());
+        body = told.encode_to_vec().into();
+    }
+    again(record, &header, &body)
+}
+
+fn key_crc_of(record: &[u8]) -> Result<u32, BadRecord> {
+    Ok(record.get(12..16).ok_or(BadRecord::Truncated)?.get_u32_le())
+}
+
+/// Another record in the place of this one.
+fn again(record: &[u8], header: &EventHeader, body: &[u8]) -> Result<Vec<u8>, BadRecord> {
     let mut out = Vec::with_capacity(record.len());
-    encode(&header, &[], key_crc.get_u32_le(), 0, &mut out);
+    encode(header, body, key_crc_of(record)?, crc32fast::hash(body), &mut out);
     Ok(out)
 }
 

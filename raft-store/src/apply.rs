@@ -252,7 +252,7 @@ impl ApplyThread {
         let progress = &mut state.progress;
         progress.applied = Some(run.log_id);
         progress.chain = apply::chain(progress.chain, &run.bundle);
-        progress.events += appended;
+        progress.events = progress.events.saturating_add_signed(appended);
         drop(state);
         self.finish(core, run.log_id, ENTRY_BYTES + run.bundle.len() as u64, run.out, run.asked);
         Step::Done

@@ -144,6 +144,16 @@ impl EventRun {
         Ok(changed)
     }
 
+    /// The same without the records before `first`.
+    pub(crate) fn since(&self, first: u64) -> Self {
+        let mut left = Self::new(first);
+        for (from, next) in self.stretches().filter(|&(_, next)| next > first) {
+            left.skip_to(from.max(first));
+            (left.next()..next).filter_map(|seq| self.record(seq)).for_each(|record| left.push(record));
+        }
+        left
+    }
+
     /// The record of a seq.
     pub(crate) fn record(&self, seq: u64) -> Option<&[u8]> {
         if seq >= self.last.first {

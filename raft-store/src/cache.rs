@@ -34,6 +34,10 @@ pub(crate) struct Layer {
     pub(crate) order: BTreeSet<RowKey>,
     /// Events by conversation.
     pub(crate) events: Map<Entity, EventRun>,
+    /// Conversations whose oldest events have expired, with the first seq that stays.
+    pub(crate) expired: BTreeMap<Entity, Seq>,
+    /// Slots, as keys begin with them, that have lost something which must leave the files.
+    pub(crate) scrubbed: BTreeSet<[u8; 2]>,
     /// Roughly what all of it costs in memory.
     pub(crate) bytes: usize,
 }
@@ -65,6 +69,8 @@ impl Layer {
     fn settle_on(&mut self, mut below: Self) {
         std::mem::swap(self, &mut below);
         let above = below;
+        self.expired.extend(above.expired);
+        self.scrubbed.extend(above.scrubbed);
         for (key, row) in above.rows {
             self.insert(key, row);
         }
@@ -114,8 +120,8 @@ pub(crate) struct Cache {
     waited_for: bool,
     /// Counts what could make a row that is being loaded stale.
     generation: u64,
-    /// Events appended since the last [`Self::take_appended`].
-    appended: u64,
+    /// Events appended since the last [`Self::take_appended`], less those that expired.
+    appended: i64,
     /// A write that broke the contract of [`Rows`]: the replica must stop.
     broken: Option<String>,
 }
@@ -159,8 +165,8 @@ impl Cache {
         self.broken.as_deref()
     }
 
-    /// How many events were appended since the last call.
-    pub(crate) fn take_appended(&mut self) -> u64 {
+    /// How many events more there are than at the last call.
+    pub(crate) fn take_appended(&mut self) -> i64 {
         std::mem::take(&mut self.appended)
     }
 
@@ -199,6 +205,16 @@ impl Cache {
             Some(Kind::Due) if !self.due.contains(&(at_ms(key), key.clone())) => Some(None),
             _ => self.clean.get(key),
         }
+    }
+
+    /// The keys of all heads and of all changed rows; some come more than once.
+    pub(crate) fn head_keys(&self) -> impl Iterator<Item = &RowKey> {
+        self.heads.keys().chain(self.changed_keys())
+    }
+
+    /// The keys of the rows that no checkpoint has written yet; some come twice.
+    pub(crate) fn changed_keys(&self) -> impl Iterator<Item = &RowKey> {
+        self.dirty.rows.keys().chain(self.frozen.iter().flat_map(|frozen| frozen.rows.keys()))
     }
 
     /// Runs of events in memory, older first.
@@ -344,6 +360,15 @@ impl Rows for Cache {
             self.due.remove(&(at_ms(key), key.clone()));
         }
         self.dirty.insert(key.clone(), None);
+    }
+
+    fn expire_events(&mut self, conversation: &Entity, first: Seq, count: u64) {
+        self.appended = self.appended.saturating_sub_unsigned(count);
+        self.dirty.expired.insert(conversation.clone(), first);
+    }
+
+    fn scrub(&mut self, entity: &Entity) {
+        self.dirty.scrubbed.extend(entity.as_bytes().first_chunk::<2>());
     }
 
     fn append_event(&mut self, conversation: &Entity, seq: Seq, record: &[u8]) {

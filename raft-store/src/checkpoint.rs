@@ -29,6 +29,7 @@ use crate::{
     db::{Batch, Db, DbError},
     erased::Erasing,
     exec::{Exec, Worker},
+    expired,
     quarantine::Quarantine,
     scrub::Scrubs,
     shard::{ShardCore, Undurable},
@@ -180,15 +181,20 @@ impl Writer {
         }
         let erasing = Erasing::of(&self.db, &job.layer)?;
         for (entity, run) in &job.layer.events {
-            let run = erasing.run(entity, run)?;
+            let left = job.layer.expired.get(entity).map(|first| run.since(first.0));
+            let run = erasing.run(entity, left.as_ref().unwrap_or(run))?;
             run.blocks(|seq| entity.block(Seq(seq)), |key, value| batch.put(key.as_bytes(), value));
         }
-        let unsent = unsent(&job.layer);
-        let is_less = erasing.is_any() || !unsent.is_empty();
+        let mut stale = unsent(&job.layer);
+        stale.extend(job.layer.scrubbed.iter().map(Vec::from));
+        let is_less = erasing.is_any() || !stale.is_empty();
         if is_less {
             // Before the rows that say so: whoever stops in between applies them again.
             erasing.blocks(&self.db, |part, blocks| self.erase(job, part, blocks))?;
-            self.note(job, unsent, &mut batch);
+            self.note(job, stale, &mut batch);
+        }
+        for (entity, first) in &job.layer.expired {
+            expired::remove(&self.db, entity, *first, &mut batch)?;
         }
         let key = RowKey::applied(job.core.shard);
         batch.put(key.as_bytes(), Row::from(job.row.clone()).encode(&key));

@@ -1,9 +1,9 @@
-//! Events that have lost their content. Rows say which; readers get them without it from then on, and the next checkpoint takes
+//! Events that have lost their content or names. Rows say which; readers get them without it from then on, and the next checkpoint takes
 //! it out of their blocks, unless a legal hold keeps it. Must never give what is erased, nor change any other event.
 
 use std::{
     borrow::Cow,
-    collections::{BTreeMap, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
     ops::Bound,
 };
 
@@ -25,28 +25,37 @@ use crate::{
 /// Bytes of blocks that are written at a time.
 const PART_BYTES: usize = 4 << 20;
 
-/// Which events of a conversation are erased: stretches, ascending, both ends included.
+/// Stretches of events by their first seqs, with their last ones.
+type Stretches = BTreeMap<u64, u64>;
+
+/// Which events of a conversation have lost their content, their sender, and their subject.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Erased(Vec<(u64, u64)>);
+pub(crate) struct Erased([Stretches; 3]);
 
 impl Erased {
     pub(crate) fn add(&mut self, row: &ErasedRow) {
-        self.0.extend(row.parts.iter().map(|part| (part.from, part.to)));
-        self.0.sort_unstable();
+        for (known, parts) in self.0.iter_mut().zip([&row.parts, &row.senders, &row.subjects]) {
+            known.extend(parts.iter().map(|part| (part.from, part.to)));
+        }
     }
 
-    fn has(&self, seq: u64) -> bool {
-        let after = self.0.partition_point(|(from, _)| *from <= seq);
-        after.checked_sub(1).and_then(|at| self.0.get(at)).is_some_and(|(_, to)| *to >= seq)
+    /// Those that have lost anything, ascending; they may overlap.
+    fn stretches(&self) -> BTreeSet<(u64, u64)> {
+        self.0.iter().flatten().map(|(from, to)| (*from, *to)).collect()
     }
 
-    /// The event without its content, if it is erased and still has one.
+    /// The event without what is erased, if it still has some of that.
     pub(crate) fn without(&self, seq: u64, event: &[u8]) -> Result<Option<Vec<u8>>, String> {
         let bad = |bad: record::BadRecord| format!("event {seq}: {bad}");
-        if !self.has(seq) || record::is_erased(event).map_err(bad)? {
-            return Ok(None);
+        let has = |known: &Stretches| known.range(..=seq).next_back().is_some_and(|(_, to)| *to >= seq);
+        let ([content, sender, subject], mut left) = (self.0.each_ref().map(has), None);
+        if content && !record::is_erased(event).map_err(bad)? {
+            left = Some(record::without_content(event).map_err(bad)?);
         }
-        record::without_content(event).map(Some).map_err(bad)
+        if sender || subject {
+            left = Some(record::without_names(left.as_deref().unwrap_or(event), sender, subject).map_err(bad)?);
+        }
+        Ok(left.filter(|left| left != event))
     }
 
     /// The event as readers get it.
@@ -113,7 +122,7 @@ impl Erasing {
             }
         }
         let mut erasing = Self(BTreeMap::new());
-        for (entity, erased) in found.into_iter().filter(|(_, erased)| !erased.0.is_empty()) {
+        for (entity, erased) in found.into_iter().filter(|(_, erased)| erased.0.iter().any(|known| !known.is_empty())) {
             if let (false, Entry::Vacant(place)) = (is_held(db, layer, &entity)?, erasing.0.entry(entity)) {
                 place.insert(erased);
             }
@@ -143,7 +152,7 @@ impl Erasing {
             let prefix = [entity, &[Kind::Block as u8][..]].concat();
             let mut iter = db.iter(KeyRange::new(prefix.clone(), prefix_end(&prefix)));
             let mut done = 0;
-            for &(from, to) in &erased.0 {
+            for (from, to) in erased.stretches() {
                 if to < done {
                     continue;
                 }
@@ -234,9 +243,9 @@ mod tests {
     fn only_what_is_erased_loses_its_content() {
         let mut erased = Erased::default();
         for (from, to) in [(9, 12), (3, 3)] {
-            erased.add(&ErasedRow { parts: vec![Stay { from, to }] });
+            erased.add(&ErasedRow { parts: vec![Stay { from, to }], ..ErasedRow::default() });
         }
-        let has: Vec<u64> = (0..20).filter(|&seq| erased.has(seq)).collect();
+        let has: Vec<u64> = (0..20).filter(|&seq| erased.without(seq, b"").is_err()).collect();
         assert_eq!(has, [3, 9, 10, 11, 12]);
         assert!(erased.without(2, b"no record").is_ok_and(|without| without.is_none()));
         assert!(erased.without(3, b"no record").is_err());

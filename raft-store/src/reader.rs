@@ -171,7 +171,7 @@ impl ShardReader {
     }
 
     /// The event records `from..=to`, dense and ascending, as many as fit into `max_bytes` but at least one. Shorter
-    /// when the head comes first. `from` must not lie below the first event that is kept: that reads as damage.
+    /// when the head comes first. None may come if `from` has expired.
     pub async fn events(
         &self,
         conversation: &Entity,
@@ -445,6 +445,11 @@ fn events(core: &ShardCore, db: &Db, conversation: &Entity, want: Want) -> Resul
     let mut memory = Vec::new();
     let (snapshot, memory_first) = {
         let state = core.state.lock();
+        // It may have expired since the reader looked.
+        if matches!(state.cache.peek(&conversation.head()), Some(Some(Row::Conversation(head))) if want.from < head.first_seq)
+        {
+            return Ok(Vec::new());
+        }
         let first = state.cache.runs(conversation).next().map(|run| run.first());
         copy_runs(&state.cache, conversation, want, &mut memory);
         (db.snapshot(), first)

@@ -9,7 +9,7 @@ use std::{
 
 use parking_lot::Mutex;
 use stentor_engine::{
-    key::{Kind, Parts, RowKey, SHARD_AREA},
+    key::{Kind, Parts, RowKey, SHARD_AREA, prefix_end},
     rows::Row,
 };
 use stentor_proto::{ids::ShardId, internal::ScrubRow};
@@ -257,7 +257,7 @@ fn write_anew(log_db: &Db, state_db: &Db, stale: &BTreeMap<ShardId, Stale>) -> R
     Ok(true)
 }
 
-/// Ranges that have all of these keys, one for those that lie in one table.
+/// Ranges that have all of these keys, one for those that lie in one table. A key of 2 bytes stands for its whole slot.
 fn spans(keys: &BTreeSet<&[u8]>, tables: &[(Vec<u8>, Vec<u8>)]) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut spans: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
     let mut end: &[u8] = &[];
@@ -269,6 +269,11 @@ fn spans(keys: &BTreeSet<&[u8]>, tables: &[(Vec<u8>, Vec<u8>)]) -> Vec<(Vec<u8>,
                 end = tables.get(at).filter(|(first, _)| first.as_slice() <= key).map_or(key, |(_, last)| last);
                 spans.push((key.to_vec(), key.to_vec()));
             }
+        }
+    }
+    for (_, to) in &mut spans {
+        if let Some(slot) = to.get(..2).filter(|slot| keys.contains(slot)) {
+            *to = prefix_end(slot);
         }
     }
     spans

@@ -44,6 +44,8 @@ struct Span {
     next: u64,
     /// What the head says.
     head_next: Option<u64>,
+    /// Events before it have expired, though a replica may still have them.
+    first: u64,
 }
 
 #[derive(Default)]
@@ -82,6 +84,9 @@ impl Totals {
         let parts = Parts::of(&head).ok_or_else(|| contradiction("events under no key of ours"))?;
         record::verify(event, key_crc(parts.app, parts.id))
             .map_err(|e| damaged(format!("event {seq} of {}: {e}", entity.escape_ascii())))?;
+        if self.spans.get(entity).is_some_and(|span| seq < span.first) {
+            return Ok(());
+        }
         self.events += 1;
         let event = erased.shown(seq, event).map_err(damaged)?;
         self.hash = self.hash.wrapping_add(hash(&[entity, &seq.to_be_bytes()].concat(), &event));
@@ -101,18 +106,21 @@ impl Totals {
 
     fn head(&mut self, entity: &[u8], row: &Row) {
         if let Row::Conversation(head) = row {
-            self.spans.entry(entity.to_vec()).or_default().head_next = Some(head.next_seq);
+            let span = self.spans.entry(entity.to_vec()).or_default();
+            (span.first, span.head_next) = (head.first_seq, Some(head.next_seq));
         }
     }
 
     /// A conversation is through: its last event must be the one before its head's next.
     fn judge(&mut self, entity: &[u8]) -> Result<(), ReadError> {
         match self.spans.remove(entity) {
-            Some(Span { next, head_next: Some(head) }) if !(Seq(head).follows(Seq(next)) || next == 0 && head <= 1) => {
+            Some(Span { next, head_next: Some(head), first })
+                if !(Seq(head).follows(Seq(next.max(first))) || next == 0 && head <= 1) =>
+            {
                 let what = format!("{} ends before {next}, its head says {head}", entity.escape_ascii());
                 Err(contradiction(what))
             }
-            Some(Span { next: 1.., head_next: None }) => {
+            Some(Span { next: 1.., head_next: None, .. }) => {
                 Err(contradiction(format!("{} has events and no head", entity.escape_ascii())))
             }
             _ => Ok(()),

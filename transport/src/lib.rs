@@ -39,3 +39,4 @@ pub mod websocket;
 
 pub use address::{Address, BadAddress};
 pub use host::{Host, Listener};
+pub use revoked::erased_name;

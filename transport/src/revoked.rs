@@ -3,9 +3,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use ring::digest::{SHA256, digest};
 use stentor_proto::internal::Revoke;
 
 use crate::token::Caller;
+
+const ERASED: &str = "erased:";
+
+/// The name under which the tokens of an erased user are revoked: his own is kept nowhere.
+pub fn erased_name(app: &str, user: &str) -> String {
+    let hash = digest(&SHA256, key(app, user, "").as_bytes());
+    format!("{ERASED}{}", URL_SAFE_NO_PAD.encode(hash))
+}
 
 /// What the cluster has revoked.
 #[derive(Debug, Default)]
@@ -17,6 +27,8 @@ pub(crate) struct Revoked {
     issued: BTreeMap<String, (u64, u64)>,
     /// The SHA-256 of tokens.
     tokens: BTreeSet<Vec<u8>>,
+    /// Some users are known by [`erased_name`] alone.
+    has_erased: bool,
 }
 
 impl Revoked {
@@ -32,7 +44,8 @@ impl Revoked {
             let last = issued.entry(key).or_insert((0, 0));
             *last = (*last).max((revoke.issued_ms, revoke.until_ms));
         }
-        Self { list, issued, tokens }
+        let has_erased = list.iter().any(|revoke| revoke.user.starts_with(ERASED.as_bytes()));
+        Self { list, issued, tokens, has_erased }
     }
 
     pub(crate) fn is_of(&self, list: &[Revoke]) -> bool {
@@ -46,13 +59,14 @@ impl Revoked {
         }
         let mark = &caller.mark;
         let (app, user) = (caller.app.as_str(), caller.user.as_str());
-        let is_revoked = |device: &str| {
+        let is_revoked = |user: &str, device: &str| {
             let last = self.issued.get(&key(app, user, device));
             last.is_some_and(|(issued_ms, until_ms)| mark.issued_ms <= *issued_ms && now_ms < *until_ms)
         };
         let device = caller.device.as_ref();
-        is_revoked("")
-            || device.is_some_and(|device| is_revoked(device.as_str()))
+        is_revoked(user, "")
+            || self.has_erased && is_revoked(&erased_name(app, user), "")
+            || device.is_some_and(|device| is_revoked(user, device.as_str()))
             || self.tokens.contains(&mark.token[..])
     }
 }

@@ -127,14 +127,17 @@ fn code(reason: Reason) -> Code {
         Unavailable | Draining => Code::Unavailable,
         OutcomeUnknown => Code::DeadlineExceeded,
         Overloaded | RateLimited | TooManyParticipants | TooManyConversations | TooManyDevices | TooManyStays
-        | TooManySubscriptions | TooManyOpenSends | TooManyRevocations | BodyTooLarge | FrameTooLarge | SlowMode => {
-            Code::ResourceExhausted
+        | TooManySubscriptions | TooManyOpenSends | TooManyRevocations | BodyTooLarge | FrameTooLarge | SlowMode
+        | TooManyReactions | TooManyPins | TooManyScheduled | TooManyReplies | TooManyLinks | TooManyBlocks
+        | TooManySaved => Code::ResourceExhausted,
+        UnknownConversation | UnknownDevice | UnknownShard | UnknownBroker | UnknownLink | UnknownEvent => {
+            Code::NotFound
         }
-        UnknownConversation | UnknownDevice | UnknownShard | UnknownBroker | UnknownLink => Code::NotFound,
         NotAParticipant | PermissionDenied | WrongApp | AdminOnly | Banned | Muted => Code::PermissionDenied,
         Unauthenticated | TokenExpired | TokenRevoked => Code::Unauthenticated,
         AlreadyExists | AlreadyParticipant | ClientIdReused => Code::AlreadyExists,
-        EmptyBody | BadContentType | BadKind | BadId | Malformed | FirstTryInFuture => Code::InvalidArgument,
+        EmptyBody | BadContentType | BadKind | BadId | Malformed | FirstTryInFuture | BadReaction | BadVote
+        | BadDetails | BadTime | BadEntity | BadProfile => Code::InvalidArgument,
         CursorBeyondHead | BehindRetention => Code::OutOfRange,
         OutOfOrder | SendNoTaken => Code::Aborted,
         NotBuilt => Code::Unimplemented,

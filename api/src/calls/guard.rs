@@ -123,6 +123,9 @@ impl<C: Cluster> Calls<C> {
 
     /// Lets the caller into the conversation that the token names, or notes that he asks.
     pub async fn join(&self, claims: &Claims, request: JoinRequest) -> Result<JoinResponse, Refusal> {
+        if !request.conversation.is_empty() || !request.space.is_empty() {
+            return self.join_from_space(claims, request).await;
+        }
         let conversation = join_token::conversation(&request.token).ok_or_else(|| Reason::UnknownLink.refusal())?;
         self.check_new_users(&claims.app, &[claims.user.as_str()]).await?;
         let join = Join {
@@ -142,6 +145,23 @@ impl<C: Cluster> Calls<C> {
             Err(refusal) => return Err(refusal),
         };
         Ok(JoinResponse { conversation: conversation.to_string(), seq, waiting: seq == 0 })
+    }
+
+    /// Lets a participant of a space into a conversation that is open to it.
+    async fn join_from_space(&self, claims: &Claims, request: JoinRequest) -> Result<JoinResponse, Refusal> {
+        if !request.token.is_empty() {
+            return Err(Reason::Malformed.with("name a token, or a conversation and a space"));
+        }
+        let conversation = conversation_id(&request.conversation)?;
+        self.state(claims, &conversation_id(&request.space)?).await?;
+        let client_key = Some(client_key(self.cluster.host(), "", 0));
+        let join = Join { actor: Some(actor(claims)), space: request.space.into(), client_key, ..Join::default() };
+        match self.propose(&claims.app, &conversation, &command::join(&claims.app, &conversation, join)).await? {
+            Outcome::Accepted { seq, .. } => {
+                Ok(JoinResponse { conversation: request.conversation, seq: seq.0, waiting: false })
+            }
+            _ => Err(Reason::Internal.refusal()),
+        }
     }
 
     /// A page of those who have asked to join.

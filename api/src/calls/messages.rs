@@ -1,13 +1,16 @@
 //! Sending, one message or several in a row, and reading. Must never acknowledge a send that the shard's leader has not
 //! applied.
 
-use stentor_engine::{command, effect::Outcome};
+use stentor_engine::{command, effect::Outcome, limits, rules::ROOM};
 use stentor_proto::{
     Bytes,
     ids::ConversationId,
-    internal::{ClientKey, Command, Read, RunItem, SendRun},
+    internal::{ClientKey, Command, Read, ReadThread, RunItem, SendRun, lookup, lookup_done},
     reason::Reason,
-    v1::{HistoryRequest, HistoryResponse, Refusal, Send, SendStateRequest, SendStateResponse, Sent},
+    v1::{
+        CountReceiptsRequest, CountReceiptsResponse, HistoryRequest, HistoryResponse, ReadThreadRequest,
+        ReadThreadResponse, Refusal, Send, SendStateRequest, SendStateResponse, Sent,
+    },
 };
 use stentor_transport::token::Claims;
 use tokio::time::Instant;
@@ -85,6 +88,8 @@ impl<C: Cluster> Calls<C> {
             expect_epoch: send.expect_epoch,
             reply_to: send.reply_to,
             vanish_after_ms: send.vanish_after_ms,
+            vanish_from_read: send.vanish_from_read,
+            entities: send.entities,
         };
         command::checked_item(item, self.cluster.max_body_bytes())
     }
@@ -115,6 +120,9 @@ impl<C: Cluster> Calls<C> {
         if request.held && !claims.admin {
             return Err(Reason::AdminOnly.refusal());
         }
+        if request.thread > 0 {
+            self.check_level(ROOM)?;
+        }
         let read = Read {
             id: 0,
             shard: self.shard_of(&claims.app, conversation.as_str())?.0,
@@ -126,6 +134,35 @@ impl<C: Cluster> Calls<C> {
             upto_removal: false,
         };
         self.cluster.read(read).await
+    }
+
+    /// Notes how far the caller has read the replies to an event.
+    pub async fn read_thread(
+        &self,
+        claims: &Claims,
+        request: ReadThreadRequest,
+    ) -> Result<ReadThreadResponse, Refusal> {
+        let conversation = conversation_id(&request.conversation)?;
+        let read = ReadThread { actor: Some(actor(claims)), seq: request.seq, upto_seq: request.upto_seq };
+        self.propose(&claims.app, &conversation, &command::read_thread(&claims.app, &conversation, read)).await?;
+        Ok(ReadThreadResponse {})
+    }
+
+    /// How many participants have received and read events.
+    pub async fn count_receipts(
+        &self,
+        claims: &Claims,
+        request: CountReceiptsRequest,
+    ) -> Result<CountReceiptsResponse, Refusal> {
+        let conversation = conversation_id(&request.conversation)?;
+        self.check_level(ROOM)?;
+        if request.seqs.len() > limits::LIST_PAGE as usize {
+            return Err(Reason::Malformed.with(format!("one call counts for {} events at most", limits::LIST_PAGE)));
+        }
+        match self.lookup(claims, conversation.as_str(), lookup::What::Receipts(request)).await? {
+            lookup_done::Result::Receipts(counts) => Ok(counts),
+            _ => Err(Reason::Internal.refusal()),
+        }
     }
 
     /// Up to where the device's sends are known.

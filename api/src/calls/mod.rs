@@ -16,7 +16,7 @@ pub use watch::PresenceChanges;
 use stentor_engine::{command, effect::Outcome};
 use stentor_proto::{
     Bytes,
-    ids::{AppId, BadId, ConversationId, ShardId, UserId},
+    ids::{AppId, ApplyLevel, BadId, ConversationId, ShardId, UserId},
     internal::{Actor, ClientKey, Command, Heads, Lookup, change_participant::Change, lookup, lookup_done},
     reason::Reason,
     v1::{ConversationState, Refusal, request, response},
@@ -82,6 +82,8 @@ impl<C: Cluster> Calls<C> {
             Some(C::ListApplicants(asked)) => self.list_applicants(claims, asked).await.map(R::Applicants),
             Some(C::AnswerApplicant(asked)) => self.answer_applicant(claims, asked).await.map(R::Updated),
             Some(C::Explain(asked)) => self.explain(claims, asked).await.map(R::Explained),
+            Some(C::ReadThread(asked)) => self.read_thread(claims, asked).await.map(R::ThreadRead),
+            Some(C::CountReceipts(asked)) => self.count_receipts(claims, asked).await.map(R::Receipts),
             // It lasts as long as the connection, which answers it.
             Some(C::WatchPresence(_)) | None => Err(Reason::Malformed.refusal()),
         };
@@ -92,13 +94,19 @@ impl<C: Cluster> Calls<C> {
         self.cluster.shard_of(app, id).map_err(Reason::refusal)
     }
 
+    /// Refuses what the cluster's rules do not know yet.
+    pub fn check_level(&self, since: ApplyLevel) -> Result<(), Refusal> {
+        match since > self.cluster.level() {
+            true => Err(Reason::NotBuilt.with("not before all brokers are upgraded")),
+            false => Ok(()),
+        }
+    }
+
     /// Checks and proposes a conversation's command; refusals of `apply` are errors here.
     async fn propose(&self, app: &AppId, conversation: &ConversationId, made: &Command) -> Result<Outcome, Refusal> {
         let shard = self.shard_of(app, conversation.as_str())?;
         command::check(made).map_err(Reason::refusal)?;
-        if command::since(made) > self.cluster.level() {
-            return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
-        }
+        self.check_level(command::since(made))?;
         let outcomes = self.cluster.propose(shard, command::encode(made)).await?;
         let outcome = outcomes.into_iter().next().ok_or_else(|| Reason::OutcomeUnknown.refusal())?;
         match outcome.refusal() {

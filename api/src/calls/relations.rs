@@ -20,7 +20,7 @@ use crate::{Cluster, poll};
 
 /// What an event says that decides about what is done later.
 #[derive(Default)]
-struct Earlier {
+pub(super) struct Earlier {
     author: Bytes,
     /// The event that it answers; 0: none.
     answers: u64,
@@ -44,7 +44,8 @@ impl<C: Cluster> Calls<C> {
             return Err(self.with_limit(Reason::BodyTooLarge.refusal()));
         }
         let content_type = request.content_type.into();
-        let relate = Relate { author, content_type, body, ..about(request.seq, Relation::Edit) };
+        let relate =
+            Relate { author, content_type, body, entities: request.entities, ..about(request.seq, Relation::Edit) };
         self.relate(claims, &request.conversation, relate, &request.client_id).await
     }
 
@@ -104,7 +105,7 @@ impl<C: Cluster> Calls<C> {
         }
     }
 
-    async fn read_earlier(&self, claims: &Claims, conversation: &str, seq: u64) -> Result<Earlier, Refusal> {
+    pub(super) async fn read_earlier(&self, claims: &Claims, conversation: &str, seq: u64) -> Result<Earlier, Refusal> {
         let after_seq = seq.checked_sub(1).ok_or_else(|| Reason::UnknownEvent.refusal())?;
         let asked = HistoryRequest {
             conversation: conversation.to_owned(),

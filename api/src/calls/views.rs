@@ -26,10 +26,14 @@ const AROUND_BYTES: usize = 8;
 impl<C: Cluster> Calls<C> {
     /// Changes how the caller keeps a conversation.
     pub async fn set_view(&self, claims: &Claims, request: SetViewRequest) -> Result<SetViewResponse, Refusal> {
-        let SetViewRequest { conversation, archived, favourite, muted, mute_for_ms, unread, draft } = request;
+        let SetViewRequest { conversation, archived, favourite, muted, mute_for_ms, unread, draft, save, unsave } =
+            request;
         let conversation = conversation_id(&conversation)?;
         if draft.as_ref().is_some_and(|draft| draft.len() > DRAFT_BYTES) {
             return Err(Reason::BodyTooLarge.with(format!("a draft has at most {DRAFT_BYTES} bytes")));
+        }
+        if save > 0 {
+            self.read_earlier(claims, conversation.as_str(), save).await?;
         }
         let now_ms = self.cluster.host().wall_ms();
         let muted_until_ms = muted.map(|muted| match (muted, mute_for_ms) {
@@ -44,6 +48,8 @@ impl<C: Cluster> Calls<C> {
             muted_until_ms,
             unread,
             draft: draft.map(Bytes::from),
+            save,
+            unsave,
         };
         let made = command::set_view(&claims.app, &claims.user, view);
         for pause_ms in NOT_LISTED_MS {

@@ -10,20 +10,21 @@ use stentor_proto::{
     internal::change_participant::Change,
     reason::Reason,
     v1::{
-        AnswerApplicantRequest, BlockRequest, BlockResponse, Conversation, CreateLinkRequest, CreateLinkResponse,
-        CreateRequest, CreateResponse, CursorsMoved, DeleteRequest, EditRequest, EndPollRequest, ExplainRequest,
-        ExplainResponse, Gateway, GetPresenceRequest, GetPresenceResponse, GetProfilesRequest, GetProfilesResponse,
-        HistoryRequest, HistoryResponse, JoinRequest, JoinResponse, ListApplicantsRequest, ListApplicantsResponse,
-        ListBansRequest, ListBansResponse, ListBlockedRequest, ListBlockedResponse, ListDevicesRequest,
-        ListDevicesResponse, ListLinksRequest, ListLinksResponse, ListParticipantsRequest, ListParticipantsResponse,
-        ListRequest, ListResponse, ListScheduledRequest, ListScheduledResponse, LocateRequest, LocateResponse,
-        MoveCursors, ParticipantRequest, ParticipantResponse, PinRequest, ReactRequest, Refusal, RelateResponse,
-        RemoveDeviceRequest, RemoveDeviceResponse, RestrictRequest, RevokeLinkRequest, ScheduleRequest,
-        ScheduleResponse, Send, SendAnswer, SendStateRequest, SendStateResponse, Sent, SetPermissionsRequest,
-        SetPresenceRequest, SetPresenceResponse, SetViewRequest, SetViewResponse, ShowRequest, SubscribeRequest,
-        SubscribeResponse, UnscheduleRequest, UnscheduleResponse, UpdateProfileRequest, UpdateProfileResponse,
-        UpdateRequest, UpdateResponse, VoteRequest, conversations_server::Conversations, gateways_server::Gateways,
-        messages_server::Messages, presence_server::Presence, users_server::Users,
+        AnswerApplicantRequest, BlockRequest, BlockResponse, Conversation, CountReceiptsRequest, CountReceiptsResponse,
+        CreateLinkRequest, CreateLinkResponse, CreateRequest, CreateResponse, CursorsMoved, DeleteRequest, EditRequest,
+        EndPollRequest, ExplainRequest, ExplainResponse, Gateway, GetPresenceRequest, GetPresenceResponse,
+        GetProfilesRequest, GetProfilesResponse, HistoryRequest, HistoryResponse, JoinRequest, JoinResponse,
+        ListApplicantsRequest, ListApplicantsResponse, ListBansRequest, ListBansResponse, ListBlockedRequest,
+        ListBlockedResponse, ListDevicesRequest, ListDevicesResponse, ListLinksRequest, ListLinksResponse,
+        ListParticipantsRequest, ListParticipantsResponse, ListRequest, ListResponse, ListScheduledRequest,
+        ListScheduledResponse, LocateRequest, LocateResponse, MoveCursors, ParticipantRequest, ParticipantResponse,
+        PinRequest, ReactRequest, ReadThreadRequest, ReadThreadResponse, Refusal, RelateResponse, RemoveDeviceRequest,
+        RemoveDeviceResponse, RestrictRequest, RevokeLinkRequest, ScheduleRequest, ScheduleResponse, Send, SendAnswer,
+        SendStateRequest, SendStateResponse, Sent, SetPermissionsRequest, SetPresenceRequest, SetPresenceResponse,
+        SetViewRequest, SetViewResponse, ShowRequest, SubscribeRequest, SubscribeResponse, UnscheduleRequest,
+        UnscheduleResponse, UpdateProfileRequest, UpdateProfileResponse, UpdateRequest, UpdateResponse, VoteRequest,
+        conversations_server::Conversations, gateways_server::Gateways, messages_server::Messages,
+        presence_server::Presence, users_server::Users,
     },
 };
 use stentor_transport::{connect::ReadsJson, status::from_refusal, token::Caller};
@@ -267,6 +268,19 @@ impl<C: Cluster> Messages for Api<C> {
     async fn unschedule(&self, request: Request<UnscheduleRequest>) -> Result<Response<UnscheduleResponse>, Status> {
         let (claims, request) = self.open(request)?;
         told(self.calls.unschedule(&claims, request).await)
+    }
+
+    async fn read_thread(&self, request: Request<ReadThreadRequest>) -> Result<Response<ReadThreadResponse>, Status> {
+        let (claims, request) = self.open(request)?;
+        told(self.calls.read_thread(&claims, request).await)
+    }
+
+    async fn count_receipts(
+        &self,
+        request: Request<CountReceiptsRequest>,
+    ) -> Result<Response<CountReceiptsResponse>, Status> {
+        let (claims, request) = self.open(request)?;
+        told(self.calls.count_receipts(&claims, request).await)
     }
 
     async fn list_scheduled(

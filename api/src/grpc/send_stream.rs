@@ -135,7 +135,7 @@ fn run_length(claims: &Claims, sends: &[(usize, Send)]) -> usize {
     let mut bytes = 0;
     let fits = |(next, (_, send)): &(u64, &(usize, Send))| {
         bytes += content_bytes(send);
-        let plain = send.client_id.is_empty() && send.first_try_ms == 0;
+        let plain = send.client_id.is_empty() && send.first_try_ms == 0 && send.entities.is_empty();
         let unconditional = send.expect_version.is_none() && send.expect_epoch.is_none();
         // What is told to be done with the last of them is so for all.
         let open = send.done_no < first.send_no;

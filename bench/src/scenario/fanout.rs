@@ -12,11 +12,11 @@ use std::{
 
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
-use stentor_client::{Client, EventKind, From, Incoming, UserId};
+use stentor_client::{Client, ClientError, EventKind, From, Incoming, Seq, UserId};
 use tokio::task::JoinSet;
 
 use super::{
-    Stop, Tasks,
+    Stop, Tasks, crowd,
     lane::{Gate, LATE, Lane, SENT},
     send,
     spread::SENDS_PER_SESSION,
@@ -53,6 +53,20 @@ pub struct FanoutSettings {
     pub body: BodySize,
     /// Devices say what they have, and what counts is that their durable cursors move.
     pub cursors: bool,
+    /// Further participants of each conversation, who are not connected.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub offline: usize,
+    /// Devices report each message as received and read, and one of each conversation asks for its unread count.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub receipts: bool,
+    /// One device of each conversation signals after each message that its user is typing.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub typing: bool,
+}
+
+/// Reports of releases without a setting stay comparable.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl Default for FanoutSettings {
@@ -65,6 +79,9 @@ impl Default for FanoutSettings {
             window: 16,
             body: BodySize::Bytes(256),
             cursors: false,
+            offline: 0,
+            receipts: false,
+            typing: false,
         }
     }
 }
@@ -75,7 +92,9 @@ struct Reader {
     number: usize,
     talk: Arc<Talk>,
     gate: Arc<Gate>,
-    moves_cursors: bool,
+    settings: FanoutSettings,
+    /// The first one of its conversation.
+    is_first: bool,
     seen: Arc<Seen>,
 }
 
@@ -115,13 +134,20 @@ impl FanoutLoad {
         if s.conversations == 0 || s.devices == 0 || s.window == 0 || !(1..=250).contains(&s.devices_per_user) {
             return Err(BenchError::Settings("conversations, devices and window must be at least 1".into()));
         }
+        let users = Users { settings: s, target };
+        if s.typing && users.count(0) + s.offline >= talk::GROUP_PARTICIPANTS {
+            return Err(BenchError::Settings("10,000 readers make a channel, in which they do not type".into()));
+        }
         let sender_users: Vec<UserId> =
             (0..s.conversations).map(|n| target.user("speaker", n)).collect::<Result<_, BenchError>>()?;
         let senders = send::connect(target, &sender_users).await?;
-        let users = Users { settings: s, target };
         let wanted =
             senders.iter().enumerate().map(|(n, sender)| Ok((sender.clone(), target.named("fanout", n), users.of(n)?)));
-        let talks = talk::create_all(wanted.collect::<Result<_, BenchError>>()?, None).await?;
+        let wanted = wanted.collect::<Result<_, BenchError>>()?;
+        let talks = match s.offline {
+            0 => talk::create_all(wanted, None).await?,
+            _ => crowd::create_all(target, &sender_users, wanted).await?,
+        };
         let gates = talks.iter().map(|_| Arc::new(Gate::new(s.devices, s.window))).collect();
         let meters = Meters::new().with(SENT).with(LATE);
         let meters = Arc::new(if s.cursors { meters.with(DELIVERY) } else { meters });
@@ -166,7 +192,8 @@ impl FanoutLoad {
                 number: self.tasks.len(),
                 talk: Arc::clone(&self.talks[conversation]),
                 gate: Arc::clone(&self.gates[conversation]),
-                moves_cursors: s.cursors,
+                settings: s,
+                is_first: all_seen.is_empty(),
                 seen: Arc::clone(&seen),
             };
             self.tasks.spawn(reader.run(Arc::clone(&self.meters)));
@@ -214,6 +241,12 @@ impl FanoutLoad {
                 }
             }
         }
+        let s = self.settings;
+        for (sender, talk) in self.senders.iter().zip(&self.talks) {
+            if s.receipts && talk.acknowledged.load(Ordering::Relaxed) > 0 {
+                crowd::have_read(sender, &talk.id, s.devices.div_ceil(s.devices_per_user)).await?;
+            }
+        }
         let readers = self.senders.iter().cloned().zip(self.talks.iter().cloned()).collect();
         talk::count(readers).await.map(|_| ())
     }
@@ -252,6 +285,24 @@ impl Seen {
 }
 
 impl Reader {
+    /// What the device does when it has everything up to here.
+    async fn answer(&self, last: Seq) -> Result<(), ClientError> {
+        let (s, id) = (self.settings, &self.talk.id);
+        if s.cursors || s.receipts {
+            self.client.delivered(id, last);
+        }
+        if s.receipts {
+            self.client.read(id, last);
+        }
+        if s.receipts && self.is_first {
+            Box::pin(self.client.list("", 1)).await?;
+        }
+        if s.typing && self.is_first {
+            self.client.signal(id, "application/x-typing", "").await?;
+        }
+        Ok(())
+    }
+
     async fn run(self, meters: Arc<Meters>) {
         let (mut noted, mut acked, mut open) = (Batch::default(), Batch::default(), Vec::new());
         while let Some(first) = self.client.next().await {
@@ -265,7 +316,7 @@ impl Reader {
                         last = Some(event.seq);
                         if let Some(stamp) = stamp_of(&event.body) {
                             noted.push(meters.units.since(stamp, now));
-                            if self.moves_cursors {
+                            if self.settings.cursors {
                                 open.push((event.seq.0, stamp));
                             }
                         }
@@ -286,8 +337,8 @@ impl Reader {
             }
             if let Some(last) = last {
                 self.seen.last.fetch_max(last.0, Ordering::Relaxed);
-                if self.moves_cursors {
-                    self.client.delivered(&self.talk.id, last);
+                if let Err(error) = self.answer(last).await {
+                    meters.units.fail(self.number, &error.to_string());
                 }
             }
             // There is no such meter where deliveries are the units.
@@ -316,7 +367,7 @@ impl Users<'_> {
     }
 
     fn of(&self, conversation: usize) -> Result<Vec<UserId>, BenchError> {
-        (0..self.count(conversation)).map(|n| self.user(conversation, n)).collect()
+        (0..self.count(conversation) + self.settings.offline).map(|n| self.user(conversation, n)).collect()
     }
 
     fn device(&self, conversation: usize, place: usize) -> Result<(UserId, String), BenchError> {

@@ -3,6 +3,7 @@
 
 pub mod api;
 pub mod connect;
+mod crowd;
 pub mod fanout;
 pub mod history;
 pub mod idle;

@@ -20,7 +20,7 @@ const CALLS: usize = 8;
 /// Participants that a creation may name.
 const NAMED_AT_CREATION: usize = 2_000;
 /// A group has no more, its owner included; a conversation with more is a channel.
-const GROUP_PARTICIPANTS: usize = 10_000;
+pub(crate) const GROUP_PARTICIPANTS: usize = 10_000;
 /// More of them at the same time only wait for the brokers.
 const CREATING_SESSIONS: usize = 32;
 /// So many conversations are counted after a run; of more, as many spread over all.
@@ -43,7 +43,12 @@ pub(crate) type Wanted = (Client, String, Vec<UserId>);
 
 /// Creates one. With a first message it is sent, and counts for nothing: afterwards the session knows its place in the
 /// conversation, which it would have to ask for under load.
-async fn create((owner, id, participants): Wanted, first: Option<Bytes>) -> Result<Talk, BenchError> {
+/// `helpers` are further sessions of the owner, which add participants too.
+pub(crate) async fn create(
+    (owner, id, participants): Wanted,
+    first: Option<Bytes>,
+    helpers: &[Client],
+) -> Result<Talk, BenchError> {
     let failed = |what: &str| BenchError::client(format!("{what} {id}"));
     let id_of = ConversationId::new(&id).map_err(BenchError::cluster)?;
     let named = participants.len().min(NAMED_AT_CREATION);
@@ -53,11 +58,12 @@ async fn create((owner, id, participants): Wanted, first: Option<Bytes>) -> Resu
     };
     let create = Create { kind, ..Create::group(participants[..named].iter().cloned()).id(id_of.clone()) };
     owner.create_conversation(create).await.map_err(failed("create"))?;
-    let add = |user: UserId| {
-        let (owner, id) = (&owner, id_of.clone());
+    let add = |(n, user): (usize, UserId)| {
+        let (owner, id) = (helpers.get(n % (helpers.len() + 1)).unwrap_or(&owner), id_of.clone());
         async move { owner.add(&id, &user, role).await }
     };
-    let added = stream::iter(participants[named..].to_vec()).map(add).buffer_unordered(CALLS);
+    let added =
+        stream::iter(participants[named..].to_vec()).enumerate().map(add).buffer_unordered(CALLS * (helpers.len() + 1));
     added.try_for_each(async |_| Ok(())).await.map_err(failed("add participants to"))?;
     let base = match first {
         None => owner.show(&id_of).await.map_err(failed("look at"))?.head,
@@ -73,7 +79,8 @@ async fn create((owner, id, participants): Wanted, first: Option<Bytes>) -> Resu
 pub(crate) async fn create_all(wanted: Vec<Wanted>, first: Option<&Bytes>) -> Result<Vec<Arc<Talk>>, BenchError> {
     let users = wanted.iter().filter_map(|(owner, ..)| owner.identity()).map(|identity| &identity.user);
     let sessions = users.collect::<HashSet<_>>().len().clamp(1, CREATING_SESSIONS);
-    let made = stream::iter(wanted).map(|wanted| async move { create(wanted, first.cloned()).await.map(Arc::new) });
+    let made =
+        stream::iter(wanted).map(|wanted| async move { create(wanted, first.cloned(), &[]).await.map(Arc::new) });
     made.buffered(CALLS * sessions).try_collect().await
 }
 

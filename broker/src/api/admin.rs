@@ -6,18 +6,20 @@ use std::{collections::BTreeMap, time::Duration};
 use futures_util::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
 use stentor_api::{Calls, caller, while_good};
+use stentor_engine::rules::ROOM;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::{BrokerInfo, BrokerState},
     reason::Reason,
     v1::{
-        ChangeBrokerRequest, ChangeBrokerResponse, HoldRequest, HoldResponse, ListAppsRequest, ListAppsResponse,
-        MoveReplicaRequest, MoveReplicaResponse, NodeStatus, NoteBackupRequest, NoteBackupResponse, Problem,
-        PutAppRequest, PutAppResponse, ReadShardRequest, RebalanceRequest, RebalanceResponse, ReplicaReport,
-        RestoreRequest, RestoreResponse, RevokeRequest, RevokeResponse, RotateGossipKeyRequest,
-        RotateGossipKeyResponse, ShardPosition, ShardStatus, ShardsRequest, ShardsResponse, StatusRequest,
-        StatusResponse, TransferLeaderRequest, TransferLeaderResponse, UpgradeAction, UpgradeRequest, UpgradeResponse,
-        VerifyLocalRequest, VerifyLocalResponse, admin_client::AdminClient, admin_server::Admin,
+        ChangeBrokerRequest, ChangeBrokerResponse, EraseUserRequest, EraseUserResponse, HoldRequest, HoldResponse,
+        ListAppsRequest, ListAppsResponse, MoveReplicaRequest, MoveReplicaResponse, NodeStatus, NoteBackupRequest,
+        NoteBackupResponse, Problem, PutAppRequest, PutAppResponse, ReadShardRequest, RebalanceRequest,
+        RebalanceResponse, ReplicaReport, RestoreRequest, RestoreResponse, RetentionRequest, RetentionResponse,
+        RevokeRequest, RevokeResponse, RotateGossipKeyRequest, RotateGossipKeyResponse, ShardPosition, ShardStatus,
+        ShardsRequest, ShardsResponse, StatusRequest, StatusResponse, TransferLeaderRequest, TransferLeaderResponse,
+        UpgradeAction, UpgradeRequest, UpgradeResponse, VerifyLocalRequest, VerifyLocalResponse,
+        admin_client::AdminClient, admin_server::Admin,
     },
 };
 use stentor_raft_store::ReadError;
@@ -27,7 +29,7 @@ use tonic::{
     metadata::{MetadataMap, MetadataValue},
 };
 
-use super::{Api, apps, backup, because, placement, refused, revoke};
+use super::{Api, apps, backup, because, erase, placement, refused, revoke};
 use crate::{
     gossip, membership,
     meta::MetaView,
@@ -96,6 +98,19 @@ impl Admin for Api {
         let admin = self.admin(&request)?;
         let held = Calls::new(self.clone()).hold(&admin, request.into_inner()).await;
         held.map(Response::new).map_err(refused)
+    }
+
+    async fn retention(&self, request: Request<RetentionRequest>) -> Result<Response<RetentionResponse>, Status> {
+        let admin = self.admin(&request)?;
+        Calls::new(self.clone()).check_level(ROOM).map_err(refused)?;
+        let retention_ms = apps::retention(&self.node, &admin.app, request.get_ref().retention_ms).await;
+        Ok(Response::new(RetentionResponse { retention_ms: retention_ms.map_err(refused)? }))
+    }
+
+    async fn erase_user(&self, request: Request<EraseUserRequest>) -> Result<Response<EraseUserResponse>, Status> {
+        let admin = self.admin(&request)?;
+        Calls::new(self.clone()).check_level(ROOM).map_err(refused)?;
+        erase::user(&self.node, &admin, request.into_inner()).await.map(Response::new).map_err(refused)
     }
 
     async fn upgrade(&self, request: Request<UpgradeRequest>) -> Result<Response<UpgradeResponse>, Status> {

@@ -56,6 +56,17 @@ pub(super) async fn put(node: &Node, claims: &Claims, app: App) -> Result<(), Re
     }
 }
 
+/// Sets an app's retention if one is given, and tells it.
+pub(super) async fn retention(node: &Node, app: &AppId, wanted_ms: Option<u64>) -> Result<u64, Refusal> {
+    let Some(retention_ms) = wanted_ms else {
+        let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+        return Ok(view.retention_ms(app.as_str().as_bytes()));
+    };
+    let made = command::put_retention(app, retention_ms);
+    command::check(&made).map_err(|reason| reason.with("a retention is 5 s to 100 years, or 0"))?;
+    router::propose(node, META_SHARD, command::encode(&made)).await?.refusal().map_or(Ok(retention_ms), Err)
+}
+
 /// Keys with which tokens can be verified: an app without one would have locked itself out.
 fn checked(keys: Vec<SigningKey>) -> Result<Vec<internal::SigningKey>, Refusal> {
     let most = Rules::at(LEVEL).signing_keys;

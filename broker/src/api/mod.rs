@@ -4,6 +4,7 @@
 mod admin;
 mod apps;
 mod backup;
+mod erase;
 mod placement;
 mod revoke;
 

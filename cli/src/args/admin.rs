@@ -47,6 +47,22 @@ pub(crate) enum AdminVerb {
         #[arg(long, value_name = "TOKEN", conflicts_with_all = ["user", "device"])]
         revoked_token: Option<String>,
     },
+    /// Show or set the age at which all events of the app are removed
+    Retention {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The age, such as 90d; 0s: events stay
+        #[arg(value_parser = super::retention)]
+        time: Option<std::time::Duration>,
+    },
+    /// Remove a user and all that he wrote, for good, and report what was removed
+    EraseUser {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The user
+        #[arg(value_name = "USER")]
+        erased: String,
+    },
     /// Keep what is deleted in a conversation from now on
     Hold {
         #[command(flatten)]
@@ -170,6 +186,8 @@ impl AdminVerb {
             | Self::Move { context, .. }
             | Self::Revoke { context, .. }
             | Self::Hold { context, .. }
+            | Self::Retention { context, .. }
+            | Self::EraseUser { context, .. }
             | Self::Held { context, .. }
             | Self::Drain { context, .. }
             | Self::RemoveBroker { context, .. } => context.json,

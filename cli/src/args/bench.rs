@@ -189,6 +189,15 @@ pub(crate) struct FanoutBenchArgs {
     /// Devices more that read nothing; they are not counted
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=1_000))]
     pub(crate) stuck: u32,
+    /// Further participants of each conversation, who are not connected; 10,000 readers or more make it a channel
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..1_000_000))]
+    pub(crate) offline: u32,
+    /// Devices report each message as received and read, and one of them asks for its unread count
+    #[arg(long)]
+    pub(crate) receipts: bool,
+    /// One device signals after each message that its user is typing
+    #[arg(long)]
+    pub(crate) typing: bool,
     /// Closed loop: messages of one conversation that not all devices have, at most
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub(crate) window: u32,

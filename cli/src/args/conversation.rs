@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{AccessVerb, ContextArgs, duration, duration_or_none};
+use super::{AccessVerb, ContextArgs, duration, duration_or_none, retention};
 
 /// What to do with conversations.
 #[derive(Debug, Subcommand)]
@@ -50,30 +50,10 @@ pub(crate) enum ConversationVerb {
         participant: String,
     },
     /// Change title, description, picture or an application's own fields; an empty text removes one
-    Update {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
-        /// Its title
-        #[arg(long)]
-        title: Option<String>,
-        /// What it is about
-        #[arg(long)]
-        description: Option<String>,
-        /// The address of a picture, or an id that the application knows
-        #[arg(long)]
-        picture: Option<String>,
-        /// Messages are deleted so long after they were sent; 0s: they stay
-        #[arg(long, value_name = "TIME", value_parser = duration_or_none)]
-        vanish_after: Option<Duration>,
-        /// A field of the application; may be repeated
-        #[arg(long = "field", value_name = "NAME=VALUE", value_parser = field)]
-        fields: Vec<(String, String)>,
-        /// Only if the conversation has this version
-        #[arg(long, value_name = "VERSION")]
-        expect_version: Option<u64>,
-    },
+    Update(UpdateArgs),
+    /// Group conversations in a space, which is a group or a channel itself
+    #[command(subcommand)]
+    Space(SpaceVerb),
     /// Show one conversation
     Show {
         #[command(flatten)]
@@ -123,6 +103,78 @@ pub(crate) enum ConversationVerb {
     Access(AccessVerb),
 }
 
+/// What changes of a conversation.
+#[derive(Debug, Args)]
+pub(crate) struct UpdateArgs {
+    #[command(flatten)]
+    pub(crate) context: ContextArgs,
+    /// The conversation
+    pub(crate) conversation: String,
+    /// Its title
+    #[arg(long)]
+    pub(crate) title: Option<String>,
+    /// What it is about
+    #[arg(long)]
+    pub(crate) description: Option<String>,
+    /// The address of a picture, or an id that the application knows
+    #[arg(long)]
+    pub(crate) picture: Option<String>,
+    /// Messages are deleted so long after they were sent; 0s: they stay
+    #[arg(long, value_name = "TIME", value_parser = duration_or_none)]
+    pub(crate) vanish_after: Option<Duration>,
+    /// That time counts from when another participant has read a message
+    #[arg(long, requires = "vanish_after")]
+    pub(crate) from_read: bool,
+    /// Events of this age are removed, those that are there too; 0s: they stay
+    #[arg(long, value_name = "TIME", value_parser = retention)]
+    pub(crate) retention: Option<Duration>,
+    /// A field of the application; may be repeated
+    #[arg(long = "field", value_name = "NAME=VALUE", value_parser = field)]
+    pub(crate) fields: Vec<(String, String)>,
+    /// Only if the conversation has this version
+    #[arg(long, value_name = "VERSION")]
+    pub(crate) expect_version: Option<u64>,
+}
+
+/// What to do with a space.
+#[derive(Debug, Subcommand)]
+pub(crate) enum SpaceVerb {
+    /// List a conversation in the space
+    Add {
+        #[command(flatten)]
+        of: GroupedArgs,
+        /// Its name there; without it, its id
+        #[arg(long)]
+        name: Option<String>,
+        /// Let the participants of the space join it by themselves
+        #[arg(long)]
+        open: bool,
+    },
+    /// Take a conversation out of the space, and close it to the space's participants
+    Remove(GroupedArgs),
+    /// Join a conversation that is open to the space
+    Join(GroupedArgs),
+}
+
+/// A conversation of a space.
+#[derive(Debug, Args)]
+pub(crate) struct GroupedArgs {
+    #[command(flatten)]
+    pub(crate) context: ContextArgs,
+    /// The space
+    pub(crate) space: String,
+    /// The conversation
+    pub(crate) conversation: String,
+}
+
+impl SpaceVerb {
+    /// What it is about.
+    pub(crate) fn of(&self) -> &GroupedArgs {
+        let (Self::Add { of, .. } | Self::Remove(of) | Self::Join(of)) = self;
+        of
+    }
+}
+
 /// A conversation as the user keeps it in his list.
 #[derive(Debug, Args)]
 pub(crate) struct KeptArgs {
@@ -142,11 +194,12 @@ impl ConversationVerb {
             Self::Create { context, .. }
             | Self::Add { context, .. }
             | Self::Remove { context, .. }
-            | Self::Update { context, .. }
+            | Self::Update(UpdateArgs { context, .. })
             | Self::Show { context, .. }
             | Self::List { context, .. }
             | Self::Draft { context, .. } => context,
             Self::Archive(of) | Self::Favourite { of, .. } | Self::Mute { of, .. } | Self::Unread(of) => &of.context,
+            Self::Space(verb) => &verb.of().context,
             Self::Access(verb) => verb.context(),
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Subcommand;
 
-use super::{ContextArgs, duration};
+use super::{ContentVerb, ContextArgs, EntityArgs, InArgs, duration};
 
 /// What to do about an event.
 #[derive(Debug, Subcommand)]
@@ -19,6 +19,8 @@ pub(crate) enum MessageVerb {
         seq: u64,
         /// The answer
         text: String,
+        #[command(flatten)]
+        entities: EntityArgs,
     },
     /// Put other words in the place of one's own
     Edit {
@@ -30,6 +32,8 @@ pub(crate) enum MessageVerb {
         seq: u64,
         /// What it says from now on
         text: String,
+        #[command(flatten)]
+        entities: EntityArgs,
     },
     /// React to an event
     React {
@@ -65,24 +69,6 @@ pub(crate) enum MessageVerb {
         /// Take the pin off
         #[arg(long)]
         remove: bool,
-    },
-    /// Ask a question with options to choose from
-    Poll {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
-        /// The question
-        question: String,
-        /// What one may choose
-        #[arg(required = true)]
-        options: Vec<String>,
-        /// How many of them
-        #[arg(long, value_name = "N", default_value_t = 1)]
-        choices: u32,
-        /// It ends by itself after this time
-        #[arg(long = "for", value_name = "TIME", value_parser = duration)]
-        lasts: Option<Duration>,
     },
     /// Choose in a poll, instead of what was chosen before
     Vote {
@@ -132,6 +118,53 @@ pub(crate) enum MessageVerb {
         /// The poll
         seq: u64,
     },
+    #[command(flatten)]
+    Content(ContentVerb),
+    #[command(flatten)]
+    Read(ReadVerb),
+}
+
+/// What a reader wants of messages.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ReadVerb {
+    /// Show the replies to an event
+    Thread {
+        #[command(flatten)]
+        at: InArgs,
+        /// The event
+        seq: u64,
+        /// Mark them as read
+        #[arg(long)]
+        read: bool,
+    },
+    /// Count who has received and read events
+    Receipts {
+        #[command(flatten)]
+        at: InArgs,
+        /// The events
+        #[arg(required = true)]
+        seqs: Vec<u64>,
+    },
+    /// Save a message, on all devices of the user
+    Save {
+        #[command(flatten)]
+        at: InArgs,
+        /// The message
+        seq: u64,
+        /// Save it no more
+        #[arg(long)]
+        remove: bool,
+    },
+    /// Show the saved messages of a conversation
+    Saved(InArgs),
+}
+
+impl ReadVerb {
+    /// Who asks, and where.
+    pub(crate) fn at(&self) -> &InArgs {
+        let (Self::Thread { at, .. } | Self::Receipts { at, .. } | Self::Save { at, .. } | Self::Saved(at)) = self;
+        at
+    }
 }
 
 impl MessageVerb {
@@ -143,12 +176,13 @@ impl MessageVerb {
             | Self::React { context, .. }
             | Self::Delete { context, .. }
             | Self::Pin { context, .. }
-            | Self::Poll { context, .. }
             | Self::Vote { context, .. }
             | Self::Schedule { context, .. }
             | Self::Scheduled { context, .. }
             | Self::Unschedule { context, .. }
             | Self::EndPoll { context, .. } => context,
+            Self::Content(verb) => &verb.at().context,
+            Self::Read(verb) => &verb.at().context,
         }
     }
 }

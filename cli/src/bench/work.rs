@@ -42,6 +42,9 @@ pub(super) fn fanout(args: &FanoutBenchArgs, cursors: bool) -> Work {
         window: args.window as usize,
         body: body_size(args.size),
         cursors,
+        offline: args.offline as usize,
+        receipts: args.receipts,
+        typing: args.typing,
     };
     Work::Fanout { load, pace: pace(args.rate), find_p99_ms: args.find_p99 }
 }

@@ -1,6 +1,8 @@
 //! One conversation as the chat has it: a dense window of its rows, what the user has read, messages on their way.
 //! Must never show a gap in the window, nor say that something was delivered or read that was not here.
 
+mod changes;
+
 use std::collections::{BTreeSet, VecDeque};
 
 use stentor_client::{Conversation as Listed, ConversationId, ConversationKind, Role};
@@ -128,6 +130,10 @@ pub(crate) struct Conversation {
     /// Why no more comes.
     pub(crate) ended: Option<String>,
     is_open: bool,
+    /// Its own title, if it has one.
+    name: String,
+    /// Rows of which a later event has said something.
+    stale: BTreeSet<u64>,
     /// When a page last failed to come.
     failed_ms: u64,
 }
@@ -159,6 +165,8 @@ impl Conversation {
             preview: None,
             ended: None,
             is_open: false,
+            name: String::new(),
+            stale: BTreeSet::new(),
             failed_ms: 0,
         }
     }
@@ -168,6 +176,7 @@ impl Conversation {
         (self.kind, self.role) = (listed.kind(), listed.role());
         (self.participants, self.since_seq) = (listed.participants, listed.since_seq);
         self.head = self.head.max(listed.head);
+        self.name = text::one_line(listed.details.as_ref().map_or("", |details| details.title()));
         // A server of the first release counts nothing; and what was seen since must not come back as unread.
         if listed.newest_ms > 0 && listed.read >= self.read {
             self.read = listed.read;
@@ -456,6 +465,7 @@ impl Conversation {
         let nameless = self.kind == ConversationKind::Direct || is_made_up(self.id.as_str());
         let others: Vec<&str> = self.people.iter().map(String::as_str).filter(|&user| user != me).collect();
         match nameless && !others.is_empty() {
+            _ if !self.name.is_empty() => self.name.clone(),
             true => others.join(", "),
             false => text::one_line(self.id.as_str()),
         }

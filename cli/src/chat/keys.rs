@@ -10,7 +10,7 @@ use super::{
 };
 
 /// What the help says.
-pub(crate) const HELP: [(&str, &str); 13] = [
+pub(crate) const HELP: [(&str, &str); 15] = [
     ("Enter", "send; in the list: open"),
     ("Alt-Enter, Ctrl-J", "a new line"),
     ("Tab", "between list and message"),
@@ -21,6 +21,8 @@ pub(crate) const HELP: [(&str, &str); 13] = [
     ("Ctrl-N", "a new conversation"),
     ("Ctrl-T", "take somebody into this one"),
     ("/me waves", "an action"),
+    ("/reply 7 yes", "also /edit, /react, /vote, /press"),
+    ("/delete 7", "also /pin, /unpin, /show"),
     ("Esc", "forget what was not sent"),
     ("Ctrl-L", "draw everything anew"),
     ("Ctrl-C", "leave"),

@@ -8,6 +8,7 @@
 //! ```
 
 mod areas;
+mod command;
 mod composer;
 mod conversation;
 mod keys;

@@ -9,6 +9,7 @@ use stentor_client::{Connection, Conversation as Listed, ConversationId, Identit
 
 use super::{
     areas::Areas,
+    command::Command,
     composer::Composer,
     conversation::{Conversation, Fate, Page},
     lines::{Paper, Zone},
@@ -43,6 +44,10 @@ pub(crate) enum Input {
     Page { conversation: ConversationId, page: Page, result: Result<(Vec<Row>, u64), String> },
     /// Who takes part, as its first events say.
     People { conversation: ConversationId, users: Vec<String> },
+    /// A row as the server has it now.
+    Refreshed { conversation: ConversationId, row: Row },
+    /// The command of this line was not carried out.
+    NotDone { conversation: ConversationId, line: String, why: String },
     /// What became of a message.
     Answered { conversation: ConversationId, number: u64, fate: Fate },
     /// A conversation was made, or not.
@@ -66,6 +71,10 @@ pub(crate) enum Effect {
     Meet(ConversationId),
     /// Send a message.
     Send { conversation: ConversationId, number: u64, text: String, is_action: bool },
+    /// Load a row again; `uncovered`: with its spoilers.
+    Refresh { conversation: ConversationId, seq: u64, uncovered: bool },
+    /// Do what this line says about a message.
+    Do { conversation: ConversationId, seq: u64, command: Command, line: String },
     /// Make a conversation.
     Create { id: Option<ConversationId>, with: Vec<UserId> },
     /// Add a user.

@@ -1,9 +1,12 @@
 //! An event, a hidden stretch or a message of one's own on its way, as it is shown. Must never claim that a body is text
 //! when it is not, nor keep the frame alive that brought it.
 
-use stentor_client::{About, Event, EventKind, Hidden, HiddenReason, Identity, Item};
+use std::borrow::Cow;
+
+use stentor_client::{About, EntityKind, Event, EventKind, Hidden, HiddenReason, Identity, Item};
 
 use super::text;
+use crate::event_line::words;
 
 /// Of bytes that are no text so many are shown.
 const SHOWN_BYTES: usize = 64;
@@ -20,6 +23,8 @@ pub(crate) struct Row {
     pub(crate) time_ms: u64,
     /// By this user, on whatever device.
     pub(crate) is_own: bool,
+    /// When it loses its content, or has lost it.
+    pub(crate) vanishes_ms: Option<u64>,
 }
 
 /// What it says; all harmless already.
@@ -47,18 +52,11 @@ impl Said {
 
 impl Row {
     pub(crate) fn event(event: &Event, me: &Identity) -> Self {
-        let sender = text::one_line(&event.sender);
-        let subject = text::one_line(&event.subject);
+        let sender = text::one_line(words::name(&event.sender));
+        let subject = text::one_line(words::name(&event.subject));
         let said = match event.kind {
-            EventKind::Message | EventKind::Action if event.deleted => {
-                Said::Notice(format!("{sender} wrote what is deleted"))
-            }
-            EventKind::Unspecified if let Some(About::Edit(seq)) = event.about => {
-                let words = body(&event.content_type, &event.body, false);
-                Said::Notice(format!("{sender} has edited {seq}: {}", text::one_line(words.text())))
-            }
-            EventKind::Message => body(&event.content_type, &event.body, false),
-            EventKind::Action => body(&event.content_type, &event.body, true),
+            _ if event.deleted => deleted(&sender),
+            EventKind::Message | EventKind::Action => message(event),
             EventKind::Created => Said::Notice(format!("{sender} created the conversation")),
             EventKind::ParticipantAdded if event.sender == event.subject => Said::Notice(format!("{subject} joined")),
             EventKind::ParticipantAdded => Said::Notice(format!("{sender} added {subject}")),
@@ -74,7 +72,15 @@ impl Row {
             },
         };
         let is_own = *event.sender == *me.user.as_str();
-        Self { from: event.seq.0, to: event.seq.0, said, sender, time_ms: event.stamp_ms.0, is_own }
+        Self {
+            from: event.seq.0,
+            to: event.seq.0,
+            said,
+            sender,
+            time_ms: event.stamp_ms.0,
+            is_own,
+            vanishes_ms: event.vanishes.map(|at| at.0),
+        }
     }
 
     pub(crate) fn hidden(hidden: &Hidden) -> Self {
@@ -88,13 +94,22 @@ impl Row {
         let (from, to) = (hidden.from.0, hidden.to.0);
         let count = to.saturating_sub(from).saturating_add(1);
         let said = Said::Hidden(format!("{count} hidden: {why}"));
-        Self { from, to, said, sender: String::new(), time_ms: 0, is_own: false }
+        Self { from, to, said, sender: String::new(), time_ms: 0, is_own: false, vanishes_ms: None }
     }
 
     pub(crate) fn item(item: &Item, me: &Identity) -> Self {
         match item {
             Item::Event(event) => Self::event(event, me),
             Item::Hidden(hidden) => Self::hidden(hidden),
+        }
+    }
+
+    /// It loses its content if the time for that has come.
+    pub(crate) fn vanish(&mut self, now_ms: u64) {
+        if self.vanishes_ms.is_some_and(|at_ms| at_ms <= now_ms)
+            && !matches!(self.said, Said::Notice(_) | Said::Hidden(_))
+        {
+            self.said = deleted(&self.sender);
         }
     }
 
@@ -107,6 +122,39 @@ impl Row {
     pub(crate) fn bytes(&self) -> usize {
         size_of::<Self>() + self.said.text().len() + self.sender.len()
     }
+}
+
+fn deleted(sender: &str) -> Said {
+    Said::Notice(format!("{sender} wrote what is deleted"))
+}
+
+/// A message with what it answers, its links, and what later events say of it.
+fn message(event: &Event) -> Said {
+    let mut said = match words::content(event) {
+        Some(words) => Said::Text(text::harmless(&words)),
+        None => body(&event.content_type, &covered(event), event.kind == EventKind::Action),
+    };
+    if let Said::Text(text) | Said::Action(text) | Said::Bytes(text) = &mut said {
+        if let Some(About::Reply(seq)) = event.about {
+            text.insert_str(0, &format!("(to {seq}) "));
+        }
+        for link in event.entities.iter().filter(|entity| entity.kind() == EntityKind::Link) {
+            *text += &format!(" <{}>", text::one_line(&link.value));
+        }
+        *text += &text::one_line(&words::notes(event));
+    }
+    said
+}
+
+/// The body with its spoilers covered.
+fn covered(event: &Event) -> Cow<'_, [u8]> {
+    let spoilers = event.entities.iter().filter(|entity| entity.kind() == EntityKind::Spoiler);
+    let spoilers: Vec<_> = spoilers.map(|it| it.start as usize..it.start as usize + it.length as usize).collect();
+    if spoilers.is_empty() {
+        return Cow::Borrowed(&event.body);
+    }
+    let cover = |(at, c)| if spoilers.iter().any(|spoiler| spoiler.contains(&at)) { '▒' } else { c };
+    String::from_utf8_lossy(&event.body).char_indices().map(cover).collect::<String>().into_bytes().into()
 }
 
 fn body(content_type: &str, body: &[u8], is_action: bool) -> Said {

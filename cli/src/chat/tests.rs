@@ -1,5 +1,6 @@
 //! The model and the view together: what a user does, what the server says, and what is then on the screen.
 
+mod changes;
 mod model;
 mod view;
 
@@ -37,7 +38,7 @@ fn id(text: &str) -> ConversationId {
 fn message(seq: u64, sender: &str, text: &str) -> Row {
     let time_ms = NOON - MINUTE * 60 + seq * MINUTE;
     let said = Said::Text(super::text::harmless(text));
-    Row { from: seq, to: seq, said, sender: sender.into(), time_ms, is_own: sender == "ann" }
+    Row { from: seq, to: seq, said, sender: sender.into(), time_ms, is_own: sender == "ann", vanishes_ms: None }
 }
 
 impl Chat {

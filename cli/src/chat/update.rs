@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use stentor_client::{Connection, Conversation as Listed, ConversationId, Incoming, Refusal};
 
 use super::{
+    command::{self, Command},
     conversation::{Conversation, Page, Place},
     keys,
     model::{Effect, Focus, Input, MOST_CONVERSATIONS, MOST_SENDING, Model},
@@ -47,6 +48,19 @@ impl Model {
                     c.answered(number, fate);
                 }
             }
+            Input::Refreshed { conversation, row } => {
+                if let Some(c) = self.conversations.get_mut(conversation.as_str()) {
+                    c.refreshed(row, now_ms);
+                }
+            }
+            Input::NotDone { conversation, line, why } => {
+                // What was typed is not lost.
+                if let Some(c) = self.conversations.get_mut(conversation.as_str()).filter(|c| c.draft.text().is_empty())
+                {
+                    c.draft.insert(&line);
+                }
+                self.say(format!("not done: {why}"));
+            }
             Input::Created(Ok(created)) => self.created(&created, &mut effects),
             Input::Created(Err(why)) => self.say(format!("not created: {why}")),
             Input::Added { user, result: Ok(()) } => self.say(format!("{user} takes part now")),
@@ -70,6 +84,13 @@ impl Model {
         self.connection = connection;
         if self.notice.as_ref().is_some_and(|(_, until)| *until <= self.now_ms) {
             self.notice = None;
+        }
+        self.conversations.values_mut().for_each(|c| c.vanish(self.now_ms));
+        if matches!(self.connection, Connection::Online { .. })
+            && let Some(c) = self.opened_mut()
+        {
+            let stale = c.take_stale().into_iter();
+            effects.extend(stale.map(|seq| Effect::Refresh { conversation: c.id.clone(), seq, uncovered: false }));
         }
         let due = self.listed_ms.is_some_and(|at| at + LIST_EVERY_MS <= self.now_ms);
         if due && matches!(self.connection, Connection::Online { .. }) {
@@ -102,7 +123,11 @@ impl Model {
             Incoming::Event { conversation, event } => {
                 let by_us = *event.sender == *self.me.user.as_str() && *event.device == *self.me.device.as_str();
                 let row = Row::event(&event, &self.me);
-                self.came(&conversation, row, by_us, effects);
+                // Commands are not among the messages that wait.
+                self.came(&conversation, row, by_us && event.about.is_none(), effects);
+                if let (Some(about), Some(c)) = (&event.about, self.conversations.get_mut(conversation.as_str())) {
+                    c.changed(about);
+                }
             }
             Incoming::Hidden { conversation, hidden } => {
                 self.came(&conversation, Row::hidden(&hidden), false, effects);
@@ -257,6 +282,17 @@ impl Model {
         let Some(c) = self.opened_mut() else { return };
         if c.draft.text().trim().is_empty() {
             return;
+        }
+        match command::parse(c.draft.text()) {
+            Some(Err(usage)) => return self.say(usage),
+            Some(Ok((seq, command))) => {
+                let (conversation, line) = (c.id.clone(), c.draft.take());
+                return effects.push(match command {
+                    Command::Show => Effect::Refresh { conversation, seq, uncovered: true },
+                    command => Effect::Do { conversation, seq, command, line },
+                });
+            }
+            None => {}
         }
         let text = c.draft.take();
         let (is_action, text) = match text.strip_prefix("/me ") {

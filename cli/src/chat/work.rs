@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use stentor_client::{
-    Client, ClientError, Conversation, ConversationId, Create, From, History, Identity, Item, Message, Role, Seq,
-    UserId,
+    Client, ClientError, Conversation, ConversationId, Create, EntityKind, From, History, Identity, Item, Message,
+    Role, Seq, UserId,
 };
 use tokio::sync::{Semaphore, mpsc};
 
@@ -78,6 +78,13 @@ impl Work {
                 let result = work.load(&conversation, page, limit).await.map_err(words);
                 Some(Input::Page { conversation, page, result })
             }),
+            Effect::Refresh { conversation, seq, uncovered } => {
+                self.later(uncovered, async move |work| work.refresh(conversation, seq, uncovered).await);
+            }
+            Effect::Do { conversation, seq, command, line } => self.later(true, async move |work| {
+                let why = words(command.run(&work.client, &conversation, Seq(seq)).await.err()?);
+                Some(Input::NotDone { conversation, line, why })
+            }),
             Effect::Meet(conversation) => self.later(false, async move |work| work.meet(conversation).await),
             Effect::Create { id, with } => self.later(true, async move |work| {
                 Some(Input::Created(create(&work.client, id, with).await.map_err(words)))
@@ -124,6 +131,15 @@ impl Work {
         };
         let page = self.client.history(id, which.limit(limit)).await?;
         Ok((page.items.iter().map(|item| Row::item(item, &self.me)).collect(), page.head.0))
+    }
+
+    async fn refresh(&self, conversation: ConversationId, seq: u64, uncovered: bool) -> Option<Input> {
+        let which = History::after(Seq(seq.checked_sub(1)?)).limit(1);
+        let Item::Event(mut event) = self.client.history(&conversation, which).await.ok()?.items.pop()? else {
+            return None;
+        };
+        event.entities.retain(|entity| !uncovered || entity.kind() != EntityKind::Spoiler);
+        Some(Input::Refreshed { conversation, row: Row::event(&event, &self.me) })
     }
 
     /// A conversation does not list its participants, but its first events name them.

@@ -38,6 +38,10 @@ pub(super) fn relation(change: &AccessChange) -> Relation {
 pub(super) async fn call(client: &Client, call: &str, request: &Value) -> Answer {
     let lasts = |for_ms: u64| (for_ms > 0).then(|| Duration::from_millis(for_ms));
     let text = |field: &str| request[field].as_str().unwrap_or_default().to_owned();
+    if call == "Join" && !request["space"].is_null() {
+        let joined = client.join_from_space(&id(&text("space"))?, &id(&text("conversation"))?).await;
+        return refused(joined).map(|joined| named(&joined));
+    }
     if call == "Join" {
         return refused(client.join(&text("token")).await).map(|joined| named(&joined));
     }

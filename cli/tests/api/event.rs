@@ -39,6 +39,9 @@ fn named(event: Event) -> v1::Event {
         deleted: event.deleted,
         reactions: related.reactions,
         replies: related.replies,
+        unread_replies: related.unread_replies,
+        entities: event.entities.clone(),
+        vanish_after_read_ms: event.vanishes_after_read.unwrap_or_default().as_millis() as u64,
         pinned: related.pinned,
         poll: related.poll,
         ..v1::Event::default()
@@ -46,8 +49,9 @@ fn named(event: Event) -> v1::Event {
     match event.about {
         Some(About::Reaction(_, reaction) | About::ReactionRemoved(_, reaction)) => told.reaction = reaction.into(),
         Some(About::Vote(_, choices)) => told.choices = choices.into(),
-        Some(About::Details(details)) => told.details = Some(*details),
+        Some(About::Details(details)) => told.details = Some(details),
         Some(About::Access(change)) => told.access = Some(change),
+        Some(About::Opened { from, .. }) => told.from_seq = from.0,
         _ => {}
     }
     told
@@ -77,6 +81,7 @@ fn relation(about: Option<&About>) -> (Relation, u64) {
         Some(About::Unpin(seq)) => (Relation::Unpinned, seq),
         Some(About::Vote(seq, _)) => (Relation::Voted, seq),
         Some(About::PollEnd(seq)) => (Relation::PollEnded, seq),
+        Some(About::Opened { to, .. }) => (Relation::Opened, to),
         Some(other) => panic!("no relation for {other:?}"),
     };
     (relation, seq.0)

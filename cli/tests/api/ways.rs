@@ -7,7 +7,7 @@ use std::time::Duration;
 use http_body_util::{BodyExt, Full};
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, ReflectMessage, prost::Message as _};
 use serde_json::{Value, json};
-use stentor_client::{Client, ClientError, Create, History, Message, Seq, Status as Shown, View};
+use stentor_client::{Client, ClientError, Create, History, Message, SendOptions, Seq, Status as Shown, View};
 use stentor_proto::{
     DESCRIPTORS,
     ids::{BadId, ClientId, ConversationId, Epoch, UserId, Version},
@@ -57,7 +57,8 @@ impl Way {
     /// Whether the way has this call, and words for all of this request.
     pub(crate) fn has(&self, call: &str, request: &Value) -> bool {
         let of_sdk = "Create AddParticipant RemoveParticipant Show List ListParticipants Update Send React Edit Delete Pin \
-                      Vote EndPoll History GetSendState Get Set UpdateProfile GetProfiles SetView Block ListBlocked";
+                      Vote EndPoll History GetSendState Get Set UpdateProfile GetProfiles SetView Block ListBlocked \
+                      ReadThread CountReceipts";
         let is_said = |(of, field): &(&str, &str)| !call.ends_with(of) || request[field].is_null();
         match self {
             Self::Sdk(_) => {
@@ -154,6 +155,7 @@ pub(crate) mod v1_named {
         SetPermissionsRequest RestrictRequest ListBansResponse CreateLinkRequest CreateLinkResponse ListLinksResponse
         JoinResponse ListApplicantsResponse
         UpdateProfileRequest UpdateProfileResponse GetProfilesRequest GetProfilesResponse SetViewRequest SetViewResponse
+        ReadThreadRequest CountReceiptsRequest CountReceiptsResponse
         BlockRequest BlockResponse ListBlockedRequest ListBlockedResponse
     }
 }
@@ -277,6 +279,7 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
             let told = refused(client.update(&id(&asked.conversation)?, details, expected).await)?;
             Ok(named(&v1::UpdateResponse { seq: told.seq.0, version: told.version.0, repeat: told.repeat }))
         }
+        "Messages/ReadThread" | "Messages/CountReceipts" => reading(client, call, request).await,
         "Messages/GetSendState" => {
             let asked: v1::SendStateRequest = read(request);
             let state = refused(client.send_state(&id(&asked.conversation)?).await)?;
@@ -300,9 +303,24 @@ async fn history(client: &Client, request: &Value) -> Answer {
         linearizable: asked.linearizable,
         at_least_seq: Seq(asked.at_least_seq),
     };
-    let page = refused(client.history(&id(&asked.conversation)?, which).await)?;
+    let page = refused(match asked.thread {
+        0 => client.history(&id(&asked.conversation)?, which).await,
+        of => client.thread(&id(&asked.conversation)?, Seq(of), which).await,
+    })?;
     let events = page.items.into_iter().map(event).collect();
     Ok(named(&v1::HistoryResponse { events, head: page.head.0, more: page.more, ..Default::default() }))
+}
+
+async fn reading(client: &Client, call: &str, request: &Value) -> Answer {
+    if call == "Messages/ReadThread" {
+        let v1::ReadThreadRequest { conversation, seq, upto_seq } = read(request);
+        let upto = (upto_seq > 0).then_some(Seq(upto_seq));
+        return refused(client.read_thread(&id(&conversation)?, Seq(seq), upto).await).map(|()| json!({}));
+    }
+    let v1::CountReceiptsRequest { conversation, seqs } = read(request);
+    let seqs: Vec<_> = seqs.into_iter().map(Seq).collect();
+    refused(client.receipts(&id(&conversation)?, &seqs).await)
+        .map(|counts| named(&v1::CountReceiptsResponse { counts }))
 }
 
 async fn list(client: &Client, request: &Value) -> Answer {
@@ -325,11 +343,13 @@ async fn send(client: &Client, request: &Value) -> Answer {
         ..Message::bytes(asked.content_type.clone(), asked.take_content().unwrap())
     };
     let conversation = id(&asked.conversation)?;
-    let sent = match asked.reply_to {
-        0 => client.send(&conversation, message).await,
-        seq => client.reply(&conversation, Seq(seq), message).await,
+    let options = SendOptions {
+        reply_to: (asked.reply_to > 0).then_some(Seq(asked.reply_to)),
+        entities: asked.entities,
+        vanish_after: (asked.vanish_after_ms > 0).then(|| Duration::from_millis(asked.vanish_after_ms)),
+        vanish_from_read: asked.vanish_from_read,
     };
-    let sent = refused(sent)?;
+    let sent = refused(client.send_with(&conversation, message, options).await)?;
     let (conversation, send_no) = (asked.conversation, sent.send_no.0);
     let (seq, stamp_ms, repeat) = (sent.seq.0, sent.stamp_ms.0, sent.repeat);
     Ok(named(&v1::Sent { conversation, send_no, seq, stamp_ms, repeat, more: 0 }))
@@ -347,10 +367,10 @@ async fn relate(client: &Client, call: &str, request: &Value) -> Answer {
             }
         }
         "Messages/Edit" => {
-            let v1::EditRequest { content_type, text, body, client_id: key, .. } = read(request);
+            let v1::EditRequest { content_type, text, body, client_id: key, entities, .. } = read(request);
             let body = if body.is_empty() { text.into() } else { body };
             let words = Message { client_id: client_id(&key)?, ..Message::bytes(content_type, body) };
-            client.edit(&conversation, seq, words).await
+            client.edit_with(&conversation, seq, words, entities).await
         }
         "Messages/Delete" => client.delete(&conversation, seq).await,
         "Messages/Pin" => client.pin(&conversation, seq, !read::<v1::PinRequest>(request).remove).await,
@@ -392,7 +412,8 @@ async fn own(client: &Client, call: &str, request: &Value) -> Answer {
         "Users/SetView" => {
             let asked: v1::SetViewRequest = read(request);
             let v1::SetViewRequest { archived, favourite, muted, unread, draft, .. } = asked;
-            let view = View { archived, favourite, muted, mute_lasts: None, unread, draft };
+            let [save, unsave] = [asked.save, asked.unsave].map(|seq| (seq > 0).then_some(Seq(seq)));
+            let view = View { archived, save, unsave, favourite, muted, mute_lasts: None, unread, draft };
             refused(client.set_view(&id(&asked.conversation)?, view).await)?;
             Ok(named(&v1::SetViewResponse {}))
         }

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, Version},
+    ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, StampMs, Version},
     internal::{ChangeDetails, Command, ConversationRow, DetailsRow, command::Op},
     reason::Reason,
-    v1::{Details, EventHeader, Permission, Relation},
+    v1::{Details, EventHeader, Permission, Relation, Role},
 };
 
-use super::{accepted, client_id, guard::rights_of, head, prefetch_client_key, send::crc_of, vanish};
+use super::{accepted, client_id, expire, guard::rights_of, head, prefetch_client_key, send::crc_of, vanish};
 use crate::{
     apply::{ApplyError, Call},
     command,
@@ -20,6 +20,7 @@ use crate::{
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, check_actor, check_client_key},
+    rights::{Denied, Rights},
     rows::Rows,
     rules::{ROOM, Rules},
     state,
@@ -31,6 +32,9 @@ pub(crate) const TEXT_BYTES: [usize; 3] = [256, 4 * 1024, 1024];
 pub(crate) const FIELDS: usize = 64;
 /// Bytes of a field's name and of its value.
 const FIELD_BYTES: [usize; 2] = [64, 1024];
+
+/// Conversations of a space, and the bytes of their ids and names together.
+const GROUPED: [usize; 2] = [500, 24 * 1024];
 
 /// Changes what people have set in a conversation.
 pub fn change_details(app: &AppId, conversation: &ConversationId, change: ChangeDetails) -> Command {
@@ -76,7 +80,7 @@ impl Operation for ChangeDetails {
             Known::Absent | Known::NoKey => {}
         }
         let rights = rights_of(call, &entity, actor, &head)?;
-        if let Err(denied) = rights.may(Permission::ChangeDetails, call.ctx.shown()) {
+        if let Err(denied) = may_change(details, &rights, call.ctx.shown()) {
             return Ok(denied.outcome(SendNo(0)));
         }
         if self.expect_version.is_some_and(|version| version != head.version) {
@@ -85,7 +89,7 @@ impl Operation for ChangeDetails {
         let mut row = state::read::<DetailsRow>(call.rows, &entity.details())?.cloned().unwrap_or_default();
         let now = row.details.get_or_insert_default();
         change(now, details);
-        if now.fields.len() > FIELDS {
+        if now.fields.len() > FIELDS || !fit_a_space(&now.conversations) {
             return refuse(Reason::BadDetails);
         }
         let insert = match keys::admit(call, &entity, actor, key, hash)? {
@@ -122,12 +126,31 @@ pub(crate) fn are_fields(fields: &BTreeMap<String, String>) -> bool {
     fields.len() <= FIELDS && fields.iter().all(is_field)
 }
 
+/// A retention removes what others wrote, and a conversation that is open to a space lets users in.
+fn may_change(details: &Details, rights: &Rights, now: StampMs) -> Result<(), Denied> {
+    rights.may(Permission::ChangeDetails, now)?;
+    if details.retention_ms.is_some() && rights.role() != Some(Role::Owner) {
+        return Err(Reason::PermissionDenied.into());
+    }
+    if details.open_to.is_some() { rights.may_admit(Role::Writer, now) } else { Ok(()) }
+}
+
+fn fit_a_space(conversations: &BTreeMap<String, String>) -> bool {
+    let [most, bytes] = GROUPED;
+    conversations.len() <= most && conversations.iter().map(|(id, name)| id.len() + name.len()).sum::<usize>() <= bytes
+}
+
 fn is_sound(details: &Details) -> bool {
     let texts = [&details.title, &details.description, &details.picture].into_iter().zip(TEXT_BYTES).enumerate();
     let vanishes = details.vanish_after_ms.is_none_or(|after_ms| after_ms == 0 || vanish::is_allowed(after_ms));
     let is_any = *details != Details::default();
+    let is_id = |id: &str| ConversationId::check(id.as_bytes()).is_ok();
     is_any
         && vanishes
+        && expire::is_allowed(details.retention_ms())
+        && (details.open_to().is_empty() || is_id(details.open_to()))
+        && fit_a_space(&details.conversations)
+        && details.conversations.iter().all(|(id, name)| is_id(id) && fits(name, TEXT_BYTES[0], false))
         && are_fields(&details.fields)
         && texts.into_iter().all(|(at, (text, bytes))| text.as_ref().is_none_or(|text| fits(text, bytes, at == 1)))
 }
@@ -137,6 +160,10 @@ fn change(now: &mut Details, change: &Details) {
     change_text(&mut now.description, &change.description);
     change_text(&mut now.picture, &change.picture);
     change_fields(&mut now.fields, &change.fields);
+    change_fields(&mut now.conversations, &change.conversations);
+    change_text(&mut now.open_to, &change.open_to);
+    now.vanish_from_read = change.vanish_from_read.or(now.vanish_from_read).filter(|&is_so| is_so);
+    now.retention_ms = change.retention_ms.or(now.retention_ms).filter(|&ms| ms > 0);
     if change.vanish_after_ms.is_some() {
         now.vanish_after_ms = change.vanish_after_ms.filter(|&after_ms| after_ms > 0);
     }
@@ -200,13 +227,14 @@ fn write<R: Rows>(
     let body = encoded(change.details.as_ref());
     let record_bytes = call.append(entity, &header, (&body, call.command.body_crc));
     let vanishes = row.details.as_ref().is_some_and(|details| details.vanish_after_ms.is_some());
+    let expires = row.details.as_ref().is_some_and(|details| details.retention_ms.is_some());
     call.rows.put(entity.details(), row.into());
     let row = state::change::<ConversationRow>(call.rows, &entity.head())?;
     row.next_seq += 1;
     row.version = version;
     row.event_bytes += record_bytes as u64;
     row.details = true;
-    row.vanishes = vanishes;
+    (row.vanishes, row.expires) = (vanishes, expires);
     Ok(accepted(call, Seq(head.next_seq), version))
 }
 

@@ -1,20 +1,13 @@
 //! What waits in a conversation for a time: messages that are to be sent, and others that vanish. The shard's leader says when
 //! it is there; the entry's stamp decides. Must never do one of them twice.
 
-use std::collections::BTreeMap;
-
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, Seq},
-    internal::{Command, ConversationRow, DetailsRow, Due, DueRow, RelatedRow, ReplyRow, SendRun, Stay, command::Op},
+    ids::{AppId, ApplyLevel, ConversationId},
+    internal::{Command, ConversationRow, DetailsRow, Due, DueRow, ForgetEvents, SendRun, Stay, command::Op},
     reason::Reason,
 };
 
-use super::{
-    erase::{Erasing, is_erased},
-    head,
-    relate::{deletion::erase, is_empty},
-    send,
-};
+use super::{erase, head, send};
 use crate::{
     apply::{ApplyError, Call},
     command,
@@ -100,71 +93,15 @@ fn vanish<R: Rows>(
     head: &ConversationRow,
     (key, row): (RowKey, DueRow),
 ) -> Result<(), ApplyError> {
-    let (now, later) = split(&row.vanish);
-    let (replies, left): (Vec<_>, _) = row.replies.into_iter().partition(|reply| now.binary_search(&reply.seq).is_ok());
-    let (mut erased, mut related, mut unpinned) = (Vec::new(), BTreeMap::new(), Vec::new());
-    if head.related {
-        let all = now.iter().copied().chain(replies.iter().map(|reply| reply.to));
-        all.for_each(|seq| call.rows.expect(&entity.related(Seq(seq))));
-    }
-    for seq in now {
-        let Some(mut said) = related_to(call, entity, head, seq)? else {
-            erased.push(seq);
-            continue;
-        };
-        let also = erase(&mut said, seq);
-        erased.extend(also.erase);
-        unpinned.extend(also.pinned.map(|_| seq));
-        related.insert(seq, said);
-    }
-    for ReplyRow { seq, to } in replies {
-        // One that was deleted is not counted any more.
-        if head.erased && is_erased(call, entity, Seq(seq))? {
-            continue;
-        }
-        let answered = match related.remove(&to) {
-            None => related_to(call, entity, head, to)?,
-            answered => answered,
-        };
-        if let Some(mut answered) = answered {
-            answered.replies = answered.replies.saturating_sub(1);
-            related.insert(to, answered);
-        }
-    }
-    let erasing = Erasing::read(call, entity, &erased)?;
-    let details = match unpinned.is_empty() {
-        true => None,
-        false => state::read::<DetailsRow>(call.rows, &entity.details())?.cloned(),
-    };
-    for (seq, said) in related {
-        let of = entity.related(Seq(seq));
-        if is_empty(&said) { call.rows.remove(&of) } else { call.rows.put(of, said.into()) }
-    }
-    if let Some(mut details) = details {
-        details.pinned.retain(|seq| !unpinned.contains(seq));
-        call.rows.put(entity.details(), details.into());
-    }
+    let (contents, later) = split(&row.vanish);
+    let (replies, left) = row.replies.into_iter().partition(|reply| contents.contains(&reply.seq));
+    erase::many(call, entity, head, &ForgetEvents { contents, replies, ..ForgetEvents::default() })?;
     if later.is_empty() {
         call.rows.remove(&key);
     } else {
         call.rows.put(key, DueRow { vanish: later, replies: left, ..DueRow::default() }.into());
     }
-    let is_any = erasing.write(call, entity);
-    state::change::<ConversationRow>(call.rows, &entity.head())?.erased |= is_any;
     Ok(())
-}
-
-/// What later events say of this one.
-fn related_to<R: Rows>(
-    call: &mut Call<'_, R>,
-    entity: &Entity,
-    head: &ConversationRow,
-    seq: u64,
-) -> Result<Option<RelatedRow>, ApplyError> {
-    if !head.related {
-        return Ok(None);
-    }
-    Ok(state::read::<RelatedRow>(call.rows, &entity.related(Seq(seq)))?.cloned())
 }
 
 /// The first events, and the stretches that are left.

@@ -2,8 +2,8 @@
 
 use bytes::BytesMut;
 use stentor_proto::{
-    ids::{StampMs, UserId},
-    internal::{Actor, ClientKey, Create, ErasedRow, Relate, RunItem, Schedule, SetPermissions},
+    ids::{Seq, StampMs, UserId},
+    internal::{Actor, ClientKey, Create, ErasedRow, Relate, RelatedRow, RunItem, Schedule, SetPermissions},
     record,
     v1::{ConversationKind, Details, Permissions, Relation, Role},
 };
@@ -134,7 +134,7 @@ fn a_reply_that_vanishes_counts_no_more_and_one_that_was_deleted_only_once() {
     replies.reverse();
     let count = |tea: &mut Tea| {
         let key = Entity::conversation("app", "tea").related(Seq(question));
-        state::read::<RelatedRow>(&mut tea.0, &key).unwrap().map_or(0, |row| row.replies)
+        state::read::<RelatedRow>(&mut tea.0, &key).unwrap().map_or(0, |row| row.replies.len())
     };
     let relation = Relation::Deleted as i32;
     let (author, answers) = ("bob".into(), question);

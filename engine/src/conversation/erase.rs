@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use stentor_proto::{
     ids::Seq,
-    internal::{ErasedRow, Stay},
+    internal::{ConversationRow, DetailsRow, ErasedRow, ForgetEvents, RelatedRow, Stay},
 };
 
+use super::relate::{deletion, is_empty};
 use crate::{
     apply::{ApplyError, Call},
     key::Entity,
@@ -35,16 +36,25 @@ pub(super) struct Erasing(BTreeMap<Seq, ErasedRow>);
 
 impl Erasing {
     pub(super) fn read<R: Rows>(call: &mut Call<'_, R>, entity: &Entity, seqs: &[u64]) -> Result<Self, ApplyError> {
-        let mut rows = BTreeMap::new();
+        let mut erasing = Self::default();
+        erasing.mark(call, entity, seqs, |row| &mut row.parts)?;
+        Ok(erasing)
+    }
+
+    /// Adds events to one of the lists of their rows.
+    fn mark<R: Rows>(
+        &mut self,
+        call: &mut Call<'_, R>,
+        entity: &Entity,
+        seqs: &[u64],
+        list: fn(&mut ErasedRow) -> &mut Vec<Stay>,
+    ) -> Result<(), ApplyError> {
         for &seq in seqs {
             let first = stretch_of(Seq(seq));
-            if let std::collections::btree_map::Entry::Vacant(place) = rows.entry(first) {
-                let row = state::read::<ErasedRow>(call.rows, &entity.erased(first))?;
-                place.insert(row.cloned().unwrap_or_default());
-            }
-            rows.entry(first).and_modify(|row| add(&mut row.parts, seq));
+            let row = state::read::<ErasedRow>(call.rows, &entity.erased(first))?;
+            add(list(self.0.entry(first).or_insert_with(|| row.cloned().unwrap_or_default())), seq);
         }
-        Ok(Self(rows))
+        Ok(())
     }
 
     /// Writes them; whether there are any.
@@ -53,6 +63,47 @@ impl Erasing {
         self.0.into_iter().for_each(|(first, row)| call.rows.put(entity.erased(first), row.into()));
         is_any
     }
+}
+
+/// Erases many events with all that is said of them, and tells nobody. Nothing may be read afterwards.
+pub(super) fn many<R: Rows>(
+    call: &mut Call<'_, R>,
+    entity: &Entity,
+    head: &ConversationRow,
+    events: &ForgetEvents,
+) -> Result<(), ApplyError> {
+    let mut related = BTreeMap::new();
+    if head.related {
+        let all = events.contents.iter().copied().chain(events.replies.iter().map(|reply| reply.to));
+        all.clone().for_each(|seq| call.rows.expect(&entity.related(Seq(seq))));
+        for seq in all {
+            if let Some(row) = state::read::<RelatedRow>(call.rows, &entity.related(Seq(seq)))? {
+                related.entry(seq).or_insert_with(|| row.clone());
+            }
+        }
+    }
+    let (mut erased, mut unpinned) = (events.contents.clone(), Vec::new());
+    for &seq in &events.contents {
+        let Some(also) = related.get_mut(&seq).map(|row| deletion::erase(row, seq)) else { continue };
+        erased.extend(also.erase);
+        unpinned.extend(also.pinned.map(|_| seq));
+    }
+    for reply in &events.replies {
+        related.entry(reply.to).and_modify(|row| row.replies.retain(|&seq| seq != reply.seq));
+    }
+    let mut erasing = Erasing::read(call, entity, &erased)?;
+    erasing.mark(call, entity, &events.senders, |row| &mut row.senders)?;
+    erasing.mark(call, entity, &events.subjects, |row| &mut row.subjects)?;
+    if !unpinned.is_empty() && call.rows.get(&entity.details())?.is_some() {
+        state::change::<DetailsRow>(call.rows, &entity.details())?.pinned.retain(|seq| !unpinned.contains(seq));
+    }
+    for (seq, row) in related {
+        let key = entity.related(Seq(seq));
+        if is_empty(&row) { call.rows.remove(&key) } else { call.rows.put(key, row.into()) }
+    }
+    let is_any = erasing.write(call, entity);
+    state::change::<ConversationRow>(call.rows, &entity.head())?.erased |= is_any;
+    Ok(())
 }
 
 /// Adds a seq to ascending stretches, and joins those that it closes up.

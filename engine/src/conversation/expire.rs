@@ -1,34 +1,106 @@
-//! Expiry of old events: reserved in the log's format, refused until it is built.
+//! Retention: the oldest events of a conversation go altogether. Must never remove one under a legal hold.
 
 use stentor_proto::{
-    ids::{AppId, ConversationId},
-    internal::{Command, Expire, command::Op},
+    ids::{AppId, ApplyLevel, ConversationId, Seq},
+    internal::{Actor, Command, DetailsRow, Expire, RowName, command::Op},
     reason::Reason,
 };
 
+use super::{erase::stretch_of, head, relate::view};
 use crate::{
     apply::{ApplyError, Call},
     command,
     effect::Outcome,
-    key::{Entity, RowKey},
+    key::{Entity, Kind, RowKey},
     operation::{Operation, Scope},
     rows::Rows,
+    rules::ROOM,
+    state,
 };
 
-/// Removes what lies before `before_ms`.
-pub fn expire(app: &AppId, conversation: &ConversationId, before_ms: u64) -> Command {
-    command::of(app, conversation.as_str(), Op::Expire(Expire { before_ms }))
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+/// An event stays longer by this part of its retention at most, and by a day.
+const PART: u64 = 32;
+
+/// Removes the events before `first`, and these rows about them.
+pub fn expire(app: &AppId, conversation: &ConversationId, first: Seq, rows: Vec<RowName>) -> Command {
+    command::of(app, conversation.as_str(), Op::Expire(Expire { first_seq: first.0, rows }))
+}
+
+/// Whether it is a retention, or 0 for none. Frozen: other bounds need a new apply level.
+pub(crate) fn is_allowed(retention_ms: u64) -> bool {
+    retention_ms == 0 || (5_000..=36_600 * DAY_MS).contains(&retention_ms)
+}
+
+/// Events before this time are too old, by the shorter retention of an app and a conversation; `None`: neither has one. It
+/// moves in steps, since each removal has tables written anew.
+pub fn cutoff_ms(retentions_ms: [u64; 2], now_ms: u64) -> Option<u64> {
+    let retention_ms = retentions_ms.into_iter().filter(|&ms| ms > 0).min()?;
+    let (exact, step) = (now_ms.saturating_sub(retention_ms), (retention_ms / PART).clamp(1, DAY_MS));
+    Some(exact - exact % step)
+}
+
+/// Whether a row speaks only of events before `first`.
+pub fn is_expired(row: &RowName, first: Seq) -> bool {
+    let Ok(seq) = row.sub[..].try_into().map(u64::from_be_bytes) else { return false };
+    row.kind == Kind::Related as u32 && seq < first.0 || row.kind == Kind::Erased as u32 && seq < stretch_of(first).0
 }
 
 impl Operation for Expire {
     const SCOPE: Scope = Scope::Conversation;
     type Outcomes = Outcome;
 
-    fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
-        visit(entity.head());
+    fn since(&self) -> ApplyLevel {
+        if self.first_seq == 0 { ApplyLevel(1) } else { ROOM }
     }
 
-    fn apply<R: Rows>(&self, _: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        Ok(Outcome::refused(Reason::NotBuilt))
+    fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
+        [entity.head(), entity.hold(), entity.details()].into_iter().for_each(visit);
+    }
+
+    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+        let refuse = |reason| Ok(Outcome::refused(reason));
+        if self.first_seq == 0 {
+            // The answer of the first release.
+            return refuse(Reason::NotBuilt);
+        }
+        let entity = Entity::conversation(call.app(), call.target());
+        let Some(mut head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        if call.rows.get(&entity.hold())?.is_some() {
+            return refuse(Reason::LegalHold);
+        }
+        if self.first_seq > head.next_seq {
+            return refuse(Reason::UnknownEvent);
+        }
+        let first = Seq(self.first_seq.max(head.first_seq));
+        let kept = view(call, &entity, &Actor { admin: true, ..Actor::default() }, &head)?;
+        let count = kept.visible(Seq(0)).map(|(from, to)| to.next().min(first).0.saturating_sub(from.0)).sum();
+        let details = state::read::<DetailsRow>(call.rows, &entity.details())?;
+        let details = details.filter(|row| row.pinned.iter().any(|&seq| seq < first.0)).cloned();
+        // From here on nothing is read.
+        if let Some(mut details) = details {
+            details.pinned.retain(|&seq| seq >= first.0);
+            call.rows.put(entity.details(), details.into());
+        }
+        let rows = self.rows.iter().filter(|row| is_expired(row, first));
+        rows.filter_map(|row| entity.named(row)).for_each(|key| call.rows.remove(&key));
+        head.first_seq = first.0;
+        call.rows.put(entity.head(), head.into());
+        call.rows.expire_events(&entity, first, count);
+        call.rows.scrub(&entity);
+        Ok(Outcome::Done)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shorter_retention_counts_and_nothing_goes_early() {
+        assert_eq!(cutoff_ms([0, 0], 99 * DAY_MS), None);
+        assert_eq!(cutoff_ms([0, 64 * DAY_MS], 99 * DAY_MS + 5), Some(35 * DAY_MS));
+        assert_eq!(cutoff_ms([32_000, 64_000], 100_999), Some(68_000));
+        assert_eq!(cutoff_ms([DAY_MS, 0], 5), Some(0));
     }
 }

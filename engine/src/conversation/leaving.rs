@@ -5,17 +5,21 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use stentor_proto::{
     ids::Seq,
-    internal::{ConversationRow, DetailsRow, DueRow, ErasedRow, Stay},
-    v1::EventHeader,
+    internal::{ConversationRow, DetailsRow, DueRow, ErasedRow, Stay, Unopened, UnopenedRow},
+    v1::{EventHeader, Relation},
 };
 
-use super::erase::{add, stretch_of};
-use crate::{key::Kind, rows::Row};
+use super::{
+    erase::{add, stretch_of},
+    opened, vanish,
+};
+use crate::{key::Kind, rows::Row, state};
 
 /// Messages that vanish, by the time at which they do, and events without their content.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Leaving {
-    vanish: BTreeMap<u64, Vec<Stay>>,
+    vanish: BTreeMap<u64, DueRow>,
+    unopened: UnopenedRow,
     erased: BTreeMap<u64, Vec<Stay>>,
 }
 
@@ -24,25 +28,41 @@ impl Leaving {
     pub fn note(&mut self, event: &EventHeader) {
         if event.erased {
             add(self.erased.entry(stretch_of(Seq(event.seq)).0).or_default(), event.seq);
+        } else if event.relation() == Relation::Opened {
+            let way = (event.from_seq.saturating_sub(1), event.about_seq);
+            for Unopened { from, to, reply_to, .. } in opened::take(&mut self.unopened, &event.sender, way) {
+                vanish::add(self.vanish.entry(event.vanishes_ms).or_default(), Stay { from, to }, reply_to);
+            }
         } else if event.vanishes_ms > 0 {
-            add(self.vanish.entry(event.vanishes_ms).or_default(), event.seq);
+            let (from, to, after_ms) = (event.seq, event.seq, event.vanish_after_read_ms);
+            let reply_to = if event.relation() == Relation::Reply { event.about_seq } else { 0 };
+            vanish::add(self.vanish.entry(event.vanishes_ms).or_default(), Stay { from, to }, reply_to);
+            if after_ms > 0 {
+                opened::wait(
+                    &mut self.unopened,
+                    Unopened { from, to, sender: state::own(&event.sender), after_ms, reply_to },
+                );
+            }
         }
     }
 
     /// The rows that say so, with their kinds and sub keys; the head says that they are there.
     pub fn rows(&self, details: &DetailsRow, head: &mut ConversationRow) -> Vec<(Kind, Bytes, Row)> {
         head.vanishes = details.details.as_ref().is_some_and(|details| details.vanish_after_ms.is_some());
+        head.expires = details.details.as_ref().is_some_and(|details| details.retention_ms.is_some());
+        head.unopened = !self.unopened.parts.is_empty();
         head.due = !self.vanish.is_empty();
         head.erased |= !self.erased.is_empty();
-        let due = self.vanish.iter().map(|(at_ms, parts)| {
+        let due = self.vanish.iter().map(|(at_ms, row)| {
             let key = [at_ms.to_be_bytes(), 0u64.to_be_bytes()].concat();
-            (Kind::Due, key.into(), DueRow { vanish: parts.clone(), ..DueRow::default() }.into())
+            (Kind::Due, key.into(), row.clone().into())
         });
         let erased = self.erased.iter().map(|(first, parts)| {
             let key = Bytes::copy_from_slice(&first.to_be_bytes());
-            (Kind::Erased, key, ErasedRow { parts: parts.clone() }.into())
+            (Kind::Erased, key, ErasedRow { parts: parts.clone(), ..ErasedRow::default() }.into())
         });
-        due.chain(erased).collect()
+        let unopened = head.unopened.then(|| (Kind::Unopened, Bytes::new(), self.unopened.clone().into()));
+        due.chain(erased).chain(unopened).collect()
     }
 }
 

@@ -1,13 +1,13 @@
 //! How far participants have come with a conversation: what they have received, and what they have read. It follows their
-//! cursors, which stand in their own shards, and nothing relies on it. Must never move anybody back, nor beyond what there is.
+//! cursors, which stand in their own shards. Must never move anybody back, nor beyond what there is.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, UserId},
-    internal::{Command, ParticipantRow, Position, Receive, command::Op},
+    internal::{Command, ParticipantRow, Position, Receive, TallyRow, command::Op},
     reason::Reason,
 };
 
-use super::head;
+use super::{head, opened::Opening, tally};
 use crate::{
     access,
     apply::{ApplyError, Call},
@@ -24,7 +24,7 @@ use crate::{
 pub const SINCE: ApplyLevel = ApplyLevel(4);
 /// Positions of one command. These two are frozen: another value needs a new apply level.
 pub const POSITIONS: usize = 1_024;
-/// A conversation with more participants does not hear of it: nobody looks who of them has read what.
+/// A conversation with more participants keeps counts: nobody reads the rows of them all.
 pub const PARTICIPANTS: u32 = 10_000;
 
 /// Tells a conversation how far its participants have come.
@@ -61,9 +61,6 @@ impl Operation for Receive {
     fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
         let entity = Entity::conversation(call.app(), call.target());
         let Some(head) = head(call, &entity.head())? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
-        if head.participants > PARTICIPANTS {
-            return Ok(Outcome::refused(Reason::TooManyParticipants));
-        }
         if head.blocked {
             // It would tell one of them when the other is here.
             return Ok(Outcome::Done);
@@ -77,18 +74,30 @@ impl Operation for Receive {
             // Who has read something has received it, on whichever device.
             let delivered = told.delivered.min(last).max(before.0).max(read);
             if (delivered, read) != before {
-                moved.push((key, Position { user: told.user.clone(), delivered, read }));
+                moved.push((key, before.1, Position { user: told.user.clone(), delivered, read }));
             }
         }
+        let readers = moved.iter().map(|(_, before, now)| (&now.user, (*before, now.read)));
+        let opening = Opening::read(call, &entity, &head, readers)?;
+        let mut counts = match head.participants > PARTICIPANTS && !moved.is_empty() {
+            true => Some(state::read::<TallyRow>(call.rows, &entity.tally())?.cloned().unwrap_or_default()),
+            false => None,
+        };
         // From here on nothing is read.
-        for (key, position) in &moved {
+        for (key, _, now) in &moved {
             let row = state::change::<ParticipantRow>(call.rows, key)?;
             // He may stand there twice.
-            (row.delivered, row.read) = (row.delivered.max(position.delivered), row.read.max(position.read));
+            let before = position(row);
+            (row.delivered, row.read) = (row.delivered.max(now.delivered), row.read.max(now.read));
+            counts.iter_mut().for_each(|counts| tally::moved(counts, before, position(row)));
         }
+        if let Some(counts) = counts {
+            call.rows.put(entity.tally(), counts.into());
+        }
+        opening.write(call, &entity, head);
         if !moved.is_empty() {
             let (app, conversation) = (call.command.app.clone(), call.command.target.clone());
-            let positions = moved.into_iter().map(|(_, position)| position).collect();
+            let positions = moved.into_iter().map(|(.., position)| position).collect();
             call.effects.push(Effect::Received { app, conversation, participants: head.participants, positions });
         }
         Ok(Outcome::Done)
@@ -218,11 +227,18 @@ mod tests {
         assert_eq!(told(ApplyLevel(3), "tea", 1), Outcome::refused(Reason::Malformed));
         assert_eq!(told(LEVEL, "tea", POSITIONS + 1), Outcome::refused(Reason::Malformed));
         assert_eq!(told(LEVEL, "coffee", 1), Outcome::refused(Reason::UnknownConversation));
+    }
+
+    #[test]
+    fn a_large_conversation_counts_everybody_once() {
+        let mut tea = Tea::new();
         let key = Entity::conversation("app", "tea").head();
         state::read::<ConversationRow>(&mut tea.0, &key).unwrap();
         state::change::<ConversationRow>(&mut tea.0, &key).unwrap().participants = PARTICIPANTS + 1;
-        let command = receive(&app(), &tea_id(), positions(&[("bob", 3, 3)]));
-        assert_eq!(tea.apply(LEVEL, &command).outcomes, [Outcome::refused(Reason::TooManyParticipants)]);
-        assert_eq!(tea.position("bob"), (2, 2));
+        let command = receive(&app(), &tea_id(), positions(&[("bob", 3, 3), ("bob", 5, 4), ("ann", 4, 0)]));
+        (0..2).for_each(|_| assert_eq!(tea.apply(LEVEL, &command).outcomes, [Outcome::Done]));
+        let row = state::read::<TallyRow>(&mut tea.0, &Entity::conversation("app", "tea").tally()).unwrap().unwrap();
+        let counts = [3, 4, 5, 6].map(|seq| tally::count(row, seq)).map(|count| (count.delivered, count.read));
+        assert_eq!(counts, [(2, 1), (2, 1), (1, 0), (0, 0)]);
     }
 }

@@ -41,12 +41,20 @@ impl Operation for Restore {
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         let allowed = |row: &RestoredRow| match kind_of(row) {
             Some(Kind::Participant | Kind::Ban | Kind::Applicant) => UserId::check(&row.sub).is_ok(),
-            Some(Kind::Conversation | Kind::Gaps | Kind::Details | Kind::Hold | Kind::Access | Kind::Links) => {
-                row.sub.is_empty()
-            }
+            Some(
+                Kind::Conversation
+                | Kind::Gaps
+                | Kind::Details
+                | Kind::Hold
+                | Kind::Access
+                | Kind::Links
+                | Kind::Unopened
+                | Kind::Tally,
+            ) => row.sub.is_empty(),
             Some(Kind::SendState | Kind::ClientKey | Kind::ClientScope | Kind::ClientOrder | Kind::Outbox) => {
                 !row.sub.is_empty()
             }
+            Some(Kind::Mentions) => row.sub.is_empty() || UserId::check(&row.sub).is_ok(),
             // A seq; a time and a number.
             Some(Kind::Related | Kind::Erased) => row.sub.len() == 8,
             Some(Kind::Due) => row.sub.len() == 16,

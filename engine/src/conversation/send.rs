@@ -2,6 +2,8 @@
 //! that is alone is a run of one. The hottest path of the engine: three lookups for a run. Must never skip a number or
 //! answer a number in two ways.
 
+mod beside;
+
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, StampMs, Version},
     internal::{Actor, Command, ConversationRow, RunItem, Send, SendResult, SendRun, SendStateRow, command::Op},
@@ -9,12 +11,13 @@ use stentor_proto::{
     v1::{EventHeader, EventKind, Relation},
 };
 
+use self::beside::Beside;
 use super::{
-    accepted, client_id,
+    accepted, client_id, entities,
     guard::Voice,
     head, prefetch_client_key,
     relate::reply::Answered,
-    vanish::{self, Vanishing},
+    vanish::{self, Vanishes},
 };
 use crate::{
     apply::{ApplyError, Call, Context, RUNS},
@@ -43,6 +46,7 @@ pub fn send_run(app: &AppId, conversation: &ConversationId, mut run: SendRun, le
         // Replicas of the first release would not know what it answers: until they are gone it is a plain message.
         for item in &mut run.items {
             item.reply_to = 0;
+            item.entities.clear();
             // It would stay for ever.
             if item.vanish_after_ms > 0 && run.send_no > 0 {
                 *item = refused_item(item.sent_at_ms, Reason::NotBuilt as u32);
@@ -74,6 +78,8 @@ fn released(run: &SendRun, item: &RunItem) -> Send {
         expect_epoch,
         reply_to: _,
         vanish_after_ms: _,
+        vanish_from_read: _,
+        entities: _,
     } = item.clone();
     Send {
         actor,
@@ -170,8 +176,7 @@ fn alone(send: &Send, body_crc: u32) -> SendRun {
         client_key,
         expect_version,
         expect_epoch,
-        reply_to: 0,
-        vanish_after_ms: 0,
+        ..RunItem::default()
     };
     SendRun { actor, send_no, done_no, session_no, items: vec![item] }
 }
@@ -183,7 +188,8 @@ impl Operation for SendRun {
     fn since(&self) -> ApplyLevel {
         let plain = |item: &RunItem| {
             let is_free = item.expect_version.is_none() && item.expect_epoch.is_none();
-            is_free && item.client_key.is_none() && item.reply_to == 0 && item.vanish_after_ms == 0
+            let stays = item.vanish_after_ms == 0 && !item.vanish_from_read;
+            is_free && stays && item.client_key.is_none() && item.reply_to == 0 && item.entities.is_empty()
         };
         if self.send_no > 0 && self.items.iter().all(plain) { RUNS } else { SINGLE_RUNS }
     }
@@ -255,11 +261,12 @@ fn check_refused(refused: u32, body: &[u8]) -> Result<(), Reason> {
 /// Checks what a send carries. Failing is final and consumes the send's number.
 pub(super) fn content(item: &RunItem, rules: &Rules) -> Result<(), Reason> {
     check_kind(item.kind)?;
-    if item.vanish_after_ms > 0 && !vanish::is_allowed(item.vanish_after_ms) {
+    if (item.vanish_after_ms > 0 || item.vanish_from_read) && !vanish::is_allowed(item.vanish_after_ms) {
         return Err(Reason::BadTime);
     }
     check_client_key(item.client_key.as_ref())?;
-    check_content(item.kind, &item.content_type, item.body.len(), rules)
+    check_content(item.kind, &item.content_type, item.body.len(), rules)?;
+    entities::check(&item.entities, &item.body)
 }
 
 fn check_kind(kind: i32) -> Result<(), Reason> {
@@ -318,8 +325,8 @@ pub(super) fn apply<R: Rows>(call: &mut Call<'_, R>, run: &SendRun) -> Result<Ve
                 voice.has_sent(call.ctx.shown());
                 head.messages += u64::from(call.ctx.level >= COUNTED);
                 let seq = Seq(head.next_seq);
-                let vanishes_ms = beside.count(item, seq);
-                event_bytes += append(call, &entity, actor, (claim.send_no, vanishes_ms), item, head) as u64;
+                let vanishes = beside.count(item, actor, seq);
+                event_bytes += append(call, &entity, actor, (claim.send_no, vanishes), item, head) as u64;
                 head.next_seq += 1;
                 if let Key::Admitted(insert) = std::mem::replace(&mut key, Key::None) {
                     insert.write(call, seq)?;
@@ -334,49 +341,16 @@ pub(super) fn apply<R: Rows>(call: &mut Call<'_, R>, run: &SendRun) -> Result<Ve
             *at = outcome;
         }
     }
-    if let Some(head) = head.filter(|_| event_bytes > 0) {
-        let (is_related, is_due) = beside.write(call, &entity);
-        let row = state::change::<ConversationRow>(call.rows, &head_key)?;
-        row.next_seq = head.next_seq;
-        row.event_bytes += event_bytes;
-        row.messages = head.messages;
-        row.related |= is_related;
-        row.due |= is_due;
+    if let Some(mut head) = head.filter(|_| event_bytes > 0) {
+        beside.write(call, &entity, &mut head);
+        head.event_bytes += event_bytes;
+        *state::change::<ConversationRow>(call.rows, &head_key)? = head;
         voice.write(call, &entity, user)?;
     }
     if let Some((_, last)) = fresh.last().filter(|_| numbered) {
         state.consume(call.rows, call.ctx, last, results)?;
     }
     Ok(outcomes)
-}
-
-/// Rows that a run of sends changes besides the head: nearly always none.
-struct Beside {
-    answers: Answered,
-    vanishing: Vanishing,
-}
-
-impl Beside {
-    fn read<R: Rows>(
-        call: &mut Call<'_, R>,
-        entity: &Entity,
-        (actor, head): (&Actor, Option<&ConversationRow>),
-        items: &[RunItem],
-    ) -> Result<Self, ApplyError> {
-        let answers = Answered::read(call, entity, (actor, head), items)?;
-        Ok(Self { answers, vanishing: Vanishing::read(call, entity, head, items)? })
-    }
-
-    /// The item becomes event `seq`. When that vanishes; 0: it stays.
-    fn count(&mut self, item: &RunItem, seq: Seq) -> u64 {
-        self.answers.count(item.reply_to, seq);
-        self.vanishing.count(item, seq)
-    }
-
-    /// Whether something was answered, and whether something vanishes.
-    fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity) -> (bool, bool) {
-        (self.answers.write(call, entity), self.vanishing.write(call, entity))
-    }
 }
 
 /// What the client key of a send says, looked up before anything is written.
@@ -454,6 +428,9 @@ fn decide<'h>(
     if item.reply_to >= head.next_seq || answers.hides(item.reply_to) {
         return Err(Reason::UnknownEvent.into());
     }
+    if answers.is_full(item.reply_to) {
+        return Err(Reason::TooManyReplies.into());
+    }
     match *key {
         Key::Refused(reason) => Err(reason.into()),
         _ => Ok(Decision::Append(head)),
@@ -495,7 +472,7 @@ fn append<R: Rows>(
     call: &mut Call<'_, R>,
     entity: &Entity,
     actor: &Actor,
-    (send_no, vanishes_ms): (u64, u64),
+    (send_no, vanishes): (u64, Vanishes),
     item: &RunItem,
     head: &ConversationRow,
 ) -> usize {
@@ -516,7 +493,9 @@ fn append<R: Rows>(
         relation: if item.reply_to > 0 { Relation::Reply as i32 } else { 0 },
         about_seq: item.reply_to,
         message_no: if call.ctx.level >= COUNTED { head.messages } else { 0 },
-        vanishes_ms,
+        vanishes_ms: vanishes.at_ms,
+        vanish_after_read_ms: vanishes.after_read_ms,
+        entities: item.entities.clone(),
         ..EventHeader::default()
     };
     call.append(entity, &header, (&item.body, item.body_crc))

@@ -1,13 +1,15 @@
-//! Messages that are deleted some time after they were sent. They are gathered in rows by that time, so that few rows say it of
+//! Messages that are deleted some time after they were sent or read. They are gathered in rows by that time, so that few rows say it of
 //! many messages. Must never let one vanish too early, nor much too late.
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use stentor_proto::{
     ids::Seq,
-    internal::{ConversationRow, DetailsRow, DueRow, ReplyRow, RunItem, Stay},
+    internal::{ConversationRow, DetailsRow, DueRow, ReplyRow, RunItem, Stay, Unopened, UnopenedRow},
 };
 
+use super::opened;
 use crate::{
     apply::{ApplyError, Call},
     key::Entity,
@@ -19,6 +21,8 @@ use crate::{
 const SHORTEST_MS: u64 = 5_000;
 /// The longest time.
 const LONGEST_MS: u64 = 366 * 24 * 60 * 60 * 1_000;
+/// What nobody reads counts as read after this time.
+const UNREAD_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 /// A message stays longer by this part of its time at most, and by an hour.
 const PART: u64 = 64;
 const STEP_MS: [u64; 2] = [1_000, 60 * 60 * 1_000];
@@ -28,13 +32,39 @@ pub(super) fn is_allowed(after_ms: u64) -> bool {
     (SHORTEST_MS..=LONGEST_MS).contains(&after_ms)
 }
 
+/// When something vanishes that stays so long from now on.
+pub(super) fn at_ms(now_ms: u64, after_ms: u64) -> u64 {
+    let [least, most] = STEP_MS;
+    let step = (after_ms / PART).clamp(least, most);
+    now_ms.saturating_add(after_ms).div_ceil(step).saturating_mul(step)
+}
+
+/// Adds messages to those of a row. A reply comes alone.
+pub(super) fn add(row: &mut DueRow, part: Stay, reply_to: u64) {
+    match row.vanish.last_mut() {
+        Some(last) if last.to + 1 == part.from => last.to = part.to,
+        _ => row.vanish.push(part),
+    }
+    if reply_to > 0 {
+        row.replies.push(ReplyRow { seq: part.from, to: reply_to });
+    }
+}
+
+/// When a message vanishes, as its header says it.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Vanishes {
+    pub(super) at_ms: u64,
+    pub(super) after_read_ms: u64,
+}
+
 /// Messages of a run that vanish, by the times at which they do.
 #[derive(Debug, Default)]
 pub(super) struct Vanishing {
-    /// When what says nothing of it vanishes.
-    usual_ms: u64,
+    /// After what time a message vanishes that says nothing of it, and whether that counts from when it is read.
+    usual: (u64, bool),
     now_ms: u64,
     rows: BTreeMap<u64, (DueRow, bool)>,
+    unopened: Option<UnopenedRow>,
 }
 
 impl Vanishing {
@@ -45,56 +75,56 @@ impl Vanishing {
         head: Option<&ConversationRow>,
         items: &[RunItem],
     ) -> Result<Self, ApplyError> {
-        let usual = head.is_some_and(|head| head.vanishes);
-        if !usual && items.iter().all(|item| item.vanish_after_ms == 0) {
-            return Ok(Self::default());
-        }
         let mut vanishing = Self { now_ms: call.ctx.shown().0, ..Self::default() };
-        if usual {
+        if head.is_some_and(|head| head.vanishes) {
             let row = state::read::<DetailsRow>(call.rows, &entity.details())?;
             let details = row.and_then(|row| row.details.as_ref());
-            vanishing.usual_ms = details.and_then(|details| details.vanish_after_ms).unwrap_or_default();
+            vanishing.usual = details.map(|set| (set.vanish_after_ms(), set.vanish_from_read())).unwrap_or_default();
         }
         for item in items {
-            if let Some(at_ms) = vanishing.at_ms(item)
-                && !vanishing.rows.contains_key(&at_ms)
-            {
-                let row = state::read::<DueRow>(call.rows, &entity.due(at_ms, 0))?.cloned().unwrap_or_default();
-                vanishing.rows.insert(at_ms, (row, false));
+            let Some(Vanishes { at_ms, after_read_ms }) = vanishing.of(item) else { continue };
+            let row = state::read::<DueRow>(call.rows, &entity.due(at_ms, 0))?;
+            vanishing.rows.entry(at_ms).or_insert_with(|| (row.cloned().unwrap_or_default(), false));
+            if after_read_ms > 0 {
+                let row = state::read::<UnopenedRow>(call.rows, &entity.unopened())?;
+                vanishing.unopened.get_or_insert_with(|| row.cloned().unwrap_or_default());
             }
         }
         Ok(vanishing)
     }
 
-    fn at_ms(&self, item: &RunItem) -> Option<u64> {
-        let after_ms = if item.vanish_after_ms > 0 { item.vanish_after_ms } else { self.usual_ms };
-        let [least, most] = STEP_MS;
-        let step = (after_ms / PART).clamp(least, most);
-        (after_ms > 0).then(|| self.now_ms.saturating_add(after_ms).div_ceil(step).saturating_mul(step))
+    fn of(&self, item: &RunItem) -> Option<Vanishes> {
+        let wanted = if item.vanish_after_ms > 0 { (item.vanish_after_ms, item.vanish_from_read) } else { self.usual };
+        match wanted {
+            (0, _) => None,
+            (ms, false) => Some(Vanishes { at_ms: at_ms(self.now_ms, ms), after_read_ms: 0 }),
+            (ms, true) => Some(Vanishes { at_ms: at_ms(self.now_ms, ms.saturating_add(UNREAD_MS)), after_read_ms: ms }),
+        }
     }
 
-    /// The item becomes event `seq`. When that vanishes; 0: it stays.
-    pub(super) fn count(&mut self, item: &RunItem, seq: Seq) -> u64 {
-        let Some(at_ms) = self.at_ms(item) else { return 0 };
-        let Some((row, has_changed)) = self.rows.get_mut(&at_ms) else { return 0 };
-        *has_changed = true;
-        match row.vanish.last_mut() {
-            Some(last) if last.to + 1 == seq.0 => last.to = seq.0,
-            _ => row.vanish.push(Stay { from: seq.0, to: seq.0 }),
+    /// The item becomes event `seq`.
+    pub(super) fn count(&mut self, item: &RunItem, sender: &Bytes, Seq(seq): Seq) -> Vanishes {
+        let Some(vanishes) = self.of(item) else { return Vanishes::default() };
+        let (after_ms, reply_to) = (vanishes.after_read_ms, item.reply_to);
+        if let Some((row, has_changed)) = self.rows.get_mut(&vanishes.at_ms) {
+            add(row, Stay { from: seq, to: seq }, reply_to);
+            *has_changed = true;
         }
-        if item.reply_to > 0 {
-            row.replies.push(ReplyRow { seq: seq.0, to: item.reply_to });
+        if let Some(row) = self.unopened.as_mut().filter(|_| after_ms > 0) {
+            opened::wait(row, Unopened { from: seq, to: seq, sender: state::own(sender), after_ms, reply_to });
         }
-        at_ms
+        vanishes
     }
 
-    /// Writes the rows; whether there are any.
-    pub(super) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity) -> bool {
-        let mut is_any = false;
+    /// Writes the rows; the head says that they are there.
+    pub(super) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity, head: &mut ConversationRow) {
         for (at_ms, (row, _)) in self.rows.into_iter().filter(|(_, (_, has_changed))| *has_changed) {
             call.rows.put(entity.due(at_ms, 0), row.into());
-            is_any = true;
+            head.due = true;
         }
-        is_any
+        if let Some(row) = self.unopened.filter(|row| !row.parts.is_empty()) {
+            call.rows.put(entity.unopened(), row.into());
+            head.unopened = true;
+        }
     }
 }

@@ -10,6 +10,7 @@ pub(crate) mod put_broker;
 pub(crate) mod put_cluster;
 pub(crate) mod put_gossip_key;
 pub(crate) mod put_placement;
+pub(crate) mod put_retention;
 pub(crate) mod raise_level;
 pub(crate) mod revoke;
 
@@ -31,6 +32,11 @@ pub fn cluster_key() -> RowKey {
 /// An app's row.
 pub fn app_key(app: &str) -> RowKey {
     Entity::meta().key(Kind::App, &[app.as_bytes()])
+}
+
+/// The row of an app's retention.
+pub fn retention_key(app: &str) -> RowKey {
+    Entity::meta().key(Kind::Retention, &[app.as_bytes()])
 }
 
 /// A broker's row.

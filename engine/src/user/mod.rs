@@ -4,6 +4,7 @@
 
 pub(crate) mod block;
 pub(crate) mod forget_conversation;
+pub(crate) mod forget_user;
 pub(crate) mod move_cursors;
 pub(crate) mod open_session;
 pub(crate) mod remove_device;

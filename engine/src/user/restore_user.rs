@@ -84,7 +84,7 @@ fn count(user: &mut UserRow, row: &mut Row) {
         Row::Device(_) => user.devices += 1,
         Row::UserConversation(row) => {
             user.conversations += u32::from(!row.removed);
-            user.marked += u32::from(row.view.is_some_and(|view| view.unread));
+            user.marked += u32::from(row.view.as_ref().is_some_and(|view| view.unread));
         }
         Row::Cursor(_) => user.cursors += 1,
         Row::Blocked(row) => {

@@ -1,4 +1,5 @@
-//! How a user keeps a conversation in his list: archived, among his favourites, muted, marked as unread, with a draft. Must
+//! How a user keeps a conversation in his list: archived, among his favourites, muted, marked as unread, with a draft and
+//! saved messages. Must
 //! never touch the conversation: nobody else is told.
 
 use std::collections::BTreeSet;
@@ -25,6 +26,8 @@ use crate::{
 
 /// Bytes of a draft. Frozen: another value needs a new apply level.
 pub const DRAFT_BYTES: usize = 4 * 1024;
+/// Saved messages of one conversation. Frozen, too.
+const SAVED: usize = 500;
 /// A conversation is muted until then if it is muted for good.
 pub const FOR_GOOD_MS: u64 = u64::MAX;
 
@@ -38,7 +41,7 @@ pub fn shown(row: &ViewRow, draft: String, now_ms: u64) -> ConversationView {
     let muted = row.muted_until_ms > now_ms;
     let muted_until_ms = if muted && row.muted_until_ms < FOR_GOOD_MS { row.muted_until_ms } else { 0 };
     let ViewRow { archived, favourite, unread, .. } = *row;
-    ConversationView { archived, favourite, muted, muted_until_ms, unread, draft }
+    ConversationView { archived, favourite, muted, muted_until_ms, unread, draft, saved: row.saved.clone() }
 }
 
 impl Operation for SetView {
@@ -70,13 +73,16 @@ impl Operation for SetView {
         let (user_key, key, draft_key) =
             (user_key(&entity), conversation_key(&entity, conversation), draft_key(&entity, conversation));
         let mut user = state::read::<UserRow>(call.rows, &user_key)?.cloned().unwrap_or_default();
-        let listed = state::read::<UserConversationRow>(call.rows, &key)?.copied().filter(|row| !row.removed);
+        let listed = state::read::<UserConversationRow>(call.rows, &key)?.cloned().filter(|row| !row.removed);
         let Some(listed) = listed else { return Ok(Outcome::refused(Reason::NotAParticipant)) };
         let draft = self.draft.as_ref().map(|draft| command::text(draft));
         let written = state::read::<DraftRow>(call.rows, &draft_key)?.map_or("", |row| &row.text);
         let has_new_words = draft.is_some_and(|draft| draft != written);
         let before = listed.view.unwrap_or_default();
-        let view = changed(before, self);
+        let view = changed(&before, self);
+        if view.saved.len() > SAVED {
+            return Ok(Outcome::refused(Reason::TooManySaved));
+        }
         if view == before && !has_new_words {
             return Ok(Outcome::Done);
         }
@@ -98,8 +104,10 @@ impl Operation for SetView {
     }
 }
 
-fn changed(before: ViewRow, set: &SetView) -> ViewRow {
+fn changed(before: &ViewRow, set: &SetView) -> ViewRow {
+    let saved: BTreeSet<u64> = before.saved.iter().copied().chain([set.save]).collect();
     ViewRow {
+        saved: saved.into_iter().filter(|&seq| seq > 0 && seq != set.unsave).collect(),
         archived: set.archived.unwrap_or(before.archived),
         favourite: set.favourite.unwrap_or(before.favourite),
         muted_until_ms: set.muted_until_ms.unwrap_or(before.muted_until_ms),
@@ -120,7 +128,7 @@ pub(super) fn marks<R: Rows>(
     for moved in moves.read.iter().filter(|_| user.marked > 0) {
         let key = conversation_key(entity, command::text(&moved.conversation));
         let row = state::read::<UserConversationRow>(call.rows, &key)?;
-        if row.and_then(|row| row.view).is_some_and(|view| view.unread) {
+        if row.and_then(|row| row.view.as_ref()).is_some_and(|view| view.unread) {
             marked.insert(key);
         }
     }
@@ -207,8 +215,8 @@ mod tests {
                 Some(Row::Draft(draft)) => draft.text.clone(),
                 _ => String::new(),
             };
-            assert_eq!(row.view.is_some_and(|view| view.draft), !draft.is_empty());
-            Some(shown(&row.view?, draft, 1_000))
+            assert_eq!(row.view.as_ref().is_some_and(|view| view.draft), !draft.is_empty());
+            Some(shown(row.view.as_ref()?, draft, 1_000))
         }
     }
 
@@ -247,6 +255,7 @@ mod tests {
             muted_until_ms: 2_000,
             unread: false,
             draft: "dear bob".into(),
+            saved: Vec::new(),
         };
         assert_eq!(ann.view(), Some(expected.clone()));
         assert_eq!(ann.draft(""), TOLD);

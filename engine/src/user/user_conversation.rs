@@ -59,7 +59,7 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, item: &UserConversation) -> Result<Out
         return Ok(Outcome::Done);
     }
     let was_in = before.is_some_and(|before| !before.removed);
-    let view = before.and_then(|before| before.view);
+    let view = before.and_then(|before| before.view.clone());
     let is_in = !item.removed;
     if is_in && !was_in && user.conversations >= call.ctx.rules().conversations {
         return Ok(Outcome::refused(Reason::TooManyConversations));
@@ -80,7 +80,7 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, item: &UserConversation) -> Result<Out
     // stream may have ended.
     let head = super::change_list(call, &mut user);
     let left_ms = if call.ctx.level >= ROOM && item.removed { call.ctx.stamp.0 } else { 0 };
-    if let Some(view) = view.filter(|_| item.removed) {
+    if let Some(view) = view.as_ref().filter(|_| item.removed) {
         user.marked = user.marked.saturating_sub(u32::from(view.unread));
         call.rows.remove(&draft_key(&entity, command::text(&item.conversation)));
     }

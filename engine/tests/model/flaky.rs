@@ -46,6 +46,11 @@ impl Rows for Flaky {
         self.all.remove(key);
     }
 
+    fn expire_events(&mut self, conversation: &Entity, first: Seq, count: u64) {
+        self.wrote = true;
+        self.all.expire_events(conversation, first, count);
+    }
+
     fn append_event(&mut self, conversation: &Entity, seq: Seq, record: &[u8]) {
         self.wrote = true;
         let before = Seq(seq.0 - 1);

@@ -51,6 +51,8 @@ impl Session {
             expect_epoch: send.expect_epoch,
             reply_to: send.reply_to,
             vanish_after_ms: send.vanish_after_ms,
+            vanish_from_read: send.vanish_from_read,
+            entities: send.entities,
         };
         let sent =
             if head.send_no == 0 { Err(Reason::Malformed) } else { self.take(&head, vec![item], &[frame_bytes]) };

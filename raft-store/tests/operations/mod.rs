@@ -4,6 +4,7 @@
 
 mod draw;
 mod guard;
+mod lifetime;
 mod naive;
 mod replicas;
 mod rules;

@@ -155,7 +155,8 @@ impl One {
             let keys: Vec<_> = sends.chain([entity.head()]).collect();
             let found = reader.rows(keys.clone()).await.unwrap();
             rows.extend(keys.into_iter().zip(found).filter_map(|(key, row)| Some((key, row?))));
-            let forward = reader.events(&entity, Seq(1), Seq(u64::MAX), usize::MAX).await.unwrap();
+            let first = if let Some(Row::Conversation(head)) = rows.get(&entity.head()) { head.first_seq } else { 1 };
+            let forward = reader.events(&entity, Seq(first), Seq(u64::MAX), usize::MAX).await.unwrap();
             let backward = reader.events_before(&entity, Seq(u64::MAX), usize::MAX, usize::MAX).await.unwrap();
             assert!(forward == backward, "events of {id} are others when they are read from the end");
             events.push(forward);

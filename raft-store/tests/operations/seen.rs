@@ -85,7 +85,7 @@ fn related(events: &mut [Event], seq: u64, row: &RelatedRow) {
     event.text = text_now;
     let names = |users: &[Bytes]| users.iter().map(|user| text(user)).collect();
     event.reactions = row.reactions.iter().map(|row| (text(&row.reaction), names(&row.users))).collect();
-    event.replies = row.replies;
+    event.replies = row.replies.len() as u32;
     event.ended = row.poll_ended_seq > 0;
     let mut votes = BTreeMap::<String, Vec<u32>>::new();
     for (choice, row) in (0..).zip(&row.votes) {

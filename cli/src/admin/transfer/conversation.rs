@@ -7,7 +7,7 @@ use stentor_engine::{
     apply::LEVEL,
     command,
     conversation::{
-        change_details, default_role,
+        change_details, default_role, entities,
         guard::Recount,
         leaving::Leaving,
         relate::{self, poll::OPTIONS},
@@ -17,7 +17,7 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, ConversationId, DIRECT_PREFIX, Seq, UserId, key_crc},
-    internal::{ChangeDetails, ConversationRow, DetailsRow, ParticipantRow, PollRules, Relate, RunItem, Stay},
+    internal::{Actor, ChangeDetails, ConversationRow, DetailsRow, ParticipantRow, PollRules, Relate, RunItem, Stay},
     reason::Reason,
     record::{self, Event, MAX_BODY_BYTES},
     v1::{AccessChange, ConversationKind, Details, EventHeader, EventKind, Relation, Role},
@@ -179,6 +179,7 @@ impl Conversation {
 
     /// What the cluster would say if it were sent now; the checksum of its body.
     fn check(&self, header: &EventHeader, body: &Bytes) -> Result<u32, Reason> {
+        entities::check(&header.entities, body)?;
         if header.erased {
             return if body.is_empty() { Ok(0) } else { Err(Reason::BadKind) };
         }
@@ -192,11 +193,12 @@ impl Conversation {
                 command::checked_item(RunItem { kind, content_type, body, ..RunItem::default() }, MAX_BODY_BYTES);
             return Reason::from_number(item.refused).map_or(Ok(item.body_crc), Err);
         }
-        if header.relation() == Relation::Unspecified {
+        if matches!(header.relation(), Relation::Unspecified | Relation::Opened) {
             return if body.is_empty() { Ok(0) } else { Err(Reason::BadKind) };
         }
         let Some(id) = &self.id else { return Ok(0) };
-        let actor = command::actor(&UserId::new(&header.sender).map_err(|_| Reason::BadId)?, None, false);
+        // The sender was checked with the line, and may be erased.
+        let actor = Actor { user: "sender".into(), ..Actor::default() };
         if header.relation() == Relation::Details {
             let details = Details::decode(body).map_err(|_| Reason::BadDetails)?;
             let change = ChangeDetails { actor: Some(actor), details: Some(details), ..ChangeDetails::default() };
@@ -292,7 +294,7 @@ impl Conversation {
     pub(super) fn end(&self) -> Result<(), (Option<u64>, String)> {
         let last = self.head.next_seq - 1;
         let Some(id) = self.id.as_ref().filter(|_| !self.is_lost) else { return Ok(()) };
-        if self.events == 0 {
+        if last == 0 {
             return Err((None, "the conversation has no events".into()));
         }
         if self.furthest.0 > last {
@@ -302,7 +304,9 @@ impl Conversation {
         match id.direct_users() {
             Some((a, b)) if self.head.kind() == ConversationKind::Direct => {
                 let both = self.present.iter().all(|user| [a, b].contains(&user.as_str()));
-                let whole = both && self.head.participants == if a == b { 1 } else { 2 };
+                // Only an erased user leaves it, which gives it a further version.
+                let may_lack_one = self.head.version > 2 || self.events == 0;
+                let whole = both && (may_lack_one || self.head.participants == if a == b { 1 } else { 2 });
                 if whole { Ok(()) } else { Err((None, format!("its participants are not `{a}` and `{b}`"))) }
             }
             _ => Ok(()),

@@ -13,7 +13,11 @@ use stentor_proto::{
     v1::{ConversationKind, Details, EventHeader, EventKind, Related, Relation, Role},
 };
 
-use crate::event_line::{kind_name, short};
+use crate::event_line::{
+    kind_name,
+    parts::{DetailsLine, EntityLine},
+    short,
+};
 
 /// The version of this format.
 pub(super) const VERSION: u32 = 1;
@@ -141,6 +145,16 @@ pub(super) struct EventLine {
     /// When its content is deleted.
     #[serde(skip_serializing_if = "is_none")]
     pub(super) vanishes_ms: u64,
+    #[serde(skip_serializing_if = "is_none")]
+    pub(super) vanish_after_read_ms: u64,
+    /// The first of the messages that it opens.
+    #[serde(skip_serializing_if = "is_none")]
+    pub(super) from_seq: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) entities: Vec<EntityLine>,
+    /// Its sender or its subject is erased, and has no name.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) erased_user: bool,
     /// This and the next are counted anew, too.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) pinned: bool,
@@ -157,41 +171,6 @@ pub(super) struct EventLine {
     pub(super) version: u64,
     #[serde(skip_serializing_if = "is_none")]
     pub(super) epoch: u64,
-}
-
-/// What people have set in a conversation; an empty text removes one.
-#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub(super) struct DetailsLine {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    title: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    description: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    picture: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    vanish_after_ms: Option<u64>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    fields: BTreeMap<String, String>,
-}
-
-impl DetailsLine {
-    fn of(body: &Bytes) -> Option<Self> {
-        let Details { title, description, picture, vanish_after_ms, fields } = Details::decode(body.clone()).ok()?;
-        Some(Self { title, description, picture, vanish_after_ms, fields })
-    }
-
-    fn body(&self) -> Bytes {
-        let Self { title, description, picture, vanish_after_ms, fields } = self;
-        let details = Details {
-            title: title.clone(),
-            description: description.clone(),
-            picture: picture.clone(),
-            vanish_after_ms: *vanish_after_ms,
-            fields: fields.clone(),
-        };
-        details.encode_to_vec().into()
-    }
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde calls it so")]
@@ -277,7 +256,11 @@ impl EventLine {
         let (shown, relation) = (Event::from(event.clone()), header.relation());
         let about = |wanted: Relation| (relation == wanted).then_some(header.about_seq);
         let is_other = !matches!(relation, Relation::Unspecified | Relation::Reply | Relation::Edit);
-        let details = if relation == Relation::Details { DetailsLine::of(&event.body) } else { None };
+        let details = if relation == Relation::Details {
+            Details::decode(event.body.clone()).ok().map(DetailsLine::from)
+        } else {
+            None
+        };
         let text = std::str::from_utf8(&event.body).ok().filter(|_| details.is_none() && !relation.tells_access());
         let name = |is_any: bool, name: &str, prefix: &str| if is_any { short(name, prefix) } else { String::new() };
         let counts = related.into_iter().flat_map(|related| &related.reactions);
@@ -309,6 +292,10 @@ impl EventLine {
             details,
             deleted: header.erased,
             vanishes_ms: header.vanishes_ms,
+            vanish_after_read_ms: header.vanish_after_read_ms,
+            from_seq: header.from_seq,
+            entities: header.entities.iter().map(EntityLine::from).collect(),
+            erased_user: header.sender.is_empty() || has_subject(shown.kind) && header.subject.is_empty(),
             pinned: related.is_some_and(|related| related.pinned),
             poll: related.and_then(|related| related.poll.as_ref()).map(crate::event_line::poll),
             conversation_kind: name(kind != ConversationKind::Unspecified, kind.as_str_name(), "CONVERSATION_KIND_"),
@@ -325,7 +312,9 @@ impl EventLine {
         let kind = self.event_kind(relation)?;
         let body = self.content()?;
         let (stamp_ms, shown_ms) = self.times()?;
-        check("sender", &self.sender, |id| UserId::check(id).map(drop))?;
+        if !self.erased_user || !self.sender.is_empty() {
+            check("sender", &self.sender, |id| UserId::check(id).map(drop))?;
+        }
         if !self.device.is_empty() {
             check("device", &self.device, |id| DeviceId::check(id).map(drop))?;
         }
@@ -335,9 +324,7 @@ impl EventLine {
         if !client_id.is_empty() {
             check("client_id", &client_id, |id| ClientId::check(id).map(drop))?;
         }
-        let tells_of =
-            matches!(kind, EventKind::ParticipantAdded | EventKind::ParticipantRemoved | EventKind::RoleChanged);
-        if tells_of || !self.subject.is_empty() {
+        if has_subject(kind) && !self.erased_user || !self.subject.is_empty() {
             check("subject", &self.subject, |id| UserId::check(id).map(drop))?;
         }
         let content_type = if self.content_type == DEFAULT_CONTENT_TYPE { String::new() } else { self.content_type };
@@ -366,6 +353,9 @@ impl EventLine {
             message_no: self.message_no,
             erased: self.deleted,
             vanishes_ms: self.vanishes_ms,
+            vanish_after_read_ms: self.vanish_after_read_ms,
+            from_seq: self.from_seq,
+            entities: self.entities.into_iter().map(Into::into).collect(),
             choices: self.choices,
             time_ms: if shown_ms == stamp_ms { 0 } else { shown_ms },
         };
@@ -403,7 +393,7 @@ impl EventLine {
 
     fn content(&self) -> Result<Bytes, String> {
         if let Some(details) = &self.details {
-            return Ok(details.body());
+            return Ok(Details::from(details.clone()).encode_to_vec().into());
         }
         match (&self.body, &self.body_base64) {
             (Some(_), Some(_)) => Err("either `body` or `body_base64` has the content, not both".into()),
@@ -423,6 +413,10 @@ impl EventLine {
             both => Ok(both),
         }
     }
+}
+
+fn has_subject(kind: EventKind) -> bool {
+    matches!(kind, EventKind::ParticipantAdded | EventKind::ParticipantRemoved | EventKind::RoleChanged)
 }
 
 /// A relation to the whole conversation.

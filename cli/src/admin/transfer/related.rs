@@ -103,7 +103,7 @@ mod tests {
         let (rows, readings) = counted(MOST_BYTES);
         assert_eq!((rows.len(), readings), (99, 1));
         assert_eq!(rows.iter().filter(|(_, row)| row.reactions.len() == 1).count(), 33);
-        assert!(rows.iter().all(|(_, row)| row.replies == 1));
+        assert!(rows.iter().all(|(_, row)| row.replies.len() == 1));
         let (again, readings) = counted(20 * EACH_BYTES);
         assert!(readings > 2, "{readings}");
         assert_eq!(again, rows);

@@ -213,8 +213,11 @@ fn a_long_conversation_goes_in_parts() {
     let mut place = Place::new();
     assert!(place.import(&found.unwrap()) > 4);
     assert_eq!(place.rows.events.len(), 3_000);
-    let related =
-        place.rows.rows.values().filter_map(|row| if let Row::Related(row) = row { Some(row.replies) } else { None });
+    let related = place
+        .rows
+        .rows
+        .values()
+        .filter_map(|row| if let Row::Related(row) = row { Some(row.replies.len() as u32) } else { None });
     assert_eq!(related.sum::<u32>(), 2_999);
 }
 

@@ -7,6 +7,7 @@ mod cursors;
 mod deletions;
 mod details;
 mod edits;
+mod entities;
 mod history;
 mod messages;
 mod numbers;
@@ -15,9 +16,12 @@ mod pins;
 mod polls;
 mod presence;
 mod reactions;
+mod reading;
 mod roles;
+mod spaces;
 mod strangers;
 mod texts;
+mod threads;
 mod words;
 
 use std::{
@@ -42,7 +46,8 @@ use crate::support::{
 };
 
 /// These tell what other shards or nodes have done, of which they hear a moment later. They are asked again for so long.
-const HEARD_LATER: [&str; 3] = ["Conversations/List", "Conversations/ListParticipants", "Presence/Get"];
+const HEARD_LATER: [&str; 4] =
+    ["Messages/CountReceipts", "Conversations/List", "Conversations/ListParticipants", "Presence/Get"];
 const HEARD_WITHIN: Duration = Duration::from_secs(15);
 
 /// What a call must be answered.
@@ -76,6 +81,10 @@ fn groups(way: &Way) -> Vec<Vec<Case>> {
         polls::groups(),
         details::groups(),
         access::groups(),
+        entities::groups(),
+        reading::groups(),
+        spaces::groups(),
+        threads::groups(),
     ] {
         groups.extend(topic);
     }

@@ -1,10 +1,10 @@
-//! Joining by a link, at once or after somebody has agreed. Must never let anybody in who is banned, nor by a link that has
+//! Joining from a space, or by a link: at once or after somebody has agreed. Must never let anybody in who is banned, nor by a link that has
 //! ended.
 
 use bytes::Bytes;
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq, UserId, Version},
-    internal::{ApplicantRow, ChangeParticipant, Command, Join, LinksRow, change_participant, command::Op},
+    internal::{ApplicantRow, ChangeParticipant, Command, DetailsRow, Join, LinksRow, change_participant, command::Op},
     reason::Reason,
     v1::{AccessChange, Relation},
 };
@@ -47,6 +47,7 @@ impl Operation for Join {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         match self.hash.len() {
+            0 if self.user.is_empty() => id(ConversationId::check(&self.space)).map(drop),
             0 => id(UserId::check(&self.user)).map(drop),
             HASH_BYTES if self.user.is_empty() => Ok(()),
             _ => Err(Reason::Malformed),
@@ -66,13 +67,38 @@ impl Operation for Join {
     }
 
     fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        answer(if self.user.is_empty() { come(call, self) } else { let_in(call, self) })
+        answer(match (self.hash.is_empty(), self.user.is_empty()) {
+            (true, true) => come_from_space(call, self),
+            (true, false) => let_in(call, self),
+            (false, _) => come(call, self),
+        })
     }
 }
 
 fn begin<'c, R: Rows>(call: &mut Call<'_, R>, join: &'c Join) -> Result<Change<'c>, Stop> {
     let hash = keys::hash_of_access(9, &Join { actor: None, client_key: None, ..join.clone() });
     Change::begin(call, join.actor.as_ref(), join.client_key.as_ref(), hash)
+}
+
+/// The answer for somebody who takes part already.
+fn is_in<R: Rows>(call: &Call<'_, R>, change: &Change<'_>, subject: &Subject) -> Outcome {
+    let seq = Seq(subject.stays.last().map_or(0, |stay| stay.from));
+    Outcome::Accepted { seq, stamp: call.ctx.shown(), repeat: true, version: Version(change.head.version) }
+}
+
+/// A participant of a space comes.
+fn come_from_space<R: Rows>(call: &mut Call<'_, R>, join: &Join) -> Result<Outcome, Stop> {
+    let change = begin(call, join)?;
+    let user = &change.actor.user;
+    let subject = Subject::read(call, &change.entity, command::text(user), &change.head)?;
+    if subject.role.is_some() {
+        return Ok(is_in(call, &change, &subject));
+    }
+    let details = state::read::<DetailsRow>(call.rows, &change.entity.details())?.and_then(|row| row.details.as_ref());
+    if details.is_none_or(|details| join.space != details.open_to()) {
+        return Err(Reason::PermissionDenied.into());
+    }
+    enter(call, join, change, (user, &subject), None)
 }
 
 /// Somebody comes by a link.
@@ -83,9 +109,7 @@ fn come<R: Rows>(call: &mut Call<'_, R>, join: &Join) -> Result<Outcome, Stop> {
     let link = row.links.iter_mut().find(|link| link.hash == join.hash).ok_or(Reason::UnknownLink)?;
     let subject = Subject::read(call, &change.entity, command::text(user), &change.head)?;
     if subject.role.is_some() {
-        let seq = Seq(subject.stays.last().map_or(0, |stay| stay.from));
-        let version = Version(change.head.version);
-        return Ok(Outcome::Accepted { seq, stamp: call.ctx.shown(), repeat: true, version });
+        return Ok(is_in(call, &change, &subject));
     }
     subject.gate.check(call)?;
     if is_over(link, call.ctx.shown().0) {

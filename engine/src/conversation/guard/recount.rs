@@ -32,7 +32,7 @@ impl Recount {
         let told = AccessChange::decode(body.clone()).unwrap_or_default();
         match event.relation() {
             Relation::Permissions => merge(&mut self.permissions, &told.permissions.unwrap_or_default()),
-            _ if told.restriction() != Restriction::Ban => {}
+            _ if told.restriction() != Restriction::Ban || event.subject.is_empty() => {}
             _ if told.lifted => drop(self.bans.remove(&event.subject)),
             _ => {
                 let until_ms = if told.until_ms == 0 { NEVER } else { told.until_ms.min(NEVER) };

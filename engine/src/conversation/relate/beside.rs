@@ -48,8 +48,12 @@ impl Beside {
         let erasing = Erasing::read(call, entity, &also.erase)?;
         let unanswered = match also.unanswered {
             0 => None,
-            answered => state::read::<RelatedRow>(call.rows, &entity.related(Seq(answered)))?
-                .map(|row| (Seq(answered), RelatedRow { replies: row.replies.saturating_sub(1), ..row.clone() })),
+            answered => {
+                state::read::<RelatedRow>(call.rows, &entity.related(Seq(answered)))?.cloned().map(|mut row| {
+                    row.replies.retain(|&reply| reply != seq);
+                    (Seq(answered), row)
+                })
+            }
         };
         let details = match also.pinned {
             None => None,

@@ -29,10 +29,10 @@ impl Kind for Deletion {
     }
 }
 
-/// Nothing is said any more of an event that loses its content, but how many replies it has.
+/// Nothing is said any more of an event that loses its content, but its thread.
 pub(in crate::conversation) fn erase(row: &mut RelatedRow, seq: u64) -> Also {
     let before = std::mem::take(row);
-    (row.replies, row.replied_seq) = (before.replies, before.replied_seq);
+    (row.replies, row.readers) = (before.replies, before.readers);
     let mut erase = before.edits;
     erase.push(seq);
     Also { erase, pinned: (before.pinned_seq > 0).then_some(false), ..Also::default() }

@@ -1,12 +1,17 @@
 //! Other words in the place of the author's own. The first ones stay an event.
 
 use stentor_proto::{
+    Message,
     internal::{Relate, RelatedRow},
     reason::Reason,
 };
 
 use super::{Also, By, Kind};
-use crate::{conversation::send::check_content, rights::Denied, rules::Rules};
+use crate::{
+    conversation::{entities, send::check_content},
+    rights::Denied,
+    rules::Rules,
+};
 
 /// Edits of one message whose contents are kept. Frozen: another value needs a new apply level.
 const KEPT: usize = 100;
@@ -15,7 +20,8 @@ pub(super) struct Edit;
 
 impl Kind for Edit {
     fn check(&self, relate: &Relate, rules: &Rules) -> Result<(), Reason> {
-        check_content(0, &relate.content_type, relate.body.len(), rules)
+        check_content(0, &relate.content_type, relate.body.len(), rules)?;
+        entities::check(&relate.entities, &relate.body)
     }
 
     fn may(&self, relate: &Relate, by: &By) -> Result<(), Denied> {
@@ -23,7 +29,9 @@ impl Kind for Edit {
     }
 
     fn count(&self, row: &mut RelatedRow, relate: &Relate, seq: u64) -> Result<Option<Also>, Reason> {
-        (row.edited_seq, row.edited_bytes) = (seq, relate.body.len() as u32);
+        // Each entity has a tag and a length before it.
+        let entity_bytes: usize = relate.entities.iter().map(|entity| entity.encoded_len() + 4).sum();
+        (row.edited_seq, row.edited_bytes) = (seq, (relate.body.len() + entity_bytes) as u32);
         row.edits.push(seq);
         let older = row.edits.len().saturating_sub(KEPT);
         Ok(Some(Also { erase: row.edits.drain(..older).collect(), ..Also::default() }))

@@ -92,6 +92,9 @@ impl Operation for Relate {
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
+        if self.relation() != Relation::Edit && !self.entities.is_empty() {
+            return Err(Reason::Malformed);
+        }
         kind(self.relation).ok_or(Reason::Malformed)?.check(self, rules)
     }
 
@@ -158,7 +161,8 @@ impl Operation for Relate {
     }
 }
 
-fn view<R: Rows>(
+/// What an actor sees.
+pub(super) fn view<R: Rows>(
     call: &mut Call<'_, R>,
     entity: &Entity,
     actor: &Actor,
@@ -219,6 +223,7 @@ fn write<R: Rows>(
         about_seq: relate.seq,
         reaction: relate.reaction.clone(),
         choices: relate.choices.clone(),
+        entities: relate.entities.clone(),
         ..EventHeader::default()
     };
     let record_bytes = call.append(entity, &header, (&relate.body, call.command.body_crc));
@@ -240,15 +245,17 @@ fn write<R: Rows>(
 
 /// Whether nothing is said of an event any more.
 pub fn is_empty(related: &RelatedRow) -> bool {
-    let is_set = [related.edited_seq, related.pinned_seq, related.poll_ended_seq, related.replies.into()];
-    related.reactions.is_empty() && related.votes.is_empty() && is_set == [0; 4]
+    let is_set = [related.edited_seq, related.pinned_seq, related.poll_ended_seq];
+    related.reactions.is_empty() && related.votes.is_empty() && related.replies.is_empty() && is_set == [0; 3]
 }
 
-/// Counts what an event tells that was applied before.
+/// Counts what an event tells that was applied before. One without content tells nothing.
 pub fn recount(related: &mut RelatedRow, event: &EventHeader, body: &Bytes) {
+    if event.erased {
+        return;
+    }
     if event.relation() == Relation::Reply {
-        // One without content does not count.
-        return if event.erased { () } else { reply::count(related, event.seq) };
+        return reply::count(related, &event.sender, event.seq);
     }
     let Some(kind) = kind(event.relation) else { return };
     let actor = Actor { user: event.sender.clone(), ..Actor::default() };
@@ -258,6 +265,7 @@ pub fn recount(related: &mut RelatedRow, event: &EventHeader, body: &Bytes) {
         relation: event.relation,
         reaction: event.reaction.clone(),
         choices: event.choices.clone(),
+        entities: event.entities.clone(),
         body: body.clone(),
         poll: Some(PollRules { options: poll::OPTIONS, choices: poll::OPTIONS, ends_ms: 0 }),
         ..Relate::default()

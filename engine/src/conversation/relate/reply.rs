@@ -1,10 +1,11 @@
-//! Replies are messages. What they answer counts them.
+//! Replies are messages. What they answer has their seqs, which are its thread, and how far users have read that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use stentor_proto::{
     ids::Seq,
-    internal::{Actor, ConversationRow, RelatedRow, RunItem},
+    internal::{Actor, ConversationRow, RelatedRow, RunItem, ThreadReader},
 };
 
 use crate::{
@@ -13,6 +14,11 @@ use crate::{
     rows::Rows,
     state,
 };
+
+/// Replies to one event. This and the next are frozen: another value needs a new apply level.
+const REPLIES: usize = 10_000;
+/// Users whose positions one thread keeps: those who moved last.
+const READERS: usize = 5_000;
 
 /// The events that a run of sends answers, by their seqs.
 pub(in crate::conversation) struct Answered {
@@ -44,8 +50,10 @@ impl Answered {
             // What comes before it in the run is his own.
             let is_there = head.is_some_and(|head| seq < head.next_seq);
             hidden.extend(view.as_ref().is_some_and(|view| is_there && !view.sees(Seq(seq))).then_some(seq));
-            let row = state::read::<RelatedRow>(call.rows, &entity.related(Seq(seq)))?.cloned().unwrap_or_default();
-            answered.insert(seq, Counted { row, has_changed: false });
+            let row = state::read::<RelatedRow>(call.rows, &entity.related(Seq(seq)))?;
+            answered
+                .entry(seq)
+                .or_insert_with(|| Counted { row: row.cloned().unwrap_or_default(), has_changed: false });
         }
         Ok(Self { rows: answered, hidden })
     }
@@ -55,10 +63,15 @@ impl Answered {
         self.hidden.contains(&reply_to)
     }
 
+    /// Whether an event takes no further reply.
+    pub(in crate::conversation) fn is_full(&self, reply_to: u64) -> bool {
+        self.rows.get(&reply_to).is_some_and(|answered| answered.row.replies.len() >= REPLIES)
+    }
+
     /// Event `seq` answers this one, if any.
-    pub(in crate::conversation) fn count(&mut self, reply_to: u64, seq: Seq) {
+    pub(in crate::conversation) fn count(&mut self, reply_to: u64, sender: &Bytes, seq: Seq) {
         if let Some(answered) = self.rows.get_mut(&reply_to) {
-            count(&mut answered.row, seq.0);
+            count(&mut answered.row, sender, seq.0);
             answered.has_changed = true;
         }
     }
@@ -74,6 +87,15 @@ impl Answered {
     }
 }
 
-pub(super) fn count(row: &mut RelatedRow, seq: u64) {
-    (row.replies, row.replied_seq) = (row.replies.saturating_add(1), seq);
+/// Who answers has read what came before.
+pub(super) fn count(row: &mut RelatedRow, sender: &Bytes, seq: u64) {
+    row.replies.push(seq);
+    has_read(row, sender, seq);
+}
+
+/// A user has read the thread up to this reply.
+pub(in crate::conversation) fn has_read(row: &mut RelatedRow, user: &Bytes, seq: u64) {
+    row.readers.retain(|reader| reader.user != user);
+    row.readers.push(ThreadReader { user: state::own(user), seq });
+    row.readers.drain(..row.readers.len().saturating_sub(READERS));
 }

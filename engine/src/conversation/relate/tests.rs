@@ -223,7 +223,8 @@ fn a_deleted_message_loses_all_that_was_said_of_it() {
     assert_eq!(tea.pinned(), [3]);
     assert_eq!(tea.of("bob", 3, Relation::Deleted), Outcome::refused(Reason::PermissionDenied));
     assert!(took(&tea.of("ann", 3, Relation::Deleted)).is_some());
-    let left = RelatedRow { replies: 1, replied_seq: reply, ..RelatedRow::default() };
+    let readers = vec![stentor_proto::internal::ThreadReader { user: "bob".into(), seq: reply }];
+    let left = RelatedRow { replies: vec![reply], readers, ..RelatedRow::default() };
     assert_eq!((tea.related(3), tea.erased(), tea.pinned()), (left, vec![(3, 4), (7, 7)], vec![]));
     assert_eq!(tea.of("ann", 3, Relation::Deleted), Outcome::Done, "again");
     let before = tea.0.clone();
@@ -237,7 +238,7 @@ fn a_deleted_message_loses_all_that_was_said_of_it() {
 fn who_leads_a_group_deletes_what_others_wrote_and_replies_count_no_more() {
     let mut tea = Tea::new();
     let reply = tea.send("bob", 3);
-    assert_eq!(tea.related(3).replies, 1);
+    assert_eq!(tea.related(3).replies.len(), 1);
     let deletion = Relate { author: "bob".into(), answers: 3, ..about("ann", reply, Relation::Deleted) };
     assert!(took(&tea.relate(deletion.clone())).is_some());
     assert_eq!((tea.related(3), tea.erased()), (RelatedRow::default(), vec![(4, 4)]));

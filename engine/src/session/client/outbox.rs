@@ -439,10 +439,11 @@ impl<S> Outbox<S> {
     }
 }
 
-/// What has a key or a condition goes alone.
+/// What has more than a `SendItem` can say goes alone.
 fn goes_in_runs(send: &v1::Send) -> bool {
     let plain = send.client_id.is_empty() && send.first_try_ms == 0;
-    plain && send.expect_version.is_none() && send.expect_epoch.is_none()
+    let bare = send.entities.is_empty() && !send.vanish_from_read;
+    plain && bare && send.expect_version.is_none() && send.expect_epoch.is_none()
 }
 
 /// Whether a final refusal of a send whose earlier attempt has no answer says that there is no event. It does when

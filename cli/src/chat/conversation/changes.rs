@@ -1,0 +1,59 @@
+//! What later events and time do to rows. Counts come from the server, which has them all. Must never show again what was deleted.
+
+use stentor_client::About;
+
+use super::{Conversation, Row};
+
+/// Rows that are asked for again at a time.
+const AT_ONCE: usize = 4;
+
+impl Conversation {
+    /// An event of the stream is about earlier ones.
+    pub(crate) fn changed(&mut self, about: &About) {
+        let (seqs, at_ms) = match *about {
+            About::Deletion(seq) => (seq.0..=seq.0, 0),
+            About::Opened { from, to, vanish } => (from.0..=to.0, vanish.0),
+            About::Reply(seq)
+            | About::Edit(seq)
+            | About::Reaction(seq, _)
+            | About::ReactionRemoved(seq, _)
+            | About::Pin(seq)
+            | About::Unpin(seq)
+            | About::Vote(seq, _)
+            | About::PollEnd(seq) => {
+                self.stale.insert(seq.0);
+                return self.stale.retain(|seq| (self.first..=self.last).contains(seq));
+            }
+            _ => return,
+        };
+        for row in self.rows.iter_mut().chain(&mut self.preview).filter(|row| seqs.contains(&row.from)) {
+            row.vanishes_ms = Some(row.vanishes_ms.map_or(at_ms, |known_ms| known_ms.min(at_ms)));
+        }
+        self.vanish(0);
+    }
+
+    /// Rows whose time has come lose their content.
+    pub(crate) fn vanish(&mut self, now_ms: u64) {
+        for row in self.rows.iter_mut().filter(|row| row.vanishes_ms.is_some()) {
+            self.bytes -= row.bytes();
+            row.vanish(now_ms);
+            self.bytes += row.bytes();
+        }
+        self.preview.iter_mut().for_each(|row| row.vanish(now_ms));
+    }
+
+    /// Some rows that are to be asked for again, the newest first.
+    pub(crate) fn take_stale(&mut self) -> Vec<u64> {
+        (0..AT_ONCE).map_while(|_| self.stale.pop_last()).collect()
+    }
+
+    /// A row as the server has it now.
+    pub(crate) fn refreshed(&mut self, new: Row, now_ms: u64) {
+        if let Some(row) = self.rows.iter_mut().rfind(|row| (row.from, row.to) == (new.from, new.to)) {
+            self.bytes -= row.bytes();
+            row.said = new.said;
+            row.vanish(now_ms);
+            self.bytes += row.bytes();
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! Old events go altogether, by the retention of their conversation or of the app.
+
+use serde_json::json;
+
+use super::{EDITED, GONE, HELD, SHARDS, STAYS, quick};
+
+/// A conversation with messages of 2001.
+fn old(id: &str, text: &str) -> String {
+    let about = json!({ "id": id, "kind": "group", "participants": [{ "user": "ann", "role": "owner" }] });
+    let message = json!({ "sender": "ann", "time_ms": 1_000_000_000_000_u64, "body": text.repeat(50) });
+    format!("{about}\n{}", format!("{message}\n").repeat(300))
+}
+
+#[test]
+fn old_events_leave_history_and_disks_unless_a_legal_hold_keeps_them() {
+    let cluster = quick();
+    let file = [old("own", GONE), old("of-app", EDITED), old("held", HELD)].concat();
+    cluster.run(&["admin", "import", "-"], file.as_bytes()).well();
+    cluster.says(&format!("message reply own 300 {STAYS}"));
+    cluster.says("message pin own 7");
+    cluster.says("admin hold held");
+    cluster.until_on_disk(GONE, true);
+    cluster.says("conversation update own --retention 30d");
+    cluster.until_on_disk(GONE, false);
+    let expired = json!({ "hidden": { "from": 1, "to": 300, "reason": "retention" } });
+    let left = cluster.says("history own");
+    assert_eq!((&left[0], &left[1]["body"]), (&expired, &json!(STAYS)));
+    assert!(cluster.says("conversation show own")[0]["pinned"].is_null());
+    assert_eq!(cluster.says("history of-app").len(), 300);
+
+    assert_eq!(cluster.run(&["admin", "retention", "1s", "--json"], b"").error()["reason"], "BAD_TIME");
+    cluster.says("admin retention 2555d");
+    cluster.until_on_disk(EDITED, false);
+    assert_eq!(cluster.says("history of-app"), [expired]);
+    assert_eq!(cluster.says("history held").len(), 300);
+    cluster.says("admin hold held --release");
+    cluster.until_on_disk(HELD, false);
+    assert_eq!(cluster.says("send of-app again")[0]["seq"], 301);
+    assert!(cluster.says("conversation list").iter().all(|listed| listed["unread"] == 0));
+    cluster.verified(u64::from(SHARDS) + 1);
+    cluster.can_be_moved();
+}

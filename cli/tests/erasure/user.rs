@@ -1,0 +1,86 @@
+//! A user is erased: nothing of his is left, and all of the others'.
+
+use serde_json::{Value, json};
+
+use super::{BROKERS, Brokers, GONE, HELD, SHARDS, STAYS, eventually, quick};
+
+const NAME: &str = "zq7xk-walter";
+
+/// He does all that leaves a trace.
+fn live(cluster: &Brokers) {
+    let others = format!("--participant {NAME} --participant {NAME}2 --participant bob");
+    cluster.says(&format!("conversation create --id tea {others}"));
+    cluster.says(&format!("conversation create --id held {others}"));
+    cluster.says(&format!("message poll tea {STAYS} yes no"));
+    for user in [NAME, &format!("{NAME}2")] {
+        cluster.says(&format!("message vote tea 5 1 --user {user}"));
+    }
+    for command in [
+        format!("message reply tea 5 {GONE}"),
+        format!("message edit tea 8 {GONE}! --link !=https://a.b/{GONE}"),
+        format!("message react tea 5 {GONE}"),
+        "message pin tea 8".into(),
+        format!("send tea {GONE}"),
+        format!("message send tea {GONE} --vanish-after 1h --from-read"),
+        format!("message schedule tea {GONE} --in 1h"),
+        format!("conversation draft tea {GONE}"),
+        format!("profile set --name {GONE}"),
+        format!("send held {HELD}"),
+        "conversation create --id his --participant bob".into(),
+        "conversation update his --title Ours".into(),
+        "conversation link create his".into(),
+        "conversation ban his mallory".into(),
+    ] {
+        cluster.says(&format!("{command} --user {NAME}"));
+    }
+    cluster.says("conversation create --id closed");
+    cluster.says(&format!("conversation ban closed {NAME}"));
+}
+
+#[test]
+fn nothing_of_an_erased_user_is_left_and_all_of_the_others() {
+    let cluster = quick();
+    live(&cluster);
+    let token = cluster.run(&["token", "--user", NAME, "--device", "phone"], b"").well().stdout;
+    cluster.says("admin hold held");
+    cluster.until_on_disk(GONE, true);
+    let ended = cluster.run(&["admin", "erase-user", NAME, "--json"], b"");
+    assert_eq!((ended.code, &ended.error()["reason"]), (3, &json!("LEGAL_HOLD")), "{}", ended.stderr);
+    let report = ended.rows().remove(0);
+    assert_eq!(json!([report["conversations"], report["messages"], report["held"]]), json!([3, 3, ["held"]]));
+    cluster.until_on_disk(GONE, false);
+    assert_eq!(cluster.messages("held")[0].1, HELD);
+    eventually("his token is refused", || {
+        let ended = cluster.run(&["conversation", "list", "--token", token.trim(), "--json"], b"");
+        (ended.error()["reason"] == "TOKEN_REVOKED").then_some(())
+    });
+    let poll = &cluster.says(&format!("history tea --kind message --user {NAME}2"))[0];
+    assert_eq!(
+        json!([poll["poll"]["votes"], poll["poll"]["own"], poll["reactions"], poll["replies"]]),
+        json!([[1], [0], null, null])
+    );
+    let his = &cluster.says("conversation show his --user bob")[0];
+    assert_eq!(json!([his["role"], his["participants"], his["details"]["title"]]), json!(["owner", 1, "Ours"]));
+
+    cluster.says("admin hold held --release");
+    assert_eq!(cluster.says(&format!("admin erase-user {NAME}"))[0]["conversations"], 1);
+    cluster.says(&format!("admin erase-user {NAME}2"));
+    cluster.until_on_disk(HELD, false);
+    // RocksDB's MANIFEST has the first and the last key of old tables, until it is written anew at a start.
+    let has_name = |path: std::path::PathBuf| !path.to_string_lossy().contains("MANIFEST") && super::has(&path, NAME);
+    let files = || BROKERS.iter().flat_map(|broker| super::files(&cluster.data_dir(broker)));
+    eventually("no table has his name", || (!files().any(has_name)).then_some(()));
+    cluster.run(&["cluster", "down"], b"").well();
+    cluster.run(&["cluster", "up"], b"").well();
+    cluster.until_on_disk(NAME, false);
+    cluster.until_on_disk(STAYS, true);
+
+    cluster.says("conversation create --kind direct --participant bob");
+    cluster.says("send direct/ann/bob hello");
+    assert_eq!(cluster.says("admin erase-user bob")[0]["direct"], json!(["direct/ann/bob"]));
+    assert_eq!(cluster.messages("direct/ann/bob")[0].1, "hello");
+    let again: &Value = &cluster.says("admin erase-user bob")[0];
+    assert_eq!(json!([again["conversations"], again["rows"]]), json!([0, 0]));
+    cluster.verified(u64::from(SHARDS) + 1);
+    cluster.can_be_moved();
+}

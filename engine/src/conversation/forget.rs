@@ -1,0 +1,239 @@
+//! The erasure of a user in one conversation: he leaves, his events lose content and name, and then his rows go. Must never
+//! change what others wrote, nor anything under a legal hold.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use stentor_proto::{
+    Message,
+    ids::{AppId, ApplyLevel, ConversationId, Seq, UserId},
+    internal::{
+        Actor, ChangeParticipant, Command, ConversationRow, DetailsRow, Forget, ForgetEvents, ReplyRow, RowName,
+        change_participant::Change, command::Op, forget::Step,
+    },
+    reason::Reason,
+    record::Event,
+    v1::{AccessChange, EventKind, Relation, Role},
+};
+
+use super::{
+    change_participant::{self, Subject, judge_remove},
+    erase, head, outbox_key,
+    relate::is_empty,
+};
+use crate::{
+    access,
+    apply::{ApplyError, Call},
+    command,
+    effect::Outcome,
+    key::{Entity, Kind, Parts, RowKey},
+    operation::{Operation, Scope, id},
+    rows::{Row, Rows},
+    rules::{ROOM, Rules},
+    state,
+};
+
+/// Events or rows of one command. Frozen: another value needs a new apply level.
+pub const AT_ONCE: usize = 1_024;
+/// The rows that may name a user. Those by which his conversations are found go last: an erasure that broke off begins again.
+pub const KINDS: [Kind; 13] = [
+    Kind::Outbox,
+    Kind::Related,
+    Kind::Due,
+    Kind::Links,
+    Kind::Unopened,
+    Kind::Mentions,
+    Kind::ClientKey,
+    Kind::ClientOrder,
+    Kind::ClientScope,
+    Kind::SendState,
+    Kind::Applicant,
+    Kind::Ban,
+    Kind::Participant,
+];
+
+/// One step of a user's erasure.
+pub fn forget(app: &AppId, conversation: &ConversationId, user: &UserId, step: Step) -> Command {
+    command::of(
+        app,
+        conversation.as_str(),
+        Op::Forget(Forget { user: command::bytes(user.as_str()), step: Some(step) }),
+    )
+}
+
+/// How the keys of one kind begin whose rows may name a user.
+pub fn prefix(entity: &Entity, kind: Kind, user: &str) -> RowKey {
+    match kind {
+        Kind::ClientKey | Kind::ClientOrder | Kind::SendState => {
+            entity.key(kind, &[&[user.len() as u8], user.as_bytes()])
+        }
+        Kind::Mentions | Kind::ClientScope | Kind::Applicant | Kind::Participant => {
+            entity.key(kind, &[user.as_bytes()])
+        }
+        _ => entity.key(kind, &[]),
+    }
+}
+
+/// Notes what an event has of a user. What he has set for the conversation, such as its title, is the conversation's.
+pub fn note(found: &mut ForgetEvents, Event { header, body }: &Event, user: &str) {
+    use Relation::{Edit, ReactionAdded, ReactionRemoved, Voted};
+    if header.sender == user.as_bytes() {
+        found.senders.push(header.seq);
+        let is_message = matches!(header.kind(), EventKind::Message | EventKind::Action);
+        if is_message || matches!(header.relation(), Edit | ReactionAdded | ReactionRemoved | Voted) {
+            found.contents.push(header.seq);
+        }
+        if header.relation() == Relation::Reply {
+            found.replies.push(ReplyRow { seq: header.seq, to: header.about_seq });
+        }
+    }
+    let link = || AccessChange::decode(body.clone()).ok()?.link.filter(|link| link.created_by == user);
+    if header.subject == user.as_bytes() || header.relation() == Relation::Link && link().is_some() {
+        found.subjects.push(header.seq);
+    }
+}
+
+/// A row without what it has of a user; `None`: nothing is left of it.
+pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
+    let (sub, user) = (Parts::of(key.as_bytes())?.sub, user.as_bytes());
+    let unname = |name: &mut Bytes| {
+        if name == user {
+            name.clear()
+        }
+    };
+    let goes = match &mut row {
+        // He may have been added again since he left.
+        Row::Participant(row) => sub == user && access::role(row).is_none(),
+        Row::Mentions(_) | Row::ClientScope(_) | Row::Applicant(_) => sub == user,
+        Row::SendState(_) | Row::ClientKey(_) | Row::ClientOrder(_) => {
+            sub.split_first().is_some_and(|(&length, rest)| rest.get(..length.into()) == Some(user))
+        }
+        Row::Outbox(row) => row.user == user,
+        Row::Due(row) => row.actor.as_ref().is_some_and(|actor| actor.user == user),
+        Row::Ban(row) => {
+            unname(&mut row.by);
+            sub == user
+        }
+        Row::Links(row) => {
+            row.links.iter_mut().for_each(|link| unname(&mut link.by));
+            false
+        }
+        Row::Unopened(row) => {
+            row.parts.retain(|part| part.sender != user);
+            row.parts.is_empty()
+        }
+        Row::Related(row) => {
+            row.reactions.iter_mut().for_each(|reaction| reaction.users.retain(|name| name != user));
+            row.reactions.retain(|reaction| !reaction.users.is_empty());
+            row.votes.iter_mut().for_each(|votes| votes.users.retain(|name| name != user));
+            while row.votes.pop_if(|votes| votes.users.is_empty()).is_some() {}
+            row.readers.retain(|reader| reader.user != user);
+            is_empty(row)
+        }
+        _ => false,
+    };
+    (!goes).then_some(row)
+}
+
+fn seqs(events: &ForgetEvents) -> [&Vec<u64>; 3] {
+    [&events.contents, &events.senders, &events.subjects]
+}
+
+impl Operation for Forget {
+    const SCOPE: Scope = Scope::Conversation;
+    type Outcomes = Outcome;
+
+    fn since(&self) -> ApplyLevel {
+        ROOM
+    }
+
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+        id(UserId::check(&self.user))?;
+        let may_name_him = |row: &RowName| KINDS.iter().any(|&kind| kind as u32 == row.kind);
+        let is_sound = match self.step.as_ref().ok_or(Reason::Malformed)? {
+            Step::Leave(leave) => leave.heir != self.user,
+            Step::Events(events) => {
+                events.replies.len() <= AT_ONCE && seqs(events).iter().all(|seqs| seqs.len() <= AT_ONCE)
+            }
+            Step::Rows(named) => named.rows.len() <= AT_ONCE && named.rows.iter().all(may_name_him),
+        };
+        if is_sound { Ok(()) } else { Err(Reason::Malformed) }
+    }
+
+    fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
+        visit(entity.hold());
+        if let Some(Step::Rows(named)) = &self.step {
+            named.rows.iter().filter_map(|row| entity.named(row)).for_each(visit);
+        }
+    }
+
+    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+        let refuse = |reason| Ok(Outcome::refused(reason));
+        let entity = Entity::conversation(call.app(), call.target());
+        let Some(head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        if call.rows.get(&entity.hold())?.is_some() {
+            return refuse(Reason::LegalHold);
+        }
+        match &self.step {
+            Some(Step::Leave(step)) => leave(call, &entity, head, (&self.user, &step.heir))?,
+            Some(Step::Events(events)) if seqs(events).into_iter().flatten().all(|&seq| seq < head.next_seq) => {
+                erase::many(call, &entity, &head, events)?;
+            }
+            Some(Step::Rows(named)) => rows(call, &entity, command::text(&self.user), &named.rows)?,
+            _ => return refuse(Reason::Malformed),
+        }
+        call.rows.scrub(&entity);
+        Ok(Outcome::Done)
+    }
+}
+
+/// He leaves as if by himself, a direct conversation too. The last owner hands over first.
+fn leave<R: Rows>(
+    call: &mut Call<'_, R>,
+    entity: &Entity,
+    mut head: ConversationRow,
+    (user, heir): (&Bytes, &Bytes),
+) -> Result<(), ApplyError> {
+    let subject = Subject::read(call, entity, command::text(user), &head)?;
+    let successor = Subject::read(call, entity, command::text(heir), &head)?;
+    let Some(role) = subject.role else { return Ok(()) };
+    let change = |whom: &Bytes, change: Change| ChangeParticipant {
+        actor: Some(Actor { user: user.clone(), ..Actor::default() }),
+        user: whom.clone(),
+        change: change as i32,
+        ..ChangeParticipant::default()
+    };
+    if judge_remove(&head, role).is_err() && successor.role.is_some() {
+        change_participant::write(call, &change(heir, Change::Role), entity, (&head, &successor), Role::Owner)?;
+        head = *state::change::<ConversationRow>(call.rows, &entity.head())?;
+    }
+    change_participant::write(call, &change(user, Change::Remove), entity, (&head, &subject), role)?;
+    // His list goes altogether, and must not come back by this news.
+    call.rows.remove(&outbox_key(entity, Seq(head.next_seq), user));
+    Ok(())
+}
+
+fn rows<R: Rows>(call: &mut Call<'_, R>, entity: &Entity, user: &str, names: &[RowName]) -> Result<(), ApplyError> {
+    let mut left = BTreeMap::new();
+    for key in names.iter().filter_map(|name| entity.named(name)) {
+        if let Some(row) = call.rows.get(&key)?.cloned() {
+            left.insert(key.clone(), without(&key, row, user));
+        }
+    }
+    let gone = |kind| left.iter().filter(|(key, row)| row.is_none() && key.kind() == Some(kind)).count() as u32;
+    if gone(Kind::Due) > 0 && call.rows.get(&entity.details())?.is_some() {
+        let details = state::change::<DetailsRow>(call.rows, &entity.details())?;
+        details.scheduled = details.scheduled.saturating_sub(gone(Kind::Due));
+    }
+    if gone(Kind::ClientOrder) > 0 {
+        // A scope relies on all of its keys.
+        call.rows.remove(&prefix(entity, Kind::ClientScope, user));
+    }
+    for (key, row) in left {
+        match row {
+            Some(row) => call.rows.put(key, row),
+            None => call.rows.remove(&key),
+        }
+    }
+    Ok(())
+}

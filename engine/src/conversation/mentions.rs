@@ -1,0 +1,72 @@
+//! Which messages mention a participant. Rows have the seqs and no count: what is unread follows from the read cursor.
+
+use std::collections::BTreeMap;
+
+use stentor_proto::{
+    ids::Seq,
+    internal::{MentionsRow, ParticipantRow, RunItem},
+    v1::EntityKind,
+};
+
+use crate::{
+    access,
+    apply::{ApplyError, Call},
+    key::Entity,
+    rows::Rows,
+    state,
+};
+
+/// Mentions that are kept of one user, and of everybody. Frozen: another value needs a new apply level.
+const KEPT: usize = 100;
+
+/// The rows of those whom a run of sends mentions, by name, with whether they have changed.
+pub(super) struct Mentioned(BTreeMap<String, (MentionsRow, bool)>);
+
+/// Everybody has the empty name.
+fn names(item: &RunItem) -> impl Iterator<Item = &str> {
+    let mentions = item.entities.iter().filter(|it| matches!(it.kind(), EntityKind::Mention | EntityKind::MentionAll));
+    mentions.map(|mention| mention.value.as_str())
+}
+
+impl Mentioned {
+    pub(super) fn read<R: Rows>(
+        call: &mut Call<'_, R>,
+        entity: &Entity,
+        items: &[RunItem],
+    ) -> Result<Self, ApplyError> {
+        for user in items.iter().flat_map(names) {
+            call.rows.expect(&entity.participant(user));
+            call.rows.expect(&entity.mentions(user));
+        }
+        let mut rows = BTreeMap::new();
+        for user in items.iter().flat_map(names) {
+            let role = state::read::<ParticipantRow>(call.rows, &entity.participant(user))?.and_then(access::role);
+            if user.is_empty() || role.is_some() {
+                let row = state::read::<MentionsRow>(call.rows, &entity.mentions(user))?;
+                rows.insert(user.to_owned(), (row.cloned().unwrap_or_default(), false));
+            }
+        }
+        Ok(Self(rows))
+    }
+
+    /// The item becomes event `seq`.
+    pub(super) fn count(&mut self, item: &RunItem, seq: Seq) {
+        for user in names(item) {
+            if let Some((row, has_changed)) = self.0.get_mut(user).filter(|(row, _)| row.seqs.last() != Some(&seq.0)) {
+                row.seqs.push(seq.0);
+                row.seqs.drain(..row.seqs.len().saturating_sub(KEPT));
+                *has_changed = true;
+            }
+        }
+    }
+
+    /// Writes the rows; whether there are any.
+    pub(super) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity) -> bool {
+        let mut is_any = false;
+        for (user, (row, _)) in self.0.into_iter().filter(|(_, (_, has_changed))| *has_changed) {
+            call.rows.put(entity.mentions(&user), row.into());
+            is_any = true;
+        }
+        is_any
+    }
+}

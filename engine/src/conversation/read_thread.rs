@@ -1,0 +1,67 @@
+//! How far a user has read the replies to an event. It is no event: nobody else is told. Must never move him back.
+
+use stentor_proto::{
+    ids::{AppId, ApplyLevel, ConversationId, Seq},
+    internal::{Command, ReadThread, RelatedRow, command::Op},
+    reason::Reason,
+};
+
+use super::{
+    head,
+    relate::{reply, view},
+};
+use crate::{
+    apply::{ApplyError, Call},
+    command,
+    effect::Outcome,
+    key::{Entity, RowKey},
+    operation::{Operation, Scope, check_actor},
+    related,
+    rows::Rows,
+    rules::{ROOM, Rules},
+    state,
+};
+
+/// Moves a user's position in a thread.
+pub fn read_thread(app: &AppId, conversation: &ConversationId, read: ReadThread) -> Command {
+    command::of(app, conversation.as_str(), Op::ReadThread(read))
+}
+
+impl Operation for ReadThread {
+    const SCOPE: Scope = Scope::Conversation;
+    type Outcomes = Outcome;
+
+    fn since(&self) -> ApplyLevel {
+        ROOM
+    }
+
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+        check_actor(self.actor.as_ref()).map(drop)
+    }
+
+    fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
+        visit(entity.related(Seq(self.seq)));
+        self.actor.iter().for_each(|actor| visit(entity.participant(command::text(&actor.user))));
+    }
+
+    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+        let refuse = |reason| Ok(Outcome::refused(reason));
+        let Some(actor) = &self.actor else { return refuse(Reason::Malformed) };
+        let entity = Entity::conversation(call.app(), call.target());
+        let Some(head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        let view = view(call, &entity, actor, &head)?;
+        if let Err(reason) = view.may_read() {
+            return refuse(reason);
+        }
+        if !view.sees(Seq(self.seq)) {
+            return refuse(Reason::UnknownEvent);
+        }
+        let key = entity.related(Seq(self.seq));
+        let Some(row) = state::read::<RelatedRow>(call.rows, &key)? else { return Ok(Outcome::Done) };
+        let unread = related::unread_replies(row, command::text(&actor.user));
+        if let Some(&last) = unread.iter().rfind(|&&seq| self.upto_seq == 0 || seq <= self.upto_seq) {
+            reply::has_read(state::change::<RelatedRow>(call.rows, &key)?, &actor.user, last);
+        }
+        Ok(Outcome::Done)
+    }
+}

@@ -1,0 +1,46 @@
+//! The age at which events of an app are removed.
+
+use stentor_proto::{
+    ids::{AppId, ApplyLevel},
+    internal::{Command, PutRetention, RetentionRow, command::Op},
+    reason::Reason,
+};
+
+use super::retention_key;
+use crate::{
+    apply::{ApplyError, Call},
+    command,
+    conversation::expire,
+    effect::Outcome,
+    operation::{Operation, Scope, id},
+    rows::Rows,
+    rules::{ROOM, Rules},
+};
+
+/// Sets an app's retention; 0: events stay.
+pub fn put_retention(app: &AppId, retention_ms: u64) -> Command {
+    command::of_meta(Op::PutRetention(PutRetention { app: command::bytes(app.as_str()), retention_ms }))
+}
+
+impl Operation for PutRetention {
+    const SCOPE: Scope = Scope::Meta;
+    type Outcomes = Outcome;
+
+    fn since(&self) -> ApplyLevel {
+        ROOM
+    }
+
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+        id(AppId::check(&self.app))?;
+        if expire::is_allowed(self.retention_ms) { Ok(()) } else { Err(Reason::BadTime) }
+    }
+
+    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+        let key = retention_key(command::text(&self.app));
+        match self.retention_ms {
+            0 => call.rows.remove(&key),
+            retention_ms => call.rows.put(key, RetentionRow { retention_ms }.into()),
+        }
+        Ok(Outcome::Done)
+    }
+}

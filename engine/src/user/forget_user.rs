@@ -1,0 +1,44 @@
+//! The last step of a user's erasure: his own rows go. Must never touch a row of anybody else.
+
+use stentor_proto::{
+    ids::{AppId, ApplyLevel, UserId},
+    internal::{Command, ForgetUser, RowName, command::Op},
+    reason::Reason,
+};
+
+use crate::{
+    apply::{ApplyError, Call},
+    command,
+    conversation::forget::AT_ONCE,
+    effect::Outcome,
+    key::{Entity, Kind},
+    operation::{Operation, Scope},
+    rows::Rows,
+    rules::{ROOM, Rules},
+};
+
+/// Removes these rows of a user.
+pub fn forget_user(app: &AppId, user: &UserId, rows: Vec<RowName>) -> Command {
+    command::of(app, user.as_str(), Op::ForgetUser(ForgetUser { rows }))
+}
+
+impl Operation for ForgetUser {
+    const SCOPE: Scope = Scope::User;
+    type Outcomes = Outcome;
+
+    fn since(&self) -> ApplyLevel {
+        ROOM
+    }
+
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+        let is_his = |row: &RowName| (Kind::User as u32..Kind::Cluster as u32).contains(&row.kind);
+        if self.rows.len() <= AT_ONCE && self.rows.iter().all(is_his) { Ok(()) } else { Err(Reason::Malformed) }
+    }
+
+    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+        let user = Entity::user(call.app(), call.target());
+        self.rows.iter().filter_map(|row| user.named(row)).for_each(|key| call.rows.remove(&key));
+        call.rows.scrub(&user);
+        Ok(Outcome::Done)
+    }
+}

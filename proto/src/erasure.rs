@@ -1,0 +1,15 @@
+//! The report of a user's erasure, which comes in parts.
+
+use crate::v1::EraseUserResponse;
+
+impl EraseUserResponse {
+    /// Adds what a later part has removed.
+    pub fn add(&mut self, later: Self) {
+        self.conversations += later.conversations;
+        self.messages += later.messages;
+        self.events += later.events;
+        self.rows += later.rows;
+        self.held.extend(later.held);
+        self.direct.extend(later.direct);
+    }
+}
