@@ -1,5 +1,5 @@
 //! Tells conversations how far their participants have come, as soon as their cursors have moved. Must never hold up whoever
-//! moves cursors, nor try again: what is lost comes with the next move.
+//! moves cursors.
 
 use std::time::Duration;
 
@@ -60,6 +60,16 @@ impl Receipts {
         }
     }
 
+    /// These did not reach their conversation, and go with the next ones.
+    fn again(&self, of: &Key, positions: Vec<Position>) {
+        let (now_ms, mut waiting) = (self.now_ms(), self.waiting.lock());
+        for Position { user, delivered, read } in positions {
+            if let Ok(user) = UserId::new(&user) {
+                waiting.moved(of.clone(), &user, (Seq(delivered), Seq(read)), now_ms);
+            }
+        }
+    }
+
     fn now_ms(&self) -> u64 {
         self.began.elapsed().as_millis() as u64
     }
@@ -94,12 +104,17 @@ pub async fn tell_receipts<C: Cluster>(cluster: C) {
 
 async fn tell(cluster: &impl Cluster, of: Key, positions: Vec<Position>) {
     let (app, conversation) = &of;
-    let command = receive(app, conversation, positions);
+    let command = receive(app, conversation, positions.clone());
     // Brokers of an earlier release would not know it.
     if command::since(&command) > cluster.level() {
         return;
     }
     let Ok(shard) = cluster.shard_of(app, conversation.as_str()) else { return };
     let patience = Duration::from_millis(limits::RECEIPT_PATIENCE_MS);
-    let _ = timeout(patience, cluster.propose(shard, command::encode(&command))).await;
+    let told = timeout(patience, cluster.propose(shard, command::encode(&command))).await;
+    let refusal = told.map(|told| told.map_or_else(Some, |outcomes| outcomes.first()?.refusal()));
+    if !refusal.is_ok_and(|refusal| refusal.is_none_or(|refusal| !refusal.retryable)) {
+        // Messages that vanish once they are read wait for it.
+        cluster.receipts().again(&of, positions);
+    }
 }

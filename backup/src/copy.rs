@@ -1,12 +1,13 @@
 //! Brings one conversation back beside the living one, under another id, as it was at one of its events. Must never change the
 //! living one, nor let somebody in who was not in it then.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
 use stentor_engine::{
     conversation::{
         change_details,
+        forget::Named,
         guard::Recount,
         leaving::Leaving,
         relate::{is_empty, recount},
@@ -104,6 +105,9 @@ struct Copying<'a, T> {
     details: DetailsRow,
     guard: Recount,
     leaving: Leaving,
+    named: Named,
+    /// Permissions and bans as the backup has them, where the events that set them may have expired.
+    settings: Vec<(Kind, Bytes, Row)>,
     /// What was deleted since does not come back.
     erased: Vec<(Bytes, ErasedRow)>,
 }
@@ -127,6 +131,8 @@ impl<'a, T: Target> Copying<'a, T> {
             details: DetailsRow::default(),
             guard: Recount::default(),
             leaving: Leaving::default(),
+            named: Named::default(),
+            settings: Vec::new(),
             erased: Vec::new(),
         }
     }
@@ -172,6 +178,7 @@ impl<'a, T: Target> Copying<'a, T> {
         }
         change_details::recount(&mut self.details, header, body);
         self.guard.note(header, body);
+        self.named.note(header);
         if !header.erased {
             self.leaving.note(header);
         }
@@ -195,9 +202,14 @@ impl<'a, T: Target> Copying<'a, T> {
     }
 
     fn row(&mut self, parts: &Parts<'_>, row: Row) {
+        let has_expired = self.head.is_some_and(|head| head.first_seq > 1);
         match row {
             Row::Conversation(head) => self.head = Some(head),
             Row::Participant(row) => self.participants.push((Bytes::copy_from_slice(parts.sub), row)),
+            Row::Details(row) if has_expired => self.details = DetailsRow { scheduled: 0, blocked: Vec::new(), ..*row },
+            Row::Access(_) | Row::Ban(_) if has_expired => {
+                self.settings.push((parts.kind, Bytes::copy_from_slice(parts.sub), row))
+            }
             Row::Gaps(row) => self.gaps = Some(row),
             Row::Erased(row) => self.erased.push((Bytes::copy_from_slice(parts.sub), row)),
             _ => {}
@@ -206,12 +218,18 @@ impl<'a, T: Target> Copying<'a, T> {
 
     async fn finish(mut self) -> Result<Copied, BackupError> {
         let none = || BackupError::Place(format!("the backup has no conversation `{}`", self.wanted.conversation));
-        let (Some(mut head), Some(last)) = (self.head.take(), self.last.take()) else { return Err(none()) };
+        let mut head = self.head.take().ok_or_else(none)?;
+        let last = self
+            .last
+            .take()
+            .ok_or_else(|| BackupError::Place("the wanted events had expired before the backup".into()))?;
         self.send().await?;
         (head.participants, head.owners) = (0, 0);
+        let mut present = HashSet::new();
         for (user, row) in std::mem::take(&mut self.participants) {
             let Some(row) = self.then(&user, row) else { continue };
             head.participants += 1;
+            present.insert(user.clone());
             head.owners += u32::from(row.role() == Role::Owner);
             let item = OutboxRow { user: user.clone(), seq: last.seq, removed: false };
             let key = [&last.seq.to_be_bytes()[..], &user].concat();
@@ -227,12 +245,16 @@ impl<'a, T: Target> Copying<'a, T> {
         for (kind, sub, row) in std::mem::take(&mut self.leaving).rows(&self.details, &mut head) {
             self.add(kind, sub, row).await?;
         }
+        let is_erased =
+            |seq| self.erased.iter().flat_map(|(_, row)| &row.parts).any(|it| it.from <= seq && seq <= it.to);
+        self.details.pinned.retain(|&seq| seq <= last.seq && !is_erased(seq));
         head.details = self.details != DetailsRow::default();
         if head.details {
             let details = std::mem::take(&mut self.details);
             self.add(Kind::Details, Bytes::new(), details.into()).await?;
         }
-        for (kind, sub, row) in std::mem::take(&mut self.guard).rows(&mut head) {
+        let settings = if head.first_seq > 1 { std::mem::take(&mut self.settings) } else { self.guard.rows(&mut head) };
+        for (kind, sub, row) in [settings, self.named.rows(|user| present.contains(user.as_bytes()))].concat() {
             self.add(kind, sub, row).await?;
         }
         for (sub, mut row) in std::mem::take(&mut self.erased) {

@@ -1,10 +1,6 @@
-//! How many participants have received and read events. Must never read the participants of a large conversation.
+//! How many participants have received and read events. Must never read the participants of a channel, which may be a million.
 
-use stentor_engine::{
-    conversation::{receive, tally},
-    key::Kind,
-    rows::Row,
-};
+use stentor_engine::{conversation::tally, key::Kind, rows::Row};
 use stentor_proto::{
     ids::{ConversationId, Seq},
     internal::Lookup,
@@ -35,7 +31,7 @@ pub(crate) async fn count(
         return Err(Reason::UnknownEvent.into());
     }
     let mut counts: Vec<_> = request.seqs.iter().map(|&seq| ReceiptCount { seq, delivered: 0, read: 0 }).collect();
-    if view.participants() > receive::PARTICIPANTS {
+    if view.is_channel() {
         if let Some(Row::Tally(row)) = hosted.reader.row(&entity.tally()).await? {
             counts.iter_mut().for_each(|count| *count = tally::count(&row, count.seq));
         }

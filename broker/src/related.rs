@@ -40,7 +40,7 @@ pub(crate) async fn add(
     });
     let mut edits = Edits::new();
     for (after, upto) in seen(&page.items, before) {
-        within(hosted, entity, (after, upto), user, (&mut page.related, &mut edits)).await?;
+        within(hosted, (entity, view), (after, upto), user, (&mut page.related, &mut edits)).await?;
     }
     cut(page, &edits, before, request.after_seq.is_none(), max_bytes);
     for related in page.related.iter_mut().filter(|related| related.edited_seq > 0) {
@@ -71,23 +71,25 @@ fn seen(items: &[Item], before: u64) -> Vec<(u64, u64)> {
 
 async fn within(
     hosted: &HostedShard,
-    entity: &Entity,
+    (entity, view): (&Entity, &View),
     (mut after, upto): (u64, u64),
     user: &str,
     (found, edits): (&mut Vec<Related>, &mut Edits),
 ) -> Result<(), NotRead> {
     let of = entity.key(Kind::Related, &[]);
+    let seen: Vec<_> = view.visible(Seq(after)).collect();
     while after < upto {
         let limit = ROWS_AT_ONCE.min((upto - after) as usize);
         let rows = hosted.reader.scan(of.as_bytes(), Some(&entity.related(Seq(after))), limit).await?;
         let more = rows.len() == limit;
         for (key, row) in rows {
             let seq = Parts::of(key.as_bytes()).and_then(|parts| Some(u64::from_be_bytes(parts.sub.try_into().ok()?)));
-            let (Some(seq), Row::Related(row)) = (seq, row) else { return Err(Reason::Internal.into()) };
+            let (Some(seq), Row::Related(mut row)) = (seq, row) else { return Err(Reason::Internal.into()) };
             if seq > upto {
                 return Ok(());
             }
             after = seq;
+            row.replies.retain(|&reply| seen.iter().any(|(from, to)| (from.0..=to.0).contains(&reply)));
             if row.edited_seq > 0 {
                 edits.insert(seq, row.edited_bytes as usize + HEADER_BYTES);
             }

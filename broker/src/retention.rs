@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, stream};
 use stentor_engine::{
     command,
     conversation::expire::{cutoff_ms, is_expired},
@@ -40,35 +40,43 @@ pub(crate) async fn run(node: Arc<Node>) {
         loop {
             tokio::time::sleep(Duration::from_millis(every_ms - node.wall_ms() % every_ms)).await;
             for hosted in node.replicas.all().iter().filter(|hosted| hosted.ready()) {
-                if let Err(why) = shard(&node, hosted).await {
-                    tracing::debug!(shard = %hosted.shard, ?why, "old events are removed later");
-                }
+                shard(&node, hosted).await;
             }
         }
     };
     node.stop.run_until_cancelled(rounds).await;
 }
 
-async fn shard(node: &Node, hosted: &HostedShard) -> Result<(), NotRead> {
-    let (meta, mut after) = (node.meta.view().ok_or(Reason::Unavailable)?, None);
+async fn shard(node: &Node, hosted: &HostedShard) {
+    let (Some(meta), mut after) = (node.meta.view(), None) else { return };
     let may_expire = |parts: &Parts<'_>, head: &ConversationRow| {
         head.first_seq < head.next_seq && (head.expires || meta.retention_ms(parts.app) > 0)
     };
-    loop {
+    while hosted.ready() {
         let heads = hosted.reader.heads(after.as_ref(), HEADS, may_expire);
-        let Some((last, _)) = heads.last() else { return Ok(()) };
+        let Some((last, _)) = heads.last() else { return };
         after = Some(last.clone());
-        let one = |(key, _)| async move {
-            while step(node, hosted, &key).await? {}
-            Ok::<_, NotRead>(())
-        };
-        stream::iter(heads).map(Ok).try_for_each_concurrent(AT_ONCE, one).await?;
+        stream::iter(heads).for_each_concurrent(AT_ONCE, |(key, _)| conversation(node, hosted, key)).await;
+    }
+}
+
+/// One that fails keeps no other from expiring.
+async fn conversation(node: &Node, hosted: &HostedShard, head: RowKey) {
+    while hosted.ready() {
+        match step(node, hosted, &head).await {
+            Ok(true) => {}
+            Ok(false) => return,
+            Err(why) => {
+                tracing::warn!(event = "expiry_failed", shard = %hosted.shard, ?why, "old events stay until the next round");
+                return;
+            }
+        }
     }
 }
 
 /// Removes a page of a conversation's events; whether there was one.
 async fn step(node: &Node, hosted: &HostedShard, head: &RowKey) -> Result<bool, NotRead> {
-    let meta = node.meta.view().filter(|_| hosted.ready()).ok_or(Reason::Unavailable)?;
+    let meta = node.meta.view().ok_or(Reason::Unavailable)?;
     let parts = Parts::of(head.as_bytes()).ok_or(Reason::Internal)?;
     let (app, id) = (AppId::new(parts.app).map_err(bad_id)?, ConversationId::new(parts.id).map_err(bad_id)?);
     let Reader { entity, view, .. } = Reader::open(hosted, app.as_str(), id.as_str(), "", true).await?;

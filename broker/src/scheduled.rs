@@ -5,6 +5,7 @@ use stentor_engine::{
     rows::{MOST, Row},
 };
 use stentor_proto::{
+    Message,
     internal::Lookup,
     reason::Reason,
     v1::{ListScheduledRequest, ListScheduledResponse, ScheduledMessage},
@@ -50,7 +51,7 @@ pub(crate) async fn messages(
             };
             let is_own = row.actor.as_ref().is_some_and(|actor| actor.user == lookup.user);
             if let Some(item) = row.item.filter(|_| is_own) {
-                bytes += item.body.len();
+                bytes += item.encoded_len();
                 let refusal = Reason::from_number(row.refused).map(|reason| reason.code().to_owned());
                 messages.push(ScheduledMessage {
                     id,
@@ -59,6 +60,9 @@ pub(crate) async fn messages(
                     content_type: String::from_utf8_lossy(&item.content_type).into_owned(),
                     body: item.body,
                     reply_to: item.reply_to,
+                    entities: item.entities,
+                    vanish_after_ms: item.vanish_after_ms,
+                    vanish_from_read: item.vanish_from_read,
                     refusal: refusal.unwrap_or_default(),
                 });
             }

@@ -28,6 +28,7 @@ use crate::{
     failure::Failure,
     message::own_key,
     output::Output,
+    session,
     text::one_line,
     view,
 };
@@ -59,6 +60,13 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
         }
         ConversationVerb::Update(args) => update::details(&api, args, output).await,
         ConversationVerb::Space(verb) => update::space(&api, verb, output).await,
+        ConversationVerb::Invite { context, conversation, invited, lasts } => {
+            let (id, user) = (ConversationId::new(&conversation)?, UserId::new(&invited)?);
+            let session = Box::pin(session::connect(&context, 1)).await?;
+            session.client.invite(&id, &user, lasts).await.map_err(session::failure)?;
+            session.client.close().await;
+            if output.json() { output.value(&json!({ "invited": invited })) } else { output.text("invited") }
+        }
         ConversationVerb::Show { conversation, .. } => {
             let request = ShowRequest { conversation, linearizable: true };
             let shown = api.call(|c| show(api.clone(), c, request.clone())).await?;

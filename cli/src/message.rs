@@ -66,6 +66,7 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
         }
         MessageVerb::Content(verb) => content::send(&api, verb, output).await,
         MessageVerb::Read(verb) => Box::pin(read::run(verb, output)).await,
+        MessageVerb::Saved(context) => Box::pin(read::saved(&api, &context, output)).await,
         verb => polls(&api, verb, output).await,
     }
 }

@@ -120,7 +120,7 @@ fn contents_threads_and_spaces_are_shown_in_words() {
     for (command, said) in [
         ("conversation create --id tea --participant bob", "tea"),
         ("message location tea -33.5 151 --live-for 1h", "3"),
-        ("message location tea -33.6 151 --live-for 1h --update 3", "4"),
+        ("message location tea -33.6 151 --update 3", "4"),
         ("message card tea Deploy? --button Yes=y --button Log=https://a.b/?c=d", "5"),
         ("message press tea 5 y --user bob", "6"),
         ("message contact tea Carol --phone 555", "7"),
@@ -132,7 +132,7 @@ fn contents_threads_and_spaces_are_shown_in_words() {
         ("message thread tea 5 --read", "(to 5) pressed y"),
         ("history tea", "(replies: 1)"),
         ("message save tea 7", "set"),
-        ("message saved tea", "contact: Carol · 555"),
+        ("message saved", "contact: Carol · 555"),
         ("message receipts tea 9", "read by 0"),
         ("conversation create --id green", "green"),
         ("conversation space add tea green --name Green --open", "added"),
@@ -145,5 +145,11 @@ fn contents_threads_and_spaces_are_shown_in_words() {
         assert!(told.contains(said), "{command}: {told}");
     }
     assert_eq!(run("conversation space join tea green --user bob").code, 3);
+    assert_eq!(run("message location tea 1 1 --update 9").code, 2);
+    run("conversation invite green bob").well();
+    let invitation = run("history direct/ann/bob --kind message --user bob").well().stdout;
+    let token = invitation.split_whitespace().last().unwrap();
+    assert_eq!(run(&format!("conversation join --user bob {token}")).well().stdout, "green\n");
+    assert_eq!(run(&format!("conversation join --user carol {token}")).code, 3);
     assert_eq!(run("message location tea 91 0").code, 2);
 }

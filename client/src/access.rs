@@ -11,7 +11,8 @@ use stentor_proto::{
 };
 
 use crate::{
-    Client, ClientError,
+    Client, ClientError, Create, Sent,
+    content::Content,
     requests::{Repeat, other_answer},
 };
 
@@ -140,6 +141,21 @@ impl Client {
     /// Joins the conversation that a link's token names, or asks to be let in.
     pub async fn join(&self, token: &str) -> Result<JoinResponse, ClientError> {
         self.enter(v1::JoinRequest { token: token.into(), ..v1::JoinRequest::default() }).await
+    }
+
+    /// Sends a user a link for one use, in the direct conversation with him. He joins by it, or does not.
+    pub async fn invite(
+        &self,
+        conversation: &ConversationId,
+        user: &UserId,
+        lasts: Duration,
+    ) -> Result<Sent, ClientError> {
+        let title = self.show(conversation).await?.details.and_then(|details| details.title);
+        let direct = self.create_conversation(Create::direct(user.clone())).await?.conversation;
+        let token =
+            self.create_link(conversation, NewLink { lasts: Some(lasts), max_uses: 1, approval: false }).await?.token;
+        let invitation = Content::Invitation { token, title: title.unwrap_or_else(|| conversation.to_string()) };
+        self.send(&direct, invitation.message()?).await
     }
 
     /// Joins a conversation that is open to a space in which this user takes part.

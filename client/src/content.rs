@@ -76,6 +76,14 @@ pub enum Content {
         #[serde(default)]
         buttons: Vec<Button>,
     },
+    /// A way into another conversation; see [`crate::Client::invite`].
+    Invitation {
+        /// For [`crate::Client::join`].
+        token: String,
+        /// What its sender calls the conversation.
+        #[serde(default)]
+        title: String,
+    },
     /// A button was pressed; it is sent as a reply to the card.
     Press {
         /// The button's id.
@@ -141,6 +149,7 @@ impl Content {
                 says(title) && buttons.len() <= BUTTONS && buttons.iter().all(is_button),
                 "a card has a title and up to 25 buttons, each with a label, and an id or a link",
             ),
+            Self::Invitation { token, .. } => (says(token), "an invitation has a token"),
             Self::Press { button } => (says(button), "a press names a button"),
         };
         if holds { Ok(()) } else { Err(rule) }

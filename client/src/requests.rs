@@ -202,7 +202,16 @@ impl Client {
         if of == Seq(0) {
             return Err(ClientError::Refused(crate::Reason::UnknownEvent.refusal()));
         }
-        self.read_page(conversation, of.0, which).await
+        let page = self.read_page(conversation, of.0, which).await?;
+        // A gateway of the first release answers with all events.
+        match page
+            .items
+            .iter()
+            .all(|item| matches!(item, Item::Event(event) if event.about == Some(crate::About::Reply(of))))
+        {
+            true => Ok(page),
+            false => Err(ClientError::Refused(crate::Reason::NotBuilt.refusal())),
+        }
     }
 
     async fn read_page(
@@ -304,6 +313,16 @@ impl Client {
         role: Role,
     ) -> Result<ParticipantChanged, ClientError> {
         self.participant(Call::Add(participant(conversation, user, role))).await
+    }
+
+    /// Gives a participant another role.
+    pub async fn change_role(
+        &self,
+        conversation: &ConversationId,
+        user: &UserId,
+        role: Role,
+    ) -> Result<ParticipantChanged, ClientError> {
+        self.participant(Call::ChangeRole(participant(conversation, user, role))).await
     }
 
     /// Removes a participant; himself, to leave.

@@ -130,9 +130,9 @@ impl View {
         self.conversation.created_ms
     }
 
-    /// How many take part.
-    pub fn participants(&self) -> u32 {
-        self.conversation.participants
+    /// Whether it is a channel.
+    pub fn is_channel(&self) -> bool {
+        self.conversation.kind() == v1::ConversationKind::Channel
     }
 
     /// The stretches of events behind `after` that the reader gets, both ends included.

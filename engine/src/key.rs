@@ -259,7 +259,7 @@ impl Entity {
         self.key(Kind::Unopened, &[])
     }
 
-    /// The counted receipts of a large conversation.
+    /// The counted receipts of a channel.
     pub fn tally(&self) -> RowKey {
         self.key(Kind::Tally, &[])
     }

@@ -83,6 +83,10 @@ impl<C: Cluster> Calls<C> {
     /// Changes title, description, picture and fields.
     pub async fn update(&self, claims: &Claims, request: UpdateRequest) -> Result<UpdateResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
+        if let Some(space) = request.details.as_ref().map(|details| details.open_to()).filter(|id| !id.is_empty()) {
+            // Whoever made a space of this id later could let himself in.
+            self.describe(claims, ShowRequest { conversation: space.into(), linearizable: false }, None).await?;
+        }
         let change = ChangeDetails {
             actor: Some(actor(claims)),
             details: request.details,

@@ -51,6 +51,7 @@ impl<C: Cluster> Calls<C> {
             Some(C::Create(asked)) => self.create(claims, asked).await.map(R::Create),
             Some(C::Add(asked)) => self.change(claims, asked, Change::Add).await.map(R::Participant),
             Some(C::Remove(asked)) => self.change(claims, asked, Change::Remove).await.map(R::Participant),
+            Some(C::ChangeRole(asked)) => self.change(claims, asked, Change::Role).await.map(R::Participant),
             Some(C::Show(asked)) => self.show(claims, asked).await.map(R::Show),
             Some(C::List(asked)) => self.list(claims, asked, max_bytes).await.map(R::List),
             Some(C::SendState(asked)) => self.send_state(claims, asked).await.map(R::SendState),

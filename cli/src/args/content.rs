@@ -84,7 +84,7 @@ pub(crate) enum ContentVerb {
         /// It is live for this time from now on
         #[arg(long, value_name = "TIME", value_parser = duration)]
         live_for: Option<Duration>,
-        /// Take the place of this earlier message
+        /// Move this earlier location, which keeps its name and its time
         #[arg(long, value_name = "SEQ")]
         update: Option<u64>,
     },

@@ -54,6 +54,19 @@ pub(crate) enum ConversationVerb {
     /// Group conversations in a space, which is a group or a channel itself
     #[command(subcommand)]
     Space(SpaceVerb),
+    /// Send a user a link for one use, in the direct conversation with him
+    Invite {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// The user
+        #[arg(value_name = "USER")]
+        invited: String,
+        /// The link ends after this time
+        #[arg(long = "for", value_name = "TIME", value_parser = duration, default_value = "3d")]
+        lasts: Duration,
+    },
     /// Show one conversation
     Show {
         #[command(flatten)]
@@ -195,6 +208,7 @@ impl ConversationVerb {
             | Self::Add { context, .. }
             | Self::Remove { context, .. }
             | Self::Update(UpdateArgs { context, .. })
+            | Self::Invite { context, .. }
             | Self::Show { context, .. }
             | Self::List { context, .. }
             | Self::Draft { context, .. } => context,

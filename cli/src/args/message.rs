@@ -109,6 +109,8 @@ pub(crate) enum MessageVerb {
         /// Its id, as `scheduled` shows it
         id: u64,
     },
+    /// Show the user's saved messages, of all conversations
+    Saved(ContextArgs),
     /// End a poll
     EndPoll {
         #[command(flatten)]
@@ -155,14 +157,12 @@ pub(crate) enum ReadVerb {
         #[arg(long)]
         remove: bool,
     },
-    /// Show the saved messages of a conversation
-    Saved(InArgs),
 }
 
 impl ReadVerb {
     /// Who asks, and where.
     pub(crate) fn at(&self) -> &InArgs {
-        let (Self::Thread { at, .. } | Self::Receipts { at, .. } | Self::Save { at, .. } | Self::Saved(at)) = self;
+        let (Self::Thread { at, .. } | Self::Receipts { at, .. } | Self::Save { at, .. }) = self;
         at
     }
 }
@@ -180,6 +180,7 @@ impl MessageVerb {
             | Self::Schedule { context, .. }
             | Self::Scheduled { context, .. }
             | Self::Unschedule { context, .. }
+            | Self::Saved(context)
             | Self::EndPoll { context, .. } => context,
             Self::Content(verb) => &verb.at().context,
             Self::Read(verb) => &verb.at().context,

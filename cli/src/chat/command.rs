@@ -1,6 +1,6 @@
 //! What a user does about a message, as he types it: `/react 7 👍`. Must never send a mistyped command as a message.
 
-use stentor_client::{Client, ClientError, ConversationId, Message, Seq, content::Content};
+use stentor_client::{Client, ClientError, ConversationId, Message, Seq, View, content::Content};
 
 /// What is done.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +13,9 @@ pub(crate) enum Command {
     Pin(bool),
     Vote(Vec<u32>),
     Press(String),
+    /// Marks its replies as read.
+    Read,
+    Save,
     /// Uncovers its spoilers.
     Show,
 }
@@ -34,6 +37,11 @@ pub(crate) fn parse(line: &str) -> Option<Result<(u64, Command), String>> {
         "vote" => (rest.split_whitespace().map(option).collect::<Option<_>>().map(Command::Vote), " OPTION…"),
         "press" => (with(Command::Press), " BUTTON"),
         "show" => (alone(Command::Show), ""),
+        "read" => (alone(Command::Read), ""),
+        "save" => (alone(Command::Save), ""),
+        _ if verb != "me" && verb.chars().all(char::is_alphabetic) && seq.parse::<u64>().is_ok() => {
+            return Some(Err("there is no such command; F1 lists them, and a blank before it sends it as text".into()));
+        }
         _ => return None,
     };
     let seq = seq.parse().ok().filter(|&seq| seq > 0);
@@ -57,6 +65,8 @@ impl Command {
             Self::Pin(is_pinned) => client.pin(id, seq, is_pinned).await.map(drop),
             Self::Vote(choices) => client.vote(id, seq, &choices).await.map(drop),
             Self::Press(button) => client.reply(id, seq, Content::Press { button }.message()?).await.map(drop),
+            Self::Read => client.read_thread(id, seq, None).await,
+            Self::Save => client.set_view(id, View { save: Some(seq), ..View::default() }).await,
             Self::Show => Ok(()),
         }
     }

@@ -221,6 +221,9 @@ impl Conversation {
             self.own_event(row.from);
         }
         self.meet(&row);
+        if let Some(ends) = row.ends {
+            self.end(vec![ends]);
+        }
         self.preview = Some(row.clone());
         if self.last + 1 == row.from {
             self.push_back(row);
@@ -296,6 +299,7 @@ impl Conversation {
             }
             _ => {}
         }
+        self.end(self.rows.iter().filter_map(|row| row.ends).collect());
     }
 
     /// A page did not come; it is asked for again a little later.

@@ -22,7 +22,7 @@ pub(crate) const HELP: [(&str, &str); 15] = [
     ("Ctrl-T", "take somebody into this one"),
     ("/me waves", "an action"),
     ("/reply 7 yes", "also /edit, /react, /vote, /press"),
-    ("/delete 7", "also /pin, /unpin, /show"),
+    ("/delete 7", "also /pin, /save, /read, /show"),
     ("Esc", "forget what was not sent"),
     ("Ctrl-L", "draw everything anew"),
     ("Ctrl-C", "leave"),

@@ -44,8 +44,8 @@ pub(crate) enum Input {
     Page { conversation: ConversationId, page: Page, result: Result<(Vec<Row>, u64), String> },
     /// Who takes part, as its first events say.
     People { conversation: ConversationId, users: Vec<String> },
-    /// A row as the server has it now.
-    Refreshed { conversation: ConversationId, row: Row },
+    /// A row as the server has it now, or the seq of one that is to be asked for again.
+    Refreshed { conversation: ConversationId, row: Result<Row, u64> },
     /// The command of this line was not carried out.
     NotDone { conversation: ConversationId, line: String, why: String },
     /// What became of a message.

@@ -25,6 +25,8 @@ pub(crate) struct Row {
     pub(crate) is_own: bool,
     /// When it loses its content, or has lost it.
     pub(crate) vanishes_ms: Option<u64>,
+    /// The first and the last of the earlier rows that vanish by this one, and when.
+    pub(crate) ends: Option<(u64, u64, u64)>,
 }
 
 /// What it says; all harmless already.
@@ -80,6 +82,11 @@ impl Row {
             time_ms: event.stamp_ms.0,
             is_own,
             vanishes_ms: event.vanishes.map(|at| at.0),
+            ends: match event.about {
+                Some(About::Deletion(seq)) => Some((seq.0, seq.0, 0)),
+                Some(About::Opened { from, to, vanish }) => Some((from.0, to.0, vanish.0)),
+                _ => None,
+            },
         }
     }
 
@@ -94,7 +101,7 @@ impl Row {
         let (from, to) = (hidden.from.0, hidden.to.0);
         let count = to.saturating_sub(from).saturating_add(1);
         let said = Said::Hidden(format!("{count} hidden: {why}"));
-        Self { from, to, said, sender: String::new(), time_ms: 0, is_own: false, vanishes_ms: None }
+        Self { from, to, said, sender: String::new(), time_ms: 0, is_own: false, vanishes_ms: None, ends: None }
     }
 
     pub(crate) fn item(item: &Item, me: &Identity) -> Self {

@@ -38,7 +38,16 @@ fn id(text: &str) -> ConversationId {
 fn message(seq: u64, sender: &str, text: &str) -> Row {
     let time_ms = NOON - MINUTE * 60 + seq * MINUTE;
     let said = Said::Text(super::text::harmless(text));
-    Row { from: seq, to: seq, said, sender: sender.into(), time_ms, is_own: sender == "ann", vanishes_ms: None }
+    Row {
+        from: seq,
+        to: seq,
+        said,
+        sender: sender.into(),
+        time_ms,
+        is_own: sender == "ann",
+        vanishes_ms: None,
+        ends: None,
+    }
 }
 
 impl Chat {

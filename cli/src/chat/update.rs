@@ -50,7 +50,10 @@ impl Model {
             }
             Input::Refreshed { conversation, row } => {
                 if let Some(c) = self.conversations.get_mut(conversation.as_str()) {
-                    c.refreshed(row, now_ms);
+                    match row {
+                        Ok(row) => c.refreshed(row, now_ms),
+                        Err(seq) => c.mark_stale(seq),
+                    }
                 }
             }
             Input::NotDone { conversation, line, why } => {

@@ -81,10 +81,12 @@ impl Work {
             Effect::Refresh { conversation, seq, uncovered } => {
                 self.later(uncovered, async move |work| work.refresh(conversation, seq, uncovered).await);
             }
-            Effect::Do { conversation, seq, command, line } => self.later(true, async move |work| {
-                let why = words(command.run(&work.client, &conversation, Seq(seq)).await.err()?);
-                Some(Input::NotDone { conversation, line, why })
-            }),
+            Effect::Do { conversation, seq, command, line } => {
+                self.later(true, async move |work| match command.run(&work.client, &conversation, Seq(seq)).await {
+                    Ok(()) => work.refresh(conversation, seq, false).await,
+                    Err(error) => Some(Input::NotDone { conversation, line, why: words(error) }),
+                })
+            }
             Effect::Meet(conversation) => self.later(false, async move |work| work.meet(conversation).await),
             Effect::Create { id, with } => self.later(true, async move |work| {
                 Some(Input::Created(create(&work.client, id, with).await.map_err(words)))
@@ -135,11 +137,16 @@ impl Work {
 
     async fn refresh(&self, conversation: ConversationId, seq: u64, uncovered: bool) -> Option<Input> {
         let which = History::after(Seq(seq.checked_sub(1)?)).limit(1);
-        let Item::Event(mut event) = self.client.history(&conversation, which).await.ok()?.items.pop()? else {
+        let mut page = match self.client.history(&conversation, which).await {
+            Ok(page) => page,
+            Err(error) if error.refusal().is_some_and(|refusal| !refusal.retryable) => return None,
+            Err(_) => return Some(Input::Refreshed { conversation, row: Err(seq) }),
+        };
+        let Item::Event(mut event) = page.items.pop()? else {
             return None;
         };
         event.entities.retain(|entity| !uncovered || entity.kind() != EntityKind::Spoiler);
-        Some(Input::Refreshed { conversation, row: Row::event(&event, &self.me) })
+        Some(Input::Refreshed { conversation, row: Ok(Row::event(&event, &self.me)) })
     }
 
     /// A conversation does not list its participants, but its first events name them.

@@ -32,6 +32,7 @@ pub(crate) fn content(event: &Event) -> Option<String> {
             [format!("card: {title}"), text].into_iter().chain(buttons.into_iter().map(button)).collect()
         }
         Content::Press { button } => vec![format!("pressed {button}")],
+        Content::Invitation { token, title } => vec![format!("invitation: {title}"), format!("join by {token}")],
         _ => return None,
     };
     parts.retain(|part| !part.is_empty());

@@ -5,11 +5,13 @@ use stentor_client::{Client, ConversationId, History, Item, ReceiptCount, Seq, V
 
 use super::existing;
 use crate::{
-    args::ReadVerb,
-    event_line,
+    api::Api,
+    args::{ContextArgs, ReadVerb},
+    conversation, event_line,
     failure::Failure,
     output::Output,
     session::{self, failure},
+    text::one_line,
 };
 
 /// Calls the verb.
@@ -34,15 +36,26 @@ pub(super) async fn run(verb: ReadVerb, output: Output) -> Result<(), Failure> {
             client.set_view(&id, View { save, unsave, ..View::default() }).await.map_err(failure)?;
             if output.json() { output.value(&json!({ "seq": seq, "saved": !remove }))? } else { output.text("set")? }
         }
-        ReadVerb::Saved(_) => {
-            for seq in client.show(&id).await.map_err(failure)?.view.unwrap_or_default().saved {
-                let page = client.history(&id, History::after(Seq(seq.saturating_sub(1))).limit(1)).await;
-                print(&id, &page.map_err(failure)?.items, output)?;
-            }
-        }
     }
     output.flush()?;
     client.close().await;
+    Ok(())
+}
+
+/// Prints the saved messages of all conversations.
+pub(super) async fn saved(api: &Api, context: &ContextArgs, output: Output) -> Result<(), Failure> {
+    let session = Box::pin(session::connect(context, 1)).await?;
+    for listed in conversation::all(api, None).await? {
+        let (id, saved) = (ConversationId::new(&listed.conversation)?, listed.view.unwrap_or_default().saved);
+        if !saved.is_empty() && !output.json() {
+            output.text(&one_line(id.as_str()))?;
+        }
+        for seq in saved {
+            let page = session.client.history(&id, History::after(Seq(seq.saturating_sub(1))).limit(1)).await;
+            print(&id, &page.map_err(failure)?.items, output)?;
+        }
+    }
+    session.client.close().await;
     Ok(())
 }
 

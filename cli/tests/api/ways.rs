@@ -58,7 +58,7 @@ impl Way {
     pub(crate) fn has(&self, call: &str, request: &Value) -> bool {
         let of_sdk = "Create AddParticipant RemoveParticipant Show List ListParticipants Update Send React Edit Delete Pin \
                       Vote EndPoll History GetSendState Get Set UpdateProfile GetProfiles SetView Block ListBlocked \
-                      ReadThread CountReceipts";
+                      ReadThread CountReceipts ChangeRole";
         let is_said = |(of, field): &(&str, &str)| !call.ends_with(of) || request[field].is_null();
         match self {
             Self::Sdk(_) => {
@@ -75,7 +75,8 @@ impl Way {
 }
 
 /// Calls of the SDK, and fields that it has no words for.
-const UNSAID: [(&str, &str); 5] = [
+const UNSAID: [(&str, &str); 6] = [
+    ("/ChangeRole", "expectVersion"),
     ("/Create", "firstTryMs"),
     ("/AddParticipant", "expectVersion"),
     ("/RemoveParticipant", "expectVersion"),
@@ -250,11 +251,12 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
             let conversation = made.conversation.to_string();
             Ok(named(&v1::CreateResponse { conversation, seq: made.seq.0, repeat: made.repeat }))
         }
-        "Conversations/AddParticipant" | "Conversations/RemoveParticipant" => {
+        "Conversations/AddParticipant" | "Conversations/ChangeRole" | "Conversations/RemoveParticipant" => {
             let asked: v1::ParticipantRequest = read(request);
             let (conversation, user) = (id(&asked.conversation)?, checked(UserId::new(&asked.user))?);
             let told = match call.ends_with("/AddParticipant") {
                 true => client.add(&conversation, &user, asked.role()).await,
+                false if call.ends_with("/ChangeRole") => client.change_role(&conversation, &user, asked.role()).await,
                 false => client.remove(&conversation, &user).await,
             };
             refused(told).map(changed)

@@ -18,6 +18,7 @@ fn old_events_leave_history_and_disks_unless_a_legal_hold_keeps_them() {
     cluster.run(&["admin", "import", "-"], file.as_bytes()).well();
     cluster.says(&format!("message reply own 300 {STAYS}"));
     cluster.says("message pin own 7");
+    cluster.says(&format!("message edit own 8 {GONE}"));
     cluster.says("admin hold held");
     cluster.until_on_disk(GONE, true);
     cluster.says("conversation update own --retention 30d");

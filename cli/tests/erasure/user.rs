@@ -33,6 +33,9 @@ fn live(cluster: &Brokers) {
     ] {
         cluster.says(&format!("{command} --user {NAME}"));
     }
+    let said = json!({ "sender": NAME, "time_ms": 1, "body": GONE });
+    let file = format!("{}\n{said}", json!({ "id": "imported", "kind": "group" }));
+    cluster.run(&["admin", "import", "-"], file.as_bytes()).well();
     cluster.says("conversation create --id closed");
     cluster.says(&format!("conversation ban closed {NAME}"));
 }
@@ -47,7 +50,7 @@ fn nothing_of_an_erased_user_is_left_and_all_of_the_others() {
     let ended = cluster.run(&["admin", "erase-user", NAME, "--json"], b"");
     assert_eq!((ended.code, &ended.error()["reason"]), (3, &json!("LEGAL_HOLD")), "{}", ended.stderr);
     let report = ended.rows().remove(0);
-    assert_eq!(json!([report["conversations"], report["messages"], report["held"]]), json!([3, 3, ["held"]]));
+    assert_eq!(json!([report["conversations"], report["messages"], report["held"]]), json!([4, 4, ["held"]]));
     cluster.until_on_disk(GONE, false);
     assert_eq!(cluster.messages("held")[0].1, HELD);
     eventually("his token is refused", || {
@@ -77,10 +80,16 @@ fn nothing_of_an_erased_user_is_left_and_all_of_the_others() {
 
     cluster.says("conversation create --kind direct --participant bob");
     cluster.says("send direct/ann/bob hello");
+    cluster.says("block ann --user bob");
     assert_eq!(cluster.says("admin erase-user bob")[0]["direct"], json!(["direct/ann/bob"]));
     assert_eq!(cluster.messages("direct/ann/bob")[0].1, "hello");
     let again: &Value = &cluster.says("admin erase-user bob")[0];
     assert_eq!(json!([again["conversations"], again["rows"]]), json!([0, 0]));
     cluster.verified(u64::from(SHARDS) + 1);
     cluster.can_be_moved();
+    // Somebody else has the id now. Tokens of the second of the erasure are refused.
+    let begin = ["conversation", "create", "--kind", "direct", "--participant", "ann", "--user", "bob"];
+    eventually("a new token is taken", || (cluster.run(&begin, b"").code == 0).then_some(()));
+    cluster.says("send direct/ann/bob new --user bob");
+    assert_eq!(cluster.says("history direct/ann/bob --kind message --user bob").len(), 1);
 }

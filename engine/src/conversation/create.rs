@@ -5,12 +5,19 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use stentor_proto::{
     ids::{AppId, ConversationId, DIRECT_PREFIX, Seq, StampMs, UserId, Version},
-    internal::{Actor, Command, ConversationRow, Create, ParticipantRow, Stay, command::Op},
+    internal::{
+        Actor, ChangeParticipant, Command, ConversationRow, Create, ParticipantRow, Stay, change_participant::Change,
+        command::Op,
+    },
     reason::Reason,
     v1::{ConversationKind, EventKind, Role},
 };
 
-use super::{MembershipEvent, accepted, client_id, default_role, head, outbox, prefetch_client_key};
+use super::{
+    MembershipEvent, accepted,
+    change_participant::{self, Subject},
+    client_id, default_role, head, outbox, prefetch_client_key,
+};
 use crate::{
     apply::{ApplyError, Call},
     command,
@@ -78,6 +85,9 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, create: &Create) -> Result<Outcome, Ap
     let hash = keys::hash_of_create(create);
     let key = keys::find(call, &entity, actor, create.client_key.as_ref(), hash)?;
     if let Some(head) = head(call, &head_key)? {
+        if head.kind() == ConversationKind::Direct && head.participants < 2 {
+            come_back(call, &entity, &head, actor)?;
+        }
         return Ok(existing(create, &head, &key));
     }
     if call.rows.get(&head_key)?.is_some() {
@@ -112,6 +122,22 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, create: &Create) -> Result<Outcome, Ap
         insert.write(call, Seq(1))?;
     }
     Ok(accepted(call, Seq(1), version))
+}
+
+/// The id of an erased user was given again. Its new user sees nothing of what was.
+fn come_back<R: Rows>(
+    call: &mut Call<'_, R>,
+    entity: &Entity,
+    head: &ConversationRow,
+    actor: &Actor,
+) -> Result<(), ApplyError> {
+    let subject = Subject::read(call, entity, command::text(&actor.user), head)?;
+    if subject.role.is_some() {
+        return Ok(());
+    }
+    let (user, head) = (actor.user.clone(), ConversationRow { history_full: false, ..*head });
+    let add = ChangeParticipant { actor: Some(actor.clone()), user, change: Change::Add as i32, ..Default::default() };
+    change_participant::write(call, &add, entity, (&head, &subject), Role::Writer)
 }
 
 /// A direct conversation is there or it is made: both users may ask. Any other belongs to who made it with this key.

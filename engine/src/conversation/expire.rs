@@ -6,14 +6,18 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{erase::stretch_of, head, relate::view};
+use super::{
+    erase::{Erasing, stretch_of},
+    head,
+    relate::view,
+};
 use crate::{
     apply::{ApplyError, Call},
     command,
     effect::Outcome,
     key::{Entity, Kind, RowKey},
     operation::{Operation, Scope},
-    rows::Rows,
+    rows::{Row, Rows},
     rules::ROOM,
     state,
 };
@@ -55,7 +59,10 @@ impl Operation for Expire {
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
-        [entity.head(), entity.hold(), entity.details()].into_iter().for_each(visit);
+        [entity.head(), entity.hold(), entity.details()]
+            .into_iter()
+            .chain(self.rows.iter().filter_map(|row| entity.named(row)))
+            .for_each(visit);
     }
 
     fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
@@ -77,13 +84,23 @@ impl Operation for Expire {
         let count = kept.visible(Seq(0)).map(|(from, to)| to.next().min(first).0.saturating_sub(from.0)).sum();
         let details = state::read::<DetailsRow>(call.rows, &entity.details())?;
         let details = details.filter(|row| row.pinned.iter().any(|&seq| seq < first.0)).cloned();
+        let rows = self.rows.iter().filter(|row| is_expired(row, first));
+        let rows: Vec<_> = rows.filter_map(|row| entity.named(row)).collect();
+        // Edits are younger than their message, and have its words.
+        let mut edits = Vec::new();
+        for key in &rows {
+            if let Some(Row::Related(row)) = call.rows.get(key)? {
+                edits.extend(row.edits.iter().filter(|&&seq| seq >= first.0));
+            }
+        }
+        let erasing = Erasing::read(call, &entity, &edits)?;
         // From here on nothing is read.
+        head.erased |= erasing.write(call, &entity);
         if let Some(mut details) = details {
             details.pinned.retain(|&seq| seq >= first.0);
             call.rows.put(entity.details(), details.into());
         }
-        let rows = self.rows.iter().filter(|row| is_expired(row, first));
-        rows.filter_map(|row| entity.named(row)).for_each(|key| call.rows.remove(&key));
+        rows.iter().for_each(|key| call.rows.remove(key));
         head.first_seq = first.0;
         call.rows.put(entity.head(), head.into());
         call.rows.expire_events(&entity, first, count);

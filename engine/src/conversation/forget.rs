@@ -1,19 +1,19 @@
 //! The erasure of a user in one conversation: he leaves, his events lose content and name, and then his rows go. Must never
 //! change what others wrote, nor anything under a legal hold.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use stentor_proto::{
     Message,
     ids::{AppId, ApplyLevel, ConversationId, Seq, UserId},
     internal::{
-        Actor, ChangeParticipant, Command, ConversationRow, DetailsRow, Forget, ForgetEvents, ReplyRow, RowName,
-        change_participant::Change, command::Op, forget::Step,
+        Actor, ChangeParticipant, ClientScopeRow, Command, ConversationRow, DetailsRow, Forget, ForgetEvents, ReplyRow,
+        RowName, change_participant::Change, command::Op, forget::Step,
     },
     reason::Reason,
     record::Event,
-    v1::{AccessChange, EventKind, Relation, Role},
+    v1::{AccessChange, EventHeader, EventKind, Relation, Role},
 };
 
 use super::{
@@ -90,6 +90,27 @@ pub fn note(found: &mut ForgetEvents, Event { header, body }: &Event, user: &str
     let link = || AccessChange::decode(body.clone()).ok()?.link.filter(|link| link.created_by == user);
     if header.subject == user.as_bytes() || header.relation() == Relation::Link && link().is_some() {
         found.subjects.push(header.seq);
+    }
+}
+
+/// The users whom events name, for who brings a conversation back without its rows.
+#[derive(Debug, Default)]
+pub struct Named(BTreeSet<Bytes>);
+
+impl Named {
+    /// Adds those of one more event.
+    pub fn note(&mut self, event: &EventHeader) {
+        for user in [&event.sender, &event.subject] {
+            if !user.is_empty() && !self.0.contains(user) {
+                self.0.insert(state::own(user));
+            }
+        }
+    }
+
+    /// An empty row for each of them who has no participant's row: an erasure finds conversations by rows.
+    pub fn rows(&self, has_row: impl Fn(&str) -> bool) -> Vec<(Kind, Bytes, Row)> {
+        let others = self.0.iter().filter(|user| !has_row(command::text(user)));
+        others.map(|user| (Kind::ClientScope, user.clone(), ClientScopeRow::default().into())).collect()
     }
 }
 
@@ -197,6 +218,13 @@ fn leave<R: Rows>(
     let subject = Subject::read(call, entity, command::text(user), &head)?;
     let successor = Subject::read(call, entity, command::text(heir), &head)?;
     let Some(role) = subject.role else { return Ok(()) };
+    let details = state::read::<DetailsRow>(call.rows, &entity.details())?;
+    if details.is_some_and(|row| row.blocked.iter().any(|told| told.user == user)) {
+        let blocks = &mut state::change::<DetailsRow>(call.rows, &entity.details())?.blocked;
+        blocks.retain(|told| told.user != user);
+        let is_blocked = blocks.iter().any(|told| !told.lifted);
+        state::change::<ConversationRow>(call.rows, &entity.head())?.blocked = is_blocked;
+    }
     let change = |whom: &Bytes, change: Change| ChangeParticipant {
         actor: Some(Actor { user: user.clone(), ..Actor::default() }),
         user: whom.clone(),

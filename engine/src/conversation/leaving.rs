@@ -46,6 +46,11 @@ impl Leaving {
         }
     }
 
+    /// Whether an event that was added has no content.
+    pub fn is_erased(&self, seq: u64) -> bool {
+        self.erased.get(&stretch_of(Seq(seq)).0).into_iter().flatten().any(|part| (part.from..=part.to).contains(&seq))
+    }
+
     /// The rows that say so, with their kinds and sub keys; the head says that they are there.
     pub fn rows(&self, details: &DetailsRow, head: &mut ConversationRow) -> Vec<(Kind, Bytes, Row)> {
         head.vanishes = details.details.as_ref().is_some_and(|details| details.vanish_after_ms.is_some());

@@ -5,6 +5,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, UserId},
     internal::{Command, ParticipantRow, Position, Receive, TallyRow, command::Op},
     reason::Reason,
+    v1::ConversationKind,
 };
 
 use super::{head, opened::Opening, tally};
@@ -22,10 +23,8 @@ use crate::{
 
 /// The first level at which a conversation hears of it.
 pub const SINCE: ApplyLevel = ApplyLevel(4);
-/// Positions of one command. These two are frozen: another value needs a new apply level.
+/// Positions of one command. Frozen: another value needs a new apply level.
 pub const POSITIONS: usize = 1_024;
-/// A conversation with more participants keeps counts: nobody reads the rows of them all.
-pub const PARTICIPANTS: u32 = 10_000;
 
 /// Tells a conversation how far its participants have come.
 pub fn receive(app: &AppId, conversation: &ConversationId, positions: Vec<Position>) -> Command {
@@ -79,7 +78,7 @@ impl Operation for Receive {
         }
         let readers = moved.iter().map(|(_, before, now)| (&now.user, (*before, now.read)));
         let opening = Opening::read(call, &entity, &head, readers)?;
-        let mut counts = match head.participants > PARTICIPANTS && !moved.is_empty() {
+        let mut counts = match head.kind() == ConversationKind::Channel && !moved.is_empty() {
             true => Some(state::read::<TallyRow>(call.rows, &entity.tally())?.cloned().unwrap_or_default()),
             false => None,
         };
@@ -230,11 +229,11 @@ mod tests {
     }
 
     #[test]
-    fn a_large_conversation_counts_everybody_once() {
+    fn a_channel_counts_everybody_once() {
         let mut tea = Tea::new();
         let key = Entity::conversation("app", "tea").head();
         state::read::<ConversationRow>(&mut tea.0, &key).unwrap();
-        state::change::<ConversationRow>(&mut tea.0, &key).unwrap().participants = PARTICIPANTS + 1;
+        state::change::<ConversationRow>(&mut tea.0, &key).unwrap().set_kind(ConversationKind::Channel);
         let command = receive(&app(), &tea_id(), positions(&[("bob", 3, 3), ("bob", 5, 4), ("ann", 4, 0)]));
         (0..2).for_each(|_| assert_eq!(tea.apply(LEVEL, &command).outcomes, [Outcome::Done]));
         let row = state::read::<TallyRow>(&mut tea.0, &Entity::conversation("app", "tea").tally()).unwrap().unwrap();

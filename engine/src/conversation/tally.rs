@@ -33,7 +33,7 @@ pub(super) fn moved(row: &mut TallyRow, before: (u64, u64), now: (u64, u64)) {
     }
 }
 
-/// The counts of an event in a large conversation.
+/// The counts of an event in a channel.
 pub fn count(row: &TallyRow, seq: u64) -> ReceiptCount {
     let steps = &row.steps[row.steps.partition_point(|step| step.seq < seq)..];
     let sum = |of: fn(&TallyStep) -> i32| {
@@ -42,7 +42,7 @@ pub fn count(row: &TallyRow, seq: u64) -> ReceiptCount {
     ReceiptCount { seq, delivered: sum(|step| step.delivered), read: sum(|step| step.read) }
 }
 
-/// Adds one participant of a small conversation to the counts of an event.
+/// Adds one participant of any other conversation to the counts of an event.
 pub fn add(count: &mut ReceiptCount, participant: &ParticipantRow) {
     let was_there = participant.stays.last().is_some_and(|stay| stay.from < count.seq);
     if was_there && access::role(participant).is_some() {

@@ -44,6 +44,10 @@ pub fn fit(answer: &mut Response, frame_bytes: usize) {
     if answer.encoded_len() + PREFIX_BYTES <= frame_bytes {
         return;
     }
+    // Devices with frames this short are of a release that knows no details.
+    if let Some(response::Result::Show(shown)) = &mut answer.result {
+        shown.details = None;
+    }
     if let Some(response::Result::History(page)) = &mut answer.result
         && let Some(longest) = page.items.iter_mut().max_by_key(|item| credit_cost(item))
     {

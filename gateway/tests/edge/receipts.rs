@@ -73,22 +73,18 @@ async fn who_reads_a_message_last_and_leaves_is_heard_of() {
 }
 
 #[tokio::test]
-async fn nobody_is_told_in_a_large_conversation_nor_by_brokers_that_do_not_know_how() {
+async fn a_conversation_that_could_not_hear_it_is_told_again() {
     let cluster = Cluster::at_level(LEVEL).await;
-    cluster.world.script(|script| script.too_large = Some("large"));
-    cluster.world.create("large", &["ann"], 9);
-    cluster.world.create("small", &["ann"], 9);
+    cluster.world.script(|script| script.refuses_receipts = true);
+    cluster.world.create("c", &["ann"], 9);
     let mut ann = cluster.device("ann", "phone").await;
-    moves(&mut ann, "large", 1, 0).await;
-    until("the refusal", async || told(&cluster.world).len() == 1).await;
-    for seq in 2..=3 {
-        // What is told of the small one shows that the large one had its turn.
-        moves(&mut ann, "large", seq, 0).await;
-        moves(&mut ann, "small", seq, 0).await;
-        until("the small one", async || newest(&cluster.world, "small").get("ann") == Some(&(seq, 0))).await;
-    }
-    assert_eq!(told(&cluster.world).iter().filter(|(of, _)| of == "large").count(), 1);
+    moves(&mut ann, "c", 3, 3).await;
+    until("the second attempt", async || told(&cluster.world).len() > 1).await;
+    assert_eq!(told(&cluster.world)[0], told(&cluster.world)[1]);
+}
 
+#[tokio::test]
+async fn brokers_that_do_not_know_how_are_told_nothing() {
     let released = Cluster::at_level(RELEASED).await;
     released.world.create("c", &["ann"], 9);
     let mut ann = released.device("ann", "phone").await;

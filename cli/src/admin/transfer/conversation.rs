@@ -8,10 +8,13 @@ use stentor_engine::{
     command,
     conversation::{
         change_details, default_role, entities,
+        forget::Named,
         guard::Recount,
         leaving::Leaving,
         relate::{self, poll::OPTIONS},
     },
+    key::Kind,
+    rows::Row,
     rules::Rules,
 };
 use stentor_proto::{
@@ -61,6 +64,7 @@ pub(super) struct Conversation {
     app: AppId,
     key_crc: u32,
     known: HashSet<UserId>,
+    named: Named,
     /// The last event that a participant's stays name, and the line that does.
     furthest: (u64, u64),
     /// Behind a wrong line nobody knows which event comes next.
@@ -87,10 +91,16 @@ impl Conversation {
             present: Vec::new(),
             events: 0,
             known: HashSet::new(),
+            named: Named::default(),
             furthest: (0, 0),
             is_lost: false,
         };
         (begun, wrong)
+    }
+
+    /// Rows of users whom events name and who are not listed.
+    pub(super) fn strangers(&self) -> Vec<(Kind, Bytes, Row)> {
+        self.named.rows(|user| self.known.contains(user))
     }
 
     /// Its id.
@@ -126,6 +136,10 @@ impl Conversation {
         let Event { mut header, body } = line.event()?;
         self.complete(&mut header)?;
         change_details::recount(&mut self.details, &header, &body);
+        if header.relation() == Relation::Pinned {
+            self.details.pinned.retain(|&seq| seq >= self.head.first_seq && !self.leaving.is_erased(seq));
+        }
+        self.named.note(&header);
         self.head.details = self.details != DetailsRow::default();
         self.guard.note(&header, &body);
         self.leaving.note(&header);

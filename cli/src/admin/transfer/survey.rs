@@ -214,7 +214,7 @@ impl Parts<'_> {
         let conversation = &self.survey.conversation;
         let mut head = ConversationRow { related: self.has_related, ..conversation.head };
         let leaving = conversation.leaving.rows(&conversation.details, &mut head);
-        let guard = conversation.guard.rows(&mut head).into_iter().chain(leaving);
+        let guard = conversation.guard.rows(&mut head).into_iter().chain(leaving).chain(conversation.strangers());
         let guard = guard.map(|(kind, sub, row)| parts::told(kind, sub, row));
         let rows = parts::gaps(&conversation.gaps).into_iter().chain(parts::details(&conversation.details));
         for row in rows.chain(guard) {

@@ -10,9 +10,7 @@ const AT_ONCE: usize = 4;
 impl Conversation {
     /// An event of the stream is about earlier ones.
     pub(crate) fn changed(&mut self, about: &About) {
-        let (seqs, at_ms) = match *about {
-            About::Deletion(seq) => (seq.0..=seq.0, 0),
-            About::Opened { from, to, vanish } => (from.0..=to.0, vanish.0),
+        match *about {
             About::Reply(seq)
             | About::Edit(seq)
             | About::Reaction(seq, _)
@@ -20,14 +18,24 @@ impl Conversation {
             | About::Pin(seq)
             | About::Unpin(seq)
             | About::Vote(seq, _)
-            | About::PollEnd(seq) => {
-                self.stale.insert(seq.0);
-                return self.stale.retain(|seq| (self.first..=self.last).contains(seq));
+            | About::PollEnd(seq) => self.mark_stale(seq.0),
+            _ => {}
+        }
+    }
+
+    /// A row is to be asked for again.
+    pub(crate) fn mark_stale(&mut self, seq: u64) {
+        self.stale.insert(seq);
+        self.stale.retain(|seq| (self.first..=self.last).contains(seq));
+    }
+
+    /// Tells rows when they vanish, as later ones say it.
+    pub(super) fn end(&mut self, ends: Vec<(u64, u64, u64)>) {
+        for (from, to, at_ms) in ends {
+            let first = self.rows.partition_point(|row| row.from < from);
+            for row in self.rows.range_mut(first..).take_while(|row| row.from <= to) {
+                row.vanishes_ms = Some(row.vanishes_ms.map_or(at_ms, |known_ms| known_ms.min(at_ms)));
             }
-            _ => return,
-        };
-        for row in self.rows.iter_mut().chain(&mut self.preview).filter(|row| seqs.contains(&row.from)) {
-            row.vanishes_ms = Some(row.vanishes_ms.map_or(at_ms, |known_ms| known_ms.min(at_ms)));
         }
         self.vanish(0);
     }

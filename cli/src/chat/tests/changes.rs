@@ -6,7 +6,7 @@ use stentor_proto::{
 };
 
 use super::*;
-use crate::chat::command::Command;
+use crate::chat::command::{Command, parse};
 
 fn tea() -> Chat {
     let mut chat = Chat::new(100, 20);
@@ -38,7 +38,7 @@ fn an_edit_is_loaded_and_a_deleted_text_never_comes_back() {
     chat.event(about(4, Relation::Edit, 2), "secret");
     chat.online();
     assert!(chat.take_effects().contains(&Effect::Refresh { conversation: id("tea"), seq: 2, uncovered: false }));
-    let answer = || Input::Refreshed { conversation: id("tea"), row: message(2, "bob", "secret") };
+    let answer = || Input::Refreshed { conversation: id("tea"), row: Ok(message(2, "bob", "secret")) };
     chat.input(answer());
     assert!(chat.shows("secret") && !chat.shows("m2"));
     chat.event(about(5, Relation::Deleted, 2), "");
@@ -65,8 +65,20 @@ fn spoilers_are_covered_and_messages_vanish_in_their_time() {
 }
 
 #[test]
+fn a_message_of_a_page_vanishes_as_a_later_row_says() {
+    let mut chat = Chat::new(100, 20);
+    chat.listed(&[("tea", 2, 2)]);
+    chat.model.open(&id("tea"));
+    chat.page("tea", vec![message(1, "bob", "psst"), Row { ends: Some((1, 1, NOON)), ..message(2, "ann", "read") }], 2);
+    assert!(chat.shows("psst"));
+    chat.online();
+    assert!(!chat.shows("psst"));
+}
+
+#[test]
 fn a_command_is_never_sent_as_a_message_nor_lost() {
     let mut chat = tea();
+    assert!(matches!(parse("/delte 7"), Some(Err(_))) && parse("/etc/hosts has 7").is_none());
     chat.write("/vote");
     chat.press(KeyCode::Enter);
     assert!(chat.shows("write /vote NUMBER"));

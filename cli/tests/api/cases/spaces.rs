@@ -21,6 +21,7 @@ pub(super) fn groups() -> Vec<Vec<Case>> {
         of_space(rooms.clone(), seq(3)),
         show(json!({ "space": true, "details": rooms })),
         of_space(json!({ "conversations": { "": "nothing" } }), Refused("BAD_DETAILS")),
+        of_room(json!({ "openTo": "$c-typo" }), Refused("UNKNOWN_CONVERSATION")),
         // That a space lists it opens nothing.
         join("$c-space", Refused("PERMISSION_DENIED")),
         of_room(json!({ "openTo": "$c-room" }), seq(2)),

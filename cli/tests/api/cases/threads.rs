@@ -46,5 +46,14 @@ pub(super) fn groups() -> Vec<Vec<Case>> {
         case("Messages/History", json!({ "thread": 11 }), Refused("UNKNOWN_EVENT")),
         case("Messages/ReadThread", json!({ "seq": 11 }), Refused("UNKNOWN_EVENT")),
         case("bob:Messages/History", json!({ "thread": 1 }), Refused("UNKNOWN_EVENT")),
+        // What is written while bob is away does not count for him.
+        case("Conversations/RemoveParticipant", json!({ "user": "bob" }), seq(11)),
+        reply("Messages/Send", 12),
+        case("Conversations/AddParticipant", json!({ "user": "bob" }), seq(13)),
+        case(
+            "bob:Messages/History",
+            json!({ "afterSeq": 2, "limit": 1 }),
+            events(json!([{ "replies": 4, "unreadReplies": 1 }])),
+        ),
     ]]
 }

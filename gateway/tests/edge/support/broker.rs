@@ -45,8 +45,8 @@ pub(crate) struct Script {
     pub(crate) refuse_lines: bool,
     /// Refuses interest in this conversation, retryably.
     pub(crate) refuse_interest_in: Option<String>,
-    /// This conversation has too many participants to hear how far they have come.
-    pub(crate) too_large: Option<&'static str>,
+    /// Conversations are too busy to hear of receipts.
+    pub(crate) refuses_receipts: bool,
     /// Refuses what is asked of this conversation or of this user's list.
     pub(crate) refuse_lookups_of: Option<(&'static str, Reason)>,
 }

@@ -44,9 +44,7 @@ impl State {
             Op::OpenSession(open) => self.open(&target, &open),
             Op::Send(send) => self.send(&target, &send),
             Op::MoveCursors(moves) => self.move_cursors(&target, &moves),
-            Op::Receive(_) if self.script.too_large.is_some_and(|large| large == target) => {
-                Outcome::refused(Reason::TooManyParticipants)
-            }
+            Op::Receive(_) if self.script.refuses_receipts => Outcome::refused(Reason::Overloaded),
             Op::Receive(_) => Outcome::Done,
             Op::Create(create) => self.create(target, &create),
             Op::ChangeParticipant(change) => {
