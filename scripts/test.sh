@@ -10,7 +10,7 @@ trap 'rm -f "$log"' EXIT
 
 # With the bugs that a test plants to have them found; a build of its own for it would take minutes. What is shipped is
 # built without.
-test=(cargo test --release --locked --workspace --features stentor-chaos/planted)
+test=(env RUSTC_WRAPPER="${RUSTC_WRAPPER:-$PWD/scripts/rustc.sh}" cargo test --release --locked --workspace --features stentor-chaos/planted)
 
 # Without examples and benchmarks, which `verify.sh` checks.
 "${test[@]}" --no-fail-fast --lib --bins --tests 2>&1 | tee "$log"
