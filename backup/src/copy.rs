@@ -16,7 +16,7 @@ use stentor_engine::{
     rows::Row,
 };
 use stentor_proto::{
-    ids::{Slot, key_crc},
+    ids::{Seq, Slot, key_crc},
     internal::{ConversationRow, DetailsRow, ErasedRow, GapsRow, OutboxRow, ParticipantRow, RelatedRow},
     record,
     v1::{ConversationKind, EventHeader, EventKind, Relation, Role},
@@ -176,12 +176,13 @@ impl<'a, T: Target> Copying<'a, T> {
             }
             _ => {}
         }
-        change_details::recount(&mut self.details, header, body);
         self.guard.note(header, body);
         self.named.note(header);
-        if !header.erased {
-            self.leaving.note(header);
+        self.leaving.note(header);
+        if !self.leaving.counts(header, Seq(1)) {
+            return;
         }
+        change_details::recount(&mut self.details, header, body);
         if header.relation() != Relation::Unspecified && !header.relation().is_about_conversation() {
             recount(self.related.entry(header.about_seq).or_default(), header, body);
         }
@@ -237,17 +238,19 @@ impl<'a, T: Target> Copying<'a, T> {
             self.add(Kind::Outbox, key.into(), item.into()).await?;
         }
         let mut related = std::mem::take(&mut self.related);
-        related.retain(|_, row| !is_empty(row));
+        related.retain(|&seq, row| seq >= head.first_seq && !is_empty(row));
         head.related = !related.is_empty();
         for (seq, row) in related {
             self.add(Kind::Related, seq.to_be_bytes().to_vec().into(), row.into()).await?;
         }
         for (kind, sub, row) in std::mem::take(&mut self.leaving).rows(&self.details, &mut head) {
-            self.add(kind, sub, row).await?;
+            // The backup's own rows say more of what is erased.
+            if kind != Kind::Erased {
+                self.add(kind, sub, row).await?;
+            }
         }
-        let is_erased =
-            |seq| self.erased.iter().flat_map(|(_, row)| &row.parts).any(|it| it.from <= seq && seq <= it.to);
-        self.details.pinned.retain(|&seq| seq <= last.seq && !is_erased(seq));
+
+        self.details.pinned.retain(|&seq| seq <= last.seq);
         head.details = self.details != DetailsRow::default();
         if head.details {
             let details = std::mem::take(&mut self.details);

@@ -46,8 +46,13 @@ impl Leaving {
         }
     }
 
-    /// Whether an event that was added has no content.
-    pub fn is_erased(&self, seq: u64) -> bool {
+    /// Whether what an event says still counts: an erased message keeps only its replies, and one before `first` nothing.
+    pub fn counts(&self, event: &EventHeader, first: Seq) -> bool {
+        let about = event.about_seq;
+        about == 0 || about >= first.0 && (event.relation() == Relation::Reply || !self.is_erased(about))
+    }
+
+    fn is_erased(&self, seq: u64) -> bool {
         self.erased.get(&stretch_of(Seq(seq)).0).into_iter().flatten().any(|part| (part.from..=part.to).contains(&seq))
     }
 

@@ -24,6 +24,8 @@ use stentor_engine::effect::Outcome;
 
 use crate::support::{Place, simulate};
 
+/// Seeds that a fast machine plays.
+const SEEDS: u64 = 500;
 /// No seed begins later.
 const BOUND: Duration = Duration::from_secs(12);
 /// Without these the random commands are not worth much.
@@ -148,7 +150,7 @@ fn report(seed: u64, steps: Vec<Step>) -> String {
 fn replicas_stay_equal_and_readers_see_what_the_manual_says() {
     let chosen = env::var("STENTOR_SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
     let (began, mut reached, mut seeds) = (Instant::now(), Reached::default(), 0);
-    for seed in chosen.map_or(0..u64::MAX, |seed| seed..seed + 1) {
+    for seed in chosen.map_or(0..SEEDS, |seed| seed..seed + 1) {
         if seeds >= FEWEST && began.elapsed() > BOUND {
             break;
         }

@@ -35,8 +35,8 @@ const MOST: u64 = 1 << 53;
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant, reason = "nearly all are events; a box would cost each of them an allocation")]
 pub(super) enum Taken {
-    /// An event, and its record.
-    Event { header: EventHeader, body: Bytes, record: Bytes },
+    /// An event, its record, and whether what it says of an earlier one still counts.
+    Event { header: EventHeader, body: Bytes, record: Bytes, counts: bool },
     /// Participants.
     Members(Vec<(UserId, ParticipantRow)>),
     /// Where there are no events.
@@ -135,9 +135,9 @@ impl Conversation {
         (self.head.next_seq, self.is_lost) = (line.seq + 1, false);
         let Event { mut header, body } = line.event()?;
         self.complete(&mut header)?;
-        change_details::recount(&mut self.details, &header, &body);
-        if header.relation() == Relation::Pinned {
-            self.details.pinned.retain(|&seq| seq >= self.head.first_seq && !self.leaving.is_erased(seq));
+        let counts = self.leaving.counts(&header, Seq(self.head.first_seq));
+        if counts {
+            change_details::recount(&mut self.details, &header, &body);
         }
         self.named.note(&header);
         self.head.details = self.details != DetailsRow::default();
@@ -149,7 +149,7 @@ impl Conversation {
         (self.head.version, self.head.epoch) = (header.version, header.epoch);
         self.head.event_bytes += record.len() as u64;
         self.events += 1;
-        Ok(Taken::Event { header, body, record: record.into() })
+        Ok(Taken::Event { header, body, record: record.into(), counts })
     }
 
     /// Adds what a line may leave out, and checks its numbers.
@@ -163,9 +163,6 @@ impl Conversation {
                     | EventKind::RoleChanged
             );
             header.version = self.head.version + u64::from(is_counted);
-        }
-        if self.head.created_ms == 0 {
-            self.head.created_ms = header.stamp_ms;
         }
         if matches!(header.kind(), EventKind::Message | EventKind::Action) {
             header.message_no = header.message_no.max(self.head.messages + 1);
@@ -183,6 +180,9 @@ impl Conversation {
         ];
         if let Some(number) = numbers.into_iter().find(|&number| number >= MOST) {
             return Err(format!("{number} is too large for a number of an event"));
+        }
+        if self.head.created_ms == 0 {
+            self.head.created_ms = header.stamp_ms;
         }
         let is_about_one = header.relation() != Relation::Unspecified && !header.relation().is_about_conversation();
         if is_about_one && !(1..header.seq).contains(&header.about_seq) {

@@ -449,6 +449,9 @@ mod tests {
             time_ms: 3,
             message_no: 7,
             vanishes_ms: 8,
+            vanish_after_read_ms: 10,
+            from_seq: 1,
+            entities: vec![stentor_client::TextEntity { kind: 1, start: 1, length: 2, value: "bob".into() }],
             version: 5,
             epoch: 6,
             ..EventHeader::default()

@@ -119,7 +119,7 @@ mod tests {
 
     fn event(seq: u64, bytes: usize) -> Taken {
         let header = EventHeader { seq, ..EventHeader::default() };
-        Taken::Event { header, body: Bytes::new(), record: vec![0; bytes].into() }
+        Taken::Event { counts: true, header, body: Bytes::new(), record: vec![0; bytes].into() }
     }
 
     #[test]

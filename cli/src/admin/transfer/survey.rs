@@ -233,6 +233,6 @@ impl Parts<'_> {
 }
 
 fn count(related: &mut Related, taken: &Taken) -> Result<(), String> {
-    let Taken::Event { header, body, .. } = taken else { return Ok(()) };
+    let Taken::Event { header, body, counts: true, .. } = taken else { return Ok(()) };
     related.count(header, body)
 }

@@ -128,14 +128,15 @@ impl Operation for Relate {
         if let Err(denied) = allowed(kind, self, &by, &view) {
             return Ok(denied.outcome(SendNo(0)));
         }
-        if head.erased && erase::is_erased(call, &entity, Seq(self.seq))? {
+        let is_erased = head.erased && erase::is_erased(call, &entity, Seq(self.seq))?;
+        if is_erased && self.relation() != Relation::Deleted {
             // Nothing more can be done about a message that is deleted.
-            return if self.relation() == Relation::Deleted { Ok(Outcome::Done) } else { refuse(Reason::UnknownEvent) };
+            return refuse(Reason::UnknownEvent);
         }
         let mut related =
             state::read::<RelatedRow>(call.rows, &entity.related(Seq(self.seq)))?.cloned().unwrap_or_default();
         let also = match kind.count(&mut related, self, head.next_seq) {
-            Ok(also) => also,
+            Ok(also) => also.filter(|_| !is_erased),
             Err(reason) => return refuse(reason),
         };
         let seq = Seq(if also.is_some() { head.next_seq } else { 0 });
