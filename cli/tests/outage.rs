@@ -103,7 +103,9 @@ fn a_command_that_reaches_nobody_says_so_soon() {
         fails(&[command, &["--dir", &dir, "--ca", &stranger]].concat(), "not signed by the authority");
     }
     let _folder = cluster.stop();
+    // The cluster of another test may take the usual ports at once. None listens at this address.
+    let nobody = std::net::TcpListener::bind("127.0.0.9:0").unwrap().local_addr().unwrap().to_string();
     for command in commands {
-        fails(&[command, &["--dir", &dir]].concat(), "can be reached");
+        fails(&[command, &["--dir", &dir, "--server", &nobody]].concat(), "can be reached");
     }
 }
