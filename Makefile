@@ -1,12 +1,14 @@
 # What people and CI call. Everything real is in scripts/, so that each step can be run alone too.
 SHELL := bash
 
-.PHONY: help setup build run test deploy-check alerts-test cluster-test soak upgrade-test verify fix bench peers chaos
+.PHONY: help setup build run test web web-figures deploy-check alerts-test cluster-test soak upgrade-test verify fix bench peers chaos
 help:
 	@echo "make run [ARGS=…]  build, start a cluster in one process, replay real conversations, prove the result"
 	@echo "                   (ARGS=--exit ends after that; ARGS is passed on to 'stentor dev --demo')"
 	@echo "make build         build the binary as it is shipped and print where it is"
 	@echo "make test          all tests and checks"
+	@echo "make web           build chat, console and TypeScript SDK into web/dist, which the binary embeds"
+	@echo "make web-figures   the browser tests at full size, with their time limits; renews the pictures in docs/"
 	@echo "make deploy-check  check the chart, the image and the other files in deploy/, without a cluster"
 	@echo "make alerts-test   make faults in a real cluster and see the right alerts fire, as root (ARGS='--only disk')"
 	@echo "make cluster-test  install the chart in a Kubernetes cluster, and upgrade, scale and kill it under load"
@@ -34,6 +36,12 @@ run: setup
 test:
 	@scripts/setup.sh test && scripts/test.sh
 
+web:
+	@scripts/web.sh build
+
+web-figures:
+	@scripts/setup.sh test && scripts/web.sh figures
+
 deploy-check:
 	@scripts/setup.sh test && . scripts/env.sh && cargo build --release --locked -p stentor-cli && scripts/deploy-check.sh
 
@@ -59,6 +67,7 @@ verify: setup
 
 fix: setup
 	@. scripts/env.sh && cargo fmt --all && cargo clippy --release --fix --allow-dirty --allow-staged --workspace --all-targets
+	@scripts/web.sh fix
 
 # One after the other: the binary under test is compiled as it is shipped, without what only chaos asks of libraries.
 chaos: setup

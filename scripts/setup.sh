@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes sure that everything a build needs is there: cargo, a C++ compiler, libclang (for the bindings of RocksDB).
-# `setup.sh test` also looks for what the clients of the tests need: curl, and Python with its virtual environments.
+# `setup.sh test` also looks for what the clients of the tests need: curl, Chromium, and Python with its virtual environments.
 # Installs what is missing on Debian and its kin when run as root; otherwise names the packages and fails.
 # Must never touch anything when nothing is missing.
 set -euo pipefail
@@ -29,6 +29,7 @@ command -v git >/dev/null || packages+=(git)
 have_libclang || packages+=(libclang-dev clang)
 if [ "${1:-}" = test ]; then
   command -v curl >/dev/null || packages+=(curl ca-certificates)
+  command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
   python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
 fi
 [ ${#packages[@]} -eq 0 ] && exit 0

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Everything that must hold: all tests, the source's checks, the demo of the release binary on the bundled sample, its API as
-# clients in other languages see it, and the files in deploy/.
+# clients in other languages see it, the pages in a browser, and the files in deploy/.
 # Ends with one line `N passed, N failed, N skipped` that sums all of it up. Must never hide a failure of an early step.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -8,14 +8,10 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 
-# With the bugs that a test plants to have them found; a build of its own for it would take minutes. What is shipped is
-# built without.
-test=(env RUSTC_WRAPPER="${RUSTC_WRAPPER:-$PWD/scripts/rustc.sh}" cargo test --release --locked --workspace --features stentor-chaos/planted)
-
 # Without examples and benchmarks, which `verify.sh` checks.
-"${test[@]}" --no-fail-fast --lib --bins --tests 2>&1 | tee "$log"
+scripts/cargo-test.sh --no-fail-fast --lib --bins --tests 2>&1 | tee "$log"
 tests_ok=${PIPESTATUS[0]}
-"${test[@]}" --doc 2>&1 | tee -a "$log"
+scripts/cargo-test.sh --doc 2>&1 | tee -a "$log"
 docs_ok=${PIPESTATUS[0]}
 
 checks_ok=0
@@ -31,6 +27,7 @@ fi
 echo "$report"
 
 scripts/clients.sh 2>&1 | tee -a "$log" || checks_ok=1
+scripts/web.sh test 2>&1 | tee -a "$log" || checks_ok=1
 scripts/deploy-check.sh 2>&1 | tee -a "$log" || checks_ok=1
 
 read -r passed failed skipped < <(awk '

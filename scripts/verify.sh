@@ -17,5 +17,6 @@ step() {
 
 step format cargo fmt --all --check
 step lints cargo clippy --release --locked --workspace --all-targets --quiet -- -D warnings
+step "format, lints and types of TypeScript" scripts/web.sh check
 step dependencies scripts/deny.sh
 exit "$failed"

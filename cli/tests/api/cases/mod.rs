@@ -65,7 +65,7 @@ type Case = (&'static str, Value, Told);
 
 /// In order, later cases build on earlier ones of their group. Conversations are named `$c-<topic>`, so that no group
 /// disturbs another one; `$c` alone belongs to the basics.
-fn groups(way: &Way) -> Vec<Vec<Case>> {
+fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
     let mut groups = vec![[basics::of_a_conversation(), basics::of_later_events()].concat()];
     for topic in [
         creating::groups(),
@@ -88,7 +88,7 @@ fn groups(way: &Way) -> Vec<Vec<Case>> {
     ] {
         groups.extend(topic);
     }
-    if !matches!(way, Way::Sdk(_)) {
+    if !is_sdk {
         // The SDK counts its sends by itself.
         groups.extend(numbers::groups());
     }
@@ -220,6 +220,21 @@ async fn every_service_is_healthy(node: &grpc::Channel) {
     assert_eq!(health(node, "stentor.v1.Nothing").await["code"], "not_found");
 }
 
+/// What the Rust SDK is asked, as `cases.json` in the build's `tmp` folder.
+#[test]
+#[ignore = "no test: scripts/web.sh has the table written for the SDKs of other languages"]
+fn write_table() {
+    let cases = [groups(true), of_ann()].concat().concat().into_iter().map(|(call, request, told)| {
+        let is_heard_later = HEARD_LATER.iter().any(|later| call.ends_with(later));
+        let answer = match told {
+            Told::Fields(fields) => fields,
+            Told::Refused(reason) => json!(reason),
+        };
+        json!({ "call": call, "request": request, "answer": answer, "isHeardLater": is_heard_later })
+    });
+    std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/cases.json"), Value::from_iter(cases).to_string()).unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_way_gives_the_same_answers() {
     let cluster = Processes::up(1, 4);
@@ -249,6 +264,7 @@ async fn every_way_gives_the_same_answers() {
         ),
     ];
     nodes_know(&cluster, &["gateway-1"]).await;
+    let groups = |way: &Way| groups(matches!(way, Way::Sdk(_)));
     let side_by_side = join_all(ways.iter().map(|(name, way)| run(name, way, &others, groups(way)))).await;
     let mut all_wrong = side_by_side.concat();
     for (name, way) in &ways {

@@ -56,6 +56,8 @@ struct Entry<S> {
     uncertain: bool,
     /// The server said that this number is another command's.
     lost_number: bool,
+    /// It was refused as too old under an earlier number.
+    was_too_old: bool,
 }
 
 /// What the outbox wants to happen next; ask after every input.
@@ -119,7 +121,8 @@ impl<S> Outbox<S> {
         if self.pending.len() == self.round {
             self.ready_since = now;
         }
-        self.pending.push_back(Entry { send, ticket, flying: false, uncertain: false, lost_number: false });
+        let entry = Entry { send, ticket, flying: false, uncertain: false, lost_number: false, was_too_old: false };
+        self.pending.push_back(entry);
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -290,7 +293,12 @@ impl<S> Outbox<S> {
         let first = at == 0 && self.in_flight == 1;
         let entry = &mut self.pending[at];
         match reason {
+            // Under a new number too: its client id is forgotten, and an attempt before this session may have been accepted.
+            Some(Reason::DedupWindowPassed) if entry.was_too_old && entry.send.first_try_ms > 0 => {
+                return Some((self.finish(at)?, SendAnswer::Unknown(refusal)));
+            }
             Some(Reason::DedupWindowPassed) if !entry.uncertain => {
+                entry.was_too_old = true;
                 // Every attempt of this one was refused, so the number was used up by another session of the device.
                 entry.lost_number = true;
                 self.count = Count::Unknown;

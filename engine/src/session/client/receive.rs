@@ -1,6 +1,8 @@
 //! What a device makes of the gateway's frames. Must never trust them: a frame that breaks a promise is a
 //! [`Violation`], and nothing that came before it is lost by that.
 
+use std::collections::BTreeSet;
+
 use stentor_proto::{
     Bytes,
     frame::{self, ServerFrame},
@@ -90,13 +92,16 @@ impl<S, R> DeviceSession<S, R> {
                 None => from_head.push(subscription(&conversation.id, None)),
             }
         }
+        // In an order that does not depend on a hash, so that other SDKs can repeat recorded sessions.
+        resume.delivered.sort_unstable_by(|a, b| a.conversation.cmp(&b.conversation));
+        from_head.sort_unstable_by(|a, b| a.conversation.cmp(&b.conversation));
         // What still waits for the application is not room; 0 would mean the gateway's default.
         resume.credit_bytes = self.config.credit_bytes.saturating_sub(self.credit.held).max(1);
         self.credit.owed = 0;
         self.control.push_back(resume.into());
         self.control.extend(from_head.into_iter().map(Into::into));
         self.resume_presence();
-        let waiting: Vec<_> =
+        let waiting: BTreeSet<_> =
             self.conversations.values().filter(|c| c.outbox.is_some()).map(|c| c.id.clone()).collect();
         waiting.iter().for_each(|id| self.settle(now, id.as_str()));
     }

@@ -3,6 +3,7 @@
 
 mod model;
 mod scripted;
+mod traces;
 
 use proptest::prelude::*;
 use stentor_proto::v1;

@@ -66,6 +66,7 @@ impl<S, R> DeviceSession<S, R> {
                 self.times.moves_due = Some(0);
             }
         }
+        self.moved.sort_unstable();
         let lost: Vec<_> = self.requests.iter().filter(|(_, p)| p.call.is_none()).map(|(&id, _)| id).collect();
         for id in lost {
             if let Some(pending) = self.requests.remove(&id) {

@@ -207,6 +207,19 @@ fn a_passed_window_leaves_an_uncertain_send_unknown_and_a_certain_one_goes_again
 }
 
 #[test]
+fn a_send_whose_client_id_is_forgotten_does_not_go_again_for_ever() {
+    let mut device = device();
+    device.send(0, &id("c"), v1::Send { client_id: "k".into(), first_try_ms: 1, ..text("x") }, "x").unwrap();
+    for last in [0, 1] {
+        let asked = question(&open(&mut device, 0)).expect("asks");
+        give(&mut device, 0, state(asked, last)).unwrap();
+        written(&mut device, 0);
+        refuse(&mut device, 0, last + 1, Reason::DedupWindowPassed, last + 1);
+    }
+    assert!(matches!(&answers(&mut device)[..], [("x", SendAnswer::Unknown(r))] if r.reason == "DEDUP_WINDOW_PASSED"));
+}
+
+#[test]
 fn a_forgotten_state_makes_uncertain_sends_unknown_and_keeps_the_others() {
     let (mut device, _) = sending(5, &["x"]);
     let frames = open(&mut device, 1);

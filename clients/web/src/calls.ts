@@ -1,0 +1,121 @@
+// Calls with their retries. Must never repeat one that may have been carried out, unless that is harmless.
+
+import {
+  create,
+  type DescMessage,
+  fromBinary,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+} from "@bufbuild/protobuf";
+import type { Command } from "./device/messages.js";
+import { describe, failure, refusal, StentorError } from "./error.js";
+import type { Refusal } from "./gen/stentor/v1/event_pb.js";
+import { randomId } from "./numbers.js";
+import type { Call, Result } from "./session/types.js";
+
+/** What a second attempt does: nothing but read, the same as one, or the same again. */
+export type Repeat = "read" | "harmless" | "never";
+
+/** A message of what a caller has written, with each value in its proper type. */
+export function checked<Schema extends DescMessage>(
+  schema: Schema,
+  fields: MessageInitShape<Schema>,
+): MessageShape<Schema> {
+  try {
+    return fromBinary(schema, toBinary(schema, create(schema, fields)));
+  } catch (error) {
+    throw failure("MALFORMED", describe(error));
+  }
+}
+
+interface Open {
+  call: Call;
+  repeat: Repeat;
+  resolve(result: Result): void;
+  reject(error: StentorError): void;
+  attempts: number;
+  /** A device has it now. */
+  isPosted?: boolean;
+  /** An attempt has had no answer. */
+  isInDoubt?: boolean;
+  /** Of the last attempt. */
+  refusal?: Refusal;
+  timeout: ReturnType<typeof setTimeout>;
+  retry?: ReturnType<typeof setTimeout>;
+}
+
+const LOST = refusal("OUTCOME_UNKNOWN", "the connection ended before the answer came", true);
+
+export class Calls {
+  readonly #open = new Map<string, Open>();
+
+  constructor(
+    /** False: there is no device yet. */
+    private readonly post: (command: Command) => boolean,
+    private readonly timeoutMs: number,
+  ) {}
+
+  make(call: Call, repeat: Repeat): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const ticket = randomId();
+      const late = (): void =>
+        this.#fail(ticket, open, open.refusal ?? refusal("TIMEOUT", `no answer within ${this.timeoutMs} ms`, true));
+      const open: Open = { call, repeat, resolve, reject, attempts: 0, timeout: setTimeout(late, this.timeoutMs) };
+      this.#open.set(ticket, open);
+      this.#attempt(ticket, open);
+    });
+  }
+
+  answered(ticket: string, result: Result): void {
+    const open = this.#open.get(ticket);
+    if (!open?.isPosted) return;
+    open.isPosted = false;
+    if (result.case !== "refusal") {
+      this.#end(ticket, open);
+      open.resolve(result);
+      return;
+    }
+    open.refusal = result.value;
+    open.isInDoubt ||= result.value.reason === LOST.reason;
+    if (!result.value.retryable || open.repeat === "never") this.#fail(ticket, open, result.value);
+    else
+      open.retry = setTimeout(
+        () => this.#attempt(ticket, open),
+        Math.random() * Math.min(50 * 2 ** open.attempts++, 2_000),
+      );
+  }
+
+  lost(ticket: string): void {
+    this.answered(ticket, { case: "refusal", value: LOST });
+  }
+
+  /** There is a new device, and the one before answers no more. */
+  attached(): void {
+    for (const [ticket, open] of this.#open) {
+      if (open.isPosted) this.lost(ticket);
+      else this.#attempt(ticket, open);
+    }
+  }
+
+  close(refusal: Refusal): void {
+    for (const [ticket, open] of this.#open) this.#fail(ticket, open, refusal);
+  }
+
+  #attempt(ticket: string, open: Open): void {
+    clearTimeout(open.retry);
+    open.isPosted = this.post({ type: "request", ticket, call: open.call });
+  }
+
+  #fail(ticket: string, open: Open, refusal: Refusal): void {
+    this.#end(ticket, open);
+    if (open.isPosted) this.post({ type: "cancel", ticket });
+    open.reject(new StentorError(refusal, open.repeat !== "read" && !!(open.isPosted || open.isInDoubt)));
+  }
+
+  #end(ticket: string, open: Open): void {
+    this.#open.delete(ticket);
+    clearTimeout(open.timeout);
+    clearTimeout(open.retry);
+  }
+}

@@ -1,0 +1,363 @@
+// A client's side of its device: sends, streams, cursors, presence and the connection's state. Must never tell of an event twice,
+// also when the device moves to another tab.
+
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { Calls, checked, type Repeat } from "./calls.js";
+import { CLOSED, Device } from "./device/device.js";
+import type { Command, Notice, Port, Wishes } from "./device/messages.js";
+import { IndexedDbStore, MemoryStore } from "./device/store.js";
+import { hasTabs, Tabs } from "./device/tabs.js";
+import { Emitter } from "./emitter.js";
+import { describe, refusal, StentorError } from "./error.js";
+import {
+  CursorSchema,
+  GetPresenceRequestSchema,
+  type Received,
+  type Send,
+  SendSchema,
+  type Sent,
+  type Signaled,
+  SignalSchema,
+  type UserPresence,
+  type ViewChanged,
+} from "./gen/stentor/v1/client_pb.js";
+import type { Event, Refusal } from "./gen/stentor/v1/event_pb.js";
+import { max, randomId } from "./numbers.js";
+import { type ClientOptions, type Identity, identityOf, openersOf, type Status, tokenOf, urlsOf } from "./options.js";
+import type { Call, Result, SendAnswer, Watched } from "./session/types.js";
+import { firstSeq, isMessage } from "./wire/record.js";
+
+const MAX_PENDING = 10_000;
+const TOKEN_AGAIN_MS = 3_000;
+
+/** A text, or the fields of a `Send` that an application sets. */
+export type Message =
+  string | Omit<Exclude<MessageInitShape<typeof SendSchema>, Send>, "$typeName" | "conversation" | "sendNo" | "doneNo">;
+
+/** What a client tells its listeners. */
+export interface Told {
+  status: [status: Status];
+  /** Every event and hidden stretch of the followed conversations, once and in order. */
+  event: [event: Event, conversation: string];
+  /** Those among them that are messages and not deleted. */
+  message: [event: Event, conversation: string];
+  /** The stream goes on behind `head`; history has what was left out. */
+  skipped: [conversation: string, head: bigint];
+  /** No more events of this conversation come. */
+  ended: [conversation: string, why: StentorError];
+  signal: [signal: Signaled];
+  /** Participants have received or read more. It may be late or lost, so keep the highest. */
+  receipts: [received: Received];
+  view: [changed: ViewChanged];
+  presence: [users: UserPresence[]];
+  /** The user has read up to here, in this tab or another one. */
+  read: [conversation: string, seq: bigint];
+  /** `pending` has changed. */
+  pending: [];
+  /** A send of this device has its answer, also one of another tab or of an earlier visit. */
+  answered: [send: Send, answer: Sent | StentorError];
+  /** The store or the watch of presence has failed. The client goes on. */
+  error: [error: StentorError];
+}
+
+export class Core extends Emitter<Told> {
+  /** Settles when the client is online for the first time, or closed before. */
+  readonly ready: Promise<Identity>;
+  readonly #id = randomId();
+  readonly #calls: Calls;
+  readonly #stop = new AbortController();
+  #status: Status = { state: "connecting" };
+  #identity: Identity | undefined;
+  #port: Port | undefined;
+  /** Commands that wait for the first device. */
+  #early: Command[] | undefined = [];
+  #closed: Promise<void> | undefined;
+  #tokenTimer: ReturnType<typeof setTimeout> | undefined;
+  #wishes: Wishes = { users: [], conversations: [] };
+  /** By ticket. Only this client's own have `settle`. */
+  readonly #sends = new Map<string, { send: Send; settle?: (answer: Sent | StentorError) => void }>();
+  /** The last seq that was told, by conversation. */
+  readonly #told = new Map<string, bigint>();
+  readonly #read = new Map<string, bigint>();
+  readonly #subscribed = new Map<string, bigint | "head" | "cursor">();
+
+  /** Begins to connect. Listeners that are added in the same turn miss nothing. */
+  constructor(private readonly options: ClientOptions) {
+    super();
+    // Both throw on wrong options.
+    urlsOf(options);
+    openersOf(options);
+    this.#calls = new Calls((command) => this.#post(command), options.timeoutMs ?? 30_000);
+    this.ready = new Promise((resolve, reject) => {
+      this.on("status", (status) => {
+        if (status.state === "online") resolve(this.#identity as Identity);
+        if (status.state === "closed") reject(new StentorError(status.refusal));
+      });
+    });
+    this.ready.catch(() => {});
+    if ("document" in globalThis) this.#watchPage();
+    void this.#start();
+  }
+
+  get status(): Status {
+    return this.#status;
+  }
+
+  /** Whom the token names; none until there is a token. */
+  get identity(): Identity | undefined {
+    return this.#identity;
+  }
+
+  /** The sends of this device that have no answer yet, in their order. */
+  get pending(): Send[] {
+    return [...this.#sends.values()].map(({ send }) => send);
+  }
+
+  /** Sends a message exactly once and in order, whenever there is a connection: also after the page was closed and opened again. */
+  async send(conversation: string, message: Message): Promise<Sent> {
+    this.#throwIfClosed();
+    if (this.#sends.size >= MAX_PENDING) {
+      throw new StentorError(refusal("TOO_MANY_OPEN_SENDS", `${MAX_PENDING} sends wait already`, true));
+    }
+    const ticket = randomId();
+    const send = checked(SendSchema, { ...(typeof message === "string" ? { text: message } : message), conversation });
+    send.clientId ||= ticket;
+    send.sentAtMs ||= BigInt(Date.now());
+    const answer = await new Promise<Sent | StentorError>((settle) => {
+      this.#sends.set(ticket, { send, settle });
+      this.#post({ type: "send", ticket, send });
+      this.emit("pending");
+    });
+    if (answer instanceof StentorError) throw answer;
+    return answer;
+  }
+
+  /** Streams a conversation from behind a seq, from its head, or from this device's stored cursor. */
+  subscribe(conversation: string, from: bigint | "head" | "cursor" = "cursor"): void {
+    const after = from === "head" || from === "cursor" ? from : seqOf(conversation, from);
+    this.#subscribed.set(conversation, after);
+    this.#post({ type: "subscribe", client: this.#id, conversation, after });
+  }
+
+  unsubscribe(conversation: string): void {
+    this.#subscribed.delete(conversation);
+    this.#post({ type: "unsubscribe", conversation });
+  }
+
+  /** The application has stored everything up to here. */
+  delivered(conversation: string, seq: bigint): void {
+    const command: Command = { type: "cursors", conversation, delivered: seqOf(conversation, seq), read: 0n };
+    if (!this.#post(command)) this.#early?.push(command);
+  }
+
+  /** The user has seen everything up to here. */
+  read(conversation: string, seq: bigint): void {
+    const read = seqOf(conversation, seq);
+    this.#read.set(conversation, max(read, this.#read.get(conversation) ?? 0n));
+    this.#post({ type: "cursors", conversation, delivered: 0n, read });
+  }
+
+  /** Reaches whoever follows the conversation now, at most once. It is not stored. */
+  signal(conversation: string, contentType: string, body?: Uint8Array): void {
+    this.#post({ type: "signal", signal: checked(SignalSchema, { conversation, contentType, body }) });
+  }
+
+  /** Tells `presence` of these instead of those before: of everybody at first, then of who changes. */
+  watchPresence(watched: Partial<Watched>): void {
+    const { users, conversations } = checked(GetPresenceRequestSchema, watched);
+    this.#wish({ users, conversations });
+  }
+
+  /** Whether a person looks at the application. A page tells that by itself. */
+  setForeground(foreground: boolean): void {
+    this.#wish({ foreground });
+  }
+
+  /** Connects now instead of after the backoff, or checks the connection that there is. */
+  reconnect(): void {
+    this.#post({ type: "wake" });
+  }
+
+  /** Ends this client. Pending sends stay in the store, and go out with the next client of the device. */
+  close(): Promise<void> {
+    return this.#end(CLOSED);
+  }
+
+  /** Ends the clients of all tabs, and removes cursors and pending sends from the store. */
+  async signOut(): Promise<void> {
+    if (this.#status.state === "closed") return;
+    const closed = new Promise((resolve) => this.#stop.signal.addEventListener("abort", resolve));
+    if (!this.#post({ type: "signOut" })) this.#early?.push({ type: "signOut" });
+    await closed;
+    await this.#closed;
+  }
+
+  protected async request(call: Call, repeat: Repeat): Promise<Result> {
+    this.#throwIfClosed();
+    return this.#calls.make(call, repeat);
+  }
+
+  #throwIfClosed(): void {
+    if (this.#status.state === "closed") throw new StentorError(this.#status.refusal);
+  }
+
+  #watchPage(): void {
+    const { signal } = this.#stop;
+    const wake = (): void => this.reconnect();
+    for (const name of ["online", "offline", "pageshow"]) addEventListener(name, wake, { signal });
+    (navigator as { connection?: EventTarget }).connection?.addEventListener("change", wake, { signal });
+    document.addEventListener("resume", wake, { signal });
+    const shown = (): void => {
+      this.setForeground(!document.hidden);
+      if (!document.hidden) wake();
+    };
+    document.addEventListener("visibilitychange", shown, { signal });
+    shown();
+  }
+
+  /** The token says which device this is, and so which store and which tabs are its own. */
+  async #start(): Promise<void> {
+    try {
+      this.#identity = identityOf(await tokenOf(this.options));
+    } catch (error) {
+      if (error instanceof StentorError) return this.#end(refusal(error.reason, error.message));
+      if (!this.#closed) this.#tokenTimer = setTimeout(() => this.#start(), TOKEN_AGAIN_MS);
+      return this.#setStatus({ state: "offline", cause: describe(error), retryAtMs: Date.now() + TOKEN_AGAIN_MS });
+    }
+    if (this.#closed) return;
+    const name = `stentor/${Object.values(this.#identity).map(encodeURIComponent).join("/")}`;
+    const store = this.options.store ?? ("indexedDB" in globalThis ? new IndexedDbStore(name) : new MemoryStore());
+    const start = (tell: (notice: Notice) => void): Port => new Device(this.options, store, tell);
+    // In a turn of its own: listeners may call back into the device.
+    const notice = (notice: Notice): void => queueMicrotask(() => this.#notice(notice));
+    this.#port = hasTabs()
+      ? new Tabs(name, { id: this.#id, start, notice, attached: () => this.#attached() })
+      : start(notice);
+    if (!hasTabs()) this.#attached();
+  }
+
+  #post(command: Command): boolean {
+    if (this.#early || this.#closed) return false;
+    this.#port?.post(command);
+    return true;
+  }
+
+  #attached(): void {
+    const early = this.#early ?? [];
+    this.#early = undefined;
+    this.#post({ type: "join" });
+    this.#wish({});
+    for (const [ticket, { send, settle }] of this.#sends) if (settle) this.#post({ type: "send", ticket, send });
+    for (const [conversation, from] of this.#subscribed)
+      this.subscribe(conversation, this.#told.get(conversation) ?? from);
+    for (const [conversation, seq] of this.#read) this.read(conversation, seq);
+    this.#calls.attached();
+    for (const command of early) this.#post(command);
+  }
+
+  #wish(change: Partial<Wishes>): void {
+    this.#wishes = { ...this.#wishes, ...change };
+    this.#post({ type: "wishes", client: this.#id, wishes: this.#wishes });
+  }
+
+  #setStatus(status: Status): void {
+    if (this.#status.state === "closed") return;
+    if (status.state !== "closed" && JSON.stringify(status) === JSON.stringify(this.#status)) return;
+    this.#status = status;
+    this.emit("status", status);
+  }
+
+  #end(refusal: Refusal): Promise<void> {
+    if (this.#closed) return this.#closed;
+    this.#calls.close(refusal);
+    this.#closed = this.#port?.close() ?? Promise.resolve();
+    clearTimeout(this.#tokenTimer);
+    this.#stop.abort();
+    this.#setStatus({ state: "closed", refusal });
+    for (const { settle } of this.#sends.values()) settle?.(new StentorError(refusal, !this.#early));
+    return this.#closed;
+  }
+
+  #notice(notice: Notice): void {
+    if (!this.#closed) (this.#handlers[notice.type] as ((notice: Notice) => void) | undefined)?.(notice);
+  }
+
+  readonly #handlers: { [Type in Notice["type"]]?: (notice: Extract<Notice, { type: Type }>) => void } = {
+    status: ({ status }) => (status.state === "closed" ? this.#end(status.refusal) : this.#setStatus(status)),
+    events: ({ conversation, events }) => this.#events(conversation, events),
+    skipped: ({ conversation, head }) => this.#skipped(conversation, head),
+    subscribed: ({ client = this.#id, conversation }) => client === this.#id && this.#told.delete(conversation),
+    ended: ({ conversation, refusal }) => {
+      this.#subscribed.delete(conversation);
+      this.#read.delete(conversation);
+      this.emit("ended", conversation, new StentorError(refusal));
+    },
+    view: ({ view }) => {
+      // Said again to the next device, the read cursor would end the mark.
+      if (view.view?.unread) this.#read.delete(view.conversation);
+      this.emit("view", view);
+    },
+    signal: ({ signal }) => this.emit("signal", signal),
+    received: ({ received }) => this.emit("receipts", received),
+    presence: ({ users }) => users.length && this.emit("presence", users),
+    presenceEnded: ({ refusal }) => this.emit("error", new StentorError(refusal)),
+    error: ({ refusal }) => this.emit("error", new StentorError(refusal)),
+    read: ({ conversation, seq }) => this.emit("read", conversation, seq),
+    response: ({ ticket, result }) => this.#calls.answered(ticket, result),
+    lost: ({ ticket }) => this.#calls.lost(ticket),
+    answered: ({ ticket, answer }) => this.#answered(ticket, answer),
+    queued: ({ ticket, send }) => {
+      if (this.#sends.has(ticket)) return;
+      this.#sends.set(ticket, { send });
+      this.emit("pending");
+    },
+    outbox: ({ sends }) => {
+      const own = [...this.#sends].filter(([, { settle }]) => settle);
+      this.#sends.clear();
+      for (const [ticket, send] of sends) this.#sends.set(ticket, { send });
+      for (const [ticket, entry] of own) this.#sends.set(ticket, entry);
+      this.emit("pending");
+    },
+  };
+
+  #answered(ticket: string, told: SendAnswer): void {
+    const entry = this.#sends.get(ticket);
+    if (!entry) return;
+    this.#sends.delete(ticket);
+    const answer = "sent" in told ? told.sent : new StentorError(told.refusal, told.maybeDone);
+    entry.settle?.(answer);
+    this.emit("answered", entry.send, answer);
+    this.emit("pending");
+  }
+
+  #events(conversation: string, events: Event[]): void {
+    for (const event of events) {
+      const last = this.#told.get(conversation) ?? firstSeq(event) - 1n;
+      if (event.seq <= last || this.#closed) continue;
+      // Another tab has moved the stream on.
+      if (firstSeq(event) > last + 1n) this.#skipped(conversation, firstSeq(event) - 1n);
+      this.#told.set(conversation, event.seq);
+      this.emit("event", event, conversation);
+      if (isMessage(event) && !event.deleted) this.emit("message", event, conversation);
+    }
+    this.#deliver(conversation);
+  }
+
+  #skipped(conversation: string, head: bigint): void {
+    if (head <= (this.#told.get(conversation) ?? 0n)) return;
+    this.#told.set(conversation, head);
+    this.emit("skipped", conversation, head);
+    this.#deliver(conversation);
+  }
+
+  /** Also after a listener has closed the client: the device takes commands until the turn is over. */
+  #deliver(conversation: string): void {
+    const delivered = this.#told.get(conversation);
+    if (delivered && this.options.autoDelivered !== false)
+      this.#port?.post({ type: "cursors", conversation, delivered, read: 0n });
+  }
+}
+
+function seqOf(conversation: string, seq: bigint): bigint {
+  return checked(CursorSchema, { conversation, seq }).seq;
+}

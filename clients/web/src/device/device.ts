@@ -1,0 +1,214 @@
+// A device: one session with its store, for all clients that share it. Must never forget a send before it has an answer.
+
+import { describe, refusal } from "../error.js";
+import type { Send, UserPresence } from "../gen/stentor/v1/client_pb.js";
+import type { Refusal } from "../gen/stentor/v1/event_pb.js";
+import { Dialer } from "../link/dialer.js";
+import { randomId } from "../numbers.js";
+import { type ClientOptions, openersOf, urlsOf } from "../options.js";
+import { Session } from "../session/session.js";
+import type { Output } from "../session/types.js";
+import { Driver, now } from "./driver.js";
+import { Kept } from "./kept.js";
+import type { Command, Notice, Port, Wishes } from "./messages.js";
+import type { Store } from "./store.js";
+
+/** Little enough to be decoded within a few frames of a page. */
+const CREDIT_BYTES = 128 * 1024;
+export const CLOSED: Refusal = refusal("CLOSED", "the client is closed");
+const SIGNED_OUT = refusal("SIGNED_OUT", "the user has signed out");
+
+export class Device implements Port {
+  readonly #session: Session;
+  readonly #kept: Kept;
+  readonly #driver: Driver;
+  readonly #wishes = new Map<string, Wishes>();
+  readonly #presence = new Map<string, UserPresence>();
+  /** Commands that came before the store was read. */
+  #early: Command[] | undefined = [];
+  readonly #started: Promise<void>;
+  /** The gateway's clock less this machine's; none before the first welcome. */
+  #clockOffsetMs: number | undefined;
+  /** Tickets of sends that wait for a connection before the session gets them. */
+  #unsent: string[] = [];
+
+  constructor(
+    private readonly options: ClientOptions,
+    store: Store,
+    private readonly tell: (notice: Notice) => void,
+  ) {
+    const [onlyListed, seed] = [!!options.onlySubscribed, BigInt(`0x${randomId()}`)];
+    this.#session = new Session({ agent: "stentor-web", onlyListed, creditBytes: CREDIT_BYTES, seed });
+    this.#kept = new Kept(store, (error) => tell({ type: "error", refusal: refusal("STORAGE", describe(error)) }));
+    this.#driver = new Driver(this.#session, new Dialer(urlsOf(options), openersOf(options), this.#kept), options, {
+      output: (output) => this.#output(output),
+      status: (status) => tell({ type: "status", status }),
+    });
+    this.#started = this.#start();
+  }
+
+  async #start(): Promise<void> {
+    await this.#kept.load();
+    this.#unsent = [...this.#kept.sends.keys()];
+    for (const [conversation, seq] of this.options.onlySubscribed ? [] : this.#kept.cursors) {
+      this.#session.subscribe(conversation, seq);
+      this.#session.moveCursors(now(), conversation, seq, 0n);
+    }
+    const early = this.#early ?? [];
+    this.#early = undefined;
+    for (const command of early) this.post(command);
+    this.#driver.wake();
+  }
+
+  post(command: Command): void {
+    if (this.#early) {
+      this.#early.push(command);
+      return;
+    }
+    this.#carryOut(command);
+    this.#driver.touch();
+  }
+
+  async close(): Promise<void> {
+    await this.#started;
+    this.#driver.close(CLOSED);
+    await this.#kept.close();
+  }
+
+  #carryOut(command: Command): void {
+    switch (command.type) {
+      case "join":
+        this.tell({ type: "outbox", sends: [...this.#kept.sends].map(([ticket, { send }]) => [ticket, send]) });
+        this.tell({ type: "presence", users: [...this.#presence.values()] });
+        this.tell({ type: "status", status: this.#driver.status });
+        break;
+      case "wishes":
+        this.#wish(command.client, command.wishes);
+        break;
+      case "send":
+        this.#queue(command.ticket, command.send);
+        break;
+      case "request":
+        this.#session.requests.push(command.call, command.ticket);
+        break;
+      case "cancel":
+        this.#session.requests.cancel(command.ticket);
+        break;
+      case "subscribe":
+        this.#subscribe(command.conversation, command.after, command.client);
+        break;
+      case "unsubscribe":
+        this.#session.unsubscribe(command.conversation);
+        break;
+      case "cursors":
+        this.#move(command.conversation, command.delivered, command.read);
+        break;
+      case "signal":
+        this.#session.signal(command.signal);
+        break;
+      case "wake":
+        this.#driver.wake();
+        break;
+      case "signOut":
+        for (const ticket of this.#kept.sends.keys()) this.#kept.removeSend(ticket);
+        for (const conversation of this.#kept.cursors.keys()) this.#kept.removeCursor(conversation);
+        this.#driver.close(SIGNED_OUT);
+    }
+  }
+
+  #queue(ticket: string, send: Send): void {
+    if (this.#kept.sends.has(ticket)) return;
+    this.#kept.putSend(ticket, send);
+    this.#unsent.push(ticket);
+    this.tell({ type: "queued", ticket, send });
+    if (this.#driver.status.state === "online") this.#release();
+  }
+
+  /**
+   * Send numbers end with the page; after that the client id tells a repeat. The time of the first attempt, by the gateway's
+   * clock, lets the server refuse an id that it may have forgotten.
+   */
+  #release(): void {
+    if (this.#clockOffsetMs === undefined) return;
+    const serverMs = BigInt(Math.max(now() + this.#clockOffsetMs, 0));
+    for (const ticket of this.#unsent.splice(0)) {
+      const kept = this.#kept.sends.get(ticket)?.send;
+      if (!kept) continue;
+      const send = { ...kept, firstTryMs: kept.firstTryMs || serverMs };
+      this.#kept.putSend(ticket, send);
+      this.#session.send(now(), send, ticket);
+    }
+  }
+
+  #subscribe(conversation: string, after: bigint | "head" | "cursor", client?: string): void {
+    if (after === "cursor" && this.#session.position(conversation) !== undefined) return;
+    const seq = after === "cursor" ? (this.#kept.cursors.get(conversation) ?? 0n) : after;
+    this.#session.subscribe(conversation, seq === "head" ? undefined : seq);
+    this.tell({ type: "subscribed", client, conversation });
+  }
+
+  #move(conversation: string, delivered: bigint, read: bigint): void {
+    this.#kept.raiseCursor(conversation, this.#session.moveCursors(now(), conversation, delivered, read));
+    if (read) this.tell({ type: "read", conversation, seq: read });
+  }
+
+  /** The device is in use while any client is, and watches whom any client watches. */
+  #wish(client: string, wishes: Wishes | undefined): void {
+    if (wishes) this.#wishes.set(client, wishes);
+    else this.#wishes.delete(client);
+    const all = [...this.#wishes.values()];
+    const foreground = all.some((wishes) => wishes.foreground);
+    this.#driver.foreground = foreground;
+    if (all.some((wishes) => wishes.foreground !== undefined)) this.#session.setAway(!foreground);
+    const union = (of: "users" | "conversations"): string[] => [...new Set(all.flatMap((wishes) => wishes[of]))].sort();
+    const watched = { users: union("users"), conversations: union("conversations") };
+    const before = this.#session.requests.watched ?? { users: [], conversations: [] };
+    if (JSON.stringify(watched) === JSON.stringify(before)) return;
+    this.#presence.clear();
+    this.#session.watchPresence(watched);
+  }
+
+  #output(output: Output): void {
+    switch (output.type) {
+      case "welcome":
+        this.#clockOffsetMs = Number(output.welcome.serverMs) - now();
+        this.#release();
+        return;
+      case "state":
+        this.#skipBacklog(output.conversation, output.head);
+        return;
+      case "ended":
+        this.#ended(output.conversation, output.refusal);
+        return;
+      case "answered":
+        this.#kept.removeSend(output.ticket);
+        break;
+      case "presence":
+        for (const presence of output.users) this.#presence.set(presence.user, presence);
+        break;
+      case "gateways":
+      case "goAway":
+      case "leave":
+      case "final":
+        return;
+    }
+    this.tell(output);
+  }
+
+  #skipBacklog(conversation: string, head: bigint): void {
+    if (head - (this.#session.position(conversation) ?? head) <= (this.options.maxBacklog ?? Infinity)) return;
+    this.#session.subscribe(conversation, head);
+    this.tell({ type: "skipped", conversation, head });
+  }
+
+  #ended(conversation: string, refusal: Refusal): void {
+    const wasKept = this.#kept.cursors.has(conversation);
+    this.#kept.removeCursor(conversation);
+    this.tell({ type: "ended", conversation, refusal });
+    if (refusal.reason !== "UNKNOWN_CONVERSATION" && refusal.reason !== "CURSOR_BEYOND_HEAD") return;
+    // The cursor is of another cluster at the same address, as after each start of a development cluster.
+    this.#session.forget(conversation);
+    if (wasKept && refusal.reason === "CURSOR_BEYOND_HEAD") this.#subscribe(conversation, 0n);
+    else this.tell({ type: "subscribed", conversation });
+  }
+}

@@ -1,0 +1,217 @@
+// Gives a session its connections and its clock: dials, reconnects with backoff, and moves over when a gateway goes away.
+
+import { describe } from "../error.js";
+import type { Refusal } from "../gen/stentor/v1/event_pb.js";
+import type { Dialer } from "../link/dialer.js";
+import type { Link } from "../link/link.js";
+import { randomBytes } from "../numbers.js";
+import { type ClientOptions, type Status, tokenOf } from "../options.js";
+import { BACKGROUND, FOREGROUND, type Session } from "../session/session.js";
+import type { Output } from "../session/types.js";
+
+const FIRST_WAIT_MS = 200;
+const LONGEST_WAIT_MS = { foreground: 5_000, background: 30_000 };
+/** A connection that has lasted so long was a good one: the backoff begins anew. */
+const STEADY_MS = 10_000;
+/** After these, a fresh token may be good. */
+const OF_OLD_TOKENS = ["TOKEN_EXPIRED", "TOKEN_REVOKED"];
+
+export function now(): number {
+  return Math.floor(performance.now());
+}
+
+interface Dialed {
+  link: Link;
+  token: string;
+}
+
+export interface Listener {
+  output(output: Output): void;
+  status(status: Status): void;
+}
+
+export class Driver {
+  status: Status = { state: "connecting" };
+  readonly #nonce = randomBytes(16);
+  #link: Link | undefined;
+  /** The next connection, while sends finish on the one that goes away. */
+  #spare: Dialed | undefined;
+  #isDialing = false;
+  #isDue = false;
+  #failures = 0;
+  /** When the gateway first spoke on this connection. */
+  #heardAt: number | undefined;
+  #foreground = false;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #retry: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(
+    private readonly session: Session,
+    private readonly dialer: Dialer,
+    private readonly options: ClientOptions,
+    private readonly listener: Listener,
+  ) {}
+
+  get #isClosed(): boolean {
+    return this.status.state === "closed";
+  }
+
+  set foreground(foreground: boolean) {
+    this.#foreground = foreground;
+    this.#setPatience();
+  }
+
+  /** Connects now if there is no connection, and checks the one that there is. */
+  wake(): void {
+    if (this.#link) this.session.ping(now());
+    else void this.#dial();
+  }
+
+  /** The session was given something. Inputs of one turn are written together. */
+  touch(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    queueMicrotask(() => {
+      this.#isDue = false;
+      this.#turn();
+    });
+  }
+
+  close(refusal: Refusal): void {
+    if (this.#isClosed) return;
+    this.#link?.write(this.session.lastWords());
+    this.#hangUp();
+    this.#spare?.link.close();
+    this.dialer.stop();
+    clearTimeout(this.#retry);
+    this.#tell({ state: "closed", refusal });
+  }
+
+  #tell(status: Status): void {
+    if (this.#isClosed) return;
+    this.status = status;
+    this.listener.status(status);
+  }
+
+  /** Connections that end early may be slow ones, which were given up too soon. */
+  #setPatience(): void {
+    const isShaky = this.#failures > 2 && !this.#isSteady();
+    this.session.patience = this.#foreground
+      ? { ...FOREGROUND, silentMs: (isShaky ? BACKGROUND : FOREGROUND).silentMs }
+      : BACKGROUND;
+  }
+
+  #isSteady(): boolean {
+    return this.#heardAt !== undefined && now() - this.#heardAt > STEADY_MS;
+  }
+
+  async #dial(): Promise<void> {
+    if (this.#isDialing || this.#spare || this.#isClosed) return;
+    this.#isDialing = true;
+    clearTimeout(this.#retry);
+    if (!this.#link) this.#tell({ state: "connecting" });
+    let dialed: Dialed;
+    try {
+      const token = await tokenOf(this.options);
+      if (this.#isClosed) return;
+      dialed = { token, link: await this.dialer.dial() };
+    } catch (error) {
+      this.#dialLater(describe(error));
+      return;
+    } finally {
+      this.#isDialing = false;
+    }
+    if (this.#isClosed) {
+      dialed.link.close();
+    } else if (this.#link) {
+      this.#spare = dialed;
+      this.session.leave(now());
+    } else {
+      this.#adopt(dialed);
+    }
+    this.touch();
+  }
+
+  #dialLater(cause: string): void {
+    if (this.#isClosed) return;
+    // The wait grows once all gateways have had their turn.
+    const round = Math.floor(this.#failures++ / this.dialer.gateways);
+    const longest = LONGEST_WAIT_MS[this.#foreground ? "foreground" : "background"];
+    const wait = Math.round(Math.random() * Math.min(FIRST_WAIT_MS * 2 ** round, longest));
+    clearTimeout(this.#retry);
+    this.#retry = setTimeout(() => this.#dial(), wait);
+    if (!this.#link) this.#tell({ state: "offline", cause, retryAtMs: Date.now() + wait });
+  }
+
+  #adopt({ link, token }: Dialed): void {
+    clearTimeout(this.#retry);
+    this.#link = link;
+    link.onEnd = (why) => this.#lost(why);
+    link.onBytes = (bytes) => {
+      this.#heardAt ??= now();
+      this.#turn(bytes);
+    };
+    this.session.connected(now(), token, this.#nonce);
+    if (link.hasEnded) this.#lost("the gateway has closed the connection");
+  }
+
+  #hangUp(): void {
+    clearTimeout(this.#timer);
+    this.#link?.close();
+    this.#link = this.#heardAt = undefined;
+    this.session.disconnected();
+  }
+
+  #lost(cause: string): void {
+    if (!this.#link) return;
+    if (this.#heardAt === undefined) this.dialer.wasMute(this.#link);
+    if (this.#isSteady()) this.#failures = 0;
+    this.#hangUp();
+    const spare = this.#spare;
+    this.#spare = undefined;
+    if (spare) this.#adopt(spare);
+    else this.#dialLater(cause);
+    this.touch();
+  }
+
+  #turn(bytes?: Uint8Array): void {
+    const link = this.#link;
+    this.#setPatience();
+    try {
+      if (bytes) this.session.receive(now(), bytes);
+      this.session.tick(now());
+    } catch (error) {
+      this.#passOn();
+      if (link === this.#link) this.#lost(describe(error));
+    }
+    this.#passOn();
+    const out = this.session.write(now());
+    if (out.length) this.#link?.write(out);
+    if (this.session.outputs.length) this.touch();
+    clearTimeout(this.#timer);
+    if (this.#link) this.#timer = setTimeout(() => this.#turn(), Math.max(this.session.deadline - now(), 1));
+  }
+
+  #passOn(): void {
+    for (let output = this.session.outputs.shift(); output && !this.#isClosed; output = this.session.outputs.shift()) {
+      const link = this.#link;
+      if (output.type === "welcome" && link) {
+        this.dialer.learn(link.url, output.welcome.gateways);
+        this.#tell({ state: "online", gateway: output.welcome.gateway, transport: link.transport, upToDate: false });
+      } else if (output.type === "upToDate" && this.status.state === "online") {
+        this.#tell({ ...this.status, upToDate: true });
+      } else if (output.type === "gateways" && link && output.gateways.length) {
+        this.dialer.learn(link.url, output.gateways);
+      } else if (output.type === "goAway") {
+        void this.#dial();
+      } else if (output.type === "leave") {
+        this.#lost("the gateway is going away");
+      } else if (output.type === "final") {
+        const mayPass = OF_OLD_TOKENS.includes(output.refusal.reason) && typeof this.options.token === "function";
+        if (mayPass) this.#lost(output.refusal.message);
+        else this.close(output.refusal);
+      }
+      this.listener.output(output);
+    }
+  }
+}

@@ -1,0 +1,77 @@
+// Where a device keeps what must outlive a page.
+
+/** Texts by key, for one device. */
+export interface Store {
+  load(): Promise<Map<string, string>>;
+  /** Writes all changes or none; `undefined` removes a key. Calls take effect in their order. */
+  save(changes: Map<string, string | undefined>): Promise<void>;
+  close?(): void;
+}
+
+/** Lasts as long as the object. */
+export class MemoryStore implements Store {
+  readonly #values = new Map<string, string>();
+
+  async load(): Promise<Map<string, string>> {
+    return new Map(this.#values);
+  }
+
+  async save(changes: Map<string, string | undefined>): Promise<void> {
+    for (const [key, value] of changes) {
+      if (value === undefined) this.#values.delete(key);
+      else this.#values.set(key, value);
+    }
+  }
+}
+
+const TABLE = "state";
+
+export class IndexedDbStore implements Store {
+  #database: Promise<IDBDatabase> | undefined;
+
+  constructor(private readonly name: string) {}
+
+  async load(): Promise<Map<string, string>> {
+    const [keys, values] = await this.#transact("readonly", (table) => [table.getAllKeys(), table.getAll()] as const);
+    return new Map(keys.result.map((key, at) => [String(key), values.result[at]]));
+  }
+
+  save(changes: Map<string, string | undefined>): Promise<void> {
+    return this.#transact("readwrite", (table) => {
+      for (const [key, value] of changes) {
+        if (value === undefined) table.delete(key);
+        else table.put(value, key);
+      }
+    });
+  }
+
+  close(): void {
+    this.#database?.then((database) => database.close()).catch(() => {});
+    this.#database = undefined;
+  }
+
+  async #transact<T>(mode: IDBTransactionMode, work: (table: IDBObjectStore) => T): Promise<T> {
+    this.#database ??= this.#open();
+    const transaction = (await this.#database).transaction(TABLE, mode);
+    const result = work(transaction.objectStore(TABLE));
+    // Without waiting for the page to hear of each request: it may be closing.
+    transaction.commit();
+    return new Promise((resolve, reject) => {
+      transaction.oncomplete = () => resolve(result);
+      transaction.onabort = () => reject(transaction.error);
+    });
+  }
+
+  #open(): Promise<IDBDatabase> {
+    return new Promise((resolve, reject) => {
+      const request = indexedDB.open(this.name, 1);
+      request.onupgradeneeded = () => request.result.createObjectStore(TABLE);
+      request.onerror = () => reject(request.error);
+      request.onsuccess = () => {
+        // The user has cleared the site's data, or the browser has closed it: the next call opens it again.
+        request.result.onclose = request.result.onversionchange = () => this.close();
+        resolve(request.result);
+      };
+    });
+  }
+}

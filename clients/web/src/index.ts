@@ -1,0 +1,14 @@
+// Stentor's client for browsers (docs/clients.md).
+
+export { Client, TYPING } from "./client.js";
+export { type Button, type Content, contentOf, isLink, messageOf, text } from "./content.js";
+export type { Message, Told } from "./core.js";
+export { IndexedDbStore, MemoryStore, type Store } from "./device/store.js";
+export { StentorError } from "./error.js";
+export * from "./gen/stentor/v1/client_pb.js";
+export * from "./gen/stentor/v1/event_pb.js";
+export type { Transport } from "./link/link.js";
+export { type ClientOptions, type Identity, identityOf, type Status } from "./options.js";
+export { relate } from "./relations.js";
+export { Timeline, type TimelineOptions } from "./timeline.js";
+export { isMessage } from "./wire/record.js";

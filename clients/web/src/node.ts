@@ -1,0 +1,21 @@
+// The same for Node, which has no WebTransport, and whose WebSockets can be told a certificate authority.
+
+import Socket from "ws";
+import { Client as AnyClient } from "./client.js";
+import type { ClientOptions as AnyOptions } from "./options.js";
+import { MAX_FRAME_BYTES } from "./wire/frames.js";
+
+export * from "./index.js";
+
+export interface ClientOptions extends AnyOptions {
+  /** The cluster's certificate authority as PEM. Without it, Node's own are trusted. */
+  ca?: string;
+}
+
+export class Client extends AnyClient {
+  constructor({ ca, ...options }: ClientOptions) {
+    const webSocket = (url: string): WebSocket =>
+      new Socket(url, { ca, maxPayload: 4 * MAX_FRAME_BYTES }) as unknown as WebSocket;
+    super({ webSocket, ...options });
+  }
+}

@@ -1,0 +1,93 @@
+// How a client is set up, and what it tells of its connection.
+
+import { base64Decode } from "@bufbuild/protobuf/wire";
+import type { Store } from "./device/store.js";
+import { failure } from "./error.js";
+import type { Refusal } from "./gen/stentor/v1/event_pb.js";
+import type { Opener, Transport } from "./link/link.js";
+import { webSockets } from "./link/websocket.js";
+import { openWebTransport } from "./link/webtransport.js";
+
+export interface ClientOptions {
+  /** A gateway or several, as `https://host:port`. The client learns the others from them. */
+  url: string | string[];
+  /** The device's token, or a function that gives a fresh one before each connection. */
+  token: string | (() => string | Promise<string>);
+  /** Only this transport, instead of a race of both. */
+  transport?: Transport;
+  /** Streams only what `subscribe` names, instead of all conversations of the user. */
+  onlySubscribed?: boolean;
+  /** A stream that is more events behind goes on from its head, and tells `skipped`. Without it nothing is skipped. */
+  maxBacklog?: number;
+  /** False: the application calls `delivered` itself. Otherwise an event is delivered when its listeners have returned. */
+  autoDelivered?: boolean;
+  /** How long a call is tried; 30,000 ms. Sends are tried until they have an answer. */
+  timeoutMs?: number;
+  /** Keeps cursors and unanswered sends. Without it: IndexedDB, or memory where there is none. */
+  store?: Store;
+  /** Makes the WebSockets, where the global class does not do. */
+  webSocket?: (url: string) => WebSocket;
+}
+
+export interface Identity {
+  app: string;
+  user: string;
+  device: string;
+}
+
+export type Status =
+  | { state: "connecting" }
+  /** `upToDate`: everything that the device has missed has arrived. */
+  | { state: "online"; gateway: string; transport: Transport; upToDate: boolean }
+  /** `retryAtMs` is the time of the next attempt, in ms since 1970. */
+  | { state: "offline"; cause: string; retryAtMs: number }
+  /** For good: by `close`, or since the gateway refuses the session. */
+  | { state: "closed"; refusal: Refusal };
+
+/** Whom a token names. Only the gateway verifies that. */
+export function identityOf(token: string): Identity {
+  try {
+    const { app, sub, dev } = JSON.parse(new TextDecoder().decode(base64Decode(token.split(".")[1] ?? "")));
+    if ([app, sub, dev].every((claim) => claim && typeof claim === "string")) return { app, user: sub, device: dev };
+  } catch {
+    // Refused below.
+  }
+  throw failure("UNAUTHENTICATED", "the token is no JWT that names an app, a user and a device");
+}
+
+/** A source that does not answer in this time is asked again. */
+const TOKEN_MS = 15_000;
+
+export async function tokenOf({ token }: ClientOptions): Promise<string> {
+  if (typeof token !== "function") return String(token).trim();
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const late = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new Error(`no token within ${TOKEN_MS} ms`)), TOKEN_MS);
+  });
+  try {
+    return (await Promise.race([token(), late])).trim();
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+export function urlsOf({ url }: ClientOptions): string[] {
+  const urls = [url].flat().map((given) => {
+    const whole = /^\w+:\/\//.test(given) ? given.replace(/^ws/, "http") : `https://${given}`;
+    if (!given || !/^https?:/.test(whole) || !URL.canParse(whole))
+      throw failure("MALFORMED", `${given} is no URL of a gateway`);
+    const { origin, pathname } = new URL(whole);
+    return origin + pathname.replace(/\/$/, "");
+  });
+  if (!urls.length) throw failure("MALFORMED", "no gateway is named");
+  return urls;
+}
+
+export function openersOf({ transport, webSocket }: ClientOptions): Partial<Record<Transport, Opener>> {
+  const openers = {
+    webtransport: "WebTransport" in globalThis ? openWebTransport : undefined,
+    websocket: webSockets(webSocket ?? ((url) => new WebSocket(url))),
+  };
+  if (transport && !openers[transport]) throw failure("NOT_BUILT", `there is no ${transport} here`);
+  return transport ? { [transport]: openers[transport] } : openers;
+}

@@ -1,0 +1,60 @@
+// What a later event makes of an earlier one. History may have counted it already, so applying one twice changes nothing.
+
+import { create } from "@bufbuild/protobuf";
+import { type Event, ReactionSchema, Relation } from "./gen/stentor/v1/event_pb.js";
+
+/** Whether the event only changes an earlier one, and so has no line of its own. */
+export function isChange(event: Event): boolean {
+  return event.aboutSeq > 0n && event.relation !== Relation.REPLY;
+}
+
+/** `event` as `later` leaves it, for the reader `user`. Votes are not in it: only the server knows which ones they replace. */
+export function relate(event: Event, later: Event, user: string): Event {
+  if (later.relation === Relation.OPENED) {
+    const isOpened = event.vanishAfterReadMs && later.fromSeq <= event.seq && event.seq <= later.aboutSeq;
+    return isOpened ? { ...event, vanishesMs: later.vanishesMs } : event;
+  }
+  if (later.aboutSeq !== event.seq) return event;
+  if (later.relation === Relation.REPLY && later.seq > event.repliedSeq) {
+    const unreadReplies = later.sender === user ? 0 : event.unreadReplies + 1;
+    return { ...event, replies: event.replies + 1, repliedSeq: later.seq, unreadReplies };
+  }
+  if (event.deleted) return event;
+  switch (later.relation) {
+    case Relation.EDIT: {
+      const { content, contentType, entities, seq } = later;
+      return seq > event.editedSeq && !later.deleted
+        ? { ...event, content, contentType, entities, editedSeq: seq }
+        : event;
+    }
+    case Relation.DELETED:
+      return {
+        ...event,
+        deleted: true,
+        content: { case: undefined },
+        entities: [],
+        reactions: [],
+        pinned: false,
+        poll: undefined,
+      };
+    case Relation.PINNED:
+    case Relation.UNPINNED:
+      return { ...event, pinned: later.relation === Relation.PINNED };
+    case Relation.REACTION_ADDED:
+    case Relation.REACTION_REMOVED:
+      return later.seq > event.reactionsSeq ? react(event, later, user) : event;
+    default:
+      return event;
+  }
+}
+
+function react(event: Event, { reaction, relation, sender, seq }: Event, user: string): Event {
+  const adds = relation === Relation.REACTION_ADDED;
+  const isKnown = event.reactions.some((known) => known.reaction === reaction);
+  const reactions = [...event.reactions, ...(isKnown ? [] : [create(ReactionSchema, { reaction })])].map((known) =>
+    known.reaction === reaction
+      ? { ...known, count: known.count + (adds ? 1 : -1), own: sender === user ? adds : known.own }
+      : known,
+  );
+  return { ...event, reactions: reactions.filter(({ count }) => count > 0), reactionsSeq: seq };
+}

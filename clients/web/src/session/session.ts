@@ -1,0 +1,366 @@
+// The device's half of a session, as in the Rust SDK, whose recorded sessions it repeats. Must never do IO or read a clock.
+//
+// Per connection: `connected`; then after every input `tick`, `outputs` until it is empty, `write`, and a wait until
+// `deadline`; at the end `disconnected`. Where `receive` or `tick` throws, the connection must end.
+
+import { failure, refusal, StentorError } from "../error.js";
+import type { ConversationState, Events, Send, Signal, Welcome } from "../gen/stentor/v1/client_pb.js";
+import type { Event, Refusal } from "../gen/stentor/v1/event_pb.js";
+import { max, min } from "../numbers.js";
+import { concat, encode, FrameReader, type GatewayFrame, MAX_FRAME_BYTES, VERSION } from "../wire/frames.js";
+import { keyCrc, readItem } from "../wire/record.js";
+import { Draws } from "./backoff.js";
+import { Cursors } from "./cursors.js";
+import { Requests } from "./requests.js";
+import { Sends } from "./sends.js";
+import { Stream } from "./stream.js";
+import type { Output, Patience, Watched } from "./types.js";
+
+export const BACKGROUND: Patience = { idleMs: 30_000, busyMs: 5_000, silentMs: 10_000 };
+/** While a person looks. A gateway that has died says nothing over UDP. */
+export const FOREGROUND: Patience = { idleMs: 3_000, busyMs: 1_000, silentMs: 3_000 };
+const WELCOME_MS = 10_000;
+/** After the moment to leave has come, sends in flight get this long for their answers. */
+const LEAVE_GRACE_MS = 1_000;
+
+export interface SessionConfig {
+  agent: string;
+  /** False: also every conversation of the user that was not subscribed to, from the cursor that the server keeps. */
+  onlyListed: boolean;
+  /** Event bytes that may be on their way. */
+  creditBytes: number;
+  seed: bigint;
+}
+
+/** What begins anew with each connection. */
+class Connection {
+  welcome: Welcome | undefined;
+  reader = new FrameReader();
+  /** Frames that go first. */
+  control: Uint8Array[] = [];
+  /** Conversations that have had a stream on it. */
+  streamed = new Set<string>();
+  wakes: [at: number, conversation: string][] = [];
+  /** Event bytes that were taken and not granted again. */
+  owed = 0;
+  pingedAt = Infinity;
+  awayAt = Infinity;
+  leaveAt = Infinity;
+  leaving = false;
+
+  constructor(public heardAt: number) {}
+}
+
+export class Session {
+  readonly outputs: Output[] = [];
+  readonly requests: Requests;
+  patience: Patience = BACKGROUND;
+  readonly #draws: Draws;
+  readonly #sends: Sends;
+  readonly #cursors = new Cursors();
+  readonly #streams = new Map<string, Stream>();
+  /** Conversations in use, and how far a stream had come that has ended: one that begins by itself goes on from there. */
+  readonly #passed = new Map<string, bigint>();
+  #connection: Connection | undefined;
+  #away: boolean | undefined;
+
+  constructor(private readonly config: SessionConfig) {
+    this.#draws = new Draws(config.seed);
+    this.#sends = new Sends(this.#draws, this.outputs, (...wake) => this.#connection?.wakes.push(wake));
+    this.requests = new Requests(this.#sends, this.outputs);
+  }
+
+  /** The connection, once it is welcomed. */
+  get #open(): Connection | undefined {
+    return this.#connection?.welcome && this.#connection;
+  }
+
+  /** The nonce is the same for all connections of one session. */
+  connected(now: number, token: string, sessionNonce: Uint8Array): void {
+    this.disconnected();
+    this.#connection = new Connection(now);
+    const takes = { minVersion: VERSION, maxVersion: VERSION, maxFrameBytes: MAX_FRAME_BYTES, withDeleted: true };
+    this.#connection.control.push(encode("hello", { ...takes, token, sessionNonce, agent: this.config.agent }));
+  }
+
+  disconnected(): void {
+    this.#connection = undefined;
+    for (const part of [this.#sends, this.#cursors, this.requests, ...this.#streams.values()]) part.disconnected();
+  }
+
+  send(now: number, send: Send, ticket: string): void {
+    this.#use(send.conversation);
+    this.#sends.push(now, send, ticket);
+  }
+
+  /** Begins a stream behind this seq, or behind the head. */
+  subscribe(conversation: string, after: bigint | undefined): void {
+    this.#use(conversation);
+    this.#streams.set(conversation, new Stream(after, this.#open?.streamed.has(conversation)));
+    this.#open?.streamed.add(conversation);
+    this.#open?.control.push(subscription(conversation, after));
+  }
+
+  unsubscribe(conversation: string): void {
+    if (this.#streams.delete(conversation)) this.#open?.control.push(encode("unsubscribe", { conversation }));
+  }
+
+  /** The last seq that a stream has handed on. */
+  position(conversation: string): bigint | undefined {
+    return this.#streams.get(conversation)?.cursor;
+  }
+
+  /** The positions that this device has in a conversation are of one that is gone. */
+  forget(conversation: string): void {
+    this.#passed.delete(conversation);
+    this.#cursors.forget(conversation);
+  }
+
+  /** 0 leaves a cursor where it is. The delivered one stops at what has come; returns that. */
+  moveCursors(now: number, conversation: string, upto: bigint, read: bigint): bigint {
+    this.#use(conversation);
+    const stream = this.#streams.get(conversation);
+    const delivered = stream ? min(upto, stream.cursor ?? 0n) : upto;
+    this.#cursors.move(now, conversation, { delivered, read });
+    return delivered;
+  }
+
+  signal(signal: Signal): void {
+    const frame = encode("signal", signal);
+    if (frame.length <= (this.#open?.welcome?.maxFrameBytes ?? 0)) this.#open?.control.push(frame);
+  }
+
+  setAway(away: boolean): void {
+    if (this.#away !== away) this.#open?.control.push(encode("activity", { away }));
+    this.#away = away;
+  }
+
+  watchPresence(watched: Watched): void {
+    this.requests.watched = watched;
+    this.#open?.control.push(...this.requests.watch());
+  }
+
+  /** Asks the gateway for a sign of life. */
+  ping(now: number): void {
+    const open = this.#open;
+    if (open?.pingedAt !== Infinity) return;
+    open.pingedAt = now;
+    open.control.push(encode("ping", { token: BigInt(now) }));
+  }
+
+  /** There is another connection: sends in flight get a moment for their answers, and the others go there. */
+  leave(now: number): void {
+    if (this.#connection?.leaveAt === Infinity) this.#connection.leaveAt = now;
+  }
+
+  receive(now: number, bytes: Uint8Array): void {
+    const connection = this.#connection;
+    if (!connection) return;
+    connection.heardAt = now;
+    connection.pingedAt = Infinity;
+    for (const frame of connection.reader.read(bytes)) this.#handle(now, connection, frame);
+  }
+
+  /** Does what is due. */
+  tick(now: number): void {
+    const connection = this.#connection;
+    if (!connection) return;
+    this.#wake(now, connection);
+    if (now >= this.#sends.overdueAt) throw unavailable("the gateway does not answer sends");
+    if (now >= this.#silentAt(connection)) throw unavailable("the gateway is silent");
+    if (now >= this.#pingAt(connection)) this.ping(now);
+    if (now >= this.requests.watchAgainAt) connection.control.push(...this.requests.watch());
+    if (now >= connection.awayAt) {
+      connection.awayAt = Infinity;
+      this.outputs.push({ type: "goAway" });
+    }
+    const [isDue, isDone] = [now >= connection.leaveAt, !this.#sends.inFlight];
+    if (connection.leaving ? isDue || isDone : isDue && isDone) {
+      this.outputs.push({ type: "leave" });
+    } else if (isDue) {
+      connection.leaving = true;
+      connection.leaveAt = now + LEAVE_GRACE_MS;
+    }
+  }
+
+  /** What is to be written now. */
+  write(now: number): Uint8Array<ArrayBuffer> {
+    const connection = this.#connection;
+    const out = connection?.control.splice(0) ?? [];
+    if (connection?.welcome) {
+      if (connection.owed >= this.config.creditBytes / 2) {
+        out.push(encode("credit", { bytes: BigInt(connection.owed) }));
+        connection.owed = 0;
+      }
+      if (now >= this.#cursors.dueAt) out.push(...this.#cursors.take());
+      this.requests.write(connection.welcome.maxFrameBytes, out);
+      if (!connection.leaving) this.#sends.write(now, out);
+    }
+    return concat(out);
+  }
+
+  /** Before a planned end: cursor moves that wait. */
+  lastWords(): Uint8Array<ArrayBuffer> {
+    return concat(this.#open ? this.#cursors.take() : []);
+  }
+
+  /** When `tick` and `write` are due at the latest. */
+  get deadline(): number {
+    const connection = this.#connection;
+    if (!connection?.welcome) return connection ? this.#silentAt(connection) : Infinity;
+    const own = [this.#silentAt(connection), this.#pingAt(connection), connection.awayAt, connection.leaveAt];
+    const first = Math.min(...own, this.#sends.deadline, this.#cursors.dueAt, this.requests.watchAgainAt);
+    return connection.wakes.reduce((first, [at]) => Math.min(first, at), first);
+  }
+
+  #pingAt({ heardAt, pingedAt }: Connection): number {
+    const isBusy = this.#sends.awaitsAnswer || this.requests.awaitsAnswer;
+    return pingedAt < Infinity ? Infinity : heardAt + (isBusy ? this.patience.busyMs : this.patience.idleMs);
+  }
+
+  #silentAt({ welcome, heardAt, pingedAt }: Connection): number {
+    return welcome ? pingedAt + this.patience.silentMs : heardAt + WELCOME_MS;
+  }
+
+  #use(conversation: string): void {
+    if (!this.#passed.has(conversation)) this.#passed.set(conversation, 0n);
+  }
+
+  #wake(now: number, connection: Connection): void {
+    const due = connection.wakes.filter(([at]) => at <= now).sort((a, b) => a[0] - b[0] || (a[1] < b[1] ? -1 : 1));
+    connection.wakes = connection.wakes.filter(([at]) => at > now);
+    for (const [, conversation] of due) {
+      this.#sends.settle(now, conversation);
+      const stream = this.#streams.get(conversation);
+      if (!stream || stream.retryAt > now) continue;
+      stream.retryAt = Infinity;
+      connection.control.push(subscription(conversation, stream.cursor));
+    }
+  }
+
+  #handle(now: number, connection: Connection, frame: GatewayFrame): void {
+    if (frame.$typeName === "stentor.v1.Fatal") {
+      if (!frame.refusal?.reason) throw unavailable("the gateway has ended the connection");
+      if (frame.refusal.retryable) throw new StentorError(frame.refusal);
+      this.outputs.push({ type: "final", refusal: frame.refusal });
+    } else if (frame.$typeName === "stentor.v1.GoAway") {
+      this.outputs.push({ type: "gateways", gateways: frame.gateways });
+      // Everybody was told the same: a random moment keeps them from coming to the next gateway at once.
+      const at = now + this.#draws.below(frame.withinMs + 1);
+      if (connection.awayAt === Infinity) connection.awayAt = at;
+    } else if (frame.$typeName === "stentor.v1.Welcome" && !connection.welcome) {
+      this.#resume(now, connection, frame);
+    } else if (frame.$typeName !== "stentor.v1.Welcome" && connection.welcome) {
+      this.#handleOpen(now, connection, frame);
+    } else if (frame.$typeName !== "stentor.v1.Pong") {
+      throw failure("UNEXPECTED_FRAME", `${frame.$typeName} cannot come now`);
+    }
+  }
+
+  #handleOpen(now: number, connection: Connection, frame: GatewayFrame): void {
+    switch (frame.$typeName) {
+      case "stentor.v1.Events":
+        this.#events(connection, frame);
+        break;
+      case "stentor.v1.ConversationState":
+        if (frame.refusal) this.#streamRefused(now, connection, frame.conversation, frame.refusal);
+        else this.#state(now, connection, frame);
+        break;
+      case "stentor.v1.Sent":
+      case "stentor.v1.SendRefused":
+        this.#sends.answered(now, frame);
+        break;
+      case "stentor.v1.Response":
+        this.requests.response(now, frame.id, frame.result);
+        break;
+      case "stentor.v1.CursorsMoved":
+        this.#cursors.confirmed(frame);
+        break;
+      case "stentor.v1.UpToDate":
+        this.outputs.push({ type: "upToDate" });
+        break;
+      case "stentor.v1.Signaled":
+        this.outputs.push({ type: "signal", signal: frame });
+        break;
+      case "stentor.v1.Received":
+        this.outputs.push({ type: "received", received: frame });
+        break;
+      case "stentor.v1.PresenceChanged":
+        this.outputs.push({ type: "presence", users: frame.users });
+        break;
+      case "stentor.v1.ViewChanged":
+        this.#use(frame.conversation);
+        if (frame.view?.unread) this.#cursors.markedUnread(frame.conversation);
+        this.outputs.push({ type: "view", view: frame });
+    }
+  }
+
+  #resume(now: number, connection: Connection, welcome: Welcome): void {
+    if (welcome.version !== VERSION)
+      throw failure("UNSUPPORTED_VERSION", `the gateway speaks version ${welcome.version}`);
+    connection.welcome = welcome;
+    this.outputs.push({ type: "welcome", welcome });
+    connection.streamed = new Set([...this.#streams.keys()].sort());
+    const cursors = [...connection.streamed].map((conversation) => ({
+      conversation,
+      seq: this.position(conversation),
+    }));
+    const delivered = cursors.filter(({ seq }) => seq !== undefined);
+    const { onlyListed, creditBytes } = this.config;
+    connection.control.push(encode("resume", { delivered, onlyListed, creditBytes: BigInt(creditBytes) }));
+    for (const { conversation, seq } of cursors) {
+      if (seq === undefined) connection.control.push(subscription(conversation, seq));
+    }
+    if (this.#away !== undefined) connection.control.push(encode("activity", { away: this.#away }));
+    connection.control.push(...this.requests.watch());
+    this.#sends.opened(now, welcome);
+  }
+
+  #events(connection: Connection, { conversation, items }: Events): void {
+    for (const { item } of items) connection.owed += item.case === "record" ? item.value.length : 0;
+    const stream = this.#streams.get(conversation);
+    if (!stream) return;
+    const key = keyCrc(connection.welcome?.app ?? "", conversation);
+    const events: Event[] = [];
+    // Before they are read: what the stream has passed is handed on, also if a later item throws.
+    this.outputs.push({ type: "events", conversation, events });
+    for (const item of items) {
+      const event = readItem(item, key);
+      if (stream.take(event)) events.push(event);
+    }
+  }
+
+  #state(now: number, connection: Connection, state: ConversationState): void {
+    const { conversation, head } = state;
+    if (this.config.onlyListed && !this.#passed.has(conversation)) return;
+    if (!this.config.onlyListed && !this.#streams.has(conversation)) {
+      this.#streams.set(conversation, new Stream(max(state.delivered, this.#passed.get(conversation) ?? 0n)));
+      connection.streamed.add(conversation);
+    }
+    this.#streams.get(conversation)?.state(head);
+    this.#cursors.state(now, state);
+    this.#sends.state(now, conversation, state.lastSendNo);
+    this.outputs.push({ type: "state", conversation, head });
+  }
+
+  #streamRefused(now: number, connection: Connection, conversation: string, refusal: Refusal): void {
+    const stream = this.#streams.get(conversation);
+    if (!stream) return;
+    if (refusal.retryable) {
+      stream.retryAt = now + Math.max(this.#draws.backoff(stream.attempt++), 1);
+      connection.wakes.push([stream.retryAt, conversation]);
+      return;
+    }
+    this.#passed.set(conversation, stream.cursor ?? 0n);
+    this.#streams.delete(conversation);
+    this.outputs.push({ type: "ended", conversation, refusal });
+  }
+}
+
+function subscription(conversation: string, afterSeq: bigint | undefined): Uint8Array {
+  return encode("subscribe", { conversation, afterSeq, fromHead: afterSeq === undefined });
+}
+
+function unavailable(message: string): StentorError {
+  return new StentorError(refusal("UNAVAILABLE", message, true));
+}

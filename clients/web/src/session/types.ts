@@ -1,0 +1,62 @@
+// What a session is told and what it tells.
+
+import type {
+  Received,
+  Request,
+  Response,
+  Sent,
+  Signaled,
+  UserPresence,
+  ViewChanged,
+  Welcome,
+} from "../gen/stentor/v1/client_pb.js";
+import type { Event, Refusal } from "../gen/stentor/v1/event_pb.js";
+
+export type Call = Request["call"];
+export type Result = Response["result"];
+
+/** Whose presence is watched. */
+export interface Watched {
+  users: string[];
+  conversations: string[];
+}
+
+/** What became of a send. With `maybeDone` nobody can tell any more whether it is an event. */
+export type SendAnswer = { sent: Sent } | { refusal: Refusal; maybeDone: boolean };
+
+/** What is passed on to the application as it is. */
+export type News =
+  | { type: "events"; conversation: string; events: Event[] }
+  | { type: "ended"; conversation: string; refusal: Refusal }
+  | { type: "upToDate" }
+  | { type: "signal"; signal: Signaled }
+  | { type: "received"; received: Received }
+  | { type: "view"; view: ViewChanged }
+  | { type: "presence"; users: UserPresence[] }
+  | { type: "presenceEnded"; refusal: Refusal }
+  | { type: "answered"; ticket: string; answer: SendAnswer }
+  | { type: "response"; ticket: string; result: Result }
+  /** The connection ended between a request and its answer. */
+  | { type: "lost"; ticket: string };
+
+export type Output =
+  | News
+  | { type: "welcome"; welcome: Welcome }
+  | { type: "state"; conversation: string; head: bigint }
+  | { type: "gateways"; gateways: string[] }
+  /** The moment to look for another gateway has come. */
+  | { type: "goAway" }
+  /** All answers have come that will: the connection may end. */
+  | { type: "leave" }
+  /** The session is refused for good. */
+  | { type: "final"; refusal: Refusal };
+
+/** How soon a silent gateway is given up, in ms. */
+export interface Patience {
+  /** A silent connection is pinged after this. */
+  idleMs: number;
+  /** The same while an answer is awaited. */
+  busyMs: number;
+  /** A ping without an answer ends the connection after this. */
+  silentMs: number;
+}

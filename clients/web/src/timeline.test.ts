@@ -1,0 +1,124 @@
+// A timeline against a conversation whose history and stream overtake each other, skip and fail.
+
+import { create } from "@bufbuild/protobuf";
+import { expect, test } from "vitest";
+import type { Client } from "./client.js";
+import { text } from "./content.js";
+import type { Told } from "./core.js";
+import { Emitter } from "./emitter.js";
+import { type HistoryResponse, HistoryResponseSchema } from "./gen/stentor/v1/client_pb.js";
+import { type Event, EventSchema, Relation } from "./gen/stentor/v1/event_pb.js";
+import { Draws } from "./session/backoff.js";
+import { Timeline } from "./timeline.js";
+
+const { UNSPECIFIED, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED } = Relation;
+const RELATIONS = [UNSPECIFIED, UNSPECIFIED, REPLY, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED];
+const turn = (): Promise<void> => new Promise(setImmediate);
+const hasLine = (event: Event): boolean => event.relation === UNSPECIFIED || event.relation === REPLY;
+
+class Conversation extends Emitter<Told> {
+  identity = { app: "a", user: "ann", device: "d" };
+  log: Event[] = [create(EventSchema, { seq: 1n })];
+  streamed = 0;
+  answers: ((fails: boolean) => void)[] = [];
+
+  grow(draws: Draws): void {
+    const [seq, relation] = [BigInt(this.log.length + 1), RELATIONS[draws.below(RELATIONS.length)]];
+    const about = (draws.below(3) && this.log.filter(hasLine).at(-1 - draws.below(9))?.seq) || 1n;
+    const content = { case: "text", value: `said in ${seq}` } as const;
+    this.log.push(create(EventSchema, { seq, relation, aboutSeq: relation ? about : 0n, content, reaction: "+" }));
+  }
+
+  stream(): void {
+    const event = this.log[this.streamed];
+    if (event && ++this.streamed) this.emit("event", event, "c");
+  }
+
+  skip(): void {
+    this.streamed = this.log.length;
+    this.emit("skipped", "c", BigInt(this.streamed));
+  }
+
+  /** As history has it, counted without the code under test. */
+  whole(event: Event): Event {
+    const later = (...of: Relation[]): Event[] =>
+      this.log.filter((other) => other.aboutSeq === event.seq && of.includes(other.relation));
+    const [edit, replies, reactions] = [later(EDIT).at(-1), later(REPLY), later(REACTION_ADDED)];
+    const { $typeName, $unknown, ...fields } = event;
+    return create(EventSchema, {
+      ...fields,
+      content: (edit ?? event).content,
+      editedSeq: edit?.seq,
+      replies: replies.length,
+      repliedSeq: replies.at(-1)?.seq,
+      reactions: reactions.length ? [{ reaction: "+", count: reactions.length }] : [],
+      reactionsSeq: reactions.at(-1)?.seq,
+      pinned: later(PINNED, UNPINNED).at(-1)?.relation === PINNED,
+      poll: { voters: later(VOTED).length },
+    });
+  }
+
+  of(thread: bigint | undefined): Event[] {
+    return this.log.filter((event) => !thread || (event.relation === REPLY && event.aboutSeq === thread));
+  }
+
+  history({ afterSeq, beforeSeq, limit = 0, thread }: Parameters<Client["history"]>[0]): Promise<HistoryResponse> {
+    const all = this.of(thread).filter(({ seq }) => seq > (afterSeq ?? 0n) && seq < (beforeSeq ?? Infinity));
+    const events = (afterSeq === undefined ? all.slice(-limit) : all.slice(0, limit)).map((event) => this.whole(event));
+    const page = create(HistoryResponseSchema, { events, head: BigInt(this.log.length), more: all.length > limit });
+    return new Promise((resolve, reject) =>
+      this.answers.push((fails) => (fails ? reject(new Error("lost")) : resolve(page))),
+    );
+  }
+
+  async settle(): Promise<void> {
+    while (this.streamed < this.log.length) this.stream();
+    for (await turn(); this.answers.length; await turn()) this.answers.shift()?.(false);
+  }
+}
+
+function line(event: Event | undefined): string {
+  return event
+    ? [event.seq, text(event), event.replies, event.reactions[0]?.count, event.pinned, event.poll?.voters ?? 0].join()
+    : "";
+}
+
+function act(conversation: Conversation, timeline: Timeline, draws: Draws): unknown {
+  const draw = draws.below(100);
+  if (draw < 32) return conversation.grow(draws);
+  if (draw < 64) return conversation.stream();
+  if (draw < 82) return conversation.answers.shift()?.(draw === 64);
+  if (draw < 92) return draw < 87 ? timeline.older() : timeline.newer();
+  if (draw < 95)
+    return draw === 92 ? timeline.around(BigInt(1 + draws.below(conversation.log.length))) : timeline.latest();
+  if (draw < 98) return draw === 95 ? conversation.skip() : timeline.find(1n);
+  timeline.follows = !timeline.follows;
+  return undefined;
+}
+
+test.for([undefined, 1n])("the window is a stretch of what history has (thread: %s)", async (thread) => {
+  for (let seed = 0n; seed < 300n; seed++) {
+    const [conversation, draws] = [new Conversation(), new Draws(seed)];
+    const timeline = new Timeline(conversation, "c", { thread, pageSize: 3, maxEvents: 6 });
+    for (let steps = draws.below(400); steps > 0; steps--) {
+      act(conversation, timeline, draws);
+      await turn();
+      expect(timeline.events.length).toBeLessThanOrEqual(6);
+    }
+    timeline.retry();
+    await conversation.settle();
+    const [all, shown] = [
+      conversation
+        .of(thread)
+        .filter(hasLine)
+        .map((event) => line(conversation.whole(event))),
+      timeline.events.map(line),
+    ];
+    const from = timeline.hasNewer ? all.indexOf(shown[0] ?? "") : all.length - shown.length;
+    expect(shown, `seed ${seed}`).toEqual(all.slice(from, from + shown.length));
+    expect(timeline.hasOlder || from <= 0, `seed ${seed}`).toBe(true);
+    timeline.find(1n);
+    await conversation.settle();
+    expect(line(timeline.find(1n)), `seed ${seed}`).toBe(line(conversation.whole(conversation.log[0] as Event)));
+  }
+});

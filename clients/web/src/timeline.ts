@@ -1,0 +1,250 @@
+// A window on a conversation or a thread, as a screen shows it: history and live events joined without a gap or a double, with
+// edits, deletions, reactions, pins and votes applied. Its size is bounded: loading at one end drops events at the other.
+
+import type { Client } from "./client.js";
+import { Emitter } from "./emitter.js";
+import type { StentorError } from "./error.js";
+import type { HistoryResponse } from "./gen/stentor/v1/client_pb.js";
+import { type Event, Relation } from "./gen/stentor/v1/event_pb.js";
+import { max } from "./numbers.js";
+import { isChange, relate } from "./relations.js";
+import { firstSeq } from "./wire/record.js";
+
+export interface TimelineOptions {
+  /** Only the replies to this event. */
+  thread?: bigint;
+  /** Events in one load; 30. */
+  pageSize?: number;
+  /** Events in the window; 150. */
+  maxEvents?: number;
+}
+
+/** Events outside of the window that are kept for `find`. */
+const MAX_FOUND = 300;
+
+type Bounds = { afterSeq?: bigint; beforeSeq?: bigint; limit?: number; thread?: bigint };
+
+export class Timeline extends Emitter<{ change: [] }> {
+  /** Ascending, without those that only change others. An event that changes is replaced, and so is the list. */
+  events: readonly Event[] = [];
+  hasOlder = false;
+  hasNewer = false;
+  isLoaded = false;
+  /** Why the last load has failed. */
+  error: StentorError | undefined;
+  /** Whether the reader is at the end. Otherwise live events do not push out what they are reading. */
+  follows = true;
+  /** The window stands for the seqs from `#from` to `#to`. */
+  #from = 0n;
+  #to = 0n;
+  /** Up to here, all changes are in the events that are held. */
+  #seen = 0n;
+  /** The highest seq that was heard of. No page may be older. */
+  #head = 0n;
+  /** Live events that came during a load, which its page may lack. */
+  #meanwhile: Event[] | undefined;
+  readonly #found = new Map<bigint, Event | undefined>();
+  /** Loads that wait for their turn, by name. */
+  readonly #waiting = new Map<string, Promise<void>>();
+  /** Loads that are made again with the next connection. */
+  readonly #failed = new Map<string, () => Promise<void>>();
+  #last: Promise<void> = Promise.resolve();
+  readonly #stops: (() => void)[];
+  readonly #options: Required<TimelineOptions>;
+
+  /** Loads the newest events. The client must follow the conversation, as it does unless `onlySubscribed` is set. */
+  constructor(
+    private readonly client: Pick<Client, "on" | "history" | "identity">,
+    readonly conversation: string,
+    { thread = 0n, pageSize = 30, maxEvents = 150 }: TimelineOptions = {},
+  ) {
+    super();
+    this.#options = { thread, pageSize, maxEvents };
+    this.#stops = [
+      client.on("event", (event, of) => of === conversation && this.#live(event)),
+      client.on("skipped", (of, head) => of === conversation && this.#missed(head)),
+      client.on("status", (status) => status.state === "online" && this.retry()),
+    ];
+    void this.latest();
+  }
+
+  /** The last seq that the window stands for: a reader at its end has read up to here. */
+  get upto(): bigint {
+    return this.#to;
+  }
+
+  /** Moves the window to the newest events. No load rejects: `error` tells of a failure. */
+  latest(): Promise<void> {
+    return this.#load("latest", () => this.#replace({}));
+  }
+
+  /** Moves the window to an event. */
+  around(seq: bigint): Promise<void> {
+    const beforeSeq = seq + BigInt(Math.ceil(this.#options.pageSize / 2));
+    return this.#load(`around ${seq}`, () => this.#replace({ beforeSeq }));
+  }
+
+  older(): Promise<void> {
+    return this.#load("older", async () => {
+      const beforeSeq = this.#from;
+      if (!this.hasOlder) return;
+      const page = await this.#page({ beforeSeq });
+      if (beforeSeq !== this.#from) return;
+      this.#beginWith(page);
+      this.events = [...page.events.filter((event) => !isChange(event)), ...this.events];
+      const dropped = this.events[this.#options.maxEvents];
+      if (!dropped) return;
+      this.events = this.events.slice(0, this.#options.maxEvents);
+      this.#to = firstSeq(dropped) - 1n;
+      this.hasNewer = true;
+    });
+  }
+
+  newer(): Promise<void> {
+    return this.#load("newer", async () => {
+      if (!this.hasNewer) return;
+      const page = await this.#page({ afterSeq: this.#to });
+      this.#append(page.events);
+      this.#to = page.more ? (page.events.at(-1)?.seq ?? this.#to) : page.head;
+      this.hasNewer = this.#to < page.head;
+    });
+  }
+
+  /** An event, such as the one that a reply answers. One outside of the window is loaded, and `change` tells when it is there. */
+  find(seq: bigint): Event | undefined {
+    const held = this.events.find((event) => firstSeq(event) <= seq && seq <= event.seq);
+    const isAsked = this.#found.has(seq);
+    const event = held ?? this.#found.get(seq);
+    // Those that were asked for last stay, also when the window moves on.
+    this.#found.delete(seq);
+    this.#found.set(seq, event);
+    const [oldest] = this.#found.keys();
+    if (this.#found.size > MAX_FOUND) this.#found.delete(oldest as bigint);
+    if (!event && !isAsked) void this.refresh(seq);
+    return event;
+  }
+
+  /** Reads an event again, as after `readThread`. */
+  refresh(seq: bigint): Promise<void> {
+    return this.#load(`event ${seq}`, async () => {
+      const [fresh] = (await this.#page({ afterSeq: seq - 1n, limit: 1, thread: 0n })).events;
+      if (this.#found.has(seq)) this.#found.set(seq, fresh);
+      if (fresh?.seq === seq) this.events = this.events.map((event) => (event.seq === seq ? fresh : event));
+    });
+  }
+
+  /** Makes the loads again that have failed. */
+  retry(): void {
+    for (const [name, work] of this.#failed) void this.#load(name, work);
+    this.#failed.clear();
+  }
+
+  close(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  /** One load at a time. One that still waits is not queued twice. */
+  #load(name: string, work: () => Promise<void>): Promise<void> {
+    const waiting = this.#waiting.get(name);
+    if (waiting) return waiting;
+    this.#last = this.#last.then(async () => {
+      this.#waiting.delete(name);
+      if (!this.#stops.length) return;
+      this.#meanwhile = [];
+      try {
+        await work();
+        this.#failed.delete(name);
+        if (!this.#failed.size) this.error = undefined;
+      } catch (error) {
+        this.error = error as StentorError;
+        this.#failed.set(name, work);
+      }
+      const meanwhile = this.#meanwhile;
+      this.#meanwhile = undefined;
+      for (const event of meanwhile) this.#apply(event);
+      this.emit("change");
+    });
+    this.#waiting.set(name, this.#last);
+    return this.#last;
+  }
+
+  async #page(bounds: Bounds): Promise<HistoryResponse> {
+    const { thread, pageSize: limit } = this.#options;
+    const page = await this.client.history({
+      conversation: this.conversation,
+      thread,
+      limit,
+      atLeastSeq: this.#head,
+      ...bounds,
+    });
+    this.#head = max(this.#head, page.head);
+    return page;
+  }
+
+  async #replace(bounds: Bounds): Promise<void> {
+    const page = await this.#page(bounds);
+    this.events = page.events.filter((event) => !isChange(event));
+    this.#beginWith(page);
+    this.hasNewer = bounds.beforeSeq !== undefined && bounds.beforeSeq <= page.head;
+    this.#to = this.hasNewer ? (page.events.at(-1)?.seq ?? 0n) : page.head;
+    if (this.#seen < page.head) this.#found.clear();
+    this.#seen = page.head;
+    this.isLoaded = true;
+  }
+
+  #beginWith({ events: [first], more }: HistoryResponse): void {
+    this.#from = first ? firstSeq(first) : 1n;
+    this.hasOlder = this.#options.thread ? more : this.#from > 1n;
+  }
+
+  #append(events: Event[]): void {
+    const all = [...this.events, ...events.filter((event) => !isChange(event))];
+    this.events = all.slice(-this.#options.maxEvents);
+    if (all.length === this.events.length) return;
+    this.#from = firstSeq(this.events[0] as Event);
+    this.hasOlder = true;
+  }
+
+  #live(event: Event): void {
+    this.#head = max(this.#head, event.seq);
+    this.#meanwhile?.push(event);
+    this.#apply(event);
+    this.emit("change");
+  }
+
+  /** The stream has left out events, which may have changed any of those that are held. */
+  #missed(head: bigint): void {
+    this.#head = max(this.#head, head);
+    void this.#load("missed", async () => {
+      const beforeSeq = this.hasNewer || !this.follows ? this.#to + 1n : undefined;
+      const limit = beforeSeq ? this.#options.maxEvents : this.#options.pageSize;
+      if (this.#seen < this.#head) await this.#replace({ beforeSeq, limit });
+    });
+  }
+
+  #apply(event: Event): void {
+    if (!this.isLoaded) return;
+    if (firstSeq(event) > this.#seen + 1n) {
+      this.#missed(event.seq);
+      return;
+    }
+    this.#seen = max(this.#seen, event.seq);
+    if (event.aboutSeq) this.#relate(event);
+    if (this.hasNewer || event.seq <= this.#to) return;
+    const { thread, maxEvents } = this.#options;
+    const belongs = !isChange(event) && (!thread || event.aboutSeq === thread);
+    this.hasNewer = belongs && !this.follows && this.events.length >= maxEvents;
+    if (this.hasNewer) return;
+    if (belongs) this.#append([event]);
+    this.#to = event.seq;
+  }
+
+  #relate(later: Event): void {
+    const user = this.client.identity?.user ?? "";
+    this.events = this.events.map((event) => relate(event, later, user));
+    for (const [seq, event] of this.#found) if (event) this.#found.set(seq, relate(event, later, user));
+    const isOfPoll = later.relation === Relation.VOTED || later.relation === Relation.POLL_ENDED;
+    const isHeld = this.#found.has(later.aboutSeq) || this.events.some((event) => event.seq === later.aboutSeq);
+    if (isOfPoll && isHeld) void this.refresh(later.aboutSeq);
+  }
+}

@@ -1,0 +1,110 @@
+// The frame of the page: list, conversation, the connection's state, and keys that work everywhere.
+
+import { useSignal } from "@preact/signals";
+import type { VNode } from "preact";
+import { useEffect } from "preact/hooks";
+import type { Chat } from "../model/chat.js";
+import { sentence, summary } from "../text/words.js";
+import { JoinDialog } from "./dialogs.js";
+import { IconButton } from "./parts.js";
+import { RoomView } from "./RoomView.js";
+import { Sidebar } from "./Sidebar.js";
+
+export function App({ chat, invitation }: { chat: Chat; invitation: string | null }): VNode {
+  const room = chat.current.value;
+  const joining = useSignal(invitation);
+  useEffect(() => {
+    const listener = (event: KeyboardEvent): void => shortcut(chat, event);
+    addEventListener("keydown", listener);
+    return () => removeEventListener("keydown", listener);
+  }, [chat]);
+  return (
+    <div class={`app ${room ? "in-room" : ""}`}>
+      <Connection chat={chat} />
+      <Sidebar chat={chat} />
+      <main>
+        {room ? (
+          <RoomView key={room.id} room={room} />
+        ) : (
+          <p class="splash">{chat.isListed.value && "Choose a conversation, or start one."}</p>
+        )}
+      </main>
+      <Problem chat={chat} />
+      <Announcer chat={chat} />
+      {joining.value && <JoinDialog chat={chat} token={joining.value} onClose={() => (joining.value = null)} />}
+    </div>
+  );
+}
+
+function shortcut(chat: Chat, event: KeyboardEvent): void {
+  if (document.querySelector("dialog[open]")) return;
+  const step = event.altKey && { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  if (step) {
+    const rooms = chat.rooms.value.filter((room) => !room.view.value?.archived);
+    const next = rooms[rooms.findIndex((room) => room.id === chat.current.value?.id) + step];
+    if (next) chat.open(next.id);
+  } else if (event.key === "k" && (event.ctrlKey || event.metaKey)) {
+    document.getElementById("search")?.focus();
+  } else {
+    return;
+  }
+  event.preventDefault();
+}
+
+function Connection({ chat }: { chat: Chat }): VNode {
+  const status = chat.status.value;
+  const isTakenOver = status.state === "closed" && status.refusal.reason === "SESSION_SUPERSEDED";
+  return (
+    <div class="connection" role="status" aria-label="Connection">
+      {status.state === "closed" && (
+        <p>
+          {isTakenOver ? "This device is now connected in another browser." : sentence(status.refusal.message)}
+          <button type="button" onClick={() => location.reload()}>
+            Connect here
+          </button>
+        </p>
+      )}
+      {(status.state === "offline" || (status.state === "connecting" && chat.isListed.value)) && (
+        <p>
+          Reconnecting… What you write is sent afterwards.
+          <button type="button" onClick={() => chat.client.reconnect()}>
+            Try now
+          </button>
+        </p>
+      )}
+    </div>
+  );
+}
+
+function Problem({ chat }: { chat: Chat }): VNode | null {
+  if (!chat.problem.value) return null;
+  return (
+    <div class="toast">
+      <span role="alert">{chat.problem}</span>
+      <IconButton icon="close" label="Dismiss" onClick={() => (chat.problem.value = "")} />
+    </div>
+  );
+}
+
+/** Reads new messages out. The list of messages is no live region, or history would be read while it loads. */
+function Announcer({ chat }: { chat: Chat }): VNode {
+  const lines = useSignal<{ key: string; words: string }[]>([]);
+  useEffect(
+    () =>
+      chat.client.on("message", (event, conversation) => {
+        if (conversation !== chat.current.value?.id || event.sender === chat.user) return;
+        const { name } = chat.people;
+        const line = { key: `${conversation} ${event.seq}`, words: `${name(event.sender)}: ${summary(event, name)}` };
+        lines.value = [...lines.value.slice(-4), line];
+        setTimeout(() => (lines.value = lines.value.filter((other) => other !== line)), 5_000);
+      }),
+    [chat, lines],
+  );
+  return (
+    <div class="unseen" role="log" aria-label="New messages">
+      {lines.value.map(({ key, words }) => (
+        <p key={key}>{words}</p>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,192 @@
+// What a message says. All of it becomes text nodes; only addresses that `isLink` passes become links, and nothing is fetched.
+
+import { useSignal } from "@preact/signals";
+import {
+  type Content,
+  contentOf,
+  EntityKind,
+  type Event,
+  EventKind,
+  isLink,
+  messageOf,
+  Role,
+  text,
+} from "@stentor/client";
+import type { ComponentChildren, VNode } from "preact";
+import type { Room } from "../model/room.js";
+import { addresses, type Piece, pieces } from "../text/markup.js";
+import { counted, summary } from "../text/words.js";
+import { join } from "./dialogs.js";
+
+interface Props<Type extends Content["type"]> {
+  room: Room;
+  event: Event;
+  content: Extract<Content, { type: Type }>;
+}
+
+/** A longer text is folded, so that one message cannot fill many screens. */
+const FOLD = /^(?:[\s\S]{2000}|(?:[^\n]*\n){25})/;
+const ONLY_EMOJI = /^(?:\p{Emoji_Presentation}|\p{Emoji}\ufe0f|\u200d){1,6}$/u;
+const TAGS: Partial<Record<EntityKind, "strong" | "em" | "s" | "code" | "q" | "mark">> = {
+  [EntityKind.BOLD]: "strong",
+  [EntityKind.ITALIC]: "em",
+  [EntityKind.STRIKETHROUGH]: "s",
+  [EntityKind.CODE]: "code",
+  [EntityKind.QUOTE]: "q",
+  [EntityKind.MENTION]: "mark",
+  [EntityKind.MENTION_ALL]: "mark",
+};
+
+export function Body({ room, event }: { room: Room; event: Event }): VNode {
+  const { chat } = room;
+  if (event.content.case === "text") return <Text room={room} event={event} />;
+  const [content, words] = [contentOf(event), summary(event, chat.people.name)];
+  switch (content?.type) {
+    case "poll":
+      return <Poll room={room} event={event} content={content} />;
+    case "card":
+      return <Card room={room} event={event} content={content} />;
+    case "location":
+      return (
+        <p class="text">
+          <Link to={`https://www.openstreetmap.org/?mlat=${content.latitude}&mlon=${content.longitude}`}>{words}</Link>
+        </p>
+      );
+    case "contact":
+      return <p class="text">{[words, content.user, content.phone, content.email].filter(Boolean).join("\n")}</p>;
+    case "invitation":
+      return (
+        <div class="card">
+          <strong>{words}</strong>
+          {event.sender !== chat.user && (
+            <button type="button" class="primary" onClick={() => join(chat, content.token).catch(chat.report)}>
+              Join
+            </button>
+          )}
+        </div>
+      );
+    default:
+      return <p class={`text ${ONLY_EMOJI.test(words) ? "large" : "quiet aside"}`}>{words}</p>;
+  }
+}
+
+function Link({ to, children }: { to: string; children: ComponentChildren }): VNode {
+  if (!isLink(to)) return <span>{children}</span>;
+  return (
+    <a href={to} title={to} target="_blank" rel="noopener noreferrer">
+      {children}
+    </a>
+  );
+}
+
+function Text({ room, event }: { room: Room; event: Event }): VNode {
+  const isUnfolded = useSignal(false);
+  const [whole, isAction] = [text(event), event.kind === EventKind.ACTION];
+  const start = FOLD.exec(whole)?.[0].split("\n", 25).join("\n");
+  const shown = start === undefined || isUnfolded.value ? whole : start;
+  return (
+    <p class={`text ${isAction ? "aside" : ""} ${ONLY_EMOJI.test(whole) ? "large" : ""}`} dir="auto">
+      {isAction && <bdi>{room.chat.people.name(event.sender)} </bdi>}
+      {pieces(shown, event.entities).map(marked)}
+      {shown !== whole && (
+        <button type="button" class="plain accent" onClick={() => (isUnfolded.value = true)}>
+          … Show all
+        </button>
+      )}
+    </p>
+  );
+}
+
+function marked({ text, entities }: Piece): ComponentChildren {
+  const kinds = new Set(entities.map(({ kind }) => kind));
+  const link = entities.find(({ kind }) => kind === EntityKind.LINK);
+  let shown: ComponentChildren = text;
+  if (link) shown = <Link to={link.value}>{text}</Link>;
+  else if (!kinds.has(EntityKind.CODE))
+    shown = addresses(text).map((part, at) =>
+      at % 2 ? (
+        <Link key={at} to={part}>
+          {part}
+        </Link>
+      ) : (
+        part
+      ),
+    );
+  for (const kind of kinds) {
+    const Tag = TAGS[kind];
+    if (Tag) shown = <Tag>{shown}</Tag>;
+  }
+  return kinds.has(EntityKind.SPOILER) ? <Spoiler>{shown}</Spoiler> : shown;
+}
+
+function Spoiler({ children }: { children: ComponentChildren }): VNode {
+  const isShown = useSignal(false);
+  return isShown.value ? (
+    <span>{children}</span>
+  ) : (
+    <button type="button" class="spoiler" onClick={() => (isShown.value = true)}>
+      Show spoiler
+    </button>
+  );
+}
+
+function Poll({ room, event: { seq, poll, sender }, content }: Props<"poll">): VNode {
+  const { question, options, choices: most = 1, ends_ms } = content;
+  /** What was chosen here, until the result has it. */
+  const chosen = useSignal<number[] | undefined>(undefined);
+  const [own, voters, conversation] = [chosen.value ?? poll?.own ?? [], poll?.voters ?? 0, room.id];
+  const hasEnded = poll?.ended || (!!ends_ms && ends_ms <= Date.now());
+  const vote = async (option: number): Promise<void> => {
+    const choices = own.includes(option) ? own.filter((other) => other !== option) : [...own, option].slice(-most);
+    chosen.value = choices;
+    await room.client.vote({ conversation, seq, choices }).catch(room.chat.report);
+    await room.timeline.refresh(seq);
+    if (chosen.value === choices) chosen.value = undefined;
+  };
+  return (
+    <fieldset class="card" disabled={hasEnded || !seq}>
+      <legend dir="auto">{question}</legend>
+      {options.map((option, at) => (
+        <button key={at} type="button" class="option" aria-pressed={own.includes(at)} onClick={() => vote(at)}>
+          <bdi>{option}</bdi> <small>{counted(poll?.votes[at] ?? 0, "vote")}</small>
+          <span class="share" style={{ width: `${(100 * (poll?.votes[at] ?? 0)) / (voters || 1)}%` }} />
+        </button>
+      ))}
+      <small class="quiet">
+        {hasEnded ? "Ended" : most > 1 ? `Choose up to ${most}` : "Choose one"} · {counted(voters, "voter")}
+        {!hasEnded && (sender === room.chat.user || (!room.partner && room.role >= Role.ADMIN)) && (
+          <button
+            type="button"
+            class="plain accent"
+            onClick={() => room.client.endPoll({ conversation, seq }).catch(room.chat.report)}
+          >
+            End poll
+          </button>
+        )}
+      </small>
+    </fieldset>
+  );
+}
+
+function Card({ room, event, content }: Props<"card">): VNode {
+  const press = (button: string): void => room.send({ ...messageOf({ type: "press", button }), replyTo: event.seq });
+  return (
+    <div class="card">
+      <strong dir="auto">{content.title}</strong>
+      <p class="text" dir="auto">
+        {content.text}
+      </p>
+      {content.buttons?.map(({ label, id = "", url }, at) =>
+        url ? (
+          <Link key={at} to={url}>
+            {label}
+          </Link>
+        ) : (
+          <button key={at} type="button" onClick={() => press(id)}>
+            {label}
+          </button>
+        ),
+      )}
+    </div>
+  );
+}

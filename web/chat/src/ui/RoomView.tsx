@@ -1,0 +1,215 @@
+// The open conversation, and what is open beside it.
+
+import { signal, useSignal } from "@preact/signals";
+import { isMessage, PresenceState, Timeline } from "@stentor/client";
+import type { ComponentChildren, VNode } from "preact";
+import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import type { Room } from "../model/room.js";
+import { counted, presenceLine, stateName, summary, typingLine } from "../text/words.js";
+import { Composer } from "./Composer.js";
+import { Details } from "./Details.js";
+import { Quote } from "./Message.js";
+import { Messages } from "./Messages.js";
+import { isVisible, Pane, type Side, useTimeline } from "./pane.js";
+import { Avatar, Icon, IconButton } from "./parts.js";
+
+/** From this width on, a panel stands beside the conversation instead of covering it. */
+const BESIDE = "(min-width: 70rem)";
+
+/** Conversations with more participants do not tell who has read what. */
+const LIVE_RECEIPTS = 100;
+
+export function RoomView({ room }: { room: Room }): VNode {
+  const pane = useMemo(() => new Pane(room, room.timeline, signal<Side>(undefined)), [room]);
+  /** How things stood when it was opened. */
+  const unread = useMemo(() => ({ count: room.unread.count.peek(), after: room.unread.read.peek() }), [room]);
+  const side = pane.side.value;
+  return (
+    <>
+      <section class={`pane ${side ? "covered" : ""}`} aria-labelledby="title">
+        <Header pane={pane} />
+        <Pinned pane={pane} />
+        {(room.info.value?.participants ?? 0) > LIVE_RECEIPTS && <AskingReceipts pane={pane} />}
+        <Unread pane={pane} {...unread} />
+        <Messages pane={pane} newAfter={unread.count ? unread.after : undefined} />
+        <Composer pane={pane} />
+      </section>
+      {side === "details" && (
+        <Panel pane={pane} title="Details">
+          <Details room={room} />
+        </Panel>
+      )}
+      {side === "pins" && (
+        <Panel pane={pane} title="Pinned messages">
+          <Pins pane={pane} />
+        </Panel>
+      )}
+      {typeof side === "bigint" && (
+        <Panel key={String(side)} pane={pane} title="Thread">
+          <Thread of={pane} seq={side} />
+        </Panel>
+      )}
+    </>
+  );
+}
+
+function Header({ pane: { room, side } }: { pane: Pane }): VNode {
+  const { people } = room.chat;
+  const presence = room.partner ? people.presence(room.partner) : undefined;
+  const typing = typingLine(room.typing.value, people.name);
+  const all = room.participants.value.map(({ user }) => people.presence(user)?.state);
+  const online = all.includes(undefined) ? 0 : all.filter((state) => state === PresenceState.ONLINE).length;
+  const size = room.info.value
+    ? counted(room.info.value.participants, "participant") + (online ? `, ${online} online` : "")
+    : "";
+  return (
+    <header class="bar">
+      <IconButton icon="back" label="All conversations" onClick={() => room.chat.open(undefined)} />
+      <Avatar id={room.partner ?? room.id} name={room.title} state={stateName(presence)} />
+      <div class="lines">
+        <h2 id="title">
+          <bdi>{room.title}</bdi>
+        </h2>
+        <small class={typing ? "accent" : "quiet"}>{typing || (room.partner ? presenceLine(presence) : size)}</small>
+      </div>
+      <IconButton
+        icon="info"
+        label="Details"
+        onClick={() => (side.value = side.value === "details" ? undefined : "details")}
+      />
+    </header>
+  );
+}
+
+/** Moves the read cursor, and offers the way to the first of many messages that were unread. */
+function Unread({ pane, count, after }: { pane: Pane; count: number; after: bigint }): VNode | null {
+  const { room, timeline, scroller } = pane;
+  useTimeline(timeline);
+  const isOffered = useSignal(count > 10);
+  const isCovered = !!pane.side.value && !matchMedia(BESIDE).matches;
+  const seen = scroller.atEnd.value && isVisible.value && !isCovered && !timeline.hasNewer ? timeline.upto : 0n;
+  useEffect(() => {
+    if (seen) room.markRead(seen);
+  }, [room, seen]);
+  if (!isOffered.value) return null;
+  const jump = (): void => {
+    isOffered.value = false;
+    scroller.jump(after + 1n);
+  };
+  return (
+    <div class="strip">
+      <button type="button" class="plain accent" onClick={jump}>
+        Go to the first of {counted(count, "new message")}
+      </button>
+      <IconButton icon="close" label="Stay here" onClick={() => (isOffered.value = false)} />
+    </div>
+  );
+}
+
+/** Asks ever more rarely, until the user's last message is read. */
+function AskingReceipts({ pane: { room, timeline } }: { pane: Pane }): null {
+  useTimeline(timeline);
+  const own = timeline.events.findLast((event) => isMessage(event) && event.sender === room.chat.user);
+  const seq = isVisible.value && own && own.seq > room.marks.value.read ? own.seq : 0n;
+  useEffect(() => {
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const askIn = (ms: number): void => {
+      timer = setTimeout(() => {
+        room.askReceipts(seq).catch((error) => room.chat.reportUnlessPassing(error));
+        askIn(Math.min(ms * 1.5, 30_000));
+      }, ms);
+    };
+    if (seq) askIn(2_000);
+    return () => clearTimeout(timer);
+  }, [room, seq]);
+  return null;
+}
+
+function Pinned({ pane: { room, timeline, scroller, side } }: { pane: Pane }): VNode | null {
+  useTimeline(timeline);
+  const pinned = room.shown.value?.pinned ?? [];
+  const seq = pinned.at(-1);
+  if (!seq) return null;
+  const event = timeline.find(seq);
+  return (
+    <div class="strip">
+      <button type="button" class="plain" onClick={() => scroller.jump(seq)}>
+        <Icon name="pin" label="Pinned:" /> <bdi>{event && summary(event, room.chat.people.name)}</bdi>
+      </button>
+      <button type="button" class="plain accent" onClick={() => (side.value = "pins")}>
+        {counted(pinned.length, "pin")}
+      </button>
+    </div>
+  );
+}
+
+function Pins({ pane: { room, timeline, scroller, side } }: { pane: Pane }): VNode {
+  useTimeline(timeline);
+  const jump = (seq: bigint): void => {
+    side.value = undefined;
+    requestAnimationFrame(() => scroller.jump(seq));
+  };
+  return (
+    <div class="stack">
+      {room.shown.value?.pinned.toReversed().map((seq) => (
+        <Quote key={String(seq)} room={room} event={timeline.find(seq)} onClick={() => jump(seq)} />
+      ))}
+    </div>
+  );
+}
+
+function Panel({ pane: { side }, title, children }: { pane: Pane; title: string; children: ComponentChildren }): VNode {
+  const ref = useRef<HTMLElement>(null);
+  const opener = useMemo(() => document.activeElement as HTMLElement | null, []);
+  const close = (): void => {
+    side.value = undefined;
+    requestAnimationFrame(() =>
+      (opener?.isConnected ? opener : document.querySelector<HTMLElement>(".messages"))?.focus(),
+    );
+  };
+  useEffect(() => {
+    if (!ref.current?.contains(document.activeElement)) ref.current?.focus();
+  }, []);
+  const onKey = (event: KeyboardEvent): void => {
+    if (
+      event.key === "Escape" &&
+      !event.isComposing &&
+      !event.defaultPrevented &&
+      !document.querySelector("dialog[open]")
+    )
+      close();
+  };
+  return (
+    <section ref={ref} class="pane panel" aria-label={title} tabIndex={-1} onKeyDown={onKey}>
+      <header class="bar">
+        <h2 class="lines">{title}</h2>
+        <IconButton icon="close" label="Close" onClick={close} />
+      </header>
+      {children}
+    </section>
+  );
+}
+
+function Thread({ of, seq }: { of: Pane; seq: bigint }): VNode {
+  const { room, side } = of;
+  const pane = useMemo(
+    () => new Pane(room, new Timeline(room.client, room.id, { thread: seq }), side, seq),
+    [room, side, seq],
+  );
+  useLayoutEffect(() => () => pane.timeline.close(), [pane]);
+  useTimeline(pane.timeline);
+  const uptoSeq = pane.scroller.atEnd.value && isVisible.value && pane.timeline.events.at(-1)?.seq;
+  useEffect(() => {
+    if (!uptoSeq) return;
+    room.client.readThread({ conversation: room.id, seq, uptoSeq }).then(
+      () => of.timeline.refresh(seq),
+      (error) => room.chat.reportUnlessPassing(error),
+    );
+  }, [room, of, seq, uptoSeq]);
+  return (
+    <>
+      <Messages pane={pane} />
+      <Composer pane={pane} />
+    </>
+  );
+}

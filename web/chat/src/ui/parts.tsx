@@ -1,0 +1,159 @@
+// Small parts that many views have.
+
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren, VNode } from "preact";
+import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { sentence } from "../text/words.js";
+
+const ICONS = {
+  back: "M14 5l-7 7 7 7",
+  down: "M5 9l7 7 7-7",
+  close: "M6 6l12 12M18 6L6 18",
+  plus: "M12 5v14M5 12h14",
+  send: "M12 19V5M6 11l6-6 6 6",
+  info: "M12 3a9 9 0 1 0 .01 0M12 11v5M12 8v.01",
+  poll: "M6 19v-8M12 19V5M18 19v-5",
+  pin: "M8 4h8M10 4v6l-3 5h10l-3-5V4M12 15v6",
+  muted: "M4 10v4h3l5 4V6l-5 4zM16 10l4 4M20 10l-4 4",
+  star: "M12 4l2.500 5.200 5.500.8-4 4 1 5.600-5-2.700-5 2.700 1-5.600-4-4 5.500-.8z",
+  clock: "M12 4a8 8 0 1 0 .01 0M12 8v4l3 2",
+  tick: "M5 13l4 4L19 7",
+  ticks: "M2 13l4 4L16 7M12 17L22 7",
+};
+
+export type IconName = keyof typeof ICONS;
+
+export function Icon({ name, label }: { name: IconName; label?: string }): VNode {
+  return (
+    <svg class="icon" viewBox="0 0 24 24" role="img" aria-label={label} aria-hidden={!label}>
+      <path d={ICONS[name]} />
+    </svg>
+  );
+}
+
+export function IconButton({ icon, label, onClick }: { icon: IconName; label: string; onClick: () => void }): VNode {
+  return (
+    <button type="button" class={`round ${icon}`} aria-label={label} title={label} onClick={onClick}>
+      <Icon name={icon} />
+    </button>
+  );
+}
+
+/** The class of an id's own colour. */
+export function hue(id: string): string {
+  return `hue-${[...id].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 9973, 0) % 8}`;
+}
+
+export function Avatar({ id, name, state = "" }: { id: string; name: string; state?: string }): VNode {
+  const letter = /[\p{L}\p{N}\p{Extended_Pictographic}#]/u.exec(name)?.[0] ?? "?";
+  return <span class={`avatar ${hue(id)} ${state}`} data-letter={letter.toUpperCase()} aria-hidden="true" />;
+}
+
+interface DialogProps {
+  title: string;
+  onClose: () => void;
+  /** A menu opens at this element. */
+  anchor?: Element;
+  children: ComponentChildren;
+}
+
+/** Modal: it keeps the focus, ends with Escape, and gives the focus back. */
+export function Dialog({ title, onClose, anchor, children }: DialogProps): VNode {
+  const [ref, id] = [useRef<HTMLDialogElement>(null), useId()];
+  useLayoutEffect(() => {
+    const dialog = ref.current as HTMLDialogElement;
+    dialog.showModal();
+    if (anchor) place(dialog, anchor.getBoundingClientRect());
+    else dialog.querySelector<HTMLElement>("input[type=text], input:not([type])")?.focus();
+    // The backdrop is the only part of the dialog itself that can be hit.
+    dialog.onclick = ({ target }) => anchor && target === dialog && dialog.close();
+    return () => dialog.close();
+  }, [anchor]);
+  return (
+    <dialog
+      ref={ref}
+      class={anchor ? "menu" : "sheet"}
+      aria-labelledby={id}
+      onClose={({ currentTarget }) => currentTarget.isConnected && onClose()}
+    >
+      <div class={anchor ? "unseen" : "heading"}>
+        <h2 id={id}>{title}</h2>
+        {!anchor && <IconButton icon="close" label="Close" onClick={onClose} />}
+      </div>
+      {children}
+    </dialog>
+  );
+}
+
+function place(dialog: HTMLElement, at: DOMRect): void {
+  const within = (wanted: number, room: number): string => `${Math.max(8, Math.min(wanted, room - 8))}px`;
+  dialog.style.setProperty("--left", within(at.left, innerWidth - dialog.offsetWidth));
+  dialog.style.setProperty("--top", within(at.bottom, innerHeight - dialog.offsetHeight));
+}
+
+export type Fields = (name: string) => string;
+
+interface FormProps {
+  /** What stands on its button. */
+  action: string;
+  onSubmit: (field: Fields, form: HTMLFormElement) => unknown;
+  children?: ComponentChildren;
+}
+
+/** Shows what its action throws, and keeps what was typed. */
+export function Form({ action, onSubmit, children }: FormProps): VNode {
+  const [problem, isBusy] = [useSignal(""), useSignal(false)];
+  const submit = async (event: SubmitEvent): Promise<void> => {
+    event.preventDefault();
+    if (isBusy.value) return;
+    const form = event.currentTarget as HTMLFormElement;
+    const data = new FormData(form);
+    [problem.value, isBusy.value] = ["", true];
+    try {
+      await onSubmit((name) => String(data.get(name) ?? "").trim(), form);
+    } catch (error) {
+      problem.value = sentence(error);
+    }
+    isBusy.value = false;
+  };
+  return (
+    <form class="form" onSubmit={submit}>
+      {children}
+      {problem.value && (
+        <p role="alert" class="problem">
+          {problem}
+        </p>
+      )}
+      <button type="submit" class="primary" aria-disabled={isBusy.value}>
+        {action}
+      </button>
+    </form>
+  );
+}
+
+interface FieldProps {
+  label: string;
+  name: string;
+  value?: string;
+  required?: boolean;
+  placeholder?: string;
+}
+
+export function Field({ label, value, ...input }: FieldProps): VNode {
+  return (
+    <label>
+      {label}
+      <input {...input} defaultValue={value} dir="auto" autocomplete="off" autocapitalize="off" />
+    </label>
+  );
+}
+
+/** Moves the focus among the matching elements by the arrow keys. */
+export function moveFocus(event: KeyboardEvent, selector: string): void {
+  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  if (!step || event.altKey) return;
+  event.preventDefault();
+  const all = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>(selector)];
+  const at = all.findIndex((element) => element.contains(document.activeElement));
+  (at < 0 ? all.at(Math.min(step, 0)) : all[at + step])?.focus();
+}

@@ -1,0 +1,129 @@
+// Keeps a list of messages in place while rows come and go, and loads more before its reader reaches an end.
+
+import { type Signal, signal } from "@preact/signals";
+import type { Timeline } from "@stentor/client";
+
+const AT_END_PX = 32;
+const LOAD_AHEAD_PX = 900;
+
+export class Scroller {
+  /** The reader sees the newest message, and goes along with the next one. */
+  readonly atEnd: Signal<boolean> = signal(true);
+  #box: HTMLElement | undefined;
+  /** Rows in sight before a change, with where they were. */
+  #anchors: [row: Element, bottom: number][] = [];
+  /** The event that is to be brought into sight. */
+  #target: bigint | undefined;
+  #loads = 0;
+  #lastTop = 0;
+
+  constructor(private readonly timeline: Timeline) {}
+
+  /** Returns what ends it. */
+  attach(box: HTMLElement): () => void {
+    this.#box = box;
+    box.onscroll = () => this.#scrolled(box);
+    const observer = new ResizeObserver(() => this.#stick(box));
+    for (const element of [box, ...box.children]) observer.observe(element);
+    this.toEnd();
+    return () => {
+      observer.disconnect();
+      this.#box = undefined;
+      this.timeline.follows = true;
+    };
+  }
+
+  /** Rows are about to change. */
+  before(): void {
+    this.#anchors = [];
+    if (!this.#box || (this.atEnd.peek() && this.#box.scrollTop >= this.#lastTop)) return;
+    const { top } = this.#box.getBoundingClientRect();
+    for (const row of this.#box.querySelectorAll("[data-seq]")) {
+      const { bottom } = row.getBoundingClientRect();
+      if (bottom > top && this.#anchors.push([row, bottom]) > 2) break;
+    }
+  }
+
+  after(): void {
+    const box = this.#box;
+    if (!box) return;
+    const anchor = this.#anchors.splice(0).find(([row]) => row.isConnected);
+    const shift = anchor ? anchor[0].getBoundingClientRect().bottom - anchor[1] : 0;
+    if (Math.abs(shift) >= 1) this.#move(box, box.scrollTop + shift);
+    this.#stick(box);
+    this.#reveal(box);
+    this.#loadAhead(box);
+  }
+
+  toEnd(): void {
+    this.#follow(true);
+    if (this.timeline.hasNewer) this.#await(this.timeline.latest());
+    this.after();
+  }
+
+  /** Brings an event into sight, or the first one behind it. */
+  jump(seq: bigint): void {
+    this.#follow(false);
+    this.#target = seq;
+    if (this.timeline.events.some((event) => event.seq === seq)) this.after();
+    else this.#await(this.timeline.around(seq));
+  }
+
+  #reveal(box: HTMLElement): void {
+    const target = this.#target;
+    if (target === undefined || this.#loads) return;
+    this.#target = undefined;
+    const row = [...box.querySelectorAll<HTMLElement>("[data-seq]")].find(
+      (row) => BigInt(row.dataset.seq ?? 0) >= target,
+    );
+    if (row) this.#move(box, row.offsetTop - box.clientHeight / 3);
+    row?.focus({ preventScroll: true });
+    row?.animate({ backgroundColor: ["#8886ff55", "transparent"] }, 1_500);
+    this.#scrolled(box);
+  }
+
+  #follow(follows: boolean): void {
+    this.atEnd.value = this.timeline.follows = follows;
+  }
+
+  #move(box: HTMLElement, top: number): void {
+    box.scrollTop = top;
+    this.#lastTop = box.scrollTop;
+  }
+
+  #stick(box: HTMLElement): void {
+    if (this.atEnd.peek()) this.#move(box, box.scrollHeight);
+  }
+
+  #scrolled(box: HTMLElement): void {
+    const isAtEnd = below(box) < AT_END_PX;
+    // Rows that grow take the reader from the end too, but only scrolling up means to leave it.
+    if (isAtEnd && !this.timeline.hasNewer && this.#target === undefined) this.#follow(true);
+    else if (!isAtEnd && box.scrollTop < this.#lastTop) this.#follow(false);
+    this.#lastTop = box.scrollTop;
+    this.#loadAhead(box);
+  }
+
+  #loadAhead(box: HTMLElement): void {
+    const { timeline } = this;
+    if (this.#loads || timeline.error || !box.clientHeight) return;
+    // On a screen so tall that a full window is near both ends, loading at one would undo the other for ever.
+    const ahead =
+      timeline.events.length < 100 ? LOAD_AHEAD_PX : Math.min(LOAD_AHEAD_PX, (box.scrollHeight - box.clientHeight) / 4);
+    if (timeline.hasOlder && box.scrollTop < ahead) this.#await(timeline.older());
+    else if (timeline.hasNewer && below(box) < ahead) this.#await(timeline.newer());
+  }
+
+  #await(load: Promise<void>): void {
+    this.#loads++;
+    const drawn = (): void => {
+      this.#loads--;
+      this.after();
+    };
+    void load.then(() => requestAnimationFrame(drawn));
+  }
+}
+
+function below(box: HTMLElement): number {
+  return box.scrollHeight - box.scrollTop - box.clientHeight;
+}

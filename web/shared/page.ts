@@ -1,0 +1,32 @@
+// How a page is built: into files with fixed names, which the gateway embeds.
+
+import { resolve } from "node:path";
+import type { UserConfig } from "vite";
+
+/** Where built files go. `STENTOR_PAGES` names another folder than the committed one. */
+export const PAGES: string = process.env.STENTOR_PAGES ?? resolve(import.meta.dirname, "../dist");
+
+/** Of the libraries in the built files. */
+export const CREDIT = {
+  sdk: "/*! Stentor (Apache-2.0), with Protobuf-ES (Apache-2.0 and BSD-3-Clause; Buf Technologies, Google). */",
+  page: "/*! With Preact and Preact Signals (MIT; Jason Miller, the Preact team), in the console Connect (Apache-2.0). */",
+};
+
+export function page(name: string): UserConfig {
+  return {
+    base: "./",
+    resolve: { tsconfigPaths: true },
+    build: {
+      outDir: resolve(PAGES, name),
+      emptyOutDir: true,
+      modulePreload: false,
+      rolldownOptions: {
+        output: {
+          entryFileNames: `${name}.js`,
+          assetFileNames: `${name}[extname]`,
+          postBanner: `${CREDIT.sdk}\n${CREDIT.page}`,
+        },
+      },
+    },
+  };
+}

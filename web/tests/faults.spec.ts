@@ -1,0 +1,153 @@
+// The chat while gateways die, networks vanish and tabs close: no gap, no double, the order kept.
+
+import { expect } from "@playwright/test";
+import { FIGURES, figure, numbered, stored, Tab, test } from "./support/chat.js";
+import type { Cluster } from "./support/cluster.js";
+
+/** Browsers that have only the one transport. */
+const ONLY = {
+  WebTransport: "window.WebSocket = class { constructor() { throw new Error('blocked'); } }",
+  WebSocket: "delete window.WebTransport",
+};
+
+/** A frozen gateway is a network that swallows everything. */
+async function whileFrozen(cluster: Cluster, gateway: string, work: () => Promise<void>): Promise<void> {
+  const pid = cluster.file.nodes.find((node) => node.name === gateway)?.pid as number;
+  process.kill(pid, "SIGSTOP");
+  await work().finally(() => process.kill(pid, "SIGCONT"));
+}
+
+async function expectAll(cluster: Cluster, users: string[], tabs: Tab[], ...written: string[][]): Promise<void> {
+  for (const tab of tabs) await expect(tab.list.locator("article[data-seq]")).toHaveCount(written.flat().length);
+  const all = await stored(cluster, users[0] as string, `direct/${users.join("/")}`);
+  for (const texts of written) expect(all.filter((text) => texts.includes(text))).toEqual(texts);
+  for (const tab of tabs) await expect(tab.texts).toHaveText(all);
+}
+
+async function another(tab: Tab): Promise<Tab> {
+  const next = new Tab(await tab.page.context().newPage());
+  await next.page.goto(tab.page.url());
+  await expect(next.box).toBeVisible();
+  return next;
+}
+
+test.beforeEach(async ({ cluster }) => {
+  // A gateway tells a device of the others when it connects.
+  const known = async (): Promise<unknown[]> => (await (await fetch(`${cluster.url()}/gateways`)).json()).gateways;
+  await expect.poll(known).toHaveLength(2);
+});
+
+for (const [transport, script] of Object.entries(ONLY)) {
+  for (const end of ["kill", "stop"]) {
+    test(`the talk goes on over ${transport} after "cluster ${end}" of the gateway`, async ({ cluster, visit }) => {
+      const users = [`a-${end}-${transport}`, `b-${end}-${transport}`] as const;
+      const a = await visit(users[0], { more: `with=${users[1]}`, script });
+      const b = await visit(users[1], { more: `with=${users[0]}`, script, gateway: "gateway-2" });
+      expect(await a.route()).toBe(`gateway-1 by ${transport}`);
+      const [asked, answered] = [numbered("ping", 12), numbered("pong", 12)];
+      let [ended, since] = [Promise.resolve(""), 0];
+      for (const [at, words] of asked.entries()) {
+        if (at === 4) [ended, since] = [cluster.run("cluster", end, "gateway-1"), Date.now()];
+        if (at === 11) await ended;
+        await Promise.all([a.say(words), b.say(answered[at] as string)]);
+      }
+      await expectAll(cluster, [...users], [a, b], asked, answered);
+      if (end === "kill") figure(`from a kill until all has arrived, ${transport}`, Date.now() - since, 10_000);
+      expect(await a.route()).toBe(`gateway-2 by ${transport}`);
+      await cluster.run("cluster", "start", "gateway-1");
+    });
+  }
+}
+
+test("offline and back", async ({ cluster, visit }) => {
+  const [sam, tom] = [
+    await visit("sam", { more: "with=tom" }),
+    await visit("tom", { more: "with=sam", gateway: "gateway-2" }),
+  ];
+  await sam.say("before");
+  await expect(tom.texts).toHaveText(["before"]);
+  const [queued, missed] = [numbered("queued", 5), numbered("missed", 5)];
+  await whileFrozen(cluster, "gateway-1", async () => {
+    await sam.page.context().setOffline(true);
+    const until = Date.now() + (FIGURES ? 60_000 : 0);
+    for (const words of queued) await sam.say(words);
+    for (const words of missed) await tom.say(words);
+    await tom.act("before", "🎉");
+    await expect(sam.connection).toContainText("Reconnecting");
+    await expect.poll(Date.now, { timeout: 70_000 }).toBeGreaterThan(until);
+    await expect(sam.page.getByRole("img", { name: "Waiting to be sent" })).toHaveCount(5);
+    await expect(sam.texts).toHaveText(["before", ...queued]);
+  });
+  const since = Date.now();
+  await sam.page.context().setOffline(false);
+  await expectAll(cluster, ["sam", "tom"], [sam, tom], ["before", ...queued], missed);
+  figure("from online until all has arrived", Date.now() - since, 5_000);
+  await expect(sam.button("🎉 1")).toBeVisible();
+  await expect(sam.connection).toBeEmpty();
+});
+
+test("a page that closes without its answers sends each message once when it is opened again", async ({
+  cluster,
+  newBrowser,
+}) => {
+  const context = await newBrowser();
+  await context.addInitScript(ONLY.WebSocket);
+  const passes = { up: true, down: true };
+  await context.routeWebSocket(/stentor/, (page) => {
+    const gateway = page.connectToServer();
+    page.onMessage((bytes) => passes.up && gateway.send(bytes));
+    gateway.onMessage((bytes) => passes.down && page.send(bytes));
+  });
+  const una = new Tab(await context.newPage());
+  await una.page.goto(`${cluster.url()}/chat/#token=${await cluster.token("una")}&with=vic`);
+  await una.say("answered");
+  await expect(una.page.getByRole("img", { name: "Sent", exact: true })).toBeVisible();
+  passes.down = false;
+  await una.say("accepted");
+  await expect.poll(() => stored(cluster, "una", "direct/una/vic")).toContain("accepted");
+  passes.up = false;
+  await una.say("never left");
+  await expect(una.page.getByRole("img", { name: "Waiting to be sent" })).toHaveCount(2);
+  await una.page.close();
+  passes.up = passes.down = true;
+  await expectAll(cluster, ["una", "vic"], [await another(una)], ["answered", "accepted", "never left"]);
+});
+
+test("tabs are one device, also when the one with the connection closes or freezes", async ({ cluster, visit }) => {
+  const session = async (): Promise<string[]> => {
+    const headers = { "content-type": "application/json", authorization: `Bearer ${await cluster.token("wes")}` };
+    const answer = await fetch(`${cluster.url()}/stentor.v1.Users/ListDevices`, {
+      method: "POST",
+      headers,
+      body: "{}",
+    });
+    return (await answer.json()).devices.map((device: { sessionNo: string }) => device.sessionNo);
+  };
+  const first = await visit("wes", { more: "with=xia" });
+  await first.say("one");
+  await expect(first.room("xia")).toContainText("one");
+  const [second, third] = [await another(first), await another(first)];
+  await third.say("two");
+  await expect(first.texts).toHaveText(["one", "two"]);
+  expect(await session()).toEqual(["1"]);
+
+  await Promise.all([first.page.close(), third.say("three")]);
+  await expect(second.list.locator("article[data-seq]")).toHaveCount(3);
+  const debug = await second.page.context().newCDPSession(second.page);
+  await debug.send("Debugger.enable");
+  await Promise.all([new Promise((paused) => debug.once("Debugger.paused", paused)), debug.send("Debugger.pause")]);
+  await third.say("four");
+  await cluster.send("xia", "direct/wes/xia", ["meanwhile"]);
+  await expect(third.list.locator("article[data-seq]")).toHaveCount(5);
+  await debug.send("Debugger.resume");
+  await second.say("five");
+  await expectAll(cluster, ["wes", "xia"], [second, third], ["one", "two", "three", "four", "five"], ["meanwhile"]);
+
+  await visit("wes");
+  for (const tab of [second, third]) await expect(tab.connection).toContainText("another browser");
+});
+
+test("the WebSocket steps in where WebTransport hangs", async ({ visit }) => {
+  const script = "window.WebTransport = class { ready = new Promise(() => {}); closed = this.ready; close() {} }";
+  expect(await (await visit("yan", { script })).route()).toBe("gateway-1 by WebSocket");
+});

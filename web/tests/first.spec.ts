@@ -1,0 +1,104 @@
+// A newcomer's first minutes: the addresses that `make run` prints, and the programs of docs/clients.md as they stand there.
+
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+import { gzipSync } from "node:zlib";
+import { expect } from "@playwright/test";
+import { figure, Tab, test } from "./support/chat.js";
+import { STENTOR } from "./support/cluster.js";
+import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
+
+const ROOT = join(import.meta.dirname, "../..");
+
+/** The first code of this language below a heading. */
+function documented(heading: string, language: string): string {
+  const section = readFileSync(join(ROOT, "docs/clients.md"), "utf8").split(`# ${heading}\n`)[1];
+  return section?.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
+}
+
+test("the demo's addresses lead into its conversations", async ({ newBrowser }) => {
+  const since = Date.now();
+  const [program = "", ...words] = process.env.STENTOR_RUN?.split(" ") ?? [STENTOR, "dev", "--demo"];
+  const dev = spawn(program, words, { cwd: ROOT, stdio: ["ignore", "pipe", "ignore"], detached: true });
+  try {
+    const addresses: string[] = [];
+    for await (const line of createInterface(dev.stdout)) {
+      if (addresses.push(...(line.match(/http:\S+\/chat\/\S+/) ?? [])) === 2) break;
+    }
+    // Two windows of one browser.
+    const browser = await newBrowser();
+    const [ann, bob] = [new Tab(await browser.newPage()), new Tab(await browser.newPage())];
+    await ann.page.goto(addresses[0] as string);
+    await expect(ann.texts.nth(5)).toBeVisible();
+    const [paint, messages] = await ann.page.evaluate(() => [
+      performance.getEntriesByName("first-contentful-paint")[0]?.startTime,
+      performance.now(),
+    ]);
+    figure("first paint", paint ?? Infinity, 1_000);
+    figure("first messages", messages ?? Infinity, Infinity);
+    await bob.page.goto(addresses[1] as string);
+    await ann.say("Has anybody tried `do-release-upgrade` on the new laptops?");
+    await expect(bob.message("new laptops")).toBeInViewport();
+    figure("from the start to a message in the second window", Date.now() - since, 60_000);
+
+    await bob.act("new laptops", "👍");
+    await bob.act("new laptops", "Reply");
+    await bob.say("Yes, it took **20 minutes** and everything works.");
+    await expect(ann.message("20 minutes")).toBeInViewport();
+    await expect(ann.page.locator(".rooms button")).toHaveCount(4);
+    await expect(ann.message("new laptops").getByRole("img", { name: "Read" })).toBeVisible();
+    await expectAccessible(ann.page);
+    await screenshot(ann.page, "chat-wide");
+    await bob.page.setViewportSize(PHONE);
+    await bob.page.emulateMedia({ colorScheme: "dark" });
+    await expect(bob.message("20 minutes")).toBeInViewport();
+    await screenshot(bob.page, "chat-phone");
+  } finally {
+    process.kill(-(dev.pid as number));
+    await once(dev, "exit");
+  }
+});
+
+test("the first page shows its message", async ({ cluster, newBrowser }) => {
+  const html = documented("A first page", "html");
+  expect(html.trim().split("\n").length).toBeLessThanOrEqual(15);
+  const filled = html
+    .replaceAll("$GATEWAY", new URL(cluster.url()).host)
+    .replace("$TOKEN", await cluster.token("ann", "page"));
+  const server = createServer((_, answer) => answer.setHeader("content-type", "text/html").end(filled));
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  const page = await (await newBrowser()).newPage();
+  await page.goto(`http://localhost:${(server.address() as AddressInfo).port}/hello.html`);
+  await expect(page.locator("p")).toHaveText(["ann: hello from a page"]);
+  await cluster.send("bob", "direct/ann/bob", ["hello back"]);
+  await expect(page.locator("p")).toHaveText(["ann: hello from a page", "bob: hello back"]);
+  server.close();
+});
+
+test("the SDK has less than 60 kB compressed", async ({ cluster }) => {
+  const bytes = gzipSync(await (await fetch(`${cluster.url()}/stentor.js`)).text()).length;
+  console.log(`figure: the SDK, compressed: ${bytes} bytes`);
+  expect(bytes).toBeGreaterThan(10_000);
+  expect(bytes).toBeLessThan(60_000);
+});
+
+test("the packed SDK runs in Node, over TLS, and lets it exit", async ({ cluster }) => {
+  const [run, cwd] = [promisify(execFile), join(cluster.dir, "project")];
+  mkdirSync(cwd);
+  await run("npm", ["pack", "--workspace=clients/web", `--pack-destination=${cwd}`], { cwd: ROOT });
+  await run("npm", ["install", "--prefix=.", "--prefer-offline", "--no-audit", "./stentor-client-0.1.0.tgz"], { cwd });
+  writeFileSync(join(cwd, "bot.mjs"), documented("In Node", "js"));
+  const env = {
+    ...process.env,
+    GATEWAY: new URL(cluster.url()).host,
+    CA: cluster.file.ca,
+    TOKEN: await cluster.token("bot"),
+  };
+  expect((await run("node", ["bot.mjs"], { cwd, env })).stdout).toBe("bot: hello from Node\n");
+});

@@ -1,0 +1,19 @@
+import { defineConfig } from "@playwright/test";
+import { LAUNCH } from "./support/chromium.js";
+
+export default defineConfig({
+  testMatch: "*.spec.ts",
+  workers: 1,
+  timeout: 180_000,
+  expect: { timeout: 30_000 },
+  forbidOnly: true,
+  reporter: "list",
+  outputDir: process.env.STENTOR_RESULTS ?? "../../test-results",
+  use: {
+    launchOptions: LAUNCH,
+    actionTimeout: 30_000,
+    locale: "en-GB",
+    timezoneId: "UTC",
+    screenshot: "only-on-failure",
+  },
+});

@@ -1,0 +1,144 @@
+// People at the chat, and the cluster that the tests of one file share.
+
+import {
+  type BrowserContext,
+  type BrowserContextOptions,
+  test as base,
+  expect,
+  type Locator,
+  type Page,
+} from "@playwright/test";
+import { Cluster } from "./cluster.js";
+import { WIDE, watch } from "./pages.js";
+
+/** `STENTOR_FIGURES=1`: the sizes and times of docs/performance.md, with their limits asserted. */
+export const FIGURES: boolean = !!process.env.STENTOR_FIGURES;
+
+export function figure(name: string, value: number, limit: number): void {
+  console.log(`figure: ${name}: ${Math.round(value)} ms`);
+  if (FIGURES) expect.soft(value, name).toBeLessThan(limit);
+}
+
+export class Tab {
+  constructor(readonly page: Page) {}
+
+  get box(): Locator {
+    return this.page.getByRole("textbox", { name: "Message", exact: true });
+  }
+
+  get list(): Locator {
+    return this.page.getByRole("region", { name: "Messages", exact: true });
+  }
+
+  /** The texts of the messages, those that wait included. */
+  get texts(): Locator {
+    return this.list.locator("article .text");
+  }
+
+  get connection(): Locator {
+    return this.page.getByRole("status", { name: "Connection" });
+  }
+
+  button(name: string): Locator {
+    return this.page.getByRole("button", { name, exact: true });
+  }
+
+  room(title: string): Locator {
+    return this.page.locator(".rooms button").filter({ has: this.page.locator("strong", { hasText: title }) });
+  }
+
+  message(words: string): Locator {
+    return this.list.locator("article").filter({ has: this.page.locator(".text, .card", { hasText: words }) });
+  }
+
+  async say(words: string): Promise<void> {
+    await this.box.fill(words);
+    await this.box.press("Enter");
+  }
+
+  async act(words: string, action: string): Promise<void> {
+    await this.message(words).getByRole("button", { name: "Message actions" }).click();
+    await this.page.getByRole("dialog").getByRole("button", { name: action, exact: true }).click();
+  }
+
+  /** As the settings tell it: "gateway-1 by WebTransport". */
+  async route(): Promise<string> {
+    await this.page.getByRole("button", { name: "Settings" }).click();
+    const told = await this.page.getByText(/Connected to/).innerText();
+    await this.page.keyboard.press("Escape");
+    return /Connected to (.*)\./.exec(told)?.[1] ?? "";
+  }
+}
+
+export interface Visit extends BrowserContextOptions {
+  /** Behind the token in the address. */
+  more?: string;
+  gateway?: string;
+  /** Runs before the page's own scripts. */
+  script?: string;
+}
+
+interface Fixtures {
+  /** A browser of its own. Uncaught errors and violations of the content security policy fail the test. */
+  newBrowser(options?: BrowserContextOptions): Promise<BrowserContext>;
+  visit(user: string, how?: Visit): Promise<Tab>;
+}
+
+export const test = base.extend<Fixtures, { cluster: Cluster }>({
+  cluster: [
+    async ({ browserName: _ }, use) => {
+      const cluster = await Cluster.up({ gateways: 2 });
+      await use(cluster);
+      await cluster.down();
+    },
+    { scope: "worker", timeout: 120_000 },
+  ],
+  newBrowser: async ({ browser }, use) => {
+    const made = new Map<BrowserContext, string[]>();
+    await use(async (options) => {
+      const context = await browser.newContext({ viewport: WIDE, ...options });
+      made.set(context, await watch(context));
+      return context;
+    });
+    await Promise.all([...made.keys()].map((context) => context.close()));
+    expect([...made.values()].flat()).toEqual([]);
+  },
+  visit: async ({ cluster, newBrowser }, use) => {
+    await use(async (user, { more = "", gateway, script, ...options } = {}) => {
+      const context = await newBrowser(options);
+      if (script) await context.addInitScript(script);
+      const page = await context.newPage();
+      await page.goto(`${cluster.url(gateway)}/chat/#token=${await cluster.token(user)}&${more}`);
+      return new Tab(page);
+    });
+  },
+});
+
+export function numbered(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, at) => `${prefix} ${at + 1}`);
+}
+
+export function group(cluster: Cluster, id: string, owner: string, ...others: string[]): Promise<string> {
+  return cluster.run(
+    "conversation",
+    "create",
+    "--kind=group",
+    `--id=${id}`,
+    `--user=${owner}`,
+    ...others.map((user) => `--participant=${user}`),
+  );
+}
+
+/** The texts that the cluster has. */
+export async function stored(cluster: Cluster, user: string, conversation: string): Promise<string[]> {
+  const lines = await cluster.run(
+    "history",
+    conversation,
+    `--user=${user}`,
+    "--after-seq=0",
+    "--limit=10000",
+    "--kind=message",
+    "--json",
+  );
+  return lines.split("\n").flatMap((line) => (line && JSON.parse(line).body) || []);
+}

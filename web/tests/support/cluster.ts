@@ -1,0 +1,61 @@
+// A cluster of real processes, made by `stentor cluster up`. `STENTOR_BIN` names the binary.
+
+import { execFile } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+
+export const STENTOR: string = process.env.STENTOR_BIN ?? "stentor";
+
+/** What `cluster.json` says. */
+export interface ClusterFile {
+  nodes: { name: string; role: string; pid?: number; quic?: string }[];
+  ca: string;
+  app: string;
+  admin_token: string;
+  console: string;
+  users: { user: string; token: string; chat: string }[];
+}
+
+export class Cluster {
+  readonly dir: string = mkdtempSync(join(tmpdir(), "stentor-web-"));
+
+  static async up({ brokers = 3, gateways = 1, shards = 4 } = {}): Promise<Cluster> {
+    const cluster = new Cluster();
+    await cluster.run("cluster", "up", `--brokers=${brokers}`, `--gateways=${gateways}`, `--shards=${shards}`);
+    return cluster;
+  }
+
+  get file(): ClusterFile {
+    return JSON.parse(readFileSync(join(this.dir, "cluster.json"), "utf8"));
+  }
+
+  /** Runs a command of `stentor` in this cluster, and returns what it prints. */
+  async run(...words: string[]): Promise<string> {
+    const options = { env: { ...process.env, STENTOR_DIR: this.dir }, maxBuffer: 256 << 20 };
+    return (await promisify(execFile)(STENTOR, words, options)).stdout.trim();
+  }
+
+  /** Sends each line as a message of this user. */
+  async send(user: string, conversation: string, lines: string[]): Promise<void> {
+    const words = ["send", conversation, "--stdin", "--user", user, "--dir", this.dir];
+    const sending = promisify(execFile)(STENTOR, words, { maxBuffer: 256 << 20 });
+    sending.child.stdin?.end(lines.join("\n"));
+    await sending;
+  }
+
+  token(user: string, device = "browser"): Promise<string> {
+    return this.run("token", "--user", user, "--device", device);
+  }
+
+  /** Where a gateway serves pages, without a slash at the end. */
+  url(gateway = "gateway-1"): string {
+    return `http://${this.file.nodes.find((node) => node.name === gateway)?.quic}`;
+  }
+
+  async down(): Promise<void> {
+    await this.run("cluster", "down");
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+}
