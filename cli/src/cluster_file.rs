@@ -31,6 +31,9 @@ pub(crate) struct ClusterFile {
     pub(crate) app: String,
     /// May call Admin.
     pub(crate) admin_token: String,
+    /// Where a browser is in the console, with that token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) console: Option<String>,
     /// Ready to be used; the first one acts where nobody else is named.
     pub(crate) users: Vec<User>,
     /// What signs tokens for any user: a development key, refused by production.
@@ -80,6 +83,9 @@ pub(crate) struct User {
     pub(crate) device: String,
     /// The token.
     pub(crate) token: String,
+    /// Where a browser is in the chat as this user, on a device of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) chat: Option<String>,
 }
 
 /// A development key.
@@ -213,6 +219,7 @@ mod tests {
             ca: "/ca.pem".into(),
             app: "demo".into(),
             admin_token: "t".into(),
+            console: None,
             users: vec![],
             signing_key: SigningKey { kid: "dev".into(), private_key: "/k.pem".into() },
         };

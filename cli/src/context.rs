@@ -320,7 +320,8 @@ mod tests {
             ca: "/ca.pem".into(),
             app: "demo".into(),
             admin_token: "admin".into(),
-            users: vec![User { user: "ann".into(), device: "phone".into(), token: String::new() }],
+            console: None,
+            users: vec![User { user: "ann".into(), device: "phone".into(), token: String::new(), chat: None }],
             signing_key: SigningKey { kid: "dev".into(), private_key },
         };
         file.write(dir.path()).unwrap();

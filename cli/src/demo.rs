@@ -2,6 +2,7 @@
 //! proves what every device got. Must never count anything as delivered that a device did not report itself.
 
 mod device;
+mod guests;
 pub(crate) mod parse;
 mod plan;
 mod play;
@@ -30,6 +31,9 @@ const SAMPLE: [(&str, &[u8]); 3] = [
     ("2008-07-14_18", include_bytes!("../sample/2008-07-14_18.txt")),
     ("2016-12-19_20", include_bytes!("../sample/2016-12-19_20.txt")),
 ];
+
+/// Where the sample was recorded.
+const SAMPLE_CHANNEL: &str = "#ubuntu";
 
 /// What is said in the bundled sample, in its order.
 pub(crate) fn sample_texts() -> Vec<Bytes> {
@@ -83,7 +87,12 @@ pub(crate) fn load(path: Option<&Path>, output: Output) -> Result<Plan, Failure>
             path.map_or_else(String::new, |path| path.to_string())
         )));
     }
-    Ok(plan::plan(transcripts))
+    let mut plan = plan::plan(transcripts);
+    for conversation in plan.conversations.iter_mut().filter(|_| path.is_none()) {
+        let day = conversation.id.as_str().split('_').next().unwrap_or_default();
+        conversation.title = format!("{SAMPLE_CHANNEL} {day}");
+    }
+    Ok(plan)
 }
 
 /// The files of a path in the order of their names, each with the name that its conversation gets.
@@ -122,14 +131,22 @@ fn read(path: &Path) -> Result<Vec<File>, Failure> {
     files(path)?.into_iter().map(read).collect()
 }
 
-/// Plays the plan on a running cluster and proves the result.
-pub(crate) async fn run(cluster: &ClusterFile, plan: Plan, output: Output) -> Result<Report, Failure> {
+/// Plays the plan on a running cluster and proves the result. Also tells the id that the last conversation got.
+pub(crate) async fn run(
+    cluster: &ClusterFile,
+    plan: Plan,
+    output: Output,
+) -> Result<(Report, Option<ConversationId>), Failure> {
     let began = Instant::now();
     let (files, users, devices, skipped) =
         (plan.conversations.len(), plan.users.len(), plan.devices.len(), plan.skipped);
-    let mut played = play::play(cluster, plan, output).await?;
+    let (mut played, last) = play::play(cluster, plan, output).await?;
     let report = Report::new(files, users, devices, skipped, &mut played, began.elapsed());
-    Ok(report)
+    match guests::name(cluster, output).await {
+        // A folder of an earlier release may have no profiles yet, and a guest may have been erased.
+        Ok(()) | Err(Failure::Refused(_)) => Ok((report, last)),
+        Err(failure) => Err(failure),
+    }
 }
 
 #[cfg(test)]
@@ -165,6 +182,8 @@ mod tests {
 
     #[test]
     fn the_bundled_sample_is_planned() {
-        assert_eq!(load(None, Output::new(false)).unwrap().conversations.len(), 3);
+        let titles: Vec<_> =
+            load(None, Output::new(false)).unwrap().conversations.into_iter().map(|c| c.title).collect();
+        assert_eq!(titles, ["#ubuntu 2005-06-27", "#ubuntu 2008-07-14", "#ubuntu 2016-12-19"]);
     }
 }

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod home;
+pub(crate) mod pages;
 
 use crate::{args::DevArgs, demo, failure::Failure, node, output::Output};
 
@@ -32,10 +33,13 @@ async fn serve(args: &DevArgs, plan: Option<demo::Plan>, cluster: &DevCluster, o
     }
     let stop = stop_signal()?;
     tokio::pin!(stop);
-    let mut outcome = Ok(());
+    let (mut outcome, mut open) = (Ok(()), None);
     if let Some(plan) = plan {
         tokio::select! {
-            report = demo::run(cluster.file(), plan, output) => outcome = report?.print(output)?,
+            played = Box::pin(demo::run(cluster.file(), plan, output)) => {
+                let (report, last) = played?;
+                (outcome, open) = (report.print(output)?, last);
+            }
             () = &mut stop => return Err(Failure::failed("stopped before the demo was done")),
             failed = cluster.failed() => return Err(failed),
         }
@@ -47,6 +51,8 @@ async fn serve(args: &DevArgs, plan: Option<demo::Plan>, cluster: &DevCluster, o
         return Ok(());
     }
     output.news("running; Ctrl-C stops it");
+    // Not before the demo is done: its proof would not know what a person writes.
+    pages::print(cluster.file(), cluster.file().gateways().first().copied(), open.as_ref(), output)?;
     tokio::select! {
         () = stop => outcome,
         failed = cluster.failed() => Err(failed),

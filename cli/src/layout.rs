@@ -26,6 +26,7 @@ use self::files::Config;
 use crate::{
     cluster_file::{ClusterFile, Node, Role, User},
     context,
+    dev::pages,
     failure::Failure,
     keys,
     ports::{Ports, Wire},
@@ -144,10 +145,11 @@ pub(crate) fn plan(dir: &Path, size: Size, before: Option<&ClusterFile>, ports: 
     let shards = before.map_or(Some(size.shards), |file| file.shards);
     let bootstrap = Bootstrap { cluster_id: cluster_id.clone(), shards: shards.unwrap_or(size.shards), apps };
 
-    let user = |user: &str| User { user: user.into(), device: DEVICE.into(), token: String::new() };
+    let user = |user: &str| User { user: user.into(), device: DEVICE.into(), token: String::new(), chat: None };
     let users = before.map_or_else(|| USERS.map(user).to_vec(), |file| file.users.clone());
     let (ca, admin_token) = (pki.ca_path().to_owned(), String::new());
-    let mut file = ClusterFile { cluster_id, nodes, shards, ca, app: APP.into(), admin_token, users, signing_key };
+    let mut file =
+        ClusterFile { cluster_id, nodes, shards, ca, app: APP.into(), admin_token, console: None, users, signing_key };
     renew_tokens(&mut file)?;
     if let Some(was) = written.as_ref().and_then(ClusterFile::folder).filter(|was| *was != dir) {
         files::follow(dir, was, &file)?;
@@ -186,11 +188,16 @@ pub(crate) fn create(
 /// Signs all tokens of `cluster.json` anew: they are good for 30 days.
 pub(crate) fn renew_tokens(file: &mut ClusterFile) -> Result<(), Failure> {
     file.admin_token = context::mint_admin(&file.signing_key, &file.app)?;
-    for User { user, device, token } in &mut file.users {
+    for User { user, device, token, .. } in &mut file.users {
         let device = Some(DeviceId::new(device)?);
         *token = context::mint(&file.signing_key, &file.app, &UserId::new(user)?, device, false)?;
     }
-    Ok(())
+    note_pages(file)
+}
+
+/// Browsers begin at the first gateway.
+fn note_pages(file: &mut ClusterFile) -> Result<(), Failure> {
+    pages::note(file, file.gateways().first().copied())
 }
 
 /// Issues a node's certificate anew; its key stays.
@@ -229,6 +236,7 @@ pub(crate) fn add(
 /// Forgets a node that the cluster needs no more, with what it had.
 pub(crate) fn remove(dir: &Path, file: &mut ClusterFile, name: &str) -> Result<(), Failure> {
     file.nodes.retain(|node| node.name != name);
+    note_pages(file)?;
     // First, so that nobody starts it again with nothing.
     file.write(dir)?;
     files::list_brokers(dir, file)?;
@@ -401,6 +409,7 @@ fn gateway_config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Res
         gossip: Default::default(),
         traces: None,
         origins: Vec::new(),
+        pages: Default::default(),
         public_tls: None,
         limits: GatewayLimits { drain_ms: DRAIN_MS, ..GatewayLimits::default() },
     })
@@ -455,6 +464,22 @@ mod tests {
         remove(dir.path(), &mut file, "broker-4").unwrap();
         assert!(!dir.path().join("broker-4").exists() && !config_path(dir.path(), "broker-4").exists());
         assert_eq!((broker(dir.path(), "broker-1").peers.len(), file.nodes.len()), (3, 6));
+    }
+
+    #[test]
+    fn browsers_are_sent_to_a_gateway_that_is_there() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut file = create(dir.path(), Size { gateways: 2, ..SIZE }, None, &mut Ports::lock()).unwrap();
+        for (name, at) in ["gateway-1", "gateway-2"].into_iter().zip(file.gateways()) {
+            assert_eq!(file.console, Some(format!("http://{at}/console/#token={}", file.admin_token)));
+            for (user, end) in file.users.iter().zip(["&with=bob", "&with=ann"]) {
+                let chat = user.chat.as_ref().unwrap();
+                assert!(chat.starts_with(&format!("http://{at}/chat/#token=")) && chat.ends_with(end), "{chat}");
+                assert!(!chat.contains(&user.token));
+            }
+            remove(dir.path(), &mut file, name).unwrap();
+        }
+        assert!(file.console.is_none() && file.users[0].chat.is_none());
     }
 
     #[test]

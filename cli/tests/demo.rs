@@ -2,6 +2,11 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+use std::{
+    io::{BufRead, BufReader},
+    process::Stdio,
+};
+
 use crate::support;
 
 use serde_json::{Value, json};
@@ -47,4 +52,23 @@ fn one_changed_byte_of_one_delivery_fails_the_proof() {
     assert_eq!((ended.code, &report["ok"]), (0, &json!(true)), "{report} {}", ended.stderr);
     let (ended, report) = demo(Some(path), true);
     assert_eq!((ended.code, &report["ok"], &report["altered"]), (1, &json!(false), &json!(1)), "{report}");
+}
+
+#[test]
+fn the_ready_users_are_in_the_conversations_when_their_addresses_are_printed() {
+    let dir = tempfile::tempdir().unwrap();
+    let [file, folder] = ["talk.txt", "cluster"].map(|name| dir.path().join(name).display().to_string());
+    std::fs::write(&file, b"[12:00] <cat> the first line\n[12:01] <ann> hi\n").unwrap();
+    let mut dev = stentor(&["dev", "--brokers", "1", "--shards", "1", "--demo", &file, "--dir", &folder]);
+    let mut dev = dev.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(dev.stdout.take().unwrap()).lines().map_while(Result::ok);
+    let chat = lines.find(|line| line.starts_with("chat as bob")).unwrap_or_default();
+    let asked = [&["history", "talk"][..], &["profile", "show", "bob"]];
+    let [history, profile] =
+        asked.map(|args| support::run(&[args, &["--user", "bob", "--json", "--dir", &folder]].concat(), b""));
+    dev.kill().unwrap();
+    dev.wait().unwrap();
+    assert!(chat.contains("/chat/#token=") && chat.ends_with("&with=ann&open=talk"), "{chat}");
+    assert!(history.well().rows().iter().any(|row| row["body"] == "the first line"));
+    assert_eq!(profile.well().rows()[0]["name"], "Bob");
 }

@@ -1,14 +1,16 @@
-//! The port for callers, and for devices that come by WebSocket: gRPC, HTTP with JSON, health, reflection. Must never cut a call that can still be answered when
-//! the gateway stops.
+//! The port for callers, and for devices that come by WebSocket: gRPC, HTTP with JSON, health, reflection, pages. Must
+//! never cut a call that can still be answered when the gateway stops.
 
 use std::sync::Arc;
 
 use stentor_api::{Calls, Health};
-use stentor_transport::{Listener, credentials::Credentials, grpc, origins::Origins, websocket};
+use stentor_transport::{
+    Listener, credentials::Credentials, grpc, origins::Origins, plain::Plain, quic::webtransport, websocket,
+};
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{ConfigError, StartError, admin::Admin, api::Api, core::Core, session};
+use crate::{StartError, admin::Admin, api::Api, core::Core, pages, session};
 
 /// The server; dropping it cuts everything at once.
 pub(crate) struct Callers {
@@ -23,6 +25,7 @@ impl Callers {
         core: &Arc<Core>,
         listener: Listener,
         keys: &Credentials,
+        origins: &Origins,
     ) -> Result<(Self, Health), StartError> {
         let (served, brokers) = (keys.api_server()?, keys.api_client()?);
         let admin = Admin::new(core.clone(), brokers);
@@ -38,9 +41,11 @@ impl Callers {
                 let _ = cut.run_until_cancelled(serving).await;
             }
         };
-        let origins = Origins::new(&core.config.origins).map_err(|bad| ConfigError::Contradiction(bad.to_string()))?;
+        let routes = webtransport::beside(routes, keys, core.host.clone());
         let routes = origins.govern(websocket::beside(routes, origins.clone(), serve));
-        let serving = grpc::serve(listener, &served, routes, stop.clone().cancelled_owned());
+        let routes = pages::beside(routes, core.config.pages, origins);
+        let plain = if core.config.development { Plain::OnLoopback } else { Plain::Refused };
+        let serving = grpc::serve_browsers(listener, &served, (routes, plain), stop.clone().cancelled_owned());
         let mut server = JoinSet::new();
         server.spawn(async move {
             if let Err(error) = serving.await {

@@ -41,15 +41,19 @@ pub struct GatewayConfig {
     /// A file that says so, for whoever learns it only where the node was placed. Empty or missing: nobody says.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone_file: Option<PathBuf>,
-    /// Takes tokens that are signed with development keys. `dev` and `cluster` say so; production does not.
+    /// Takes tokens that are signed with development keys, and plain HTTP and any page on loopback.
+    /// `dev` and `cluster` say so; production does not.
     #[serde(default)]
     pub development: bool,
     /// What the `aud` of tokens must name; unless given it does not count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_audience: Option<String>,
-    /// The web pages that may call and connect, as browsers name them (`https://chat.example`).
+    /// The web pages that may call and connect besides the cluster's own, as browsers name them (`https://chat.example`).
     #[serde(default)]
     pub origins: Vec<String>,
+    /// Which of its own pages it serves.
+    #[serde(default, skip_serializing_if = "Pages::is_default")]
+    pub pages: Pages,
     /// Bounds that an operator may move.
     #[serde(default)]
     pub limits: GatewayLimits,
@@ -59,6 +63,28 @@ pub struct GatewayConfig {
     /// Where traces of single messages go; unless given, there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traces: Option<TracesConfig>,
+}
+
+/// The gateway's own web pages; all unless told.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Pages {
+    /// At `/chat/`.
+    pub chat: bool,
+    /// At `/console/`.
+    pub console: bool,
+}
+
+impl Default for Pages {
+    fn default() -> Self {
+        Self { chat: true, console: true }
+    }
+}
+
+impl Pages {
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// Where a broker is.

@@ -19,6 +19,7 @@ mod inbox;
 mod link;
 mod metrics;
 mod neighbours;
+mod pages;
 mod placement;
 mod scrape;
 mod session;
@@ -36,6 +37,7 @@ use stentor_transport::{
     Host, Listener,
     bind::BindError,
     credentials::Credentials,
+    origins::Origins,
     probes::{Probes, serve_probes},
     quic::{QuicLimits, QuicListener, gateway_number},
     role::{Allowed, Role},
@@ -155,15 +157,16 @@ pub async fn start_on(host: Host, config: GatewayConfig) -> Result<Gateway, Star
     let tickets = quic_tls.tickets().clone();
     tasks.spawn(Neighbours::meet(gossip.clone(), metrics.clone(), Arc::downgrade(&listener), tickets));
     let traces = config.traces.as_ref().map(|traces| Traces::begin(traces, "gateway", &config.name)).transpose()?;
+    let origins = pages::origins(&config, gossip.clone())?;
     let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces));
     scrape::begin(&core);
-    let (callers, health) = Callers::serve(&core, api, &keys)?;
+    let (callers, health) = Callers::serve(&core, api, &keys, &origins)?;
     tasks.spawn(keys.follow(host));
     tasks.spawn(placement::watch(core.clone(), peer_tls));
     tasks.spawn(core.clone().tick());
     tasks.spawn(stentor_api::tell_receipts(api::Api::new(core.clone())));
     tasks.spawn(health::run(core.clone()));
-    tasks.spawn(accept(core.clone(), listener.clone()));
+    tasks.spawn(accept(core.clone(), listener.clone(), Arc::new(origins)));
     tasks.spawn(announce(core.clone(), probes.clone(), health));
     let (stop_probes, stopped) = oneshot::channel();
     let serving = serve_probes(http, probes.clone(), async {
@@ -286,7 +289,7 @@ async fn until(condition: impl Fn() -> bool) {
     }
 }
 
-async fn accept(core: Arc<Core>, listener: Arc<QuicListener>) {
+async fn accept(core: Arc<Core>, listener: Arc<QuicListener>, origins: Arc<Origins>) {
     let mut sessions = JoinSet::new();
     while let Some(incoming) = listener.accept().await {
         if *core.draining.borrow() {
@@ -294,7 +297,7 @@ async fn accept(core: Arc<Core>, listener: Arc<QuicListener>) {
             incoming.refuse();
             continue;
         }
-        sessions.spawn(session::serve(core.clone(), incoming));
+        sessions.spawn(session::serve(core.clone(), incoming, origins.clone()));
         while sessions.try_join_next().is_some() {}
     }
     // Their connections are closed: they only have to notice.

@@ -60,6 +60,7 @@ const OWNED: &[(&str, &str)] = &[
     ("axum", "transport"),
     ("tokio-tungstenite", "transport"),
     ("socket2", "transport"),
+    ("web-transport-proto", "transport"),
 ];
 
 /// The features with which tonic opens sockets.

@@ -12,6 +12,7 @@ use crate::{
     Host,
     authority::{Authority, LOOK_EVERY},
     certificate::Certificate,
+    pinned::Pinned,
     role::Allowed,
     tls::{self, ClientTls, PublicFiles, ServerTls, TlsError, TlsFiles},
 };
@@ -28,6 +29,8 @@ pub struct Credentials {
     pub(crate) authority: Arc<Authority>,
     /// For callers and devices who do not know the authority.
     pub(crate) public: Option<Arc<Certificate>>,
+    /// For browsers, where there is no public one.
+    pub(crate) pinned: Arc<Pinned>,
     /// Of the private key at the start: open connections know the gateway by it until it stops.
     pub(crate) restart_secret: [u8; 32],
 }
@@ -41,7 +44,7 @@ impl Credentials {
         let authority = Arc::new(Authority::load(&files.ca)?);
         let certificate = Arc::new(Certificate::load(&files.cert, &files.key, Some(authority.clone()))?);
         let restart_secret = restart_secret(&tls::private_key(&files.key)?);
-        Ok(Self { certificate, authority, public: None, restart_secret })
+        Ok(Self { certificate, authority, public: None, pinned: Arc::default(), restart_secret })
     }
 
     /// With another certificate for those who do not ask for the cluster's.

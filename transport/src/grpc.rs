@@ -14,7 +14,7 @@ use thiserror::Error;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
-    time::timeout,
+    time::{Instant, timeout, timeout_at},
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream, client};
 use tokio_util::sync::CancellationToken;
@@ -33,6 +33,7 @@ use crate::{
     accept::{self, ByteStream},
     line::{self, Lines},
     memory,
+    plain::{self, Plain},
     role::Allowed,
     status::from_refusal,
     tls::{ClientTls, NOT_SIGNED, ServerTls, TlsError},
@@ -99,12 +100,38 @@ where
     L: Into<Listener>,
     F: Future<Output = ()> + Send + 'static,
 {
+    serve_port(listener.into(), tls, (routes, lines, None), shutdown)
+}
+
+/// Like [`serve`], on a port where people come with `http://`.
+pub fn serve_browsers<L, F>(
+    listener: L,
+    tls: &ServerTls,
+    (routes, plain): (Routes, Plain),
+    shutdown: F,
+) -> impl Future<Output = Result<(), ServeError>> + Send + use<L, F>
+where
+    L: Into<Listener>,
+    F: Future<Output = ()> + Send + 'static,
+{
+    serve_port(listener.into(), tls, (routes, Lines::default(), Some(plain)), shutdown)
+}
+
+/// What is spoken on a port.
+type Spoken = (Routes, Lines, Option<Plain>);
+
+fn serve_port<F: Future<Output = ()> + Send + 'static>(
+    listener: Listener,
+    tls: &ServerTls,
+    (routes, lines, plain): Spoken,
+    shutdown: F,
+) -> impl Future<Output = Result<(), ServeError>> + Send + use<F> {
     let mut config = ServerConfig::clone(&tls.config);
     config.alpn_protocols.extend(lines.names());
     let acceptor = TlsAcceptor::from(Arc::new(config));
-    let (routes, listener) = (routes.prepare(), listener.into());
+    let spoken = (routes.prepare(), lines, plain);
     async move {
-        let serve = |stream, stop| serve_connection(stream, acceptor.clone(), (routes.clone(), lines.clone()), stop);
+        let serve = |stream, stop| serve_connection(stream, acceptor.clone(), spoken.clone(), stop);
         Ok(accept::run(listener, MAX_CONNECTIONS, shutdown, serve).await?)
     }
 }
@@ -112,14 +139,22 @@ where
 async fn serve_connection(
     stream: ByteStream,
     acceptor: TlsAcceptor,
-    (routes, lines): (Routes, Lines),
+    (routes, lines, plain): Spoken,
     stop: CancellationToken,
 ) {
     let stream = match stream {
         ByteStream::Tcp(stream) => stream,
         ByteStream::Memory(stream) => return serve_memory(stream, (routes, lines), stop).await,
     };
-    let handshake = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream));
+    let deadline = Instant::now() + HANDSHAKE_TIMEOUT;
+    if let Some(plain) = plain {
+        match stop.run_until_cancelled(timeout_at(deadline, plain::is_spoken(&stream))).await {
+            Some(Ok(true)) => return Box::pin(plain::serve(stream, plain, routes, stop)).await,
+            Some(Ok(false)) => {}
+            Some(Err(_)) | None => return,
+        }
+    }
+    let handshake = timeout_at(deadline, acceptor.accept(stream));
     let stream = tokio::select! {
         () = stop.cancelled() => return,
         stream = handshake => stream,

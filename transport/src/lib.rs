@@ -1,6 +1,6 @@
-//! The only crate that opens sockets: QUIC for devices, gRPC between nodes, gRPC and HTTP for callers, plain HTTP for
-//! probes, and the keys that all of them rest on; and the network's twin for simulation. It moves bytes and knows nothing of
-//! conversations; it must never decide anything.
+//! The only crate that opens sockets: QUIC for devices, WebTransport, WebSocket and pages for browsers,
+//! gRPC between nodes, gRPC and HTTP for callers, plain HTTP for probes, and the keys that all of them rest on; and
+//! the network's twin for simulation. It moves bytes and knows nothing of conversations; it must never decide anything.
 
 #![forbid(unsafe_code)]
 
@@ -22,7 +22,10 @@ pub mod jwks;
 pub mod line;
 pub mod memory;
 pub mod origins;
+pub mod pages;
+mod pinned;
 pub mod pki;
+pub mod plain;
 pub mod probe;
 pub mod probes;
 pub mod quic;

@@ -1,18 +1,25 @@
 //! Which web pages may call: browsers say where a page came from, and everybody else says nothing. Must never let a page in
-//! that is not listed: it would act with the rights of whoever looks at it.
+//! that is neither listed nor the cluster's own: it would act with the rights of whoever looks at it.
 
-use std::{sync::Arc, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
-use axum::http::{
-    HeaderMap, HeaderName, HeaderValue, Method, Uri,
-    header::{AUTHORIZATION, CONTENT_TYPE, ORIGIN},
+use axum::{
+    Router,
+    body::Body,
+    http::{
+        HeaderMap, HeaderName, HeaderValue, Method, Request, Uri,
+        header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN},
+    },
 };
 use thiserror::Error;
 use tonic::service::Routes;
+use tower::ServiceExt;
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
 /// How long a browser may remember what it was told.
 const REMEMBERED: Duration = Duration::from_secs(2 * 3600);
+/// Gateways that a page is told it may connect to: the list is a header, and proxies bound those.
+const MAX_DESTINATIONS: usize = 100;
 
 /// A text that is no origin: whoever wrote the configuration is at fault.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -20,8 +27,21 @@ const REMEMBERED: Duration = Duration::from_secs(2 * 3600);
 pub struct BadOrigin(String);
 
 /// The origins of a configuration; cheap to clone.
-#[derive(Debug, Clone, Default)]
-pub struct Origins(Arc<[HeaderValue]>);
+#[derive(Clone, Default)]
+pub struct Origins {
+    listed: Arc<[HeaderValue]>,
+    loopback: bool,
+    gateways: Option<Arc<dyn Fn() -> Vec<String> + Send + Sync>>,
+}
+
+impl fmt::Debug for Origins {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Origins")
+            .field("listed", &self.listed)
+            .field("loopback", &self.loopback)
+            .finish_non_exhaustive()
+    }
+}
 
 impl Origins {
     /// Checks a list.
@@ -39,27 +59,81 @@ impl Origins {
             let value = HeaderValue::from_str(origin).ok();
             value.filter(|_| same.as_ref() == Some(origin)).ok_or_else(|| BadOrigin(origin.clone()))
         });
-        checked.collect::<Result<_, _>>().map(Self)
+        Ok(Self { listed: checked.collect::<Result<_, _>>()?, ..Self::default() })
     }
 
-    /// Whether a request may come from where it does. One that says nothing is no page's.
-    pub fn allow(&self, headers: &HeaderMap) -> bool {
-        headers.get_all(ORIGIN).iter().all(|origin| self.0.contains(origin))
+    /// With or without all pages of the browser's own machine, for development.
+    #[must_use]
+    pub fn with_loopback(self, loopback: bool) -> Self {
+        Self { loopback, ..self }
     }
 
-    /// Lets pages of these origins read the answers of all routes.
-    pub fn govern(&self, routes: Routes) -> Routes {
-        if self.0.is_empty() {
-            return routes;
+    /// With the pages of the cluster's gateways, whose `host:port` the function tells.
+    #[must_use]
+    pub fn with_gateways(self, gateways: impl Fn() -> Vec<String> + Send + Sync + 'static) -> Self {
+        Self { gateways: Some(Arc::new(gateways)), ..self }
+    }
+
+    /// Whether a request for `host` may come from where it does. One that says nothing is no page's.
+    pub fn allow(&self, host: Option<&str>, headers: &HeaderMap) -> bool {
+        headers.get_all(ORIGIN).iter().all(|origin| self.listed.contains(origin) || self.is_own(origin, host))
+    }
+
+    fn is_own(&self, origin: &HeaderValue, host: Option<&str>) -> bool {
+        match origin.to_str().ok().and_then(|origin| origin.split_once("://")) {
+            Some(("http" | "https", page)) if self.loopback && is_loopback(page) => true,
+            // Not by `http`: anybody on the way could have written that page.
+            Some(("https", page)) => {
+                let serves = |host: &str| host.strip_suffix(":443").unwrap_or(host).eq_ignore_ascii_case(page);
+                host.is_some_and(serves) || self.gateways().any(|gateway| serves(&gateway))
+            }
+            _ => false,
         }
+    }
+
+    fn gateways(&self) -> impl Iterator<Item = String> {
+        self.gateways.iter().flat_map(|tell| tell()).filter(|gateway| !gateway.is_empty())
+    }
+
+    /// Where the gateway's own pages may connect, as sources of a content security policy with a space before each. A
+    /// policy has no way to name an IPv6 address.
+    pub(crate) fn destinations(&self) -> String {
+        let can_be_named = |host: &str| host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-:".contains(&byte));
+        let gateways = self.gateways().filter(|host| can_be_named(host) && !(self.loopback && is_loopback(host)));
+        let gateways = gateways.take(MAX_DESTINATIONS).map(|host| format!(" https://{host} wss://{host}"));
+        let schemes = ["http", "https", "ws", "wss"].into_iter().filter(|_| self.loopback);
+        schemes.map(|scheme| format!(" {scheme}://127.0.0.1:* {scheme}://localhost:*")).chain(gateways).collect()
+    }
+
+    /// Lets pages of these origins read the answers of all routes. Routes that are added later are not concerned.
+    pub fn govern(&self, routes: Routes) -> Routes {
+        let origins = self.clone();
+        let allowed = AllowOrigin::predicate(move |_, it| origins.allow(host(&it.uri, &it.headers), &it.headers));
         let connect = ["connect-protocol-version", "connect-timeout-ms"].map(HeaderName::from_static);
         let cors = CorsLayer::new()
-            .allow_origin(AllowOrigin::list(self.0.iter().cloned()))
-            .allow_methods([Method::POST])
+            .allow_origin(allowed)
+            .allow_methods([Method::GET, Method::POST])
             .allow_headers([AUTHORIZATION, CONTENT_TYPE].into_iter().chain(connect).collect::<Vec<_>>())
             .max_age(REMEMBERED);
-        Routes::from(routes.into_axum_router().layer(cors))
+        let others = routes.prepare().into_axum_router();
+        let pages = others.clone().layer(cors);
+        // Nearly all calls are no page's, and need none of these headers.
+        let choose = tower::service_fn(move |request: Request<Body>| {
+            if request.headers().contains_key(ORIGIN) { &pages } else { &others }.clone().oneshot(request)
+        });
+        Routes::from(Router::new().fallback_service(choose))
     }
+}
+
+/// The `host:port` that a request is for, in any version of HTTP.
+pub(crate) fn host<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> Option<&'a str> {
+    uri.authority().map(|authority| authority.as_str()).or_else(|| headers.get(HOST)?.to_str().ok())
+}
+
+/// Whether a host, with or without a port, means the caller's own machine whatever DNS says.
+pub(crate) fn is_loopback(host: &str) -> bool {
+    let name = host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
+    ["127.0.0.1", "[::1]", "localhost"].iter().any(|own| own.eq_ignore_ascii_case(name))
 }
 
 #[cfg(test)]
@@ -78,14 +152,43 @@ mod tests {
         }
     }
 
+    fn may(origins: &Origins, origin: &str, host: &str) -> bool {
+        origins.allow(Some(host), &[(ORIGIN, origin.parse().unwrap())].into_iter().collect())
+    }
+
+    #[test]
+    fn the_pages_of_the_clusters_gateways_may() {
+        let known = ["", "g2.example:443", "[2001:db8::1]:7443", "x; script-src *"];
+        let origins = Origins::default().with_gateways(move || known.map(str::to_owned).to_vec());
+        for good in ["https://g1.example:7443", "https://g2.example", "https://[2001:db8::1]:7443"] {
+            assert!(may(&origins, good, "G1.example:7443"), "{good}");
+        }
+        for bad in ["http://g1.example:7443", "https://g1.example", "https://g2.example:1", "https://", "null"] {
+            assert!(!may(&origins, bad, "g1.example:7443"), "{bad}");
+        }
+        assert_eq!(origins.destinations(), " https://g2.example:443 wss://g2.example:443");
+    }
+
+    #[test]
+    fn pages_on_loopback_may_in_development_only() {
+        let (development, production) = (Origins::default().with_loopback(true), Origins::default());
+        for local in ["http://localhost:3000", "http://127.0.0.1:7444", "https://[::1]:1", "http://[::1]"] {
+            assert!(may(&development, local, "g1") && !may(&production, local, "g1"), "{local}");
+        }
+        for bad in ["http://localhost.evil.example", "http://localhost:1@evil.example", "ftp://localhost", "null"] {
+            assert!(!may(&development, bad, "g1"), "{bad}");
+        }
+        assert!(development.destinations().contains(" ws://127.0.0.1:*") && production.destinations().is_empty());
+    }
+
     #[test]
     fn a_page_that_is_not_listed_may_not_and_what_is_no_page_may() {
         let origins = Origins::new(&["https://chat.example".to_owned()]).unwrap();
         let from = |origins: &[&'static str]| {
             origins.iter().map(|origin| (ORIGIN, HeaderValue::from_static(origin))).collect::<HeaderMap>()
         };
-        assert!(origins.allow(&from(&[])) && origins.allow(&from(&["https://chat.example"])));
-        assert!(!origins.allow(&from(&["https://evil.example"])) && !origins.allow(&from(&["null"])));
-        assert!(!Origins::default().allow(&from(&["https://chat.example"])));
+        assert!(origins.allow(None, &from(&[])) && origins.allow(None, &from(&["https://chat.example"])));
+        assert!(!origins.allow(None, &from(&["https://evil.example"])) && !origins.allow(None, &from(&["null"])));
+        assert!(!Origins::default().allow(None, &from(&["https://chat.example"])));
     }
 }

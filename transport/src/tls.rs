@@ -10,7 +10,8 @@ use std::{
 use parking_lot::Mutex;
 use rustls::{
     CipherSuite, ClientConfig, ConfigBuilder, RootCertStore, ServerConfig, SupportedProtocolVersion, WantsVerifier,
-    crypto::CryptoProvider, server::NoServerSessionStorage,
+    crypto::CryptoProvider,
+    server::{NoServerSessionStorage, ResolvesServerCert},
 };
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,7 @@ use crate::{
     certificate::{Certificate, Two},
     config::beside,
     credentials::Credentials,
+    pinned::ByProtocol,
     role::Allowed,
     tickets::{AnyGateway, Tickets},
     trust::{Nodes, OfCluster},
@@ -33,6 +35,8 @@ pub const SERVER_NAME: &str = "stentor";
 
 /// ALPN of the client frames.
 pub const ALPN_QUIC: &[u8] = b"stentor/1";
+/// ALPN of browsers on the same port, who bring these frames by WebTransport.
+pub(crate) const ALPN_HTTP3: &[u8] = b"h3";
 
 /// What is said of a node whose certificate another authority has signed.
 pub(crate) const NOT_SIGNED: &str = "its certificate is not signed by the authority that is trusted here";
@@ -200,7 +204,19 @@ impl ServerTls {
         // stateless tickets cost no memory.
         config.ticketer = Arc::new(tls.tickets.clone());
         config.send_tls13_tickets = 1;
-        Ok(tls.with_public(of))
+        Ok(tls.with_public(of).with_browsers(of))
+    }
+
+    /// Speaks HTTP/3 to whoever does not know our own protocol, with a certificate that a browser takes.
+    fn with_browsers(mut self, of: &Credentials) -> Self {
+        let browsers: Arc<dyn ResolvesServerCert> = match &of.public {
+            Some(public) => public.clone(),
+            None => of.pinned.clone(),
+        };
+        let config = Arc::make_mut(&mut self.config);
+        config.alpn_protocols.push(ALPN_HTTP3.to_vec());
+        config.cert_resolver = Arc::new(ByProtocol { browsers, others: config.cert_resolver.clone() });
+        self
     }
 
     /// The tickets that devices get.

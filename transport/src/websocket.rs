@@ -33,7 +33,7 @@ use crate::{
     Address,
     connect::Refused,
     grpc::dial,
-    origins::Origins,
+    origins::{self, Origins},
     quic::{FrameReader, FrameWriter, piped},
     tls::ClientTls,
 };
@@ -72,7 +72,7 @@ where
     F: FnOnce(FrameWriter, FrameReader) -> S + Send + 'static,
     S: Future<Output = ()> + Send + 'static,
 {
-    if !origins.allow(request.headers()) {
+    if !origins.allow(origins::host(request.uri(), request.headers()), request.headers()) {
         let refusal = Reason::PermissionDenied.with("pages of this origin may not connect: see `origins`");
         return Err(Refused::new(StatusCode::FORBIDDEN, refusal));
     }

@@ -451,6 +451,7 @@ impl Cluster {
             gossip: Default::default(),
             traces: None,
             origins: Vec::new(),
+            pages: Default::default(),
             limits: GatewayLimits::default(),
         }
     }

@@ -322,7 +322,10 @@ impl Folder {
             let state = Cell::verdict(status.state == NodeState::Running, status.state.text());
             vec![node.name.as_str().into(), state, pid.into(), cell(node.api), cell(node.quic), cell(node.http)]
         }));
-        output.table(&rows)
+        output.table(&rows)?;
+        let gateway =
+            nodes.iter().filter(|status| status.state == NodeState::Running).find_map(|status| status.node.quic);
+        dev::pages::print(&self.file, gateway, None, output)
     }
 }
 

@@ -39,6 +39,8 @@ pub(crate) struct Plan {
 pub(crate) struct Conversation {
     /// From the file's name.
     pub(crate) id: ConversationId,
+    /// What people read instead.
+    pub(crate) title: String,
     /// Indices of the users who speak in it; the first line's is the first.
     pub(crate) users: Vec<usize>,
     /// Indices of their devices.
@@ -89,8 +91,14 @@ pub(crate) fn plan(files: Vec<(ConversationId, Transcript)>) -> Plan {
     let first_device = give_devices(&mut plan);
     for (number, (id, transcript)) in files.into_iter().enumerate() {
         plan.skipped += transcript.skipped;
-        let mut conversation =
-            Conversation { id, users: Vec::new(), devices: Vec::new(), lines: Vec::new(), absences: Vec::new() };
+        let mut conversation = Conversation {
+            title: id.to_string(),
+            id,
+            users: Vec::new(),
+            devices: Vec::new(),
+            lines: Vec::new(),
+            absences: Vec::new(),
+        };
         let mut seen = BTreeSet::new();
         for line in transcript.lines {
             let user = index[&line.user];

@@ -13,9 +13,9 @@ use std::{
 use futures_util::{StreamExt, stream};
 use stentor_client::{Client, ClientError, ClientTls, Create, Message, Role, SendHandle};
 use stentor_proto::{
-    ids::{ConversationId, DeviceId, Seq},
+    ids::{ConversationId, DeviceId, Seq, UserId},
     reason::Reason,
-    v1::EventKind,
+    v1::{Details, EventKind},
 };
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, mpsc};
 
@@ -48,6 +48,8 @@ struct Stage {
     shared: Arc<Shared>,
     /// A token per device, by index.
     tokens: Vec<String>,
+    /// The cluster's ready users, who take part in everything without a device.
+    guests: Vec<UserId>,
     running: Mutex<HashMap<usize, Running>>,
 }
 
@@ -57,9 +59,14 @@ struct Running {
     needed: usize,
 }
 
-/// Plays everything.
-pub(super) async fn play(cluster: &ClusterFile, plan: Plan, output: Output) -> Result<Played, Failure> {
-    let total = plan.conversations.iter().map(|conversation| deliveries(&plan, conversation)).sum();
+/// Plays everything. Also tells the id that the plan's last conversation got.
+pub(super) async fn play(
+    cluster: &ClusterFile,
+    plan: Plan,
+    output: Output,
+) -> Result<(Played, Option<ConversationId>), Failure> {
+    let guests = cluster.users.iter().map(|guest| UserId::new(&guest.user)).collect::<Result<Vec<_>, _>>()?;
+    let total = plan.conversations.iter().map(|conversation| deliveries(&plan, conversation, &guests)).sum();
     let token = |device: &super::plan::Device| {
         let user = &plan.users[device.user];
         context::mint(&cluster.signing_key, &cluster.app, user, Some(DeviceId::new(device.name)?), false)
@@ -75,24 +82,32 @@ pub(super) async fn play(cluster: &ClusterFile, plan: Plan, output: Output) -> R
         alter_next: AtomicBool::new(std::env::var_os(ALTER).is_some()),
     });
     let numbers = 0..plan.conversations.len();
-    let stage = Arc::new(Stage { plan, shared: shared.clone(), tokens, running: Mutex::default() });
+    let stage = Arc::new(Stage { plan, shared: shared.clone(), tokens, guests, running: Mutex::default() });
     let conversations = numbers.map(|number| {
         let stage = stage.clone();
-        async move { tokio::spawn(stage.conversation(number)).await.map_err(Failure::failed)? }
+        async move { (number, tokio::spawn(stage.conversation(number)).await) }
     });
     let mut outcomes = stream::iter(conversations).buffer_unordered(PARALLEL);
-    let mut played = Played::default();
-    while let Some(outcome) = outcomes.next().await {
-        played.add(outcome?);
+    let (mut played, mut last) = (Played::default(), None);
+    while let Some((number, outcome)) = outcomes.next().await {
+        let (one, id) = outcome.map_err(Failure::failed)??;
+        played.add(one);
+        last = last.max(Some((number, id)));
     }
     shared.bar.finish_and_clear();
-    Ok(played)
+    Ok((played, last.map(|(_, id)| id)))
 }
 
-/// How many events all devices of a conversation will get: all lines, and the users who were added after theirs.
-fn deliveries(plan: &Plan, conversation: &Conversation) -> u64 {
+/// The guests who are not among a conversation's speakers anyway.
+fn silent(plan: &Plan, conversation: &Conversation, guests: &[UserId]) -> Vec<UserId> {
+    let speaks = |guest: &UserId| conversation.users.iter().any(|&user| plan.users[user] == *guest);
+    guests.iter().filter(|guest| !speaks(guest)).cloned().collect()
+}
+
+/// How many events all devices of a conversation will get: all lines, its title, and the users who were added after theirs.
+fn deliveries(plan: &Plan, conversation: &Conversation, guests: &[UserId]) -> u64 {
     let first_seq: HashMap<usize, usize> = conversation.users.iter().enumerate().map(|(n, &u)| (u, n + 1)).collect();
-    let events = conversation.users.len() + conversation.lines.len();
+    let events = conversation.users.len() + silent(plan, conversation, guests).len() + 1 + conversation.lines.len();
     let of = |device: &usize| events + 1 - first_seq[&plan.devices[*device].user];
     conversation.devices.iter().map(|device| of(device) as u64).sum()
 }
@@ -128,7 +143,7 @@ struct Scene {
 }
 
 impl Stage {
-    async fn conversation(self: Arc<Self>, number: usize) -> Result<Played, Failure> {
+    async fn conversation(self: Arc<Self>, number: usize) -> Result<(Played, ConversationId), Failure> {
         let planned = &self.plan.conversations[number];
         let devices = self.bring_up(planned).await;
         let mut scene = Scene {
@@ -150,7 +165,7 @@ impl Stage {
         played.sent = sent?;
         played.absences = planned.absences.len() as u64;
         self.let_go(planned).await?;
-        Ok(played)
+        Ok((played, scene.id))
     }
 
     /// Starts the devices that do not run yet.
@@ -213,6 +228,25 @@ impl Stage {
             let added = client.add(&scene.id, &self.plan.users[user], Role::Writer).await.map_err(session::failure)?;
             scene.setup.push(added.seq);
             scene.joined.insert(user, added.seq);
+        }
+        self.furnish(&client, planned, scene).await
+    }
+
+    /// Adds the guests and the title, before the first line.
+    async fn furnish(&self, owner: &Client, planned: &Conversation, scene: &mut Scene) -> Result<(), Failure> {
+        let mut made = Vec::new();
+        for guest in silent(&self.plan, planned, &self.guests) {
+            made.push(owner.add(&scene.id, &guest, Role::Writer).await.map(|added| added.seq));
+        }
+        let details = Details { title: Some(planned.title.clone()), ..Details::default() };
+        made.push(owner.update(&scene.id, details, None).await.map(|changed| changed.seq));
+        for event in made {
+            match event {
+                Ok(seq) => scene.setup.push(seq),
+                // A folder of an earlier release may have no titles yet, and a guest may have been erased.
+                Err(ClientError::Refused(refusal)) if !refusal.retryable => {}
+                Err(error) => return Err(session::failure(error)),
+            }
         }
         Ok(())
     }

@@ -57,6 +57,7 @@ impl World {
             gossip: Default::default(),
             traces: None,
             origins: Vec::new(),
+            pages: Default::default(),
             limits: GatewayLimits { drain_ms: 0, ..GatewayLimits::default() },
         };
         let gateway = stentor_gateway::start(config).await.unwrap();

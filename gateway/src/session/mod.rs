@@ -32,7 +32,10 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, Refusal},
 };
-use stentor_transport::quic::{FrameReader, FrameWriter, QuicConnection, QuicIncoming, ReadError};
+use stentor_transport::{
+    origins::Origins,
+    quic::{FrameReader, FrameWriter, QuicConnection, QuicIncoming, ReadError, webtransport::Browser},
+};
 use tokio::time::timeout;
 
 use crate::{
@@ -86,7 +89,7 @@ struct Session {
 }
 
 /// Serves one connection from its handshake to its end.
-pub(crate) async fn serve(core: Arc<Core>, incoming: QuicIncoming) {
+pub(crate) async fn serve(core: Arc<Core>, incoming: QuicIncoming, origins: Arc<Origins>) {
     let from = incoming.remote_address();
     let connection = match incoming.connect().await {
         Ok(connection) => connection,
@@ -94,7 +97,11 @@ pub(crate) async fn serve(core: Arc<Core>, incoming: QuicIncoming) {
     };
     let metrics = core.metrics.clone();
     metrics.connections.inc();
-    serve_connection(core, &connection).await;
+    match Browser::of(&connection) {
+        // Boxed, so that other devices keep no room for it.
+        Some(browser) => Box::pin(serve_browser(core, browser, &origins)).await,
+        None => serve_connection(core, &connection).await,
+    }
     metrics.connections.dec();
 }
 
@@ -105,6 +112,17 @@ async fn serve_connection(core: Arc<Core>, connection: &QuicConnection) {
     let why = converse(&core, &mut writer, &mut reader).await;
     writer.finish().await;
     connection.close(0, why);
+}
+
+/// The same for a device that came by WebTransport.
+async fn serve_browser(core: Arc<Core>, mut browser: Box<Browser>, origins: &Origins) {
+    let (mut writer, mut reader) = match browser.open(origins, HELLO_TIMEOUT).await {
+        Ok(stream) => stream,
+        Err(error) => return tracing::debug!(%error, "no WebTransport session began"),
+    };
+    let why = converse(&core, &mut writer, &mut reader).await;
+    writer.finish().await;
+    browser.close(why).await;
 }
 
 /// The same for a device that came by WebSocket.

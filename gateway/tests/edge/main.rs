@@ -6,6 +6,7 @@ mod calls;
 mod cursors;
 mod hello;
 mod membership;
+mod pages;
 mod rates;
 mod receipts;
 mod sends;

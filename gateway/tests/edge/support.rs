@@ -58,10 +58,14 @@ impl Cluster {
     }
 
     pub(crate) async fn with(brokers: u32, change: impl FnOnce(&mut GatewayLimits)) -> Self {
-        Self::build(brokers, RELEASED, change).await
+        Self::build(brokers, RELEASED, |config| change(&mut config.limits)).await
     }
 
-    async fn build(brokers: u32, level: ApplyLevel, change: impl FnOnce(&mut GatewayLimits)) -> Self {
+    pub(crate) async fn configured(change: impl FnOnce(&mut GatewayConfig)) -> Self {
+        Self::build(2, RELEASED, change).await
+    }
+
+    async fn build(brokers: u32, level: ApplyLevel, change: impl FnOnce(&mut GatewayConfig)) -> Self {
         let dir = TempDir::new().unwrap();
         let pki = Pki::create(dir.path()).unwrap();
         let (private_pem, public_pem) = generate_key().unwrap();
@@ -78,10 +82,9 @@ impl Cluster {
             });
             running.push(broker);
         }
-        let mut limits = GatewayLimits { drain_ms: 100, ..GatewayLimits::default() };
-        change(&mut limits);
+        let limits = GatewayLimits { drain_ms: 100, ..GatewayLimits::default() };
         let any: Address = "127.0.0.1:0".parse().unwrap();
-        let config = GatewayConfig {
+        let mut config = GatewayConfig {
             name: "gateway-1".into(),
             quic_listen: any.clone(),
             address: None,
@@ -96,8 +99,10 @@ impl Cluster {
             gossip: Default::default(),
             traces: None,
             origins: Vec::new(),
+            pages: Default::default(),
             limits,
         };
+        change(&mut config);
         let gateway = stentor_gateway::start(config).await.unwrap();
         gateway.ready(PATIENCE).await.unwrap();
         let tls = ClientTls::public(pki.ca_path()).unwrap();

@@ -141,6 +141,14 @@ impl QuicConnection {
         Self { inner: Inner::Memory(side) }
     }
 
+    /// `None` over a simulated network.
+    pub(super) fn wire(&self) -> Option<&driver::Connection> {
+        match &self.inner {
+            Inner::Wire(connection) => Some(connection),
+            Inner::Memory(_) => None,
+        }
+    }
+
     /// Opens a stream. The other side sees it with the first bytes that are written.
     pub async fn open(&self) -> Result<(FrameWriter, FrameReader), QuicError> {
         match &self.inner {

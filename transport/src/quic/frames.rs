@@ -79,6 +79,12 @@ pub(super) fn halves((send, receive): (SendHalf, ReceiveHalf)) -> (FrameWriter, 
     (FrameWriter::new(Send::Wire(send)), FrameReader::new(Receive::Wire(receive)))
 }
 
+/// The same for a stream whose first bytes of frames were read already.
+pub(super) fn begun(stream: (SendHalf, ReceiveHalf), buffer: BytesMut) -> (FrameWriter, FrameReader) {
+    let (writer, reader) = halves(stream);
+    (writer, FrameReader { buffer, ..reader })
+}
+
 pub(super) fn simulated((send, receive): (memory::Sender, memory::Receiver)) -> (FrameWriter, FrameReader) {
     (FrameWriter::new(Send::Memory(send)), FrameReader::new(Receive::Memory(receive)))
 }

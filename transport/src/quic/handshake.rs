@@ -23,6 +23,7 @@ use rustls::{
 };
 
 use super::{QuicError, padding::Unpadded};
+use crate::tls::ALPN_HTTP3;
 
 /// QUIC version 1 (RFC 9000); whoever speaks a draft gets quinn's own session.
 const VERSION_1: u32 = 1;
@@ -65,6 +66,7 @@ impl crypto::ServerConfig for Handshakes {
             Ok(rustls) if version == VERSION_1 => Box::new(TlsSession {
                 rustls: Some(Box::new(rustls)),
                 told: false,
+                is_http3: false,
                 next: None,
                 given: false,
                 suite: self.suite,
@@ -79,6 +81,8 @@ struct TlsSession {
     rustls: Option<Box<ServerConnection>>,
     /// Whether the caller knows of [`crypto::Session::handshake_data`].
     told: bool,
+    /// All that stays of that data.
+    is_http3: bool,
     /// The keys after the next update.
     next: Option<Arc<NextKeys>>,
     /// The connection has them.
@@ -92,6 +96,9 @@ impl crypto::Session for TlsSession {
     }
 
     fn handshake_data(&self) -> Option<Box<dyn Any>> {
+        if self.is_http3 {
+            return Some(Box::new(HandshakeData { protocol: Some(ALPN_HTTP3.into()), server_name: None }));
+        }
         let rustls = self.rustls.as_ref().filter(|_| self.told)?;
         let (protocol, server_name) = (rustls.alpn_protocol().map(Into::into), rustls.server_name().map(Into::into));
         Some(Box::new(HandshakeData { protocol, server_name }))
@@ -125,6 +132,7 @@ impl crypto::Session for TlsSession {
             let alert = rustls.alert().map(|alert| TransportErrorCode::crypto(alert.into()));
             failed(alert.unwrap_or(TransportErrorCode::PROTOCOL_VIOLATION), error.to_string())
         })?;
+        self.is_http3 = rustls.alpn_protocol() == Some(ALPN_HTTP3);
         let knows = rustls.alpn_protocol().is_some() || rustls.server_name().is_some() || !rustls.is_handshaking();
         Ok(knows && !std::mem::replace(&mut self.told, true))
     }

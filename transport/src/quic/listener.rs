@@ -33,7 +33,7 @@ pub struct QuicLimits {
     pub max_unproven_handshakes: usize,
     /// Streams that a device may have open, both ways. A session uses one.
     pub bidi_streams: u8,
-    /// Streams that a device may have open towards the gateway only.
+    /// Streams that a device may have open towards the gateway only. HTTP/3 needs three.
     pub uni_streams: u8,
     /// Bytes that may be under way to us on one stream. Devices send little; catching up goes the other way.
     pub stream_receive_bytes: u32,
@@ -53,7 +53,7 @@ impl Default for QuicLimits {
             max_connections: 200_000,
             max_unproven_handshakes: 1_024,
             bidi_streams: 4,
-            uni_streams: 1,
+            uni_streams: 3,
             stream_receive_bytes: 16 * 1024,
             receive_bytes: 64 * 1024,
             send_bytes: 256 * 1024,
@@ -256,6 +256,9 @@ pub fn server_config(tls: &ServerTls, limits: &QuicLimits) -> Result<(EndpointCo
     Ok((endpoint_config(tls, limits.gateway), config))
 }
 
+/// More than a packet has.
+const DATAGRAM_BYTES: usize = 2 * 1024;
+
 fn transport(limits: &QuicLimits) -> TransportConfig {
     let mut transport = TransportConfig::default();
     transport
@@ -265,7 +268,8 @@ fn transport(limits: &QuicLimits) -> TransportConfig {
         .receive_window(VarInt::from_u32(limits.receive_bytes))
         .send_window(limits.send_bytes.into())
         .max_idle_timeout(Some(IdleTimeout::from(VarInt::from_u32(IDLE_TIMEOUT_MS))))
-        .datagram_receive_buffer_size(None);
+        // Browsers begin no WebTransport without datagrams. The driver drops each as it comes.
+        .datagram_receive_buffer_size(Some(DATAGRAM_BYTES));
     transport.ack_frequency_config(Some(rare_acknowledgements())).mtu_discovery_config(Some(few_probes()));
     transport
 }

@@ -12,6 +12,7 @@ mod listener;
 mod padding;
 #[cfg(test)]
 mod tests;
+pub mod webtransport;
 
 pub use client::connect;
 pub(crate) use connection::simulated_connect;

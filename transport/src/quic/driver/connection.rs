@@ -16,7 +16,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use quinn_proto::{
     ConnectionError, ConnectionEvent, ConnectionHandle, Dir, Event, StreamEvent, StreamId, Transmit, TransportError,
-    TransportErrorCode, VarInt,
+    TransportErrorCode, VarInt, crypto::rustls::HandshakeData,
 };
 use tokio::sync::Notify;
 
@@ -27,6 +27,7 @@ use super::{
     timers::{NEVER, Tick, Timers},
     waiting::{Half, Waiting, Woken},
 };
+use crate::tls::ALPN_HTTP3;
 
 /// Packets of one turn. Enough for a page of history; a long backlog takes several turns.
 const TURN_PACKETS: usize = 40;
@@ -315,13 +316,10 @@ impl Core {
                 Event::Stream(
                     StreamEvent::Writable { id } | StreamEvent::Finished { id } | StreamEvent::Stopped { id, .. },
                 ) => state.waiting.wake(Half::Send, id, woken),
-                Event::Stream(StreamEvent::Opened { dir: Dir::Bi } | StreamEvent::Available { dir: Dir::Bi }) => {
-                    woken.everybody = true;
-                }
-                Event::Stream(StreamEvent::Opened { .. } | StreamEvent::Available { .. })
-                | Event::HandshakeDataReady
-                | Event::DatagramReceived
-                | Event::DatagramsUnblocked => {}
+                Event::Stream(StreamEvent::Opened { .. } | StreamEvent::Available { .. }) => woken.everybody = true,
+                // Nothing travels in them.
+                Event::DatagramReceived => while state.proto.datagrams().recv().is_some() {},
+                Event::HandshakeDataReady | Event::DatagramsUnblocked => {}
             }
         }
     }
@@ -369,6 +367,24 @@ impl Connection {
     /// The next stream that the other side opened. Cancel-safe.
     pub(in crate::quic) async fn accept(&self) -> Result<(SendHalf, ReceiveHalf), ConnectionError> {
         Ok(self.halves(self.wait(|state| state.proto.streams().accept(Dir::Bi)).await?))
+    }
+
+    /// Like [`Self::open`], for a stream on which nothing comes back.
+    pub(in crate::quic) async fn open_one_way(&self) -> Result<SendHalf, ConnectionError> {
+        let stream = self.wait(|state| state.proto.streams().open(Dir::Uni)).await?;
+        Ok(SendHalf::new(self.clone(), stream))
+    }
+
+    /// Like [`Self::accept`], for a stream on which nothing goes back.
+    pub(in crate::quic) async fn accept_one_way(&self) -> Result<ReceiveHalf, ConnectionError> {
+        let stream = self.wait(|state| state.proto.streams().accept(Dir::Uni)).await?;
+        Ok(ReceiveHalf::new(self.clone(), stream))
+    }
+
+    /// Whether the handshake has settled on HTTP/3.
+    pub(in crate::quic) fn is_http3(&self) -> bool {
+        let told = self.0.look(|state| state.proto.crypto_session().handshake_data());
+        told.and_then(|told| told.downcast::<HandshakeData>().ok()?.protocol).is_some_and(|name| name == ALPN_HTTP3)
     }
 
     pub(in crate::quic) fn remote_address(&self) -> SocketAddr {

@@ -46,6 +46,15 @@ impl SendHalf {
         poll_fn(|context| self.poll_write(context, chunks)).await
     }
 
+    /// Writes all of one chunk. Not cancel-safe.
+    pub(in crate::quic) async fn write_all(&mut self, chunk: Bytes) -> Result<(), Unwritable> {
+        let mut rest = [chunk];
+        while !rest[0].is_empty() {
+            self.write(&mut rest).await?;
+        }
+        Ok(())
+    }
+
     fn poll_write(&mut self, context: &Context<'_>, chunks: &mut [Bytes]) -> Poll<Result<usize, Unwritable>> {
         let stream = self.stream;
         self.connection.0.write(|state| {
