@@ -98,7 +98,7 @@ pub(crate) fn add_nodes(nodes: &mut Vec<NodeStatus>, gossiped: Vec<gossip::Node>
         });
         if let Some(node) = nodes.get_mut(place) {
             (node.zone, node.version) = (card.zone, card.version);
-            (node.connections, node.draining) = (card.connections, card.draining);
+            (node.connections, node.draining) = (card.connections, node.draining || card.draining);
         }
     }
 }

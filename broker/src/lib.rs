@@ -12,6 +12,7 @@ mod clocks;
 mod config;
 mod deleted;
 mod details;
+mod directory;
 mod due;
 mod effects;
 mod enrol;

@@ -132,12 +132,12 @@ async fn propose(node: &Node, command: &Command) -> Result<(), Refusal> {
     }
 }
 
-/// The brokers as the planner sees them.
-fn brokers(node: &Node, view: &MetaView) -> Vec<Broker> {
+/// The brokers as the planner sees them, in these states.
+fn brokers(node: &Node, view: &MetaView, state: impl Fn(BrokerId) -> BrokerState) -> Vec<Broker> {
     let silence = node.moves.silence.lock();
     let replaced_after = Duration::from_millis(node.config.replace_after_ms);
     let of = |broker: BrokerId| {
-        let duty = match (view.state(broker), silence.since.get(&broker)) {
+        let duty = match (state(broker), silence.since.get(&broker)) {
             (BrokerState::Drained | BrokerState::Leaving, _) => Duty::Leaves,
             (_, None) => Duty::Serves,
             (_, Some(at)) if node.config.replace_after_ms > 0 && at.elapsed() >= replaced_after => Duty::Lost,
@@ -154,7 +154,7 @@ fn brokers(node: &Node, view: &MetaView) -> Vec<Broker> {
 
 /// Begins what is due. Whether something is under way.
 async fn go_on(node: &Node, view: &MetaView) -> bool {
-    let (brokers, replicas) = (brokers(node, view), node.config.replicas);
+    let (brokers, replicas) = (brokers(node, view, |id| view.state(id)), node.config.replicas);
     let mut shards = view.placement.shards.clone();
     let leaving: Vec<_> =
         view.brokers.iter().filter(|b| view.state(BrokerId(b.broker)) == BrokerState::Leaving).collect();
@@ -292,12 +292,39 @@ pub(crate) struct Outlook {
     /// Shards that change now.
     pub(crate) under_way: Vec<ShardId>,
     /// Shards that another broker should lead.
-    pub(crate) leaders: usize,
+    pub(crate) leaders: Vec<planner::Succession>,
 }
 
 /// Looks ahead.
 pub(crate) async fn outlook(node: &Node, view: &MetaView) -> Outlook {
-    let (shards, brokers, replicas) = (view.placement.shards.clone(), brokers(node, view), node.config.replicas);
+    outlook_from(node, view, view.placement.shards.clone(), brokers(node, view, |id| view.state(id))).await
+}
+
+/// What would come of [`move_one`], or its refusal.
+pub(crate) async fn if_moved(node: &Node, shard: ShardId, from: &str, to: &str) -> Result<Outlook, Refusal> {
+    let view = in_charge(node).ok_or_else(|| Reason::Unavailable.refusal())?;
+    let step = checked_move(node, &view, shard, from, to).await?;
+    let mut shards = view.placement.shards.clone();
+    planner::carry_out(&mut shards, &step);
+    let mut outlook = outlook_from(node, &view, shards, brokers(node, &view, |id| view.state(id))).await;
+    outlook.moves.insert(0, step);
+    Ok(outlook)
+}
+
+/// What would come of [`change_broker`], or its refusal.
+pub(crate) async fn if_changed(node: &Node, name: &str, state: Option<BrokerState>) -> Result<Outlook, Refusal> {
+    let view = in_charge(node).ok_or_else(|| Reason::Unavailable.refusal())?;
+    let broker = view.find(name)?;
+    let state = state.unwrap_or_else(|| view.state(broker));
+    if view.state(broker) != state {
+        check_room(node, &view, broker, state)?;
+    }
+    let brokers = brokers(node, &view, |id| if id == broker { state } else { view.state(id) });
+    Ok(outlook_from(node, &view, view.placement.shards.clone(), brokers).await)
+}
+
+async fn outlook_from(node: &Node, view: &MetaView, shards: Vec<ShardPlacement>, brokers: Vec<Broker>) -> Outlook {
+    let replicas = node.config.replicas;
     let led = settled(node, view).await;
     let under_way = unsettled(view, &led).collect();
     // Thousands of shards take a while.
@@ -316,6 +343,27 @@ pub(crate) async fn outlook(node: &Node, view: &MetaView) -> Outlook {
 pub(crate) async fn move_one(node: &Node, shard: ShardId, from: &str, to: &str) -> Result<(), Refusal> {
     let _one = node.moves.changing.lock().await;
     let view = in_charge(node).ok_or_else(|| Reason::Unavailable.refusal())?;
+    let step = checked_move(node, &view, shard, from, to).await?;
+    let mut shards = view.placement.shards.clone();
+    planner::carry_out(&mut shards, &step);
+    propose(node, &command::put_placement(shards, view.version())).await.map_err(|refusal| {
+        // Somebody else's change was faster.
+        if refusal.reason == Reason::WrongVersion.code() { Reason::MoveUnderWay.refusal() } else { refusal }
+    })?;
+    tell(&view, &step);
+    shows(node, |now| now.version() > view.version()).await;
+    node.moves.look.notify_one();
+    Ok(())
+}
+
+/// The move that an operator wants, if it can begin now.
+async fn checked_move(
+    node: &Node,
+    view: &MetaView,
+    shard: ShardId,
+    from: &str,
+    to: &str,
+) -> Result<planner::Move, Refusal> {
     let placed = view.placement.shards.iter().find(|placed| placed.shard == shard.0);
     let placed = placed.ok_or_else(|| Reason::UnknownShard.refusal())?;
     let (from, to) = (view.find(from)?, view.find(to)?);
@@ -331,20 +379,10 @@ pub(crate) async fn move_one(node: &Node, shard: ShardId, from: &str, to: &str) 
     if view.state(to) != BrokerState::Unspecified || to != node.broker && !node.links.reaches(to) {
         return Err(Reason::Unavailable.with(format!("{} is drained, or does not answer", name(to))));
     }
-    if !settled(node, &view).await.contains_key(&shard) {
+    if !settled(node, view).await.contains_key(&shard) {
         return Err(Reason::MoveUnderWay.refusal());
     }
-    let mut shards = view.placement.shards.clone();
-    let step = planner::Move { shard, from: Some(of(from)), to: Some(of(to)), why: planner::Why::Asked };
-    planner::carry_out(&mut shards, &step);
-    propose(node, &command::put_placement(shards, view.version())).await.map_err(|refusal| {
-        // Somebody else's change was faster.
-        if refusal.reason == Reason::WrongVersion.code() { Reason::MoveUnderWay.refusal() } else { refusal }
-    })?;
-    tell(&view, &step);
-    shows(node, |now| now.version() > view.version()).await;
-    node.moves.look.notify_one();
-    Ok(())
+    Ok(planner::Move { shard, from: Some(of(from)), to: Some(of(to)), why: planner::Why::Asked })
 }
 
 /// Waits until this broker's own picture has a change that was committed.
@@ -366,6 +404,16 @@ pub(crate) async fn change_broker(node: &Node, name: &str, state: BrokerState) -
     if view.state(broker) == state {
         return Ok(());
     }
+    check_room(node, &view, broker, state)?;
+    propose(node, &command::put_broker_state(broker.0, state)).await?;
+    shows(node, |now| now.state(broker) == state).await;
+    node.moves.look.notify_one();
+    Ok(())
+}
+
+/// Refuses a state that leaves too few brokers.
+fn check_room(node: &Node, view: &MetaView, broker: BrokerId, state: BrokerState) -> Result<(), Refusal> {
+    let name = view.broker_name(broker);
     let stays = |other: &&stentor_proto::internal::BrokerInfo| {
         let id = BrokerId(other.broker);
         let answers = id == node.broker || node.links.reaches(id);
@@ -378,9 +426,6 @@ pub(crate) async fn change_broker(node: &Node, name: &str, state: BrokerState) -
         let text = format!("shards have {needed} replicas, and without {name} there are {staying} brokers for them");
         return Err(Reason::TooFewBrokers.with(text));
     }
-    propose(node, &command::put_broker_state(broker.0, state)).await?;
-    shows(node, |now| now.state(broker) == state).await;
-    node.moves.look.notify_one();
     Ok(())
 }
 

@@ -35,7 +35,7 @@ use stentor_raft_store::ReadError;
 
 use crate::{
     batcher::{NotProposed, forwarded},
-    deleted, details, guard, lists, news,
+    deleted, details, directory, guard, lists, news,
     raft::READ_LEASE,
     receipts, related, rosters, scheduled,
     shard::HostedShard,
@@ -372,7 +372,7 @@ fn head_state(
 
 /// The answer to a lookup.
 pub(crate) enum Found {
-    /// One page of a user's list.
+    /// One page of a user's list, or of the shard's.
     Conversations(UserState),
     /// One conversation.
     Show(Box<Conversation>),
@@ -432,6 +432,7 @@ pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, now: StampMs) 
         lookup::What::Traces(place) => {
             Box::pin(traces::find(hosted, lookup, place)).await.map(|it| Found::Traces(it.into()))
         }
+        lookup::What::Directory(asked) => directory::find(hosted, lookup, asked).await.map(Found::Conversations),
         lookup::What::Devices(_) => rosters::devices(hosted, lookup).await.map(Found::Devices),
         lookup::What::Presence(_) => rosters::last_presence(hosted, lookup).await.map(Found::Presence),
         lookup::What::Profiles(request) => lists::profiles(hosted, lookup, request).await.map(Found::Profiles),

@@ -7,6 +7,7 @@ mod cluster;
 mod directories;
 mod gateway;
 mod growth;
+mod inspect;
 mod parking;
 mod rejoin;
 mod support;

@@ -148,14 +148,17 @@ pub fn meta_replicas(brokers: usize, replicas: usize) -> usize {
     if brokers >= META_REPLICAS { META_REPLICAS } else { replicas.min(brokers) }
 }
 
-/// How many shards another broker should lead: see [`next_leader`].
-pub fn leaders(led: &BTreeMap<ShardId, BrokerId>, shards: &[ShardPlacement], brokers: &[Broker]) -> usize {
-    let (mut led, mut steps) = (led.clone(), 0);
-    while steps < shards.len()
+/// A shard, who leads it, and who should.
+pub type Succession = (ShardId, BrokerId, BrokerId);
+
+/// The shards that another broker should lead: see [`next_leader`].
+pub fn leaders(led: &BTreeMap<ShardId, BrokerId>, shards: &[ShardPlacement], brokers: &[Broker]) -> Vec<Succession> {
+    let (mut led, mut steps) = (led.clone(), Vec::new());
+    while steps.len() < shards.len()
         && let Some((shard, to)) = next_leader(&led, shards, brokers)
+        && let Some(from) = led.insert(shard, to.broker)
     {
-        led.insert(shard, to.broker);
-        steps += 1;
+        steps.push((shard, from, to.broker));
     }
     steps
 }

@@ -1,12 +1,16 @@
-//! Calls of an admin, which brokers answer: they are passed on as they come, to the first broker that can be reached. Must
-//! never pass one on twice when it may have been carried out.
+//! Calls of an admin, which brokers answer: they are passed on as they come, to the first broker that gives a sign of life.
+//! Must never pass one on twice when it may have been carried out.
 
-use std::{convert::Infallible, pin::Pin, sync::Arc};
+use std::{convert::Infallible, pin::Pin, sync::Arc, time::Duration};
 
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use hashbrown::HashMap;
 use http_body_util::{BodyExt, Full, Limited};
 use parking_lot::Mutex;
-use stentor_proto::reason::Reason;
+use stentor_proto::{
+    reason::Reason,
+    v1::{LocateRequest, gateways_client::GatewaysClient},
+};
 use stentor_transport::{
     Address,
     grpc::Channel,
@@ -25,6 +29,8 @@ use crate::core::Core;
 
 /// No call of an admin is longer.
 const MAX_REQUEST_BYTES: usize = 1024 * 1024;
+/// How long a broker may take for a sign of life before the next one is asked too.
+const HEAD_START: Duration = Duration::from_millis(200);
 
 /// `stentor.v1.Admin` at a gateway; cheap to clone.
 #[derive(Clone)]
@@ -32,12 +38,14 @@ pub(crate) struct Admin {
     core: Arc<Core>,
     tls: ClientTls,
     channels: Arc<Mutex<HashMap<Address, Channel>>>,
+    /// Who answered last, and is asked first.
+    last: Arc<Mutex<Option<Address>>>,
 }
 
 impl Admin {
     /// `tls` is what callers of brokers' public API need.
     pub(crate) fn new(core: Arc<Core>, tls: ClientTls) -> Self {
-        Self { core, tls, channels: Arc::default() }
+        Self { core, tls, channels: Arc::default(), last: Arc::default() }
     }
 
     fn channel(&self, broker: Address) -> Option<Channel> {
@@ -50,13 +58,32 @@ impl Admin {
         Some(channel)
     }
 
+    /// A broker that hangs keeps its connections open, and a call that it has got cannot be given to another one.
+    async fn if_alive(&self, broker: Address, place: u32) -> Option<Channel> {
+        tokio::time::sleep(HEAD_START * place).await;
+        let channel = self.channel(broker.clone())?;
+        match GatewaysClient::new(channel.clone()).locate(LocateRequest::default()).await {
+            // A status that the broker itself has sent has no source.
+            Err(status) if std::error::Error::source(&status).is_some() => None,
+            _ => {
+                *self.last.lock() = Some(broker);
+                Some(channel)
+            }
+        }
+    }
+
     async fn pass_on(self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
         let (mut parts, body) = request.into_parts();
         // The broker is called by its own name.
         parts.headers.remove(http::header::HOST);
         let bad = |_| from_refusal(&Reason::Malformed.with("the request was cut short, or is too long"));
         let body = Limited::new(body, MAX_REQUEST_BYTES).collect().await.map_err(bad)?.to_bytes();
-        for channel in self.core.broker_apis().into_iter().filter_map(|broker| self.channel(broker)) {
+        let (mut brokers, last) = (self.core.broker_apis(), self.last.lock().clone());
+        brokers.sort_by_key(|broker| Some(broker) != last.as_ref());
+        let mut alive: FuturesUnordered<_> =
+            brokers.into_iter().zip(0..).map(|(broker, place)| self.if_alive(broker, place)).collect();
+        while let Some(channel) = alive.next().await {
+            let Some(channel) = channel else { continue };
             let again = http::Request::from_parts(parts.clone(), Body::new(Full::new(body.clone())));
             match channel.oneshot(again).await.map_err(|error| Status::from_error(Box::new(error))) {
                 Ok(answer) => return Ok(answer),

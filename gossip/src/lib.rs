@@ -10,6 +10,7 @@ mod run;
 mod watch;
 
 use std::{
+    collections::BTreeMap,
     net::SocketAddr,
     sync::{Arc, OnceLock},
 };
@@ -111,6 +112,16 @@ impl Gossip {
     /// How a user appears; nothing is known of who is not connected.
     pub fn see(&self, app: &str, user: &str) -> Option<Seen> {
         self.0.state.lock().gossip.see(&user_key(app, user))
+    }
+
+    /// See [`gossip::Gossip::connections`].
+    pub fn connections(&self, app: &str, user: &str) -> BTreeMap<u64, (String, Device)> {
+        self.0.state.lock().gossip.connections(&user_key(app, user))
+    }
+
+    /// See [`gossip::Gossip::connected_users`].
+    pub fn connected_users(&self, app: &str, most: usize) -> (Vec<String>, bool) {
+        self.0.state.lock().gossip.connected_users(app, most)
     }
 
     /// All nodes that were heard of lately, this one first.

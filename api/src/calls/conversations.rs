@@ -126,7 +126,7 @@ impl<C: Cluster> Calls<C> {
     }
 
     /// The same for a list, with the caller's read cursor.
-    pub(super) async fn describe(
+    pub async fn describe(
         &self,
         claims: &Claims,
         request: ShowRequest,

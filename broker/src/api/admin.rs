@@ -3,23 +3,23 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use futures_util::{StreamExt, stream};
-use openraft::async_runtime::WatchReceiver;
 use stentor_api::{Calls, caller, while_good};
 use stentor_engine::rules::ROOM;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
-    internal::{BrokerInfo, BrokerState},
+    internal::BrokerInfo,
     reason::Reason,
     v1::{
-        ChangeBrokerRequest, ChangeBrokerResponse, EraseUserRequest, EraseUserResponse, HoldRequest, HoldResponse,
-        ListAppsRequest, ListAppsResponse, MoveReplicaRequest, MoveReplicaResponse, NodeStatus, NoteBackupRequest,
-        NoteBackupResponse, Problem, PutAppRequest, PutAppResponse, ReadShardRequest, RebalanceRequest,
+        ChangeBrokerRequest, ChangeBrokerResponse, EraseUserRequest, EraseUserResponse, FindConversationsRequest,
+        FindConversationsResponse, HoldRequest, HoldResponse, InspectConversationRequest, InspectConversationResponse,
+        InspectUserRequest, InspectUserResponse, ListAppsRequest, ListAppsResponse, ListConnectedRequest,
+        ListConnectedResponse, MoveReplicaRequest, MoveReplicaResponse, NoteBackupRequest, NoteBackupResponse,
+        PreviewRequest, PreviewResponse, Problem, PutAppRequest, PutAppResponse, ReadShardRequest, RebalanceRequest,
         RebalanceResponse, ReplicaReport, RestoreRequest, RestoreResponse, RetentionRequest, RetentionResponse,
-        RevokeRequest, RevokeResponse, RotateGossipKeyRequest, RotateGossipKeyResponse, ShardPosition, ShardStatus,
-        ShardsRequest, ShardsResponse, StatusRequest, StatusResponse, TransferLeaderRequest, TransferLeaderResponse,
-        UpgradeAction, UpgradeRequest, UpgradeResponse, VerifyLocalRequest, VerifyLocalResponse,
-        admin_client::AdminClient, admin_server::Admin,
+        RevokeRequest, RevokeResponse, RotateGossipKeyRequest, RotateGossipKeyResponse, ShardPosition, ShardsRequest,
+        ShardsResponse, StatusRequest, StatusResponse, TransferLeaderRequest, TransferLeaderResponse, UpgradeAction,
+        UpgradeRequest, UpgradeResponse, VerifyLocalRequest, VerifyLocalResponse, admin_client::AdminClient,
+        admin_server::Admin,
     },
 };
 use stentor_raft_store::ReadError;
@@ -29,21 +29,9 @@ use tonic::{
     metadata::{MetadataMap, MetadataValue},
 };
 
-use super::{Api, apps, backup, because, erase, placement, refused, revoke};
-use crate::{
-    gossip, membership,
-    meta::MetaView,
-    moves,
-    node::Node,
-    parking::{self, Parking},
-    shard::HostedShard,
-    status, upgrade,
-};
+use super::{Api, apps, backup, because, erase, inspect, placement, refused, revoke};
+use crate::{gossip, moves, node::Node, parking, shard::HostedShard, status, upgrade};
 
-/// How long another broker may take to tell its state.
-const PEER_PATIENCE: Duration = Duration::from_secs(2);
-/// Brokers that are asked at the same time.
-const ASKED_AT_ONCE: usize = 32;
 /// How long a transfer may take before it is told as failed.
 const TRANSFER_PATIENCE: Duration = Duration::from_secs(5);
 /// Says that another broker has passed a call on: two that take each other for the leader must not pass it to and fro.
@@ -55,17 +43,7 @@ const VERIFY_WAIT: Duration = Duration::from_secs(60);
 impl Admin for Api {
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         self.admin(&request)?;
-        let view = self.node.meta.view().ok_or_else(|| because(Reason::Unavailable))?;
-        let metadata = request.metadata().clone();
-        let told = stream::iter(view.brokers.clone())
-            .map(|peer| self.shards_of(peer, metadata.clone()))
-            .buffered(ASKED_AT_ONCE);
-        let (told, ahead): (Vec<_>, Vec<Option<i64>>) = told.unzip().await;
-        let mut status = merged(&view, &told);
-        status.nodes.iter_mut().zip(ahead).for_each(|(node, ahead_ms)| node.ahead_ms = ahead_ms);
-        status.time_ms = self.node.host.wall_ms();
-        gossip::add_nodes(&mut status.nodes, self.node.gossip.nodes());
-        Ok(Response::new(status))
+        self.cluster_status(request.metadata()).await.map(Response::new)
     }
 
     async fn shards(&self, request: Request<ShardsRequest>) -> Result<Response<ShardsResponse>, Status> {
@@ -82,7 +60,15 @@ impl Admin for Api {
         let asked = request.into_inner();
         let view = self.node.meta.view().ok_or_else(|| because(Reason::Unavailable))?;
         let shard = ShardId(asked.shard);
-        let hosted = self.node.replicas.get(shard).ok_or_else(|| because(Reason::UnknownShard))?;
+        let Some(hosted) = self.node.replicas.get(shard) else {
+            view.placement
+                .shards
+                .iter()
+                .find(|placed| placed.shard == shard.0)
+                .ok_or_else(|| because(Reason::UnknownShard))?;
+            let leader = moves::settled(&self.node, &view).await.remove(&shard);
+            return self.forward_transfer(leader.ok_or_else(|| because(Reason::Unavailable))?, asked, metadata).await;
+        };
         let known = hosted.leadership();
         if !known.leads {
             let leader = known.leader.ok_or_else(|| because(Reason::Unavailable))?;
@@ -231,6 +217,51 @@ impl Admin for Api {
         }
     }
 
+    async fn preview(&self, request: Request<PreviewRequest>) -> Result<Response<PreviewResponse>, Status> {
+        self.admin(&request)?;
+        let (mut metadata, extensions, asked) = request.into_parts();
+        match self.other_meta_leader(&mut metadata)? {
+            Some(mut leader) => {
+                let answer = leader.preview(Request::from_parts(metadata, extensions, asked)).await;
+                answer
+                    .map_err(|status| status::to_refusal(&status).map_or_else(|| because(Reason::Unavailable), refused))
+            }
+            None => placement::preview(&self.node, &asked).await.map(Response::new).map_err(refused),
+        }
+    }
+
+    async fn find_conversations(
+        &self,
+        request: Request<FindConversationsRequest>,
+    ) -> Result<Response<FindConversationsResponse>, Status> {
+        let admin = self.admin(&request)?;
+        inspect::find(self, &admin, request.into_inner()).await.map(Response::new).map_err(refused)
+    }
+
+    async fn inspect_conversation(
+        &self,
+        request: Request<InspectConversationRequest>,
+    ) -> Result<Response<InspectConversationResponse>, Status> {
+        let admin = self.admin(&request)?;
+        let told = inspect::conversation(self, &admin, request.metadata(), request.get_ref());
+        told.await.map(Response::new).map_err(refused)
+    }
+
+    async fn inspect_user(
+        &self,
+        request: Request<InspectUserRequest>,
+    ) -> Result<Response<InspectUserResponse>, Status> {
+        let admin = self.admin(&request)?;
+        inspect::user(self, &admin, request.into_inner()).await.map(Response::new).map_err(refused)
+    }
+
+    async fn list_connected(
+        &self,
+        request: Request<ListConnectedRequest>,
+    ) -> Result<Response<ListConnectedResponse>, Status> {
+        Ok(Response::new(inspect::connected(self, &self.admin(&request)?)))
+    }
+
     type ReadShardStream = backup::Rows;
 
     async fn read_shard(&self, request: Request<ReadShardRequest>) -> Result<Response<backup::Rows>, Status> {
@@ -256,45 +287,12 @@ impl Admin for Api {
 }
 
 impl Api {
-    fn local_shards(&self) -> Result<Vec<ShardStatus>, Status> {
-        let view = self.node.meta.view().ok_or_else(|| because(Reason::Unavailable))?;
-        let durable = |shard| self.node.store.position(shard).and_then(|position| position.durable);
-        let all = self.node.replicas.all();
-        Ok(all
-            .iter()
-            .map(|hosted| {
-                shard_status(&self.node.links.parking, &view, hosted, durable(hosted.shard).map_or(0, |id| id.index))
-            })
-            .collect())
-    }
-
-    /// What a broker tells of its replicas, `None` when it cannot be asked; and by how many ms its clock is ahead of this one's.
-    async fn shards_of(&self, peer: BrokerInfo, metadata: MetadataMap) -> (Told, Option<i64>) {
-        if peer.broker == self.node.broker.0 {
-            let shards = self.local_shards().ok();
-            return ((peer, shards), Some(0));
-        }
-        let (asked_ms, asked) = (self.node.host.wall_ms(), tokio::time::Instant::now());
-        let shards = async {
-            let mut client = self.peer_api(&peer)?;
-            let answer =
-                client.shards(Request::from_parts(metadata, Default::default(), ShardsRequest {})).await.ok()?;
-            Some(answer.into_inner())
-        };
-        let answer = tokio::time::timeout(PEER_PATIENCE, shards).await.ok().flatten();
-        // It looked at its clock half-way. One of an older release does not say.
-        let own_ms = asked_ms + asked.elapsed().as_millis() as u64 / 2;
-        let its_ms = answer.as_ref().map(|answer| answer.time_ms).filter(|&time_ms| time_ms > 0);
-        let ahead_ms = its_ms.map(|its_ms| its_ms as i64 - own_ms as i64);
-        ((peer, answer.map(|answer| answer.shards)), ahead_ms)
-    }
-
-    fn peer_api(&self, peer: &BrokerInfo) -> Option<AdminClient<grpc::Channel>> {
+    pub(super) fn peer_api(&self, peer: &BrokerInfo) -> Option<AdminClient<grpc::Channel>> {
         let addr: Address = peer.api.parse().ok()?;
         Some(AdminClient::new(self.node.host.channel(addr, &self.node.tls.api).ok()?))
     }
 
-    fn api_of(&self, broker: BrokerId) -> Result<AdminClient<grpc::Channel>, Status> {
+    pub(super) fn api_of(&self, broker: BrokerId) -> Result<AdminClient<grpc::Channel>, Status> {
         let view = self.node.meta.view();
         let known = view.as_ref().and_then(|view| view.brokers.iter().find(|known| known.broker == broker.0));
         known.and_then(|known| self.peer_api(known)).ok_or_else(|| because(Reason::Unavailable))
@@ -333,92 +331,6 @@ impl Api {
             None => unavailable(),
             Some(refusal) => refused(refusal),
         })
-    }
-}
-
-fn shard_status(parking: &Parking, view: &MetaView, hosted: &HostedShard, durable_checkpoint: u64) -> ShardStatus {
-    let metrics = hosted.raft.metrics().borrow_watched().clone();
-    let name = |id: &ReplicaId| view.broker_name(id.broker);
-    let acked = hosted.is_confirmed() || !parking.lease_left(hosted.shard).is_zero();
-    let known = hosted.leadership();
-    let placement = view.slots.shard(hosted.shard);
-    let voters: Vec<_> = metrics.membership_config.voter_ids().collect();
-    let learners: Vec<_> = metrics.membership_config.membership().learner_ids().collect();
-    ShardStatus {
-        shard: hosted.shard.0,
-        leader: known.leader.map(|leader| name(&leader)).unwrap_or_default(),
-        term: known.term,
-        last_log_index: metrics.last_log_index.unwrap_or(0),
-        applied_index: metrics.last_applied.map_or(0, |id| id.index),
-        quorum: if known.leads { acked } else { known.leader.is_some() },
-        voters: voters.iter().map(name).collect(),
-        learners: learners.iter().map(name).collect(),
-        voter_ids: voters.iter().map(|id| id.broker.0).collect(),
-        learner_ids: learners.iter().map(|id| id.broker.0).collect(),
-        durable_checkpoint,
-        first_slot: hosted.slots.start.into(),
-        end_slot: hosted.slots.end.into(),
-        initialized: placement.is_some_and(|p| p.initialized),
-        settled: membership::is_settled(view, hosted),
-    }
-}
-
-/// A broker, and its replicas if it could be asked.
-type Told = (BrokerInfo, Option<Vec<ShardStatus>>);
-
-/// One picture of what all brokers told. A shard is as its leader tells it; without one, as the replica of the highest
-/// term does, and then it has no quorum.
-fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
-    let mut shards: BTreeMap<u32, ShardStatus> = BTreeMap::new();
-    for (peer, statuses) in told {
-        for status in statuses.iter().flatten() {
-            let leads = status.leader == peer.name;
-            let rank = |status: &ShardStatus, leads: bool| (leads, status.term);
-            let known = shards.get(&status.shard);
-            if known.is_none_or(|known| rank(status, leads) > rank(known, known.quorum)) {
-                shards.insert(status.shard, ShardStatus { quorum: leads && status.quorum, ..status.clone() });
-            }
-        }
-    }
-    // Those of which nobody could tell anything: no quorum is known, and nothing against their members.
-    for placement in &view.placement.shards {
-        let placed = || placement.replicas.iter().map(|&id| ReplicaId::from_u64(id).broker);
-        shards.entry(placement.shard).or_insert_with(|| ShardStatus {
-            shard: placement.shard,
-            voters: placed().map(|broker| view.broker_name(broker)).collect(),
-            voter_ids: placed().map(|broker| broker.0).collect(),
-            initialized: placement.initialized,
-            first_slot: placement.first_slot,
-            end_slot: placement.end_slot,
-            settled: true,
-            ..Default::default()
-        });
-    }
-    let nodes = told.iter().map(|(peer, statuses)| {
-        let of = |status: &ShardStatus| {
-            let last = shards.get(&status.shard).map_or(0, |leader| leader.last_log_index);
-            last.saturating_sub(status.applied_index)
-        };
-        let leaders = shards.values().filter(|shard| shard.leader == peer.name && shard.quorum).count();
-        NodeStatus {
-            name: peer.name.clone(),
-            role: "broker".into(),
-            state: if statuses.is_some() { "up" } else { "unreachable" }.into(),
-            leaders: leaders as u32,
-            lag: statuses.iter().flatten().map(of).max().unwrap_or(0),
-            api: peer.api.clone(),
-            zone: view.zone(BrokerId(peer.broker)).to_owned(),
-            draining: view.state(BrokerId(peer.broker)) != BrokerState::Unspecified,
-            ..Default::default()
-        }
-    });
-    StatusResponse {
-        backup_ms: view.backup_ms,
-        cluster_id: view.cluster_id.clone(),
-        placement_version: view.version(),
-        nodes: nodes.collect(),
-        shards: shards.values().cloned().collect(),
-        ..Default::default()
     }
 }
 
@@ -462,7 +374,3 @@ async fn verify(
         Err(error) => Err(("unreadable", error.to_string())),
     }
 }
-
-#[cfg(test)]
-#[path = "admin_tests.rs"]
-mod tests;

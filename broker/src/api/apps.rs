@@ -33,7 +33,13 @@ pub(super) fn told(app: &AppInfo) -> App {
 /// an app is new.
 pub(super) async fn put(node: &Node, claims: &Claims, app: App) -> Result<(), Refusal> {
     let name = AppId::new(&app.app).map_err(|bad| Reason::BadId.with(bad.to_string()))?;
-    let keys = checked(app.keys)?;
+    let mut keys = checked(app.keys)?;
+    // A development key that stays must not become one that a production cluster accepts.
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let before = || view.apps.iter().filter(|known| known.app == name.as_str()).flat_map(|known| &known.keys);
+    for key in &mut keys {
+        key.dev = before().any(|known| known.dev && known.kid == key.kid && known.public_key_pem == key.public_key_pem);
+    }
     let is_new = async {
         let hosted = node.replicas.get(META_SHARD).ok_or(Reason::Unavailable)?;
         reads::may_answer(&hosted, true).await?;

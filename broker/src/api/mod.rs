@@ -5,8 +5,10 @@ mod admin;
 mod apps;
 mod backup;
 mod erase;
+mod inspect;
 mod placement;
 mod revoke;
+mod status;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -27,7 +29,7 @@ use stentor_transport::{
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
-use crate::{node::Node, router, status};
+use crate::{node::Node, router, status::from_refusal};
 
 /// The cluster as this broker reaches it; cheap to clone.
 #[derive(Clone)]
@@ -36,7 +38,7 @@ pub(crate) struct Api {
 }
 
 fn refused(refusal: Refusal) -> Status {
-    status::from_refusal(&refusal)
+    from_refusal(&refusal)
 }
 
 fn because(reason: Reason) -> Status {

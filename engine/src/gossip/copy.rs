@@ -46,6 +46,10 @@ impl Copy {
         self.entries.get(key).map(|copied| &copied.entry)
     }
 
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&str, &Entry)> {
+        self.entries.iter().map(|(key, copied)| (&**key, &copied.entry))
+    }
+
     pub(super) fn len(&self) -> usize {
         self.entries.len()
     }

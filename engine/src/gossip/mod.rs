@@ -4,6 +4,7 @@
 //!
 //! Times are the caller's monotonic clock, in ms; `wall_ms` is the wall clock, for people.
 
+mod connections;
 mod copy;
 pub mod keys;
 mod locate;

@@ -66,6 +66,25 @@ fn a_change_is_known_everywhere_within_milliseconds() {
 }
 
 #[test]
+fn a_device_is_connected_where_it_came_last_while_that_node_lives() {
+    let mut net = cluster(3, 1);
+    let now_ms = net.now_ms;
+    for key in ["app/ann", "app/bob", "apple/eve"] {
+        net.node(2).put(now_ms, key, online(WALL_MS));
+    }
+    net.node(1).put(now_ms, "app/ann", online(WALL_MS + 1));
+    net.run(1_000);
+    let at = |net: &mut Net, key| net.node(0).connections(key).into_values().map(|(node, _)| node).collect::<Vec<_>>();
+    assert_eq!(at(&mut net, "app/ann"), ["node-1"]);
+    assert_eq!(net.node(0).connected_users("app", 2), (vec!["ann".into(), "bob".into()], false));
+    assert_eq!(net.node(0).connected_users("app", 1), (vec!["ann".into()], true));
+    net.kill(2);
+    assert!(net.run_until(2 * CONVERGES_MS, |net| all_see(net, "bob", PresenceState::Offline)).is_some());
+    assert_eq!(at(&mut net, "app/bob"), [""; 0]);
+    assert_eq!(net.node(0).connected_users("app", 2), (vec!["ann".into()], false));
+}
+
+#[test]
 fn many_users_of_one_node_are_known_soon_though_datagrams_overtake_each_other() {
     let mut net = cluster(3, 1);
     let now_ms = net.now_ms;

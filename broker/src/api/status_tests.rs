@@ -29,6 +29,8 @@ fn a_shard_is_as_its_leader_tells_it() {
     assert_eq!(status.nodes.iter().map(|n| n.leaders).collect::<Vec<_>>(), [0, 1, 0]);
     assert_eq!(status.nodes.iter().map(|n| n.lag).collect::<Vec<_>>(), [20, 0, 0]);
     assert_eq!(status.nodes[2].state, "unreachable");
+    let applied: Vec<_> = status.shards[0].replicas.iter().map(|r| (r.broker.as_str(), r.applied_index)).collect();
+    assert_eq!(applied, [("broker-1", 80), ("broker-2", 100)]);
 }
 
 #[test]

@@ -1,0 +1,23 @@
+// The API of the gateway that has served the page.
+
+import { createClient, type Interceptor } from "@connectrpc/connect";
+import { createConnectTransport } from "@connectrpc/connect-web";
+import { Admin, Conversations, Messages, Presence, Users } from "@stentor/client/api";
+import { identity } from "./session.js";
+
+const authorize: Interceptor = (next) => (request) => {
+  request.header.set("authorization", `Bearer ${identity.peek()?.token}`);
+  return next(request);
+};
+
+const transport = createConnectTransport({
+  baseUrl: location.origin,
+  interceptors: [authorize],
+  defaultTimeoutMs: 12_000,
+});
+
+export const admin = createClient(Admin, transport);
+export const conversations = createClient(Conversations, transport);
+export const messages = createClient(Messages, transport);
+export const presence = createClient(Presence, transport);
+export const users = createClient(Users, transport);

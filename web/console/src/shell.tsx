@@ -1,0 +1,104 @@
+// What stands around every view: navigation, the cluster's health, and whether that is current.
+
+import type { VNode } from "preact";
+import { useEffect } from "preact/hooks";
+import { clock } from "./format.js";
+import { LiveContext, usePicture } from "./live.js";
+import { Badge, Brand, Loaded } from "./parts/basic.js";
+import { dialog, outcome } from "./parts/confirm.js";
+import { health } from "./picture.js";
+import { href, route } from "./route.js";
+import { signOut } from "./session.js";
+import { ThemeChoice } from "./theme.js";
+import type { Identity } from "./token.js";
+import { Apps } from "./views/apps.js";
+import { Conversation, Conversations } from "./views/conversations.js";
+import { Message } from "./views/message.js";
+import { Overview } from "./views/overview.js";
+import { Shards } from "./views/shards.js";
+import { User, Users } from "./views/users.js";
+
+const SECTIONS = { "": "Overview", shards: "Shards", conversations: "Conversations", users: "Users", apps: "Apps" };
+
+function View({ path: [section, id = "", name] }: { path: string[] }): VNode {
+  switch (section) {
+    case "shards":
+      return <Shards only={id} />;
+    case "conversations":
+      if (name) return <Message conversation={id} name={name} />;
+      return id ? <Conversation conversation={id} /> : <Conversations />;
+    case "users":
+      return id ? <User user={id} /> : <Users />;
+    case "apps":
+      return <Apps />;
+    default:
+      return <Overview />;
+  }
+}
+
+function dismiss(): void {
+  dialog.value = undefined;
+  outcome.value = "";
+}
+
+export function Shell({ me }: { me: Identity }): VNode {
+  const polled = usePicture();
+  const { value: picture, stale } = polled;
+  const failure = polled.failure ?? (stale ? { message: "The cluster is slow to answer." } : undefined);
+  const address = href(...route.value);
+  useEffect(() => dismiss, [address]);
+  return (
+    <>
+      <header>
+        <Brand text="Stentor" />
+        <nav aria-label="Views">
+          {Object.entries(SECTIONS).map(([section, text]) => (
+            <a
+              key={section}
+              href={href(section)}
+              aria-current={section === (route.value[0] ?? "") ? "page" : undefined}
+            >
+              {text}
+            </a>
+          ))}
+        </nav>
+        <div class="row">
+          <ThemeChoice />
+          <button type="button" class="small" onClick={() => signOut()}>
+            Sign out
+          </button>
+        </div>
+      </header>
+      <main class={stale ? "stack stale" : "stack"}>
+        <div class="row spread">
+          <p role="status" aria-label="Health">
+            {picture && (stale ? <Badge tone="plain" text="Health unknown" /> : <Badge {...health(picture.status)} />)}
+          </p>
+          {picture && (
+            <small class="quiet">
+              <bdi>{me.user}</bdi> in {me.app} · {stale ? "stale since" : "live at"} {clock(picture.atMs)}
+            </small>
+          )}
+        </div>
+        <Loaded from={{ ...polled, failure }}>
+          {(picture) => (
+            <LiveContext.Provider value={{ ...picture, me, stale }}>
+              <View key={address} path={route.value} />
+              {dialog.value}
+            </LiveContext.Provider>
+          )}
+        </Loaded>
+        <div class="outcome" role="status" aria-label="Outcome">
+          {outcome.value && (
+            <p class="row">
+              {outcome.value}
+              <button type="button" class="small" onClick={dismiss}>
+                Dismiss
+              </button>
+            </p>
+          )}
+        </div>
+      </main>
+    </>
+  );
+}

@@ -1,0 +1,69 @@
+// Apps and the keys that sign their tokens.
+
+import type { App } from "@stentor/client/api";
+import type { VNode } from "preact";
+import { AddKey, RemoveKey } from "../actions/access.js";
+import { admin } from "../api.js";
+import { useLive } from "../live.js";
+import { Badge, Card, Loaded, Title } from "../parts/basic.js";
+import { Action } from "../parts/confirm.js";
+import { Table } from "../parts/table.js";
+import { usePoll } from "../poll.js";
+
+export function Apps(): VNode {
+  const listed = usePoll((options) => admin.listApps({}, options), [], 1_000);
+  return (
+    <>
+      <Title text="Apps and keys">
+        <Action text="New app">
+          <AddKey />
+        </Action>
+      </Title>
+      <Loaded from={listed}>{({ apps }) => apps.map((app) => <Keys key={app.app} of={app} />)}</Loaded>
+    </>
+  );
+}
+
+function Keys({ of: { app, keys } }: { of: App }): VNode {
+  const { me } = useLive();
+  const isOwn = app === me.app;
+  const add = (
+    <Action text="Add a key" of={`to ${app}`}>
+      <AddKey app={app} />
+    </Action>
+  );
+  return (
+    <Card title={app} aside={isOwn ? add : <span class="quiet">Only its own admins can change its keys.</span>}>
+      <Table
+        label={`Keys of ${app}`}
+        rows={keys}
+        id={({ kid }) => kid}
+        empty="No keys."
+        columns={{
+          Key: ({ kid, development }) => (
+            <div class="row">
+              <b>{kid}</b>
+              {development && <Badge tone="warn" text="development" />}
+              {isOwn && kid === me.kid && <Badge tone="plain" text="signed your token" />}
+            </div>
+          ),
+          Algorithm: ({ algorithm }) => algorithm,
+          "Public key": ({ publicKeyPem }) => (
+            <details>
+              <summary>PEM</summary>
+              <pre>{publicKeyPem}</pre>
+            </details>
+          ),
+          Actions: ({ kid }) =>
+            isOwn ? (
+              <Action text="Remove" of={kid}>
+                <RemoveKey kid={kid} />
+              </Action>
+            ) : (
+              "–"
+            ),
+        }}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,3 @@
+import { page } from "../shared/page.ts";
+
+export default page("console");
