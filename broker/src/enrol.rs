@@ -30,17 +30,19 @@ const PATIENCE: Duration = Duration::from_secs(15);
 /// The pause before somebody is asked again.
 const AGAIN: Duration = Duration::from_millis(500);
 
-/// The configuration with everything that the cluster adds to it: the number of this broker, and the way to others. Waits until
-/// somebody answers, unless the directory has its number already.
+/// The configuration with everything that the cluster adds to it: the number of this broker, and its addresses. Waits until
+/// somebody answers, unless the directory has its number already. Beside it, where the other brokers are now: within the
+/// configuration, those addresses would hold also after they have changed.
 pub(crate) async fn complete(
     environment: &Environment,
     mut config: BrokerConfig,
     store: &Arc<Store>,
     at: Addresses,
-) -> Result<BrokerConfig, StartError> {
+) -> Result<(BrokerConfig, Vec<PeerConfig>), StartError> {
+    let mut others = Vec::new();
     if let Some(own) = config.founds_as() {
         config.broker = own;
-        return Ok(config);
+        return Ok((config, others));
     }
     config.bootstrap = None;
     let (tls, seeds) =
@@ -54,7 +56,7 @@ pub(crate) async fn complete(
                 Some(PeerConfig { broker: BrokerId(known.broker), name: known.name, peer_addr, api_addr })
             });
             let known: Vec<BrokerId> = config.peers.iter().map(|peer| peer.broker).collect();
-            config.peers.extend(met.filter(|peer| !known.contains(&peer.broker)));
+            others.extend(met.filter(|peer| !known.contains(&peer.broker) && peer.broker.0 != given.broker));
             let (broker, incarnation) = (BrokerId(given.broker), Incarnation(given.incarnation));
             let identity = Identity { cluster_id: given.cluster_id, broker, incarnation };
             let (store, written) = (store.clone(), identity.clone());
@@ -70,7 +72,7 @@ pub(crate) async fn complete(
     let peer_addr = reached_at(&config.peer_listen, at.peer, &seeds).await;
     let api_addr = reached_at(&config.api_listen, at.api, &seeds).await;
     config.peers.push(PeerConfig { broker: identity.broker, name: config.name.clone(), peer_addr, api_addr });
-    Ok(config)
+    Ok((config, others))
 }
 
 /// Where others reach a port of this broker: where it listens, or on the way to them.

@@ -483,7 +483,7 @@ async fn announce(node: &Node, own: ReplicaId, cluster_id: &str) {
             // at its address, where nobody reaches this one, and only a leader that reaches the newer one lets it in.
             hand_over::all(node).await;
         }
-        if !pause(&node.stop, if strangers.is_empty() { AGAIN_RARELY } else { AGAIN_LATER }).await {
+        if !pause(&node.stop, if strangers.is_empty() && has_said_where { AGAIN_RARELY } else { AGAIN_LATER }).await {
             return;
         }
     }

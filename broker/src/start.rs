@@ -157,8 +157,8 @@ pub async fn start_in(environment: Environment, config: BrokerConfig) -> Result<
     let store = environment.open(config.store_config(), hook.clone()).await.map_err(StartError::Serve)??;
     let broker = async {
         let addresses = listeners.addresses()?;
-        let config = enrol::complete(&environment, config, &store, addresses).await?;
-        begin((environment, config), listeners, (gossip, tasks), store.clone(), hook, metrics, started)
+        let (config, met) = enrol::complete(&environment, config, &store, addresses).await?;
+        begin((environment, config, met), listeners, (gossip, tasks), store.clone(), hook, metrics, started)
     };
     let broker = broker.await;
     if broker.is_err() {
@@ -186,7 +186,7 @@ impl Listeners {
 
 /// Starts what uses the store. Whoever calls closes the store after an error.
 fn begin(
-    (environment, config): (Environment, BrokerConfig),
+    (environment, config, met): (Environment, BrokerConfig, Vec<crate::config::PeerConfig>),
     listeners: Listeners,
     (gossip, mut tasks): (Gossip, JoinSet<()>),
     store: Arc<Store>,
@@ -211,7 +211,7 @@ fn begin(
     scrape::begin(&node);
     let mut servers = JoinSet::new();
     serve(&node, &mut servers, (peer, &server_tls), (api, &api_tls), http)?;
-    for peer in &node.config.peers {
+    for peer in node.config.peers.iter().chain(&met) {
         // What runs for the first ones must not outlive a failure.
         network::meet(&node, peer.broker, &peer.peer_addr).inspect_err(|_| node.stop.cancel())?;
     }

@@ -212,7 +212,7 @@ async fn a_broker_without_a_number_gets_one_from_the_cluster() {
     let [a, b] = [3, 4].map(|n| stentor_broker::start(cluster.configs[n].clone()));
     let (a, b) = tokio::join!(a, b);
     (cluster.brokers[3], cluster.brokers[4]) = (Some(a.unwrap()), Some(b.unwrap()));
-    // It has its number, and nobody has heard where it is.
+    // It has its number, and perhaps nobody has heard where it is.
     cluster.halt(3).await;
     (cluster.configs[3].peer_listen, cluster.configs[3].api_listen) = (any_port(), any_port());
     cluster.start_one(3).await;
@@ -232,5 +232,27 @@ async fn a_broker_without_a_number_gets_one_from_the_cluster() {
     let refused = stentor_broker::start(twin).await.err().unwrap().to_string();
     assert!(refused.contains("BROKER_IN_USE"), "{refused}");
     load.check(&cluster).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broker_that_has_joined_follows_an_earlier_one_to_its_new_address() {
+    let mut cluster = Cluster::start(3, SHARDS).await;
+    let seeds = vec![cluster.configs[0].peer_listen.clone()];
+    for _ in 0..2 {
+        let n = cluster.add("");
+        let config = &mut cluster.configs[n];
+        (config.broker, config.peers, config.seeds) = (BrokerId(0), Vec::new(), seeds.clone());
+        cluster.start_one(n).await;
+        cluster.ready().await;
+    }
+    cluster.halt(3).await;
+    (cluster.configs[3].peer_listen, cluster.configs[3].api_listen) = (any_port(), any_port());
+    cluster.start_one(3).await;
+    eventually("the later one reaches the earlier one", || async {
+        let nodes = cluster.status(4).await.ok()?.nodes;
+        nodes.iter().any(|node| node.name == cluster.configs[3].name && node.state == "up").then_some(())
+    })
+    .await;
     cluster.stop().await;
 }
