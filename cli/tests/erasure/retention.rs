@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{EDITED, GONE, HELD, SHARDS, STAYS, quick};
+use super::{EDITED, GONE, HELD, SHARDS, STAYS, eventually, quick};
 
 /// A conversation with messages of 2001.
 fn old(id: &str, text: &str) -> String {
@@ -40,4 +40,23 @@ fn old_events_leave_history_and_disks_unless_a_legal_hold_keeps_them() {
     assert!(cluster.says("conversation list").iter().all(|listed| listed["unread"] == 0));
     cluster.verified(u64::from(SHARDS) + 1);
     cluster.can_be_moved();
+}
+
+#[test]
+fn a_copy_from_a_backup_has_the_settings_whose_events_expired_and_can_be_erased_in() {
+    let (cluster, folder) = (quick(), tempfile::tempdir().unwrap());
+    cluster.says("conversation create --id tea --participant bob");
+    cluster.says("conversation ban tea mallory");
+    cluster.says("conversation update tea --title Tea --retention 5s");
+    eventually("all has expired", || (cluster.says("history tea").len() == 1).then_some(()));
+    cluster.says("conversation update tea --retention 0s");
+    cluster.says("send tea bye --user bob");
+    cluster.says("conversation remove tea bob");
+    let place = folder.path().to_str().unwrap();
+    cluster.run(&["admin", "backup", "create", place], b"").well();
+    cluster.run(&["admin", "restore", place, "--conversation", "tea", "--copy-to", "copy"], b"").well();
+    assert_eq!(cluster.says("conversation show copy")[0]["details"]["title"], "Tea");
+    assert_eq!(cluster.says("conversation bans copy")[0]["user"], "mallory");
+    assert_eq!(cluster.says("admin erase-user bob")[0]["messages"], 2, "of both, though he had left");
+    cluster.verified(u64::from(SHARDS) + 1);
 }

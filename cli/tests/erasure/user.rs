@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{BROKERS, Brokers, GONE, HELD, SHARDS, STAYS, eventually, quick};
+use super::{BROKERS, Brokers, Cluster, GONE, HELD, SHARDS, STAYS, eventually, quick};
 
 const NAME: &str = "zq7xk-walter";
 
@@ -92,4 +92,24 @@ fn nothing_of_an_erased_user_is_left_and_all_of_the_others() {
     eventually("a new token is taken", || (cluster.run(&begin, b"").code == 0).then_some(()));
     cluster.says("send direct/ann/bob new --user bob");
     assert_eq!(cluster.says("history direct/ann/bob --kind message --user bob").len(), 1);
+}
+
+#[test]
+fn a_full_thread_and_many_reactions_are_erased_page_by_page() {
+    let cluster = Cluster::start();
+    let run = |args: &[&str]| cluster.run(&[args, &["--json"]].concat(), b"");
+    let mut lines =
+        vec![json!({ "id": "tea", "kind": "group", "participants": [{ "user": "ann" }, { "user": NAME }] })];
+    lines.extend(vec![json!({ "sender": "ann", "time_ms": 1, "body": STAYS }); 300]);
+    lines.extend((1..=300).map(
+        |seq| json!({ "sender": NAME, "time_ms": 1, "relation": "reaction_added", "about_seq": seq, "reaction": GONE }),
+    ));
+    lines.extend(vec![json!({ "sender": NAME, "time_ms": 1, "body": GONE, "reply_to": 1 }); 10_000]);
+    let lines: Vec<_> = lines.iter().map(Value::to_string).collect();
+    cluster.run(&["admin", "import", "-"], lines.join("\n").as_bytes()).well();
+    assert_eq!(run(&["message", "reply", "tea", "1", "more"]).error()["reason"], "TOO_MANY_REPLIES");
+    assert_eq!(run(&["admin", "erase-user", NAME]).well().rows()[0]["messages"], 10_000);
+    let left = run(&["history", "tea"]).well().stdout;
+    assert_eq!([NAME, GONE, STAYS].map(|text| left.matches(text).count()), [0, 0, 300]);
+    run(&["message", "reply", "tea", "1", "more"]).well();
 }
