@@ -103,7 +103,7 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
             "gateway" => [String::new(), String::new(), devices],
             _ => [leaders, lag, String::new()],
         };
-        let state = if n.draining { "draining".to_owned() } else { n.state.clone() };
+        let state = if n.draining && n.state == "up" { "draining".to_owned() } else { n.state.clone() };
         let named = [n.name.clone(), n.role.clone(), state, n.zone.clone()];
         named.into_iter().chain(numbers).chain([n.api.clone()]).collect()
     }));

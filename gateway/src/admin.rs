@@ -59,7 +59,7 @@ impl Admin {
     }
 
     /// A broker that hangs keeps its connections open, and a call that it has got cannot be given to another one.
-    async fn if_alive(&self, broker: Address, place: u32) -> Option<Channel> {
+    async fn if_alive(&self, broker: Address, place: u32) -> Option<(u32, Channel)> {
         tokio::time::sleep(HEAD_START * place).await;
         let channel = self.channel(broker.clone())?;
         match GatewaysClient::new(channel.clone()).locate(LocateRequest::default()).await {
@@ -67,7 +67,7 @@ impl Admin {
             Err(status) if std::error::Error::source(&status).is_some() => None,
             _ => {
                 *self.last.lock() = Some(broker);
-                Some(channel)
+                Some((place, channel))
             }
         }
     }
@@ -79,14 +79,23 @@ impl Admin {
         let bad = |_| from_refusal(&Reason::Malformed.with("the request was cut short, or is too long"));
         let body = Limited::new(body, MAX_REQUEST_BYTES).collect().await.map_err(bad)?.to_bytes();
         let (mut brokers, last) = (self.core.broker_apis(), self.last.lock().clone());
-        brokers.sort_by_key(|broker| Some(broker) != last.as_ref());
+        let first = brokers.iter().position(|broker| Some(broker) == last.as_ref());
+        brokers.rotate_left(first.unwrap_or(0));
         let mut alive: FuturesUnordered<_> =
-            brokers.into_iter().zip(0..).map(|(broker, place)| self.if_alive(broker, place)).collect();
+            brokers.iter().cloned().zip(0..).map(|(broker, place)| self.if_alive(broker, place)).collect();
         while let Some(channel) = alive.next().await {
-            let Some(channel) = channel else { continue };
+            let Some((place, channel)) = channel else { continue };
             let again = http::Request::from_parts(parts.clone(), Body::new(Full::new(body.clone())));
             match channel.oneshot(again).await.map_err(|error| Status::from_error(Box::new(error))) {
-                Ok(answer) => return Ok(answer),
+                Ok(answer) => {
+                    // It may be cut off from the others: the caller's next try goes to the next one.
+                    if Status::from_header_map(answer.headers())
+                        .is_some_and(|told| told.code() == tonic::Code::Unavailable)
+                    {
+                        *self.last.lock() = brokers.iter().cycle().nth(place as usize + 1).cloned();
+                    }
+                    return Ok(answer);
+                }
                 Err(status) if may_have_happened(&status) => {
                     return Err(from_refusal(&Reason::OutcomeUnknown.refusal()));
                 }

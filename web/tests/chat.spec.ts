@@ -49,7 +49,7 @@ test("replies, threads, reactions, edits, pins, polls and deletion, live and fro
   await cleo.button("👍 1").click();
   await dan.act("tea at four", "Reply");
   await dan.say("where?");
-  await cleo.button("1 reply, 1 new").click();
+  await cleo.button("1 reply").click();
   await cleo.page.getByLabel("Reply in thread").fill("garden");
   await cleo.page.keyboard.press("Enter");
   await expect(cleo.page.getByRole("region", { name: "Replies" }).locator(".text")).toHaveText([
@@ -74,11 +74,14 @@ test("replies, threads, reactions, edits, pins, polls and deletion, live and fro
   await dan.button("black 0 votes").click();
   await expect(cleo.button("black 1 vote")).toBeVisible();
   await cleo.button("End poll").click();
+  await dan.act("tea at five", "Reply");
   await dan.say("secret");
+  await cleo.act("secret", "Reply");
   await dan.act("secret", "Delete");
   await dan.button("Delete for everybody").click();
+  await expect(cleo.page.getByRole("main")).not.toContainText("secret");
 
-  for (const tab of [cleo, dan, cleo]) {
+  for (const tab of [cleo, dan, cleo, dan]) {
     await expect(tab.texts).toHaveText(["tea at five", "where?", "garden", "This message was deleted"]);
     await expect(tab.message("tea at five")).toContainText(/edited.*👍 2.*2 replies/);
     await expect(tab.message("tea at five").locator(".text strong")).toHaveText("five");
@@ -88,8 +91,9 @@ test("replies, threads, reactions, edits, pins, polls and deletion, live and fro
     await expect(tab.room("tea")).toContainText("This message was deleted");
     await tab.page.reload();
   }
+  await expect(cleo.message("garden").getByRole("img", { name: "Read" })).toBeVisible();
   await cleo.message("garden").getByRole("button", { name: "Message actions" }).click();
-  await expect(cleo.page.getByRole("dialog")).toContainText(/read by \d/);
+  await expect(cleo.page.getByRole("dialog")).toContainText("Delivered to 2 of 2, read by 2");
   await expectAccessible(cleo.page);
 });
 
@@ -117,11 +121,14 @@ test("a new group is joined by an invitation and by a link, and left", async ({ 
   expect(gus.page.url()).not.toContain("#");
   await eve.button("Let in").click();
   await gus.room("Choir").click();
-  await eve.page.getByLabel("Role of gus").selectOption("reader");
+  await eve.button("writer: manage gus").click();
+  await eve.page.getByRole("radio", { name: "reader" }).check();
+  await eve.button("Change role").click();
   await expect(gus.page.getByText("You can read here, but not write.")).toBeVisible();
   await expectAccessible(eve.page);
 
-  await eve.button("Remove gus").click();
+  await eve.button("reader: manage gus").click();
+  await eve.button("Remove from the conversation").click();
   await expect(gus.page.getByRole("alert")).toHaveText("You are no longer in Choir.");
   await expect(gus.room("Choir")).toHaveCount(0);
   await eve.page.getByLabel("Users").fill("gus");
@@ -190,6 +197,7 @@ test("nothing that was written is lost: drafts, refusals, a text that is too lon
   const [lea, max] = [await visit("lea", { more: "with=max" }), await visit("max", { more: "with=lea" })];
   await lea.say("x".repeat(70_000));
   await expect(lea.page.getByRole("alert")).toContainText("70,000 bytes");
+  await lea.page.reload();
   expect(await lea.box.inputValue()).toHaveLength(70_000);
   await lea.box.fill("to be continued");
   await expect.poll(() => cluster.run("conversation", "list", "--user=lea", "--json")).toContain("to be continued");
@@ -206,10 +214,12 @@ test("nothing that was written is lost: drafts, refusals, a text that is too lon
   await expect.poll(signs).toBe(false);
   await lea.box.press("Enter");
   await expect(lea.message("to be continued")).toContainText("Not sent.");
+  await lea.page.reload();
   await max.button("Unblock").click();
   await expect.poll(signs).toBe(true);
   await lea.button("Send again").click();
-  for (const tab of [max, lea]) await expect(tab.message("to be continued")).toHaveCount(1);
+  for (const tab of [max, lea])
+    await expect(tab.message("to be continued").and(tab.list.locator("[data-seq]"))).toHaveCount(1);
   await expect(lea.box).toHaveValue("");
 });
 
@@ -237,6 +247,7 @@ test("a quote leads far back, and what is read there stays in place", async ({ c
   await cluster.run("message", "reply", "long", "3", "as I said", "--user=quin");
   const pia = await visit("pia");
   await expect(pia.button("Go to the first of 602 new messages")).toBeVisible();
+  await expect(pia.room("long")).not.toContainText("unread");
   await pia.message("as I said").getByRole("button", { name: "the beginning" }).click();
   await expect(pia.message("the beginning")).toBeFocused();
   const place = await pia.message("the beginning").boundingBox();
@@ -245,6 +256,7 @@ test("a quote leads far back, and what is read there stays in place", async ({ c
   expect(await pia.message("the beginning").boundingBox()).toEqual(place);
   await pia.button("Go to the newest message").click();
   await expect(pia.message("more 300")).toBeInViewport();
+  await expect(pia.list).toBeFocused();
   await expect(pia.room("long")).not.toContainText("unread");
 });
 
@@ -271,6 +283,10 @@ test("signing in, settings, revocation and signing out", async ({ cluster, visit
   await expectAccessible(page);
   await signIn(await cluster.token("rae"));
   await expect(page).toHaveTitle("Rae Ito · Stentor");
+  // A link that is no good leaves the user signed in.
+  await Promise.all([page.waitForEvent("load"), page.goto(`${page.url()}#token=${await cluster.token("rae")}x`)]);
+  await expect(page).toHaveTitle("Rae Ito · Stentor");
   await cluster.run("admin", "revoke", "--user=rae");
   await expect(page.getByRole("alert")).toContainText("revoked");
+  expect(await page.evaluate(() => JSON.stringify(localStorage))).not.toContain("eyJ");
 });

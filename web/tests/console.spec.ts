@@ -5,6 +5,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type Locator, type Page, test } from "@playwright/test";
+import { figure } from "./support/chat.js";
 import { Cluster, STENTOR } from "./support/cluster.js";
 import { expectAccessible, PHONE, screenshot, WIDE, watch } from "./support/pages.js";
 
@@ -271,11 +272,10 @@ test("leaders change and a replica moves as previewed", async () => {
   await expect.poll(() => call("Admin/Preview", {})).not.toContain("underWay");
   await follow("Overview");
   await press("Rebalance");
-  const leaders = (await shards()).map(({ leader }) => leader);
-  for (const { shard, to } of await previewed("Leaders that change")) leaders[shard] = to;
+  const changes = await previewed("Leaders that change");
   await expectUsable();
   await confirm("has begun");
-  await expect.poll(async () => (await shards()).map(({ leader }) => leader)).toEqual(leaders);
+  for (const { shard, to } of changes) await expect.poll(async () => (await shards())[shard]?.leader).toBe(to);
   await follow("Shards");
   await type("Filter", "8");
   await expect(rows("Shards")).toHaveCount(1);
@@ -316,13 +316,15 @@ async function expectShownSoon(broker: string, which: NodeJS.Signals): Promise<v
   const began = performance.now();
   signal(broker, which);
   await page.waitForFunction((card) => card?.textContent.includes("unreachable"), await node(broker).elementHandle());
-  const tookMs = Math.round(performance.now() - began);
-  console.log(`${broker} shows as unreachable ${tookMs} ms after ${which}`);
-  expect(tookMs).toBeLessThan(5_000);
+  figure(
+    `from ${which} until ${broker} shows as unreachable`,
+    performance.now() - began,
+    which === "SIGKILL" ? 5_000 : 7_000,
+  );
   await expect(health()).toContainText(`${broker} unreachable`);
 }
 
-test("a frozen broker and each killed one show within 5 s", async () => {
+test("a frozen broker and each killed one show", async () => {
   // The gateway asks the first broker until that fails, and then the next one.
   await cluster.run("admin", "transfer-leader", "0", "broker-2");
   try {

@@ -1,6 +1,7 @@
 // The chat while gateways die, networks vanish and tabs close: no gap, no double, the order kept.
 
 import { expect } from "@playwright/test";
+import { Client, text } from "../../clients/web/src/node.js";
 import { FIGURES, figure, numbered, stored, Tab, test } from "./support/chat.js";
 import type { Cluster } from "./support/cluster.js";
 
@@ -9,6 +10,11 @@ const ONLY = {
   WebTransport: "window.WebSocket = class { constructor() { throw new Error('blocked'); } }",
   WebSocket: "delete window.WebTransport",
 };
+
+const STORED_SENDS = `import("/stentor.js").then(async ({ IndexedDbStore }) => {
+  const [{ name }] = await indexedDB.databases();
+  return [...(await new IndexedDbStore(name).load()).keys()].filter((key) => key.startsWith("send/")).length;
+})`;
 
 /** A frozen gateway is a network that swallows everything. */
 async function whileFrozen(cluster: Cluster, gateway: string, work: () => Promise<void>): Promise<void> {
@@ -22,6 +28,14 @@ async function expectAll(cluster: Cluster, users: string[], tabs: Tab[], ...writ
   const all = await stored(cluster, users[0] as string, `direct/${users.join("/")}`);
   for (const texts of written) expect(all.filter((text) => texts.includes(text))).toEqual(texts);
   for (const tab of tabs) await expect(tab.texts).toHaveText(all);
+}
+
+/** Stops all scripts of a tab, and returns what lets them go on. */
+async function freeze({ page }: Tab): Promise<() => Promise<unknown>> {
+  const debug = await page.context().newCDPSession(page);
+  await debug.send("Debugger.enable");
+  await Promise.all([new Promise((paused) => debug.once("Debugger.paused", paused)), debug.send("Debugger.pause")]);
+  return () => debug.send("Debugger.resume");
 }
 
 async function another(tab: Tab): Promise<Tab> {
@@ -86,6 +100,28 @@ test("offline and back", async ({ cluster, visit }) => {
   await expect(sam.connection).toBeEmpty();
 });
 
+test("a page that has missed too much to stream it catches up by history", async ({ cluster, visit }) => {
+  const [zed, id] = [await visit("zed", { more: "with=zoe" }), "direct/zed/zoe"];
+  await zed.say("regret");
+  const seq = await zed.list.locator("article[data-seq]").getAttribute("data-seq");
+  await zed.act("regret", "Pin");
+  await expect(zed.button("Pinned: regret")).toBeVisible();
+  const zoe = new Client({ url: cluster.url("gateway-2"), token: await cluster.token("zoe") });
+  const phone = new Client({ url: cluster.url("gateway-2"), token: await cluster.token("zed", "phone") });
+  await whileFrozen(cluster, "gateway-1", async () => {
+    await zed.page.context().setOffline(true);
+    await expect(zed.connection).toContainText("Reconnecting");
+    await phone.delete({ conversation: id, seq: BigInt(seq ?? 0) });
+    await Promise.all(numbered("missed", 120).map((words) => zoe.send(id, words)));
+  }).finally(() => Promise.all([zoe.close(), phone.close()]));
+  await zed.page.context().setOffline(false);
+  await expect(zed.message("missed 120")).toBeInViewport();
+  const fromTop = (): Promise<string[]> =>
+    zed.list.evaluate((list) => list.scrollTo(0, 0)).then(() => zed.texts.allTextContents());
+  await expect.poll(fromTop).toEqual(["This message was deleted", ...numbered("missed", 120)]);
+  await expect(zed.page.locator("body")).not.toContainText("regret");
+});
+
 test("a page that closes without its answers sends each message once when it is opened again", async ({
   cluster,
   newBrowser,
@@ -108,6 +144,7 @@ test("a page that closes without its answers sends each message once when it is 
   passes.up = false;
   await una.say("never left");
   await expect(una.page.getByRole("img", { name: "Waiting to be sent" })).toHaveCount(2);
+  await expect.poll(() => una.page.evaluate(STORED_SENDS)).toBe(2);
   await una.page.close();
   passes.up = passes.down = true;
   await expectAll(cluster, ["una", "vic"], [await another(una)], ["answered", "accepted", "never left"]);
@@ -133,21 +170,48 @@ test("tabs are one device, also when the one with the connection closes or freez
 
   await Promise.all([first.page.close(), third.say("three")]);
   await expect(second.list.locator("article[data-seq]")).toHaveCount(3);
-  const debug = await second.page.context().newCDPSession(second.page);
-  await debug.send("Debugger.enable");
-  await Promise.all([new Promise((paused) => debug.once("Debugger.paused", paused)), debug.send("Debugger.pause")]);
+  const thaw = await freeze(second);
   await third.say("four");
   await cluster.send("xia", "direct/wes/xia", ["meanwhile"]);
   await expect(third.list.locator("article[data-seq]")).toHaveCount(5);
-  await debug.send("Debugger.resume");
+  await thaw();
   await second.say("five");
   await expectAll(cluster, ["wes", "xia"], [second, third], ["one", "two", "three", "four", "five"], ["meanwhile"]);
 
   await visit("wes");
   for (const tab of [second, third]) await expect(tab.connection).toContainText("another browser");
+  await third.page.getByRole("button", { name: "Settings" }).click();
+  await third.button("Sign out").click();
+  await expect(third.button("Sign in")).toBeVisible();
 });
 
 test("the WebSocket steps in where WebTransport hangs", async ({ visit }) => {
   const script = "window.WebTransport = class { ready = new Promise(() => {}); closed = this.ready; close() {} }";
   expect(await (await visit("yan", { script })).route()).toBe("gateway-1 by WebSocket");
+});
+
+test("a page that has slept through the end of its gateway goes on", async ({ cluster, visit }) => {
+  const rip = await visit("rip", { more: "with=win" });
+  await rip.say("good night");
+  await expect(rip.room("win")).toContainText("good night");
+  const wake = await freeze(rip);
+  for (const verb of ["kill", "start"]) await cluster.run("cluster", verb, "gateway-1");
+  await cluster.send("win", "direct/rip/win", ["asleep?"]);
+  await wake();
+  await rip.say("good morning");
+  await expectAll(cluster, ["rip", "win"], [rip], ["good night", "asleep?", "good morning"]);
+});
+
+test("a client whose token ends goes on with a fresh one", async ({ cluster }) => {
+  const client = new Client({ url: cluster.url(), token: () => cluster.token("abe") });
+  const [states, got] = [[] as string[], [] as string[]];
+  client.on("status", ({ state }) => states.push(state));
+  client.on("message", (event) => got.push(text(event)));
+  const conversation = await client.direct("bea");
+  await client.send(conversation, "before");
+  await cluster.run("admin", "revoke", "--user=abe");
+  await expect.poll(() => states).toContain("offline");
+  await client.send(conversation, "after");
+  await expect.poll(() => got).toEqual(["before", "after"]);
+  await client.close();
 });

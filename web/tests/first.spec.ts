@@ -25,12 +25,13 @@ function documented(heading: string, language: string): string {
 test("the demo's addresses lead into its conversations", async ({ newBrowser }) => {
   const since = Date.now();
   const [program = "", ...words] = process.env.STENTOR_RUN?.split(" ") ?? [STENTOR, "dev", "--demo"];
-  const dev = spawn(program, words, { cwd: ROOT, stdio: ["ignore", "pipe", "ignore"], detached: true });
+  const dev = spawn(program, words, { cwd: ROOT, stdio: ["ignore", "pipe", "inherit"], detached: true });
   try {
     const addresses: string[] = [];
     for await (const line of createInterface(dev.stdout)) {
       if (addresses.push(...(line.match(/http:\S+\/chat\/\S+/) ?? [])) === 2) break;
     }
+    expect(addresses).toHaveLength(2);
     // Two windows of one browser.
     const browser = await newBrowser();
     const [ann, bob] = [new Tab(await browser.newPage()), new Tab(await browser.newPage())];
@@ -60,8 +61,7 @@ test("the demo's addresses lead into its conversations", async ({ newBrowser }) 
     await expect(bob.message("20 minutes")).toBeInViewport();
     await screenshot(bob.page, "chat-phone");
   } finally {
-    process.kill(-(dev.pid as number));
-    await once(dev, "exit");
+    if (dev.exitCode === null && process.kill(-(dev.pid as number))) await once(dev, "exit");
   }
 });
 

@@ -34,6 +34,8 @@ use crate::{gossip, moves, node::Node, parking, shard::HostedShard, status, upgr
 
 /// How long a transfer may take before it is told as failed.
 const TRANSFER_PATIENCE: Duration = Duration::from_secs(5);
+/// How long the meta shard's leader may take to list the apps before the own copy answers.
+const LIST_PATIENCE: Duration = Duration::from_secs(2);
 /// Says that another broker has passed a call on: two that take each other for the leader must not pass it to and fro.
 const FORWARDED: &str = "stentor-forwarded";
 /// The longest that a verification waits for a position.
@@ -154,6 +156,14 @@ impl Admin for Api {
 
     async fn list_apps(&self, request: Request<ListAppsRequest>) -> Result<Response<ListAppsResponse>, Status> {
         self.admin(&request)?;
+        // Whoever changes keys starts from this list, and a copy that lags would bring a removed one back.
+        let (mut metadata, extensions, asked) = request.into_parts();
+        if let Ok(Some(mut leader)) = self.other_meta_leader(&mut metadata) {
+            let asking = leader.list_apps(Request::from_parts(metadata, extensions, asked));
+            if let Ok(Ok(answer)) = tokio::time::timeout(LIST_PATIENCE, asking).await {
+                return Ok(answer);
+            }
+        }
         let view = self.node.meta.view().ok_or_else(|| because(Reason::Unavailable))?;
         Ok(Response::new(ListAppsResponse { apps: view.apps.iter().map(apps::told).collect() }))
     }
@@ -223,8 +233,11 @@ impl Admin for Api {
         match self.other_meta_leader(&mut metadata)? {
             Some(mut leader) => {
                 let answer = leader.preview(Request::from_parts(metadata, extensions, asked)).await;
-                answer
-                    .map_err(|status| status::to_refusal(&status).map_or_else(|| because(Reason::Unavailable), refused))
+                answer.map_err(|status| match status::to_refusal(&status) {
+                    Some(refusal) => refused(refusal),
+                    None if status.code() == tonic::Code::Unimplemented => status,
+                    None => because(Reason::Unavailable),
+                })
             }
             None => placement::preview(&self.node, &asked).await.map(Response::new).map_err(refused),
         }

@@ -66,7 +66,7 @@ fn print(cluster: &StatusResponse, rates: &BTreeMap<String, u64>, output: Output
     let names = ["node", "state", "zone", "leaders", "replicas", "entries/s", "lag", "devices"];
     let mut rows = vec![names.map(str::to_owned).to_vec()];
     rows.extend(cluster.nodes.iter().map(|node| {
-        let state = if node.draining { "draining" } else { &node.state };
+        let state = if node.draining && node.state == "up" { "draining" } else { &node.state };
         let mut row = vec![node.name.clone(), state.to_owned(), node.zone.clone()];
         row.extend(match node.role.as_str() {
             "gateway" => ["".into(), "".into(), "".into(), "".into(), node.connections.to_string()],

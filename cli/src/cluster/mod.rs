@@ -6,6 +6,7 @@ mod process;
 use std::{
     collections::BTreeMap,
     fs::{self, File},
+    io::IsTerminal,
     net::SocketAddr,
     path::{Path, PathBuf},
     process::Child,
@@ -42,7 +43,7 @@ pub(crate) async fn run(verb: ClusterVerb, output: Output) -> Result<(), Failure
         ClusterVerb::Up { folder, size } => {
             let mut folder = Folder::up(&folder.dir, &size, output)?;
             folder.start_all(output).await?;
-            folder.print_status(output)
+            folder.print_status(output, true)
         }
         ClusterVerb::Start { name, folder } => Folder::open_to_change(&folder.dir).await?.start(&[name], output).await,
         ClusterVerb::Stop { name, folder } => Folder::open(&folder.dir)?.stop(&[name], output).await,
@@ -59,7 +60,8 @@ pub(crate) async fn run(verb: ClusterVerb, output: Output) -> Result<(), Failure
             }
             Folder::open_to_change(&folder.dir).await?.remove(&name, output).await
         }
-        ClusterVerb::Status(folder) => Folder::open(&folder.dir)?.print_status(output),
+        // The addresses of the pages have tokens, which belong in no log.
+        ClusterVerb::Status(folder) => Folder::open(&folder.dir)?.print_status(output, std::io::stdout().is_terminal()),
         ClusterVerb::Down(folder) => Folder::open(&folder.dir)?.down(output).await,
     }
 }
@@ -310,7 +312,7 @@ impl Folder {
         }
     }
 
-    fn print_status(&self, output: Output) -> Result<(), Failure> {
+    fn print_status(&self, output: Output, with_pages: bool) -> Result<(), Failure> {
         let nodes: Vec<NodeStatus> = self.file.nodes.iter().map(|node| NodeStatus::of(self, node)).collect();
         if output.json() {
             return output.value(&serde_json::json!({ "cluster_id": self.file.cluster_id, "nodes": nodes }));
@@ -325,7 +327,7 @@ impl Folder {
         output.table(&rows)?;
         let gateway =
             nodes.iter().filter(|status| status.state == NodeState::Running).find_map(|status| status.node.quic);
-        dev::pages::print(&self.file, gateway, None, output)
+        if with_pages { dev::pages::print(&self.file, gateway, None, output) } else { Ok(()) }
     }
 }
 

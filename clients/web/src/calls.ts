@@ -1,4 +1,5 @@
-// Calls with their retries. Must never repeat one that may have been carried out, unless that is harmless.
+// Calls with their retries. Must never repeat one that may have been carried out, unless that is harmless. Changes of
+// one conversation go one after the other, so that a retry cannot undo a later one.
 
 import {
   create,
@@ -50,6 +51,9 @@ const LOST = refusal("OUTCOME_UNKNOWN", "the connection ended before the answer 
 export class Calls {
   readonly #open = new Map<string, Open>();
 
+  /** The tickets of changes, by conversation; only the first of each is tried. */
+  readonly #lines = new Map<string, Set<string>>();
+
   constructor(
     /** False: there is no device yet. */
     private readonly post: (command: Command) => boolean,
@@ -63,6 +67,8 @@ export class Calls {
         this.#fail(ticket, open, open.refusal ?? refusal("TIMEOUT", `no answer within ${this.timeoutMs} ms`, true));
       const open: Open = { call, repeat, resolve, reject, attempts: 0, timeout: setTimeout(late, this.timeoutMs) };
       this.#open.set(ticket, open);
+      if (repeat !== "read")
+        this.#lines.set(lineOf(call), (this.#lines.get(lineOf(call)) ?? new Set<string>()).add(ticket));
       this.#attempt(ticket, open);
     });
   }
@@ -92,19 +98,20 @@ export class Calls {
 
   /** There is a new device, and the one before answers no more. */
   attached(): void {
-    for (const [ticket, open] of this.#open) {
-      if (open.isPosted) this.lost(ticket);
-      else this.#attempt(ticket, open);
-    }
+    const posted = [...this.#open].filter(([, open]) => open.isPosted);
+    for (const [ticket] of posted) this.lost(ticket);
+    for (const [ticket, open] of this.#open) this.#attempt(ticket, open);
   }
 
   close(refusal: Refusal): void {
+    this.#lines.clear();
     for (const [ticket, open] of this.#open) this.#fail(ticket, open, refusal);
   }
 
   #attempt(ticket: string, open: Open): void {
     clearTimeout(open.retry);
-    open.isPosted = this.post({ type: "request", ticket, call: open.call });
+    const [first] = open.repeat === "read" ? [ticket] : (this.#lines.get(lineOf(open.call)) ?? []);
+    if (first === ticket) open.isPosted ||= this.post({ type: "request", ticket, call: open.call });
   }
 
   #fail(ticket: string, open: Open, refusal: Refusal): void {
@@ -117,5 +124,14 @@ export class Calls {
     this.#open.delete(ticket);
     clearTimeout(open.timeout);
     clearTimeout(open.retry);
+    const line = this.#lines.get(lineOf(open.call));
+    if (!line?.delete(ticket)) return;
+    const [next] = line;
+    if (next) this.#attempt(next, this.#open.get(next) as Open);
+    else this.#lines.delete(lineOf(open.call));
   }
+}
+
+function lineOf({ value }: Call): string {
+  return value && "conversation" in value ? value.conversation : "";
 }

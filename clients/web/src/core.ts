@@ -3,9 +3,9 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Calls, checked, type Repeat } from "./calls.js";
-import { CLOSED, Device } from "./device/device.js";
-import type { Command, Notice, Port, Wishes } from "./device/messages.js";
-import { IndexedDbStore, MemoryStore } from "./device/store.js";
+import { CLOSED, Device, SIGNED_OUT } from "./device/device.js";
+import type { Command, Notice, Port, Start, Wishes } from "./device/messages.js";
+import { empty, IndexedDbStore, MemoryStore, type Store } from "./device/store.js";
 import { hasTabs, Tabs } from "./device/tabs.js";
 import { Emitter } from "./emitter.js";
 import { describe, refusal, StentorError } from "./error.js";
@@ -23,7 +23,16 @@ import {
 } from "./gen/stentor/v1/client_pb.js";
 import type { Event, Refusal } from "./gen/stentor/v1/event_pb.js";
 import { max, randomId } from "./numbers.js";
-import { type ClientOptions, type Identity, identityOf, openersOf, type Status, tokenOf, urlsOf } from "./options.js";
+import {
+  boundTo,
+  type ClientOptions,
+  type Identity,
+  identityOf,
+  openersOf,
+  type Status,
+  tokenOf,
+  urlsOf,
+} from "./options.js";
 import type { Call, Result, SendAnswer, Watched } from "./session/types.js";
 import { firstSeq, isMessage } from "./wire/record.js";
 
@@ -71,15 +80,22 @@ export class Core extends Emitter<Told> {
   #port: Port | undefined;
   /** Commands that wait for the first device. */
   #early: Command[] | undefined = [];
+  /** Until the next device has told which sends it has answered meanwhile, it gets none. */
+  #holdsSends = false;
+  #signsOut = false;
+  #store: Store | undefined;
   #closed: Promise<void> | undefined;
   #tokenTimer: ReturnType<typeof setTimeout> | undefined;
   #wishes: Wishes = { users: [], conversations: [] };
   /** By ticket. Only this client's own have `settle`. */
-  readonly #sends = new Map<string, { send: Send; settle?: (answer: Sent | StentorError) => void }>();
+  readonly #sends = new Map<
+    string,
+    { send: Send; postedMs?: number; settle?: (answer: Sent | StentorError) => void }
+  >();
   /** The last seq that was told, by conversation. */
   readonly #told = new Map<string, bigint>();
   readonly #read = new Map<string, bigint>();
-  readonly #subscribed = new Map<string, bigint | "head" | "cursor">();
+  readonly #subscribed = new Map<string, { after: Start; isBegun?: boolean }>();
 
   /** Begins to connect. Listeners that are added in the same turn miss nothing. */
   constructor(private readonly options: ClientOptions) {
@@ -125,7 +141,7 @@ export class Core extends Emitter<Told> {
     send.sentAtMs ||= BigInt(Date.now());
     const answer = await new Promise<Sent | StentorError>((settle) => {
       this.#sends.set(ticket, { send, settle });
-      this.#post({ type: "send", ticket, send });
+      this.#postSend(ticket);
       this.emit("pending");
     });
     if (answer instanceof StentorError) throw answer;
@@ -133,15 +149,15 @@ export class Core extends Emitter<Told> {
   }
 
   /** Streams a conversation from behind a seq, from its head, or from this device's stored cursor. */
-  subscribe(conversation: string, from: bigint | "head" | "cursor" = "cursor"): void {
+  subscribe(conversation: string, from: Start = "cursor"): void {
     const after = from === "head" || from === "cursor" ? from : seqOf(conversation, from);
-    this.#subscribed.set(conversation, after);
+    this.#subscribed.set(conversation, { after });
     this.#post({ type: "subscribe", client: this.#id, conversation, after });
   }
 
   unsubscribe(conversation: string): void {
     this.#subscribed.delete(conversation);
-    this.#post({ type: "unsubscribe", conversation });
+    this.#post({ type: "unsubscribe", client: this.#id, conversation });
   }
 
   /** The application has stored everything up to here. */
@@ -185,11 +201,13 @@ export class Core extends Emitter<Told> {
 
   /** Ends the clients of all tabs, and removes cursors and pending sends from the store. */
   async signOut(): Promise<void> {
-    if (this.#status.state === "closed") return;
-    const closed = new Promise((resolve) => this.#stop.signal.addEventListener("abort", resolve));
-    if (!this.#post({ type: "signOut" })) this.#early?.push({ type: "signOut" });
-    await closed;
-    await this.#closed;
+    if (this.#port && !this.#closed) {
+      this.#signsOut = true;
+      this.#post({ type: "signOut" });
+      await new Promise((resolve) => this.#stop.signal.addEventListener("abort", resolve));
+    }
+    await this.#end(SIGNED_OUT);
+    if (this.#store) await empty(this.#store);
   }
 
   protected async request(call: Call, repeat: Repeat): Promise<Result> {
@@ -227,7 +245,9 @@ export class Core extends Emitter<Told> {
     if (this.#closed) return;
     const name = `stentor/${Object.values(this.#identity).map(encodeURIComponent).join("/")}`;
     const store = this.options.store ?? ("indexedDB" in globalThis ? new IndexedDbStore(name) : new MemoryStore());
-    const start = (tell: (notice: Notice) => void): Port => new Device(this.options, store, tell);
+    const options = boundTo(this.#identity, this.options);
+    const start = (tell: (notice: Notice) => void): Port => new Device(options, store, tell);
+    this.#store = store;
     // In a turn of its own: listeners may call back into the device.
     const notice = (notice: Notice): void => queueMicrotask(() => this.#notice(notice));
     this.#port = hasTabs()
@@ -242,14 +262,25 @@ export class Core extends Emitter<Told> {
     return true;
   }
 
+  #postSend(ticket: string): void {
+    const entry = this.#sends.get(ticket);
+    if (!entry || this.#holdsSends) return;
+    const ageMs = entry.postedMs && Math.max(Date.now() - entry.postedMs, 0);
+    if (this.#post({ type: "send", ticket, send: entry.send, ageMs })) entry.postedMs ??= Date.now();
+  }
+
   #attached(): void {
     const early = this.#early ?? [];
+    this.#holdsSends = !this.#early;
     this.#early = undefined;
-    this.#post({ type: "join" });
+    if (this.#signsOut && this.#post({ type: "signOut" })) return;
+    this.#post({ type: "join", client: this.#id });
     this.#wish({});
-    for (const [ticket, { send, settle }] of this.#sends) if (settle) this.#post({ type: "send", ticket, send });
-    for (const [conversation, from] of this.#subscribed)
-      this.subscribe(conversation, this.#told.get(conversation) ?? from);
+    for (const ticket of this.#sends.keys()) this.#postSend(ticket);
+    for (const [conversation, { after, isBegun: resumes }] of this.#subscribed) {
+      const told = resumes ? this.#told.get(conversation) : undefined;
+      this.#post({ type: "subscribe", client: this.#id, conversation, after: told ?? after, resumes });
+    }
     for (const [conversation, seq] of this.#read) this.read(conversation, seq);
     this.#calls.attached();
     for (const command of early) this.#post(command);
@@ -286,7 +317,16 @@ export class Core extends Emitter<Told> {
     status: ({ status }) => (status.state === "closed" ? this.#end(status.refusal) : this.#setStatus(status)),
     events: ({ conversation, events }) => this.#events(conversation, events),
     skipped: ({ conversation, head }) => this.#skipped(conversation, head),
-    subscribed: ({ client = this.#id, conversation }) => client === this.#id && this.#told.delete(conversation),
+    subscribed: ({ client = this.#id, conversation }) => {
+      if (client !== this.#id) return;
+      this.#told.delete(conversation);
+      const subscribed = this.#subscribed.get(conversation);
+      if (subscribed) subscribed.isBegun = true;
+    },
+    state: ({ conversation, head }) => {
+      const subscribed = this.#subscribed.get(conversation);
+      if (subscribed?.isBegun && subscribed.after === "head") subscribed.after = head;
+    },
     ended: ({ conversation, refusal }) => {
       this.#subscribed.delete(conversation);
       this.#read.delete(conversation);
@@ -311,11 +351,15 @@ export class Core extends Emitter<Told> {
       this.#sends.set(ticket, { send });
       this.emit("pending");
     },
-    outbox: ({ sends }) => {
+    outbox: ({ client, sends }) => {
+      if (client !== this.#id) return;
       const own = [...this.#sends].filter(([, { settle }]) => settle);
       this.#sends.clear();
       for (const [ticket, send] of sends) this.#sends.set(ticket, { send });
       for (const [ticket, entry] of own) this.#sends.set(ticket, entry);
+      const held = this.#holdsSends ? own : [];
+      this.#holdsSends = false;
+      for (const [ticket] of held) this.#postSend(ticket);
       this.emit("pending");
     },
   };

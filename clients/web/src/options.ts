@@ -71,6 +71,16 @@ export async function tokenOf({ token }: ClientOptions): Promise<string> {
   }
 }
 
+/** Options whose fresh tokens must name the same device: its sends must not go out as somebody else's. */
+export function boundTo(identity: Identity, options: ClientOptions): ClientOptions {
+  const token = async (): Promise<string> => {
+    const fresh = await tokenOf(options);
+    if (JSON.stringify(identityOf(fresh)) === JSON.stringify(identity)) return fresh;
+    throw failure("UNAUTHENTICATED", "the fresh token names another user or device");
+  };
+  return typeof options.token === "function" ? { ...options, token } : options;
+}
+
 export function urlsOf({ url }: ClientOptions): string[] {
   const urls = [url].flat().map((given) => {
     const whole = /^\w+:\/\//.test(given) ? given.replace(/^ws/, "http") : `https://${given}`;

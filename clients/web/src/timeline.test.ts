@@ -34,6 +34,10 @@ class Conversation extends Emitter<Told> {
     if (event && ++this.streamed) this.emit("event", event, "c");
   }
 
+  reconnect(): void {
+    this.emit("status", { state: "online", gateway: "g", transport: "websocket", upToDate: true });
+  }
+
   skip(): void {
     this.streamed = this.log.length;
     this.emit("skipped", "c", BigInt(this.streamed));
@@ -121,4 +125,19 @@ test.for([undefined, 1n])("the window is a stretch of what history has (thread: 
     await conversation.settle();
     expect(line(timeline.find(1n)), `seed ${seed}`).toBe(line(conversation.whole(conversation.log[0] as Event)));
   }
+});
+
+test("a jump that has failed is not made later by itself", async () => {
+  const [conversation, draws] = [new Conversation(), new Draws(1n)];
+  while (conversation.log.length < 100) conversation.grow(draws);
+  const timeline = new Timeline(conversation, "c");
+  await conversation.settle();
+  void timeline.around(5n);
+  await turn();
+  conversation.answers.shift()?.(true);
+  await turn();
+  expect(timeline.error?.message).toBe("lost");
+  conversation.reconnect();
+  await conversation.settle();
+  expect([timeline.upto, timeline.error]).toEqual([100n, undefined]);
 });

@@ -63,7 +63,7 @@ export class Timeline extends Emitter<{ change: [] }> {
     this.#stops = [
       client.on("event", (event, of) => of === conversation && this.#live(event)),
       client.on("skipped", (of, head) => of === conversation && this.#missed(head)),
-      client.on("status", (status) => status.state === "online" && this.retry()),
+      client.on("status", (status) => status.state === "online" && this.#reconnected()),
     ];
     void this.latest();
   }
@@ -143,6 +143,20 @@ export class Timeline extends Emitter<{ change: [] }> {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
+  /** A jump that comes long after it was asked for would take the reader by surprise. */
+  #forgetJumps(): void {
+    for (const name of this.#failed.keys())
+      if (this.isLoaded && /^(around|latest)/.test(name)) this.#failed.delete(name);
+  }
+
+  #reconnected(): void {
+    if (!this.error) return;
+    this.#forgetJumps();
+    this.error = undefined;
+    this.retry();
+    this.emit("change");
+  }
+
   /** One load at a time. One that still waits is not queued twice. */
   #load(name: string, work: () => Promise<void>): Promise<void> {
     const waiting = this.#waiting.get(name);
@@ -190,6 +204,7 @@ export class Timeline extends Emitter<{ change: [] }> {
     if (this.#seen < page.head) this.#found.clear();
     this.#seen = page.head;
     this.isLoaded = true;
+    this.#forgetJumps();
   }
 
   #beginWith({ events: [first], more }: HistoryResponse): void {
@@ -244,7 +259,10 @@ export class Timeline extends Emitter<{ change: [] }> {
     this.events = this.events.map((event) => relate(event, later, user));
     for (const [seq, event] of this.#found) if (event) this.#found.set(seq, relate(event, later, user));
     const isOfPoll = later.relation === Relation.VOTED || later.relation === Relation.POLL_ENDED;
-    const isHeld = this.#found.has(later.aboutSeq) || this.events.some((event) => event.seq === later.aboutSeq);
-    if (isOfPoll && isHeld) void this.refresh(later.aboutSeq);
+    const held = (seq: bigint): Event | undefined =>
+      this.events.find((event) => event.seq === seq) ?? this.#found.get(seq);
+    // A deleted reply counts no more.
+    const recounted = isOfPoll ? later.aboutSeq : later.relation === Relation.DELETED && held(later.aboutSeq)?.aboutSeq;
+    if (recounted && held(recounted)) void this.refresh(recounted);
   }
 }

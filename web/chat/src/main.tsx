@@ -4,7 +4,7 @@ import { Client } from "@stentor/client";
 import { render } from "preact";
 import { takeFragment } from "../../shared/address.js";
 import "../../shared/theme.css";
-import { forgetToken, keepToken, keptToken } from "./model/account.js";
+import { forgetToken, forgetUser, keepToken, keptToken } from "./model/account.js";
 import { Chat } from "./model/chat.js";
 import { notifyOf } from "./model/notifications.js";
 import "./styles/layout.css";
@@ -16,7 +16,7 @@ import { SignIn } from "./ui/SignIn.js";
 
 /** A conversation that is further behind is read from history instead of being streamed. */
 const MAX_BACKLOG = 100;
-const ENDS_TOKEN = ["SIGNED_OUT", "TOKEN_EXPIRED", "TOKEN_REVOKED", "UNAUTHENTICATED", "UNKNOWN_DEVICE"];
+const ENDS_TOKEN = ["TOKEN_EXPIRED", "TOKEN_REVOKED", "UNAUTHENTICATED", "UNKNOWN_DEVICE"];
 
 const root = document.getElementById("app") as HTMLElement;
 const fragment = takeFragment();
@@ -29,21 +29,29 @@ function ask(problem = ""): void {
 function begin(token: string): void {
   let user: string;
   try {
-    user = keepToken(token).user;
+    user = keepToken(token, false).user;
   } catch (error) {
     ask(sentence(error));
     return;
   }
   const client = new Client({ url: new URL("..", location.href).href, token, maxBacklog: MAX_BACKLOG });
   const chat = new Chat(client, user);
+  client.ready.then(
+    () => keepToken(token, true),
+    () => {},
+  );
+  chat.isSignedOut.subscribe((isSignedOut) => {
+    if (!isSignedOut) return;
+    forgetUser();
+    ask();
+  });
   client.on("status", (status) => {
     if (status.state !== "closed" || !ENDS_TOKEN.includes(status.refusal.reason)) return;
-    const hasSignedOut = status.refusal.reason === "SIGNED_OUT";
-    forgetToken(hasSignedOut ? (keptToken() ?? token) : token);
-    // Another tab may have brought a newer token of this device.
-    const newer = keptToken();
-    if (newer && newer !== token) begin(newer);
-    else ask(hasSignedOut ? "" : sentence(status.refusal.message));
+    forgetToken(token);
+    // Another tab may have brought a better token of this device.
+    const better = keptToken();
+    if (better && better !== token) begin(better);
+    else ask(sentence(status.refusal.message));
   });
   notifyOf(chat);
   void chat.arrive(fragment.get("open") ?? history.state?.open, fragment.has("token") ? fragment.get("with") : null);

@@ -6,6 +6,7 @@ import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { Dialer } from "../link/dialer.js";
 import { randomId } from "../numbers.js";
 import { type ClientOptions, openersOf, urlsOf } from "../options.js";
+import { JUDGED } from "../session/outbox.js";
 import { Session } from "../session/session.js";
 import type { Output } from "../session/types.js";
 import { Driver, now } from "./driver.js";
@@ -16,7 +17,7 @@ import type { Store } from "./store.js";
 /** Little enough to be decoded within a few frames of a page. */
 const CREDIT_BYTES = 128 * 1024;
 export const CLOSED: Refusal = refusal("CLOSED", "the client is closed");
-const SIGNED_OUT = refusal("SIGNED_OUT", "the user has signed out");
+export const SIGNED_OUT: Refusal = refusal("SIGNED_OUT", "the user has signed out");
 
 export class Device implements Port {
   readonly #session: Session;
@@ -29,8 +30,14 @@ export class Device implements Port {
   readonly #started: Promise<void>;
   /** The gateway's clock less this machine's; none before the first welcome. */
   #clockOffsetMs: number | undefined;
-  /** Tickets of sends that wait for a connection before the session gets them. */
-  #unsent: string[] = [];
+  /** Sends that wait for a connection before the session gets them. */
+  #unsent: { ticket: string; triedAt?: number }[] = [];
+  /** Tickets of sends that an earlier session has transmitted. */
+  readonly #inherited = new Set<string>();
+  /** The clients that have subscribed, by conversation. */
+  readonly #subscribers = new Map<string, Set<string>>();
+  /** Conversations whose stream begins at a cursor of the store. */
+  readonly #restored = new Set<string>();
 
   constructor(
     private readonly options: ClientOptions,
@@ -49,7 +56,11 @@ export class Device implements Port {
 
   async #start(): Promise<void> {
     await this.#kept.load();
-    this.#unsent = [...this.#kept.sends.keys()];
+    for (const [ticket, { send }] of this.#kept.sends) {
+      this.#unsent.push({ ticket });
+      if (send.firstTryMs) this.#inherited.add(ticket);
+    }
+    for (const conversation of this.#kept.cursors.keys()) this.#restored.add(conversation);
     for (const [conversation, seq] of this.options.onlySubscribed ? [] : this.#kept.cursors) {
       this.#session.subscribe(conversation, seq);
       this.#session.moveCursors(now(), conversation, seq, 0n);
@@ -78,15 +89,18 @@ export class Device implements Port {
   #carryOut(command: Command): void {
     switch (command.type) {
       case "join":
-        this.tell({ type: "outbox", sends: [...this.#kept.sends].map(([ticket, { send }]) => [ticket, send]) });
-        this.tell({ type: "presence", users: [...this.#presence.values()] });
+        this.tell({
+          type: "outbox",
+          client: command.client,
+          sends: [...this.#kept.sends].map(([ticket, { send }]) => [ticket, send]),
+        });
         this.tell({ type: "status", status: this.#driver.status });
         break;
       case "wishes":
         this.#wish(command.client, command.wishes);
         break;
       case "send":
-        this.#queue(command.ticket, command.send);
+        this.#queue(command.ticket, command.send, command.ageMs);
         break;
       case "request":
         this.#session.requests.push(command.call, command.ticket);
@@ -95,10 +109,10 @@ export class Device implements Port {
         this.#session.requests.cancel(command.ticket);
         break;
       case "subscribe":
-        this.#subscribe(command.conversation, command.after, command.client);
+        this.#subscribe(command);
         break;
       case "unsubscribe":
-        this.#session.unsubscribe(command.conversation);
+        this.#unsubscribe(command.conversation, command.client);
         break;
       case "cursors":
         this.#move(command.conversation, command.delivered, command.read);
@@ -116,10 +130,10 @@ export class Device implements Port {
     }
   }
 
-  #queue(ticket: string, send: Send): void {
+  #queue(ticket: string, send: Send, ageMs: number | undefined): void {
     if (this.#kept.sends.has(ticket)) return;
     this.#kept.putSend(ticket, send);
-    this.#unsent.push(ticket);
+    this.#unsent.push({ ticket, triedAt: ageMs === undefined ? undefined : now() - ageMs });
     this.tell({ type: "queued", ticket, send });
     if (this.#driver.status.state === "online") this.#release();
   }
@@ -130,8 +144,8 @@ export class Device implements Port {
    */
   #release(): void {
     if (this.#clockOffsetMs === undefined) return;
-    const serverMs = BigInt(Math.max(now() + this.#clockOffsetMs, 0));
-    for (const ticket of this.#unsent.splice(0)) {
+    for (const { ticket, triedAt = now() } of this.#unsent.splice(0)) {
+      const serverMs = BigInt(Math.max(triedAt + this.#clockOffsetMs, 1));
       const kept = this.#kept.sends.get(ticket)?.send;
       if (!kept) continue;
       const send = { ...kept, firstTryMs: kept.firstTryMs || serverMs };
@@ -140,11 +154,21 @@ export class Device implements Port {
     }
   }
 
-  #subscribe(conversation: string, after: bigint | "head" | "cursor", client?: string): void {
-    if (after === "cursor" && this.#session.position(conversation) !== undefined) return;
-    const seq = after === "cursor" ? (this.#kept.cursors.get(conversation) ?? 0n) : after;
-    this.#session.subscribe(conversation, seq === "head" ? undefined : seq);
-    this.tell({ type: "subscribed", client, conversation });
+  #subscribe({ client, conversation, after, resumes }: Extract<Command, { type: "subscribe" }>): void {
+    this.#subscribers.set(conversation, (this.#subscribers.get(conversation) ?? new Set<string>()).add(client));
+    const position = this.#session.position(conversation);
+    const start = after === "cursor" ? (position ?? this.#kept.cursors.get(conversation) ?? 0n) : after;
+    const isServed = position !== undefined && start !== "head" && (resumes ? position <= start : position === start);
+    if (!isServed) this.#session.subscribe(conversation, start === "head" ? undefined : start);
+    if (after !== "cursor") this.#restored.delete(conversation);
+    if (!resumes) this.tell({ type: "subscribed", client, conversation });
+  }
+
+  #unsubscribe(conversation: string, client: string): void {
+    this.#subscribers.get(conversation)?.delete(client);
+    if (this.#subscribers.get(conversation)?.size) return;
+    this.#subscribers.delete(conversation);
+    this.#session.unsubscribe(conversation);
   }
 
   #move(conversation: string, delivered: bigint, read: bigint): void {
@@ -156,6 +180,9 @@ export class Device implements Port {
   #wish(client: string, wishes: Wishes | undefined): void {
     if (wishes) this.#wishes.set(client, wishes);
     else this.#wishes.delete(client);
+    for (const [conversation, clients] of wishes || !this.options.onlySubscribed ? [] : this.#subscribers) {
+      if (clients.has(client)) this.#unsubscribe(conversation, client);
+    }
     const all = [...this.#wishes.values()];
     const foreground = all.some((wishes) => wishes.foreground);
     this.#driver.foreground = foreground;
@@ -163,7 +190,11 @@ export class Device implements Port {
     const union = (of: "users" | "conversations"): string[] => [...new Set(all.flatMap((wishes) => wishes[of]))].sort();
     const watched = { users: union("users"), conversations: union("conversations") };
     const before = this.#session.requests.watched ?? { users: [], conversations: [] };
-    if (JSON.stringify(watched) === JSON.stringify(before)) return;
+    if (JSON.stringify(watched) === JSON.stringify(before)) {
+      // Another client has watched them first.
+      if (this.#wishes.size > 1) this.tell({ type: "presence", users: [...this.#presence.values()] });
+      return;
+    }
     this.#presence.clear();
     this.#session.watchPresence(watched);
   }
@@ -176,12 +207,15 @@ export class Device implements Port {
         return;
       case "state":
         this.#skipBacklog(output.conversation, output.head);
-        return;
+        break;
       case "ended":
         this.#ended(output.conversation, output.refusal);
         return;
       case "answered":
         this.#kept.removeSend(output.ticket);
+        if (this.#inherited.delete(output.ticket) && "refusal" in output.answer) {
+          output.answer.maybeDone ||= !JUDGED.includes(output.answer.refusal.reason);
+        }
         break;
       case "presence":
         for (const presence of output.users) this.#presence.set(presence.user, presence);
@@ -202,13 +236,16 @@ export class Device implements Port {
   }
 
   #ended(conversation: string, refusal: Refusal): void {
-    const wasKept = this.#kept.cursors.has(conversation);
-    this.#kept.removeCursor(conversation);
+    const [isRestored, isBeyond] = [this.#restored.delete(conversation), refusal.reason === "CURSOR_BEYOND_HEAD"];
+    if (isBeyond || refusal.reason === "UNKNOWN_CONVERSATION") this.#session.forget(conversation);
+    if (isRestored || !isBeyond) this.#kept.removeCursor(conversation);
+    if (isRestored && isBeyond) {
+      // The cursor is of another cluster at the same address, as after each start of a development cluster.
+      this.#session.subscribe(conversation, 0n);
+      this.tell({ type: "subscribed", conversation });
+      return;
+    }
+    this.#subscribers.delete(conversation);
     this.tell({ type: "ended", conversation, refusal });
-    if (refusal.reason !== "UNKNOWN_CONVERSATION" && refusal.reason !== "CURSOR_BEYOND_HEAD") return;
-    // The cursor is of another cluster at the same address, as after each start of a development cluster.
-    this.#session.forget(conversation);
-    if (wasKept && refusal.reason === "CURSOR_BEYOND_HEAD") this.#subscribe(conversation, 0n);
-    else this.tell({ type: "subscribed", conversation });
   }
 }

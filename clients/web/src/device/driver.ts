@@ -1,6 +1,6 @@
 // Gives a session its connections and its clock: dials, reconnects with backoff, and moves over when a gateway goes away.
 
-import { describe } from "../error.js";
+import { describe, refusal, StentorError } from "../error.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import type { Dialer } from "../link/dialer.js";
 import type { Link } from "../link/link.js";
@@ -116,7 +116,8 @@ export class Driver {
       if (this.#isClosed) return;
       dialed = { token, link: await this.dialer.dial() };
     } catch (error) {
-      this.#dialLater(describe(error));
+      if (error instanceof StentorError) this.close(refusal(error.reason, error.message));
+      else this.#dialLater(describe(error));
       return;
     } finally {
       this.#isDialing = false;

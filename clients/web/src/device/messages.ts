@@ -11,16 +11,21 @@ export interface Wishes extends Watched {
   foreground?: boolean;
 }
 
+/** Where a stream begins: behind a seq, behind the head, or behind the cursor in the store. */
+export type Start = bigint | "head" | "cursor";
+
 export type Command =
   /** A client has come, and is told how things stand. */
-  | { type: "join" }
+  | { type: "join"; client: string }
   /** Without wishes: the client has gone. */
   | { type: "wishes"; client: string; wishes?: Wishes }
-  | { type: "send"; ticket: string; send: Send }
+  /** `ageMs`: a device before this one may have transmitted it so long ago. */
+  | { type: "send"; ticket: string; send: Send; ageMs?: number }
   | { type: "request"; ticket: string; call: Call }
   | { type: "cancel"; ticket: string }
-  | { type: "subscribe"; client: string; conversation: string; after: bigint | "head" | "cursor" }
-  | { type: "unsubscribe"; conversation: string }
+  /** `resumes`: the client had this stream at the device before. */
+  | { type: "subscribe"; client: string; conversation: string; after: Start; resumes?: boolean }
+  | { type: "unsubscribe"; client: string; conversation: string }
   | { type: "cursors"; conversation: string; delivered: bigint; read: bigint }
   | { type: "signal"; signal: Signal }
   /** The machine has slept, or its network has changed. */
@@ -32,8 +37,8 @@ export type Notice =
   | News
   | { type: "status"; status: Status }
   | { type: "queued"; ticket: string; send: Send }
-  /** All sends without an answer. */
-  | { type: "outbox"; sends: [ticket: string, send: Send][] }
+  /** All sends without an answer, for the client that has joined. */
+  | { type: "outbox"; client: string; sends: [ticket: string, send: Send][] }
   /** The stream begins anew, as this client has asked; without a client, for all. */
   | { type: "subscribed"; client?: string; conversation: string }
   | { type: "skipped"; conversation: string; head: bigint }

@@ -8,6 +8,11 @@ export interface Store {
   close?(): void;
 }
 
+export async function empty(store: Store): Promise<void> {
+  await store.save(new Map([...(await store.load()).keys()].map((key) => [key, undefined])));
+  store.close?.();
+}
+
 /** Lasts as long as the object. */
 export class MemoryStore implements Store {
   readonly #values = new Map<string, string>();
@@ -25,6 +30,7 @@ export class MemoryStore implements Store {
 }
 
 const TABLE = "state";
+const OPEN_MS = 10_000;
 
 export class IndexedDbStore implements Store {
   #database: Promise<IDBDatabase> | undefined;
@@ -66,8 +72,16 @@ export class IndexedDbStore implements Store {
     return new Promise((resolve, reject) => {
       const request = indexedDB.open(this.name, 1);
       request.onupgradeneeded = () => request.result.createObjectStore(TABLE);
-      request.onerror = () => reject(request.error);
+      const fail = (why: unknown): void => {
+        clearTimeout(late);
+        this.#database = undefined;
+        request.onsuccess = () => request.result.close();
+        reject(why);
+      };
+      const late = setTimeout(fail, OPEN_MS, new Error(`IndexedDB does not open within ${OPEN_MS} ms`));
+      request.onerror = () => fail(request.error);
       request.onsuccess = () => {
+        clearTimeout(late);
         // The user has cleared the site's data, or the browser has closed it: the next call opens it again.
         request.result.onclose = request.result.onversionchange = () => this.close();
         resolve(request.result);

@@ -98,7 +98,7 @@ export class Tabs implements Port {
     const run = { id: randomId(), since: Math.max(Date.now(), (this.#run?.since ?? 0) + 1) };
     this.#run = run;
     this.#device = this.tab.start((notice) => {
-      const reason = notice.type === "status" && notice.status.state === "closed" ? notice.status.refusal.reason : "";
+      const reason = endOf(notice);
       const tell = (): void => {
         if (this.#run !== run) return;
         if (!OF_ONE_TAB.includes(reason)) this.#write({ type: "notice", run: run.id, notice });
@@ -137,7 +137,7 @@ export class Tabs implements Port {
       this.#follow(letter.run);
     } else if (letter.type === "check") {
       if (this.#device && run) this.#write({ type: "running", run });
-    } else if (letter.run === run?.id && letter.type === "notice") {
+    } else if (letter.type === "notice" && (letter.run === run?.id || endOf(letter.notice) === "SIGNED_OUT")) {
       this.tab.notice(letter.notice);
     } else if (letter.run === run?.id && letter.type === "command" && this.#device) {
       if (letter.command.type === "wishes") this.#awaitEnd(letter.command.client);
@@ -165,6 +165,11 @@ export class Tabs implements Port {
       .request(`${this.name}/${client}`, { signal: this.#closed.signal, mode: "shared" }, ended)
       .catch(() => {});
   }
+}
+
+/** Why the device has ended, if the notice tells that. */
+function endOf(notice: Notice): string {
+  return notice.type === "status" && notice.status.state === "closed" ? notice.status.refusal.reason : "";
 }
 
 function aborted(signal: AbortSignal): Promise<void> {

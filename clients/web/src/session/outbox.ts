@@ -15,7 +15,7 @@ export const MAX_OPEN_SENDS = 1024;
 /** Retryable refusals after which the send is certainly no event. */
 const NOT_TAKEN = ["OUT_OF_ORDER", "UNAVAILABLE", "OVERLOADED", "RATE_LIMITED", "TOO_MANY_OPEN_SENDS"];
 /** Final refusals that judge the send itself, and so its earlier attempts too. */
-const JUDGED = [
+export const JUDGED: string[] = [
   "PERMISSION_DENIED",
   "BODY_TOO_LARGE",
   "EMPTY_BODY",

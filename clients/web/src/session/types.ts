@@ -28,6 +28,7 @@ export type SendAnswer = { sent: Sent } | { refusal: Refusal; maybeDone: boolean
 export type News =
   | { type: "events"; conversation: string; events: Event[] }
   | { type: "ended"; conversation: string; refusal: Refusal }
+  | { type: "state"; conversation: string; head: bigint }
   | { type: "upToDate" }
   | { type: "signal"; signal: Signaled }
   | { type: "received"; received: Received }
@@ -42,7 +43,6 @@ export type News =
 export type Output =
   | News
   | { type: "welcome"; welcome: Welcome }
-  | { type: "state"; conversation: string; head: bigint }
   | { type: "gateways"; gateways: string[] }
   /** The moment to look for another gateway has come. */
   | { type: "goAway" }

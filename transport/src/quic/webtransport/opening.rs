@@ -19,6 +19,8 @@ use crate::{
 
 /// Of settings, and of a request, with the frames before them that mean nothing.
 const MAX_BYTES: usize = 16 * 1024;
+/// In which those may come: each is decoded from the start.
+const MAX_PIECES: usize = 256;
 /// Streams of a browser among which its settings are looked for. HTTP/3 needs three.
 const MAX_STREAMS: usize = 8;
 /// A session is named by the stream of its request, which is the connection's first.
@@ -165,7 +167,10 @@ async fn read<T>(
     came: &mut BytesMut,
     decode: impl Fn(&mut &[u8]) -> Decoded<T>,
 ) -> Result<T, NotOpened> {
-    while came.len() < MAX_BYTES {
+    for _ in 0..MAX_PIECES {
+        if came.len() >= MAX_BYTES {
+            break;
+        }
         let mut chunk = [Bytes::new()];
         stream.read(&mut chunk).await.map_err(cut_short)?.ok_or(NotOpened::CutShort)?;
         came.extend_from_slice(&chunk[0]);

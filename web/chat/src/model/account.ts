@@ -5,6 +5,8 @@ import { type Identity, identityOf } from "@stentor/client";
 
 type Area = "localStorage" | "sessionStorage";
 const ACCOUNT = "stentor.account";
+const TOKEN = "stentor.token.";
+const NOTE = "stentor.note.";
 
 /** A browser that blocks storage throws. Then nothing is remembered. */
 function using<T>(area: Area, work: (storage: Storage) => T): T | undefined {
@@ -20,25 +22,53 @@ function read(area: Area, key: string): string | undefined {
 }
 
 function keyOf(token: string): string {
-  return `stentor.token.${JSON.stringify(Object.values(identityOf(token)))}`;
+  return TOKEN + JSON.stringify(Object.values(identityOf(token)));
 }
 
-/** Throws for what is no token of a device. */
-export function keepToken(token: string): Identity {
+/** Makes its user this tab's. One that no gateway has taken yet replaces no other. Throws for what is no token of a device. */
+export function keepToken(token: string, isGood: boolean): Identity {
   const key = keyOf(token);
-  using("localStorage", (storage) => storage.setItem(key, token));
-  for (const area of ["localStorage", "sessionStorage"] as const)
-    using(area, (storage) => storage.setItem(ACCOUNT, key));
+  if (isGood || !read("localStorage", key)) using("localStorage", (storage) => storage.setItem(key, token));
+  if (isGood) using("localStorage", (storage) => storage.setItem(ACCOUNT, key));
+  using("sessionStorage", (storage) => storage.setItem(ACCOUNT, key));
   return identityOf(token);
 }
 
 export function keptToken(): string | undefined {
-  return read("localStorage", read("sessionStorage", ACCOUNT) ?? read("localStorage", ACCOUNT) ?? "");
+  const own = read("sessionStorage", ACCOUNT);
+  // A user who is still signed in must be seen, or nobody could sign them out.
+  const all = using("localStorage", Object.keys)?.filter((key) => key.startsWith(TOKEN)) ?? [];
+  return (own ? [own] : [read("localStorage", ACCOUNT) ?? "", ...all])
+    .map((key) => read("localStorage", key))
+    .find(Boolean);
 }
 
 export function forgetToken(token: string): void {
   if (read("localStorage", keyOf(token)) === token)
     using("localStorage", (storage) => storage.removeItem(keyOf(token)));
+}
+
+/** A text of this tab's user that outlives a reload. */
+export interface Note {
+  read(): string | undefined;
+  write(text: string | undefined): void;
+}
+
+export function note(...names: string[]): Note {
+  const key = NOTE + JSON.stringify([read("sessionStorage", ACCOUNT), ...names]);
+  return {
+    read: () => read("sessionStorage", key),
+    write: (text) =>
+      using("sessionStorage", (storage) => (text === undefined ? storage.removeItem(key) : storage.setItem(key, text))),
+  };
+}
+
+/** Of this tab's user: the token and all notes. */
+export function forgetUser(): void {
+  using("localStorage", (storage) => storage.removeItem(read("sessionStorage", ACCOUNT) ?? ""));
+  using("sessionStorage", (storage) => {
+    for (const key of Object.keys(storage)) if (key.startsWith(NOTE)) storage.removeItem(key);
+  });
 }
 
 /** A choice that all tabs share. */

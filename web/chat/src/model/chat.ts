@@ -19,6 +19,7 @@ export class Chat {
   readonly pending = signal<Send[]>([]);
   readonly current = signal<Room | undefined>(undefined);
   readonly isListed = signal(false);
+  readonly isSignedOut = signal(false);
   /** What has gone wrong last. */
   readonly problem = signal("");
   readonly #rooms = new Map<string, Room>();
@@ -54,7 +55,11 @@ export class Chat {
       this.#list(),
     ]);
     const named = conversation && this.#rooms.has(conversation) ? conversation : direct;
-    const first = named || (matchMedia("(min-width: 48rem)").matches ? this.rooms.value[0]?.id : undefined);
+    const first =
+      named ||
+      (matchMedia("(min-width: 48rem)").matches
+        ? this.rooms.value.find(({ view }) => !view.value?.archived && !view.value?.unread)?.id
+        : undefined);
     if (first && !this.current.value) this.open(first);
   }
 
@@ -71,6 +76,12 @@ export class Chat {
     this.#rooms.set(conversation, room);
     queueMicrotask(() => this.#publish());
     return room;
+  }
+
+  async signOut(): Promise<void> {
+    // A store that cannot be used has nothing of the user.
+    await this.client.signOut().catch(() => {});
+    this.isSignedOut.value = true;
   }
 
   readonly report = (error: unknown): void => {
@@ -102,9 +113,14 @@ export class Chat {
     this.#rooms.delete(room.id);
     this.#all.value = [...this.#rooms.values()];
     room.release();
-    if (this.current.value !== room) return;
-    this.problem.value = `You are no longer in ${room.title}.`;
-    this.open(undefined);
+    if (this.current.value === room || room.outcomes.refused.length) this.#tellRemoval(room);
+    if (this.current.value === room) this.open(undefined);
+  }
+
+  /** With what the user has written there in vain, which has no other place now. */
+  #tellRemoval(room: Room): void {
+    const unsent = room.outcomes.refused.map(({ send }) => ` Not sent: “${send.text}”`);
+    this.problem.value = `You are no longer in ${room.title}.${unsent.join("")}`;
   }
 
   #watched(): { users: string[]; conversations: string[] } {
@@ -118,10 +134,11 @@ export class Chat {
     client.on("status", (status) => {
       const isNew = status.state === "online" && (this.status.value.state !== "online" || !status.upToDate);
       this.status.value = status;
+      if (status.state === "closed" && status.refusal.reason === "SIGNED_OUT") this.isSignedOut.value = true;
       if (!isNew) return;
       void this.#list();
       void this.current.value?.refresh();
-      for (const room of this.#opened) void room.draft.save();
+      for (const room of this.#rooms.values()) void room.draft.reconnected();
     });
     client.on("event", (event, conversation) => {
       const room = this.room(conversation);
@@ -130,6 +147,7 @@ export class Chat {
     });
     client.on("skipped", (conversation, head) => {
       this.room(conversation).onStreamed(head);
+      if (this.current.value?.id === conversation) void this.current.value.refresh();
       void this.#list();
     });
     client.on("ended", (conversation, why) => {
@@ -141,7 +159,11 @@ export class Chat {
     client.on("receipts", ({ conversation, positions }) => this.room(conversation).onReceipts(positions));
     client.on("read", (conversation, seq) => this.room(conversation).unread.readUpto(seq));
     client.on("view", ({ conversation, view }) => this.room(conversation).onView(view));
-    client.on("answered", (send, answer) => this.room(send.conversation).onAnswer({ send, answer }));
+    client.on("answered", (send, answer) => {
+      const room = this.room(send.conversation);
+      room.outcomes.answered(send, answer);
+      if (answer instanceof StentorError && answer.reason === "NOT_A_PARTICIPANT") this.#tellRemoval(room);
+    });
     client.on("pending", () => {
       this.pending.value = client.pending;
     });

@@ -21,3 +21,17 @@ test("another device overwrites nothing that is not saved", async () => {
   draft.told("from the phone");
   expect(draft.text.value).toBe("mine");
 });
+
+test("a draft whose answer was lost is removed all the same", async () => {
+  const stored: string[] = [];
+  const draft = new Draft(async (text) => stored.push(text) > 1 || Promise.reject(new Error("lost")));
+  draft.write("hello");
+  await draft.save();
+  draft.write("");
+  draft.told("hello");
+  await draft.save();
+  expect([draft.text.value, stored]).toEqual(["", ["hello", ""]]);
+  await draft.reconnected();
+  draft.told("from the phone");
+  expect(draft.text.value).toBe("from the phone");
+});

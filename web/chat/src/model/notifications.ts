@@ -1,6 +1,6 @@
 // Tells of new messages while the user is elsewhere: in the tab's title, and by notifications of the system.
 
-import { effect } from "@preact/signals";
+import { effect, signal } from "@preact/signals";
 import { type Event, Relation } from "@stentor/client";
 import { summary } from "../text/words.js";
 import { notifications } from "./account.js";
@@ -71,16 +71,26 @@ export function notifyOf(chat: Chat): void {
   navigator.serviceWorker.onmessage = ({ data }) => data.open && chat.open(data.open);
   // Where the browser refuses notifications after all, the title still tells.
   const ignore = (): void => {};
+  const notified = signal(new Map<Room, bigint>());
+  effect(() => {
+    for (const [room, newest] of notified.value) {
+      const read = chat.isSignedOut.value ? newest : room.unread.read.value;
+      if (read >= newest && notified.value.delete(room)) withdraw(room, (seq) => seq <= read).catch(ignore);
+    }
+  });
   chat.client.on("message", (event, conversation) => {
     const room = chat.room(conversation);
-    const isSeen = document.hasFocus() && chat.current.value === room;
+    const isSeen = !document.hidden && chat.current.value === room;
     const isWanted = event.sender !== chat.user && (!room.isMuted || mentions(event, chat.user));
     const status = chat.status.value;
     // What a page finds when it is opened is no news.
     const isNews = document.hidden || (status.state === "online" && status.upToDate);
-    if (isNotifying() && chat.isListed.value && isNews && isWanted && !isSeen) show(room, event).catch(ignore);
+    const shown = (): void => {
+      notified.value = new Map(notified.value).set(room, event.seq);
+    };
+    if (isNotifying() && chat.isListed.value && isNews && isWanted && !isSeen) show(room, event).then(shown, ignore);
   });
-  chat.client.on("read", (conversation, read) => withdraw(chat.room(conversation), (seq) => seq <= read).catch(ignore));
+
   chat.client.on("event", ({ relation, aboutSeq }, conversation) => {
     if (relation === Relation.DELETED) withdraw(chat.room(conversation), (seq) => seq === aboutSeq).catch(ignore);
   });

@@ -1,6 +1,6 @@
 // One conversation as this page knows it.
 
-import { computed, type ReadonlySignal, signal } from "@preact/signals";
+import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import {
   type Client,
   type Conversation,
@@ -15,26 +15,29 @@ import {
   Relation,
   Role,
   relate,
-  type Send,
-  type Sent,
-  StentorError,
   Timeline,
 } from "@stentor/client";
+import { note } from "./account.js";
 import type { Chat } from "./chat.js";
 import { coalesce } from "./coalesce.js";
 import { Draft } from "./draft.js";
+import { Outcomes } from "./outcomes.js";
 import { Unread } from "./unread.js";
 
 const TYPING_MS = 5_000;
 const PARTICIPANTS = 500;
 /** The last message is looked for among so many events. */
-const PREVIEW_EVENTS = 20;
+const PREVIEW_EVENTS = { first: 5, most: 300 };
 /** Relations that change what `show` tells. */
 const OF_SHOWN = [Relation.PINNED, Relation.UNPINNED, Relation.DELETED];
 
-export interface Answered {
-  send: Send;
-  answer: Sent | StentorError;
+/** What a composer does instead of sending a plain message. An edit has a text of its own. */
+export type Task = { kind: "reply"; event: Event } | { kind: "edit"; event: Event; draft: Draft; isSaving?: boolean };
+
+/** What is being written in a conversation or a thread. It stays while the user is elsewhere. */
+export interface Writing {
+  draft: Draft;
+  task: Signal<Task | undefined>;
 }
 
 export function mentions(event: Event, user: string): boolean {
@@ -54,14 +57,13 @@ export class Room {
   /** How far any other participant has come. */
   readonly marks = signal({ delivered: 0n, read: 0n });
   readonly typing = signal<string[]>([]);
-  /** Sends that were refused, and those that were accepted and whose events are still to come. */
-  readonly answered = signal<Answered[]>([]);
   readonly unread = new Unread();
-  readonly draft: Draft = new Draft((draft) => this.client.setView({ conversation: this.id, draft }));
+  readonly outcomes: Outcomes;
+  readonly draft: Draft;
   /** The other user of a direct conversation. */
   readonly partner: string | undefined;
   readonly #typists = new Map<string, ReturnType<typeof setTimeout>>();
-  readonly #threadDrafts = new Map<bigint, Draft>();
+  readonly #writings = new Map<bigint, Writing>();
   #timeline: Timeline | undefined;
   /** The last seq of the stream, and the one that `last` is good for. */
   #streamed = 0n;
@@ -73,6 +75,8 @@ export class Room {
   ) {
     const [, ...users] = /^direct\/([^/]+)\/(.+)$/.exec(id) ?? [];
     this.partner = users.find((user) => user !== chat.user) ?? users[0];
+    this.outcomes = new Outcomes(note("refused", id));
+    this.draft = new Draft((draft) => chat.client.setView({ conversation: id, draft }), note("draft", id));
   }
 
   /** The newer of what `list` and `show` have told. */
@@ -114,11 +118,13 @@ export class Room {
     return needed === undefined ? isForAll : this.role >= needed;
   }
 
-  draftOf(thread: bigint | undefined): Draft {
-    if (!thread) return this.draft;
-    const draft = this.#threadDrafts.get(thread) ?? new Draft();
-    this.#threadDrafts.set(thread, draft);
-    return draft;
+  writing(thread = 0n): Writing {
+    const writing = this.#writings.get(thread) ?? {
+      draft: thread ? new Draft(undefined, note("draft", this.id, String(thread))) : this.draft,
+      task: signal(undefined),
+    };
+    this.#writings.set(thread, writing);
+    return writing;
   }
 
   /** Lets go of its messages. */
@@ -130,12 +136,8 @@ export class Room {
   send(message: Message): void {
     this.client.send(this.id, message).catch((error) => {
       // A refusal stands at its message.
-      if (!this.answered.value.some(({ answer }) => answer === error)) this.chat.report(error);
+      if (!this.outcomes.refused.some(({ refusal }) => refusal?.message === error.message)) this.chat.report(error);
     });
-  }
-
-  dismiss(answered: Answered): void {
-    this.answered.value = this.answered.value.filter((other) => other !== answered);
   }
 
   markRead(seq: bigint): void {
@@ -162,7 +164,11 @@ export class Room {
   readonly preview: () => Promise<void> = coalesce(
     async () => {
       if (this.#previewed >= (this.listed.value?.head ?? 0n)) return;
-      const { events, head } = await this.client.history({ conversation: this.id, limit: PREVIEW_EVENTS });
+      const few = await this.client.history({ conversation: this.id, limit: PREVIEW_EVENTS.first });
+      const isEnough = !few.more || few.events.some(isMessage);
+      const { events, head } = isEnough
+        ? few
+        : await this.client.history({ conversation: this.id, limit: PREVIEW_EVENTS.most });
       if (this.#streamed > head) {
         void this.preview();
         return;
@@ -191,10 +197,6 @@ export class Room {
     this.draft.told(view?.draft ?? "");
   }
 
-  onAnswer(answered: Answered): void {
-    if (this.#isKept(answered)) this.answered.value = [...this.answered.value, answered];
-  }
-
   onEvent(event: Event): void {
     const { user } = this.chat;
     this.onStreamed(event.seq);
@@ -213,8 +215,7 @@ export class Room {
 
   onStreamed(seq: bigint): void {
     this.#streamed = seq;
-    if (this.answered.value.length)
-      this.answered.value = this.answered.value.filter((answered) => this.#isKept(answered));
+    this.outcomes.streamed(seq);
   }
 
   onReceipts(positions: Pick<ReceivedPosition, "user" | "delivered" | "read">[]): void {
@@ -238,9 +239,5 @@ export class Room {
   #endTyping(user: string): void {
     clearTimeout(this.#typists.get(user));
     if (this.#typists.delete(user)) this.typing.value = [...this.#typists.keys()];
-  }
-
-  #isKept({ answer }: Answered): boolean {
-    return answer instanceof StentorError || (!answer.repeat && answer.seq > this.#streamed);
   }
 }

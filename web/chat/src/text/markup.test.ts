@@ -2,24 +2,27 @@ import { EntityKind } from "@stentor/client";
 import { expect, test } from "vitest";
 import { addresses, parse, pieces, unparse } from "./markup.js";
 
-const isUser = (id: string): boolean => ["bob", "_x_"].includes(id);
+const USERS = new Set(["bob", "bob lee", "_x_"]);
 
 function marked(typed: string): string {
-  const { text, entities } = parse(typed, isUser);
+  const { text, entities } = parse(typed, USERS);
   return pieces(text, entities)
-    .map(({ text, entities: [entity] }) => (entity ? `${EntityKind[entity.kind]}(${text})` : text))
+    .map(({ text, entities: [outer, entity = outer] }) => (entity ? `${EntityKind[entity.kind]}(${text})` : text))
     .join("");
 }
 
 test.for([
   ["é **b** 😀 _i j_, ~~s~~ ||x||", "é BOLD(b) 😀 ITALIC(i j), STRIKETHROUGH(s) SPOILER(x)"],
+  ["@bob你好 @bob's @bob lee @bobby", "MENTION(@bob)你好 MENTION(@bob)'s MENTION(@bob lee) @bobby"],
+  ["**@bob look**", "MENTION(@bob)BOLD( look)"],
+  ["||a\nb|| ```js\nf()\n```", "SPOILER(a\nb) CODE(f())"],
   ["这是**重点**。", "这是BOLD(重点)。"],
   ["`**a** @bob`", "CODE(**a** @bob)"],
   ["```\n a\nb\n```", "CODE( a\nb)"],
   ["@bob, @_x_ @all! @nobody", "MENTION(@bob), MENTION(@_x_) MENTION_ALL(@all)! @nobody"],
 ])("%s is marked, and comes back for an edit", ([typed = "", wanted]) => {
   expect(marked(typed)).toBe(wanted);
-  const { text, entities } = parse(typed, isUser);
+  const { text, entities } = parse(typed, USERS);
   expect(unparse(text, entities)).toBe(typed);
 });
 
@@ -39,7 +42,7 @@ test.for([
 ])("%s stays as it is", (typed) => expect(marked(typed)).toBe(typed));
 
 test("marks beyond what the server takes stay text", () => {
-  const { text, entities } = parse("**a** ".repeat(300), isUser);
+  const { text, entities } = parse("**a** ".repeat(300), USERS);
   expect(entities.length).toBeLessThanOrEqual(100);
   expect(unparse(text, entities)).toBe("**a** ".repeat(300));
 });

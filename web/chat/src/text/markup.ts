@@ -23,47 +23,46 @@ const MAX_ENTITY_BYTES = 1_200;
 const ENTITY_BYTES = 14;
 /** Marks count at the edges of words only, so that snake_case and 2**3**4 stay what they are. `_` needs a space before it. */
 const TYPED =
-  /(```)\n?([^`][\s\S]*?)\n?```|(?<![\w*~|`/@])(?:(`|\*\*|(?<![^\s(])_|~~|\|\|)(?!\3)(\S(?:.{0,500}?\S)??)\3(?![\w*~|`])|@(\S{1,130}))|https?:\/\/\S+/gu;
+  /(```)(?:([\w+#-]{0,32})\n)?([^`].*?)\n?```|(?<![\w*~|`/@])(?:(`|\*\*|(?<![^\s(])_|~~)(?!\4)(\S(?:[^\n]{0,500}?\S)??)\4|(\|\|)([^\s|](?:[^|]*[^\s|])?)\|\|)(?![\w*~|`])|https?:\/\/\S+/gsu;
+/** An `@` at the start of a word, and what may be a user's id behind it. */
+const MENTION = /(?<![\w/@])@(?=([^\n]{1,129}))/gu;
 const ADDRESS = /\bhttps?:\/\/[^\s<>"\p{C}\u3000-\u303f\uff00-\uff65]{1,2000}/giu;
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-export function parse(typed: string, isUser: (id: string) => boolean): { text: string; entities: Entity[] } {
+export function parse(typed: string, users: ReadonlySet<string>): { text: string; entities: Entity[] } {
   const entities: Entity[] = [];
   let [text, taken, room] = ["", 0, MAX_ENTITY_BYTES];
+  const mark = (kind: EntityKind, before: string, words: string, value: string): boolean => {
+    room -= ENTITY_BYTES + encode(value).length;
+    return room >= 0 && entities.push({ kind, start: encode(before).length, length: encode(words).length, value }) > 0;
+  };
+  const add = (words: string, isCode = false): void => {
+    for (const { 1: rest = "", index } of isCode ? [] : words.matchAll(MENTION)) {
+      const id = longestId(rest, [...users, "all"]);
+      const [kind, value] = users.has(id) ? [EntityKind.MENTION, id] : [EntityKind.MENTION_ALL, ""];
+      if (id && !mark(kind, text + words.slice(0, index), `@${id}`, value)) break;
+    }
+    text += words;
+  };
   for (const match of typed.matchAll(TYPED)) {
-    const found = match[5] ? mention(match[5], isUser) : marked(match[0], match[1] ?? match[3], match[2] ?? match[4]);
-    if (!found) continue;
-    room -= ENTITY_BYTES + encode(found.value).length;
-    if (room < 0) break;
-    text += typed.slice(taken, match.index);
-    entities.push({
-      kind: found.kind,
-      start: encode(text).length,
-      length: encode(found.shown).length,
-      value: found.value,
-    });
-    text += found.shown;
-    taken = match.index + found.typed.length;
+    const kind = MARKS.find(([known]) => known === (match[1] ?? match[4] ?? match[6]))?.[1];
+    if (kind === undefined) continue;
+    add(typed.slice(taken, match.index));
+    const words = match[3] ?? match[5] ?? match[7] ?? "";
+    add(mark(kind, text, words, match[2] ?? "") ? words : match[0], kind === EntityKind.CODE);
+    taken = match.index + match[0].length;
   }
-  return { text: text + typed.slice(taken), entities };
+  add(typed.slice(taken));
+  return { text, entities };
 }
 
-type Found = { kind: EntityKind; value: string; typed: string; shown: string } | undefined;
-
-function marked(typed: string, mark: string | undefined, shown = ""): Found {
-  const kind = MARKS.find(([known]) => known === mark)?.[1];
-  return kind === undefined ? undefined : { kind, value: "", typed, shown };
-}
-
-function mention(word: string, isUser: (id: string) => boolean): Found {
-  const user = [word, word.replace(/[.,:;!?)]+$/, "")].find((id) => isUser(id) || id === "all");
-  if (!user) return undefined;
-  const typed = `@${user}`;
-  return isUser(user)
-    ? { kind: EntityKind.MENTION, value: user, typed, shown: typed }
-    : { kind: EntityKind.MENTION_ALL, value: "", typed, shown: typed };
+/** The longest id with which the words begin. Chinese and Japanese need no space behind it. */
+function longestId(words: string, ids: string[]): string {
+  const goesOn = /^(?![\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}])[\p{L}\p{N}_-]/u;
+  const fitting = ids.filter((id) => words.startsWith(id) && !goesOn.test(words.slice(id.length)));
+  return fitting.sort((a, b) => b.length - a.length)[0] ?? "";
 }
 
 export function pieces(text: string, entities: Entity[]): Piece[] {
@@ -79,9 +78,11 @@ export function pieces(text: string, entities: Entity[]): Piece[] {
 
 /** The text with its marks again, to be edited. */
 export function unparse(text: string, entities: Entity[]): string {
-  const typed = pieces(text, entities).map(({ text, entities: [entity] }) => {
+  const marked = entities.filter(({ kind }) => kind !== EntityKind.MENTION && kind !== EntityKind.MENTION_ALL);
+  const typed = pieces(text, marked).map(({ text, entities: [entity] }) => {
     if (entity?.kind === EntityKind.LINK && entity.value !== text) return `${text} (${entity.value})`;
-    if (entity?.kind === EntityKind.CODE && /[\n`]|^\s|\s$/.test(text)) return `\`\`\`\n${text}\n\`\`\``;
+    if (entity?.kind === EntityKind.CODE && (entity.value || /[\n`]|^\s|\s$/.test(text)))
+      return `\`\`\`${entity.value}\n${text}\n\`\`\``;
     const mark = MARKS.find(([, kind]) => kind === entity?.kind)?.[0] ?? "";
     return mark + text + mark;
   });

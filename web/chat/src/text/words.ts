@@ -43,7 +43,7 @@ export function summary(event: Event, name: Name): string {
   if (!isMessage(event)) return happening(event, (user) => isolated(name(user)));
   if (event.deleted) return "This message was deleted";
   const content = contentOf(event);
-  if (content) return contentSummary(content).slice(0, SUMMARY_CHARACTERS);
+  if (content) return contentSummary(content).slice(0, SUMMARY_CHARACTERS).replace(/\s+/g, " ");
   if (event.content.case !== "text") return `A message of the type ${event.contentType}`;
   const shown = pieces(text(event), event.entities).map((piece) =>
     piece.entities.some(({ kind }) => kind === EntityKind.SPOILER) ? "▒▒▒" : piece.text,

@@ -6,7 +6,7 @@ import { useEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
 import { sentence, summary } from "../text/words.js";
 import { JoinDialog } from "./dialogs.js";
-import { IconButton } from "./parts.js";
+import { IconButton, rescueFocus } from "./parts.js";
 import { RoomView } from "./RoomView.js";
 import { Sidebar } from "./Sidebar.js";
 
@@ -19,7 +19,7 @@ export function App({ chat, invitation }: { chat: Chat; invitation: string | nul
     return () => removeEventListener("keydown", listener);
   }, [chat]);
   return (
-    <div class={`app ${room ? "in-room" : ""}`}>
+    <div class={`app ${room ? "in-room" : ""}`} onClickCapture={rescueFocus}>
       <Connection chat={chat} />
       <Sidebar chat={chat} />
       <main>
@@ -44,7 +44,10 @@ function shortcut(chat: Chat, event: KeyboardEvent): void {
     const next = rooms[rooms.findIndex((room) => room.id === chat.current.value?.id) + step];
     if (next) chat.open(next.id);
   } else if (event.key === "k" && (event.ctrlKey || event.metaKey)) {
-    document.getElementById("search")?.focus();
+    const search = document.getElementById("search");
+    // On a narrow screen the conversation covers the list.
+    if (!search?.offsetWidth) chat.open(undefined);
+    queueMicrotask(() => search?.focus());
   } else {
     return;
   }

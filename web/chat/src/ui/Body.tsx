@@ -14,7 +14,7 @@ import {
 } from "@stentor/client";
 import type { ComponentChildren, VNode } from "preact";
 import type { Room } from "../model/room.js";
-import { addresses, type Piece, pieces } from "../text/markup.js";
+import { addresses, type Entity, type Piece, pieces } from "../text/markup.js";
 import { counted, summary } from "../text/words.js";
 import { join } from "./dialogs.js";
 
@@ -53,7 +53,11 @@ export function Body({ room, event }: { room: Room; event: Event }): VNode {
         </p>
       );
     case "contact":
-      return <p class="text">{[words, content.user, content.phone, content.email].filter(Boolean).join("\n")}</p>;
+      return (
+        <p class="text">
+          <Folded whole={[words, content.user, content.phone, content.email].filter(Boolean).join("\n")} />
+        </p>
+      );
     case "invitation":
       return (
         <div class="card">
@@ -80,21 +84,34 @@ function Link({ to, children }: { to: string; children: ComponentChildren }): VN
 }
 
 function Text({ room, event }: { room: Room; event: Event }): VNode {
+  const isAction = event.kind === EventKind.ACTION;
+  return (
+    <p class={`text ${isAction ? "aside" : ""} ${ONLY_EMOJI.test(text(event)) ? "large" : ""}`} dir="auto">
+      {isAction && <bdi>{room.chat.people.name(event.sender)} </bdi>}
+      <Folded whole={text(event)} entities={event.entities} />
+    </p>
+  );
+}
+
+function Folded({ whole, entities = [] }: { whole: string; entities?: Entity[] }): VNode {
   const isUnfolded = useSignal(false);
-  const [whole, isAction] = [text(event), event.kind === EventKind.ACTION];
   const start = FOLD.exec(whole)?.[0].split("\n", 25).join("\n");
   const shown = start === undefined || isUnfolded.value ? whole : start;
   return (
-    <p class={`text ${isAction ? "aside" : ""} ${ONLY_EMOJI.test(whole) ? "large" : ""}`} dir="auto">
-      {isAction && <bdi>{room.chat.people.name(event.sender)} </bdi>}
-      {pieces(shown, event.entities).map(marked)}
+    <>
+      {pieces(shown, entities).map(marked)}
       {shown !== whole && (
         <button type="button" class="plain accent" onClick={() => (isUnfolded.value = true)}>
           … Show all
         </button>
       )}
-    </p>
+    </>
   );
+}
+
+/** For titles and labels, which are short unless somebody means harm. */
+function brief(words: string): string {
+  return words.length > 300 ? `${words.slice(0, 300)}…` : words;
 }
 
 function marked({ text, entities }: Piece): ComponentChildren {
@@ -145,10 +162,10 @@ function Poll({ room, event: { seq, poll, sender }, content }: Props<"poll">): V
   };
   return (
     <fieldset class="card" disabled={hasEnded || !seq}>
-      <legend dir="auto">{question}</legend>
+      <legend dir="auto">{brief(question)}</legend>
       {options.map((option, at) => (
         <button key={at} type="button" class="option" aria-pressed={own.includes(at)} onClick={() => vote(at)}>
-          <bdi>{option}</bdi> <small>{counted(poll?.votes[at] ?? 0, "vote")}</small>
+          <bdi>{brief(option)}</bdi> <small>{counted(poll?.votes[at] ?? 0, "vote")}</small>
           <span class="share" style={{ width: `${(100 * (poll?.votes[at] ?? 0)) / (voters || 1)}%` }} />
         </button>
       ))}
@@ -172,18 +189,18 @@ function Card({ room, event, content }: Props<"card">): VNode {
   const press = (button: string): void => room.send({ ...messageOf({ type: "press", button }), replyTo: event.seq });
   return (
     <div class="card">
-      <strong dir="auto">{content.title}</strong>
+      <strong dir="auto">{brief(content.title)}</strong>
       <p class="text" dir="auto">
-        {content.text}
+        <Folded whole={content.text ?? ""} />
       </p>
       {content.buttons?.map(({ label, id = "", url }, at) =>
         url ? (
           <Link key={at} to={url}>
-            {label}
+            {brief(label)}
           </Link>
         ) : (
           <button key={at} type="button" onClick={() => press(id)}>
-            {label}
+            {brief(label)}
           </button>
         ),
       )}

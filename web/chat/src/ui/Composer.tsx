@@ -3,13 +3,13 @@
 import { useSignal } from "@preact/signals";
 import { EventKind, isMessage, text } from "@stentor/client";
 import type { VNode } from "preact";
-import { useEffect, useId, useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import { Draft } from "../model/draft.js";
+import { useEffect, useId, useLayoutEffect, useRef } from "preact/hooks";
+import type { Draft } from "../model/draft.js";
 import type { Room } from "../model/room.js";
 import { parse, unparse } from "../text/markup.js";
 import { summary } from "../text/words.js";
 import { PollDialog } from "./dialogs.js";
-import type { Pane } from "./pane.js";
+import { type Pane, useTimeline } from "./pane.js";
 import { IconButton } from "./parts.js";
 
 const SUGGESTIONS = 6;
@@ -21,20 +21,19 @@ const isTouch = (): boolean => matchMedia("(pointer: coarse)").matches;
 export function Composer({ pane }: { pane: Pane }): VNode {
   const { room } = pane;
   const [task, isAsking] = [pane.task.value, useSignal(false)];
-  const draft = useMemo(() => {
-    if (task?.kind !== "edit") return room.draftOf(pane.thread);
-    const edited = new Draft();
-    edited.write(unparse(text(task.event), task.event.entities));
-    return edited;
-  }, [room, pane, task]);
+  useTimeline(pane.timeline);
+  const draft = task?.kind === "edit" ? task.draft : room.writing(pane.thread).draft;
+  const about = task && pane.timeline.find(task.event.seq);
   if (!room.may("send")) return <p class="composer note">You can read here, but not write.</p>;
   return (
     <div class="composer">
       {task && (
         <div class="strip">
           <span>
-            <strong class="accent">{task.kind === "edit" ? "Editing" : "Replying to"}</strong>{" "}
-            <bdi>{summary(task.event, room.chat.people.name)}</bdi>
+            <strong class="accent">
+              {task.kind === "reply" ? "Replying to" : task.isSaving ? "Saving…" : "Editing"}
+            </strong>{" "}
+            <bdi>{about && summary(about, room.chat.people.name)}</bdi>
           </span>
           <IconButton icon="close" label="Cancel" onClick={() => (pane.task.value = undefined)} />
         </div>
@@ -88,6 +87,7 @@ function Entry({ pane, draft }: { pane: Pane; draft: Draft }): VNode {
       <textarea
         ref={box}
         rows={1}
+        readOnly={task?.kind === "edit" && task.isSaving}
         dir="auto"
         aria-label={label}
         placeholder={label}
@@ -152,9 +152,10 @@ function suggested(room: Room, typed: string): string[] {
   return others.filter((user) => user.toLowerCase().startsWith(begun)).slice(0, SUGGESTIONS);
 }
 
-function editLast({ room, timeline, task }: Pane): void {
+function editLast(pane: Pane): void {
+  const { room, timeline } = pane;
   const event = timeline.events.findLast((event) => event.sender === room.chat.user && isMessage(event) && text(event));
-  if (event) task.value = { kind: "edit", event };
+  if (event) pane.edit(event);
 }
 
 function submit(pane: Pane, draft: Draft): void {
@@ -162,18 +163,16 @@ function submit(pane: Pane, draft: Draft): void {
   const [typed, task] = [draft.text.value.trimEnd().replace(/^\s*\n/, ""), pane.task.value];
   if (!typed || room.chat.status.value.state === "closed") return;
   const isAction = task?.kind !== "edit" && typed.startsWith("/me ");
-  const isUser = (id: string): boolean =>
-    !!id &&
-    (room.participants.value.some(({ user }) => user === id) || timeline.events.some(({ sender }) => sender === id));
-  const words = parse(isAction ? typed.slice(4) : typed, isUser);
+  const users = new Set([
+    ...room.participants.value.map(({ user }) => user),
+    ...timeline.events.map(({ sender }) => sender),
+  ]);
+  const words = parse(isAction ? typed.slice(4) : typed, users);
   const [bytes, most] = [new TextEncoder().encode(words.text).length, room.info.value?.maxBodyBytes || Infinity];
   if (bytes > most) {
     room.chat.report(`this message has ${bytes.toLocaleString()} bytes, and may have ${most.toLocaleString()}`);
     return;
   }
-  const done = (): void => {
-    if (pane.task.value === task) pane.task.value = undefined;
-  };
   if (task?.kind !== "edit") {
     room.send({
       ...words,
@@ -181,11 +180,18 @@ function submit(pane: Pane, draft: Draft): void {
       replyTo: task?.event.seq ?? pane.thread,
     });
     draft.write("");
-    done();
+    pane.task.value = undefined;
     pane.scroller.toEnd();
   } else if (typed === unparse(text(task.event), task.event.entities)) {
-    done();
-  } else {
-    room.client.edit({ conversation: room.id, seq: task.event.seq, ...words }).then(done, room.chat.report);
+    pane.task.value = undefined;
+  } else if (!task.isSaving) {
+    const saving = { ...task, isSaving: true };
+    pane.task.value = saving;
+    void room.client
+      .edit({ conversation: room.id, seq: task.event.seq, ...words })
+      .catch(room.chat.report)
+      .then((isSaved) => {
+        if (pane.task.value === saving) pane.task.value = isSaved ? undefined : task;
+      });
   }
 }

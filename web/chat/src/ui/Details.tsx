@@ -7,7 +7,7 @@ import { useEffect } from "preact/hooks";
 import type { Room } from "../model/room.js";
 import { counted, presenceLine, roleName, stateName } from "../text/words.js";
 import { Invite } from "./Invite.js";
-import { Avatar, Field, type Fields, Form, IconButton } from "./parts.js";
+import { Avatar, Dialog, Field, type Fields, Form } from "./parts.js";
 
 const ROLES = [Role.READER, Role.WRITER, Role.ADMIN, Role.OWNER];
 const ROWS = 30;
@@ -104,6 +104,10 @@ function Person({ room, participant: { user, role } }: { room: Room; participant
   const { client, chat } = room;
   const [name, presence, about] = [chat.people.name(user), chat.people.presence(user), { conversation: room.id, user }];
   const isManaged = !room.partner && user !== chat.user && room.role >= Math.max(Role.ADMIN, role);
+  const isOpen = useSignal(false);
+  const close = (): void => {
+    isOpen.value = false;
+  };
   const write = (): unknown =>
     user !== chat.user && client.direct(user).then((direct) => chat.open(direct), chat.report);
   return (
@@ -117,32 +121,26 @@ function Person({ room, participant: { user, role } }: { room: Room; participant
           <small class="quiet">{presenceLine(presence)}</small>
         </span>
       </button>
-      {isManaged ? (
-        <>
-          <select
-            aria-label={`Role of ${name}`}
-            value={role}
-            onChange={(event) =>
-              client
-                .changeRole({ ...about, role: Number(event.currentTarget.value) })
-                .catch(chat.report)
-                .then(room.refresh)
-            }
+      {isManaged && (
+        <button type="button" aria-label={`${roleName(role)}: manage ${name}`} onClick={() => (isOpen.value = true)}>
+          {roleName(role)}
+        </button>
+      )}
+      {!isManaged && !room.partner && <small class="quiet">{roleName(role)}</small>}
+      {isOpen.value && (
+        <Dialog title={name} onClose={close}>
+          <Form
+            action="Change role"
+            onSubmit={(field) => client.changeRole({ ...about, role: Number(field("role")) }).then(close)}
           >
             {ROLES.filter((one) => one <= room.role).map((one) => (
-              <option key={one} value={one}>
-                {roleName(one)}
-              </option>
+              <label key={one} class="check">
+                <input type="radio" name="role" value={one} defaultChecked={one === role} /> {roleName(one)}
+              </label>
             ))}
-          </select>
-          <IconButton
-            icon="close"
-            label={`Remove ${name}`}
-            onClick={() => client.removeParticipant(about).catch(chat.report)}
-          />
-        </>
-      ) : (
-        !room.partner && <small class="quiet">{roleName(role)}</small>
+          </Form>
+          <Form action="Remove from the conversation" onSubmit={() => client.removeParticipant(about).then(close)} />
+        </Dialog>
       )}
     </li>
   );

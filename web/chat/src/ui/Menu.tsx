@@ -4,6 +4,7 @@ import { useSignal } from "@preact/signals";
 import { type Event, text } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
+import { coalesce } from "../model/coalesce.js";
 import type { Room } from "../model/room.js";
 import { moment } from "../text/time.js";
 import { toggleReaction } from "./Message.js";
@@ -54,7 +55,7 @@ function Actions({ pane, event, anchor }: { pane: Pane; event: Event; anchor: El
         {text(event) && item("Copy text", () => navigator.clipboard.writeText(text(event)))}
         {room.may("pin") &&
           item(event.pinned ? "Unpin" : "Pin", () => room.client.pin({ ...about, remove: event.pinned }))}
-        {isOwn && room.may("send") && text(event) && item("Edit", () => (task.value = { kind: "edit", event }))}
+        {isOwn && room.may("send") && text(event) && item("Edit", () => pane.edit(event))}
         {(isOwn || room.may("deleteMessages")) && (
           <button type="button" class="plain danger" onClick={() => (isDeleting.value = true)}>
             Delete
@@ -77,10 +78,16 @@ function Actions({ pane, event, anchor }: { pane: Pane; event: Event; anchor: El
 function Receipts({ room, seq }: { room: Room; seq: bigint }): VNode {
   const words = useSignal("…");
   useEffect(() => {
-    room.client.countReceipts({ conversation: room.id, seqs: [seq] }).then(
-      ({ counts: [count] }) => (words.value = `Delivered to ${count?.delivered}, read by ${count?.read}`),
+    const ask = coalesce(
+      async () => {
+        const [count] = (await room.client.countReceipts({ conversation: room.id, seqs: [seq] })).counts;
+        words.value = `Delivered to ${count?.delivered} of ${room.info.value?.participants}, read by ${count?.read}`;
+      },
       () => (words.value = "Receipts are not available"),
     );
+    void ask();
+    const timer = setInterval(ask, 2_000);
+    return () => clearInterval(timer);
   }, [room, seq, words]);
   return <div>{words}</div>;
 }

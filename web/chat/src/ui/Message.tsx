@@ -1,9 +1,10 @@
 // The rows of a conversation.
 
 import { create } from "@bufbuild/protobuf";
-import { type Event, EventKind, EventSchema, Relation, type Send, type StentorError } from "@stentor/client";
+import { type Event, EventKind, EventSchema, Relation } from "@stentor/client";
 import type { VNode } from "preact";
-import { type Answered, mentions, type Room } from "../model/room.js";
+import type { Outcome } from "../model/outcomes.js";
+import { mentions, type Room } from "../model/room.js";
 import { clock } from "../text/time.js";
 import { counted, sentence, summary } from "../text/words.js";
 import { Body } from "./Body.js";
@@ -89,7 +90,9 @@ function Responses({ pane: { room, side, thread }, event }: { pane: Pane; event:
       {event.replies > 0 && thread !== event.seq && (
         <button type="button" class="accent" onClick={() => (side.value = event.seq)}>
           {counted(event.replies, "reply", "replies")}
-          {event.unreadReplies > 0 && <strong>, {event.unreadReplies} new</strong>}
+          {event.unreadReplies > 0 && event.repliedSeq > room.unread.read.value && (
+            <strong>, {event.unreadReplies} new</strong>
+          )}
         </button>
       )}
     </div>
@@ -108,14 +111,14 @@ export function Quote({ room, event, onClick }: { room: Room; event: Event | und
 
 export function Happening({ room, event }: { room: Room; event: Event }): VNode {
   return (
-    <p class="note" data-seq={String(event.seq)}>
+    <p class="note" data-seq={String(event.seq)} tabIndex={-1}>
       {summary(event, room.chat.people.name)}
     </p>
   );
 }
 
 /** A send of this device that is no event: not yet, or since it was refused. */
-export function Outgoing({ room, send, refused }: { room: Room; send: Send; refused: Answered | undefined }): VNode {
+export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNode {
   const { kind, contentType, entities, text, body, replyTo } = send;
   const content: Event["content"] = text ? { case: "text", value: text } : { case: "body", value: body };
   const event = create(EventSchema, {
@@ -125,25 +128,24 @@ export function Outgoing({ room, send, refused }: { room: Room; send: Send; refu
     entities,
     content,
   });
-  const error = refused?.answer as StentorError | undefined;
-  const again = (refused: Answered): void => {
-    room.dismiss(refused);
+  const again = (): void => {
+    room.outcomes.dismiss(send);
     // Under the same id, one that has arrived after all is not doubled.
-    room.send({ kind, contentType, entities, text, body, replyTo, clientId: error?.maybeDone ? send.clientId : "" });
+    room.send({ kind, contentType, entities, text, body, replyTo, clientId: refusal?.maybeDone ? send.clientId : "" });
   };
   return (
     <article class="message own continues">
       <div class="bubble">
         <Body room={room} event={event} />
-        {refused ? (
+        {refusal ? (
           <div class="chips">
             <span role="alert" class="problem">
-              {error?.maybeDone ? "Perhaps not sent." : "Not sent."} {sentence(error)}
+              {refusal.maybeDone ? "Perhaps not sent." : "Not sent."} {sentence(refusal.message)}
             </span>
-            <button type="button" onClick={() => again(refused)}>
+            <button type="button" onClick={again}>
               Send again
             </button>
-            <button type="button" onClick={() => room.dismiss(refused)}>
+            <button type="button" onClick={() => room.outcomes.dismiss(send)}>
               Discard
             </button>
           </div>

@@ -1,6 +1,6 @@
 // The scrolling list of a timeline, with the user's sends behind it that are no events yet.
 
-import { type Event, isMessage, Relation, StentorError } from "@stentor/client";
+import { type Event, isMessage, Relation } from "@stentor/client";
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { day, isSameDay } from "../text/time.js";
@@ -21,8 +21,11 @@ export function Messages({ pane, newAfter }: { pane: Pane; newAfter?: bigint }):
   useLayoutEffect(() => scroller.attach(box.current as HTMLElement), [scroller]);
   useLayoutEffect(() => scroller.after());
   const onKey = (event: KeyboardEvent): void => {
-    moveFocus(event, "article[data-seq]");
-    if (event.key === "End") scroller.toEnd();
+    moveFocus(event, "[data-seq]", -1);
+    if (event.key === "End") {
+      box.current?.focus();
+      scroller.toEnd();
+    }
     const row = event.target as Element;
     if (event.key !== "Enter" || !row.matches("article")) return;
     event.preventDefault();
@@ -114,19 +117,9 @@ function outgoing({ room, timeline, thread }: Pane): VNode[] {
   const arrived = new Set(
     timeline.events.filter((event) => event.sender === room.chat.user).map((event) => event.clientId),
   );
-  return [
-    ...room.answered.value.map((answered) => ({ send: answered.send, answered })),
-    ...pending.map((send) => ({ send, answered: undefined })),
-  ]
+  return [...room.outcomes.all.value, ...pending.map((send) => ({ send, refusal: undefined }))]
     .filter(({ send }) => !arrived.has(send.clientId) && (!thread || send.replyTo === thread))
-    .map(({ send, answered }) => (
-      <Outgoing
-        key={send.clientId}
-        room={room}
-        send={send}
-        refused={answered?.answer instanceof StentorError ? answered : undefined}
-      />
-    ));
+    .map(({ send, refusal }) => <Outgoing key={send.clientId} room={room} send={send} refusal={refusal} />);
 }
 
 function ToEnd({ pane: { scroller, room, thread } }: { pane: Pane }): VNode | null {

@@ -55,7 +55,7 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
             ? `Connected to ${status.gateway} by ${TRANSPORTS[status.transport]}.`
             : "Not connected."}
         </small>
-        <button type="button" class="danger" onClick={() => chat.client.signOut()}>
+        <button type="button" class="danger" onClick={() => chat.signOut()}>
           {unsent ? `Sign out and discard ${counted(unsent, "unsent message")}` : "Sign out"}
         </button>
       </div>

@@ -1,7 +1,6 @@
 // The list of conversations.
 
 import { useSignal } from "@preact/signals";
-import { StentorError } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
@@ -66,6 +65,7 @@ function Rooms({ chat }: { chat: Chat }): VNode {
     event.preventDefault();
     search.value = "";
     chat.open(first.id);
+    document.querySelector<HTMLElement>(".entry textarea")?.focus();
   };
   const onScroll = ({ scrollTop, clientHeight, scrollHeight }: Element): void => {
     if (scrollTop + 2 * clientHeight > scrollHeight && rows.value < rooms.length) rows.value += ROWS;
@@ -151,8 +151,7 @@ function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: 
 function Preview({ room, isOpen }: { room: Room; isOpen: boolean }): VNode {
   const { user, people } = room.chat;
   const [typing, last] = [typingLine(room.typing.value, people.name), room.last.value];
-  if (room.answered.value.some(({ answer }) => answer instanceof StentorError))
-    return <span class="problem">A message was not sent</span>;
+  if (room.outcomes.refused.length) return <span class="problem">A message was not sent</span>;
   if (typing) return <span class="accent">{typing}</span>;
   const draft = !isOpen && room.draft.text.value;
   const who = last?.sender === user ? "You" : last && !room.partner && people.name(last.sender);

@@ -1,9 +1,11 @@
 // What a list of messages and its composer share: of a conversation, or of one of its threads.
 
 import { type Signal, signal } from "@preact/signals";
-import type { Event, Timeline } from "@stentor/client";
+import { type Event, type Timeline, text } from "@stentor/client";
 import { useLayoutEffect, useReducer } from "preact/hooks";
-import type { Room } from "../model/room.js";
+import { Draft } from "../model/draft.js";
+import type { Room, Writing } from "../model/room.js";
+import { unparse } from "../text/markup.js";
 import { Scroller } from "./scroller.js";
 
 /** What is open beside the conversation: its details, its pins, or the thread of this event. */
@@ -11,8 +13,7 @@ export type Side = "details" | "pins" | bigint | undefined;
 
 export class Pane {
   readonly scroller: Scroller;
-  /** What the composer does instead of sending a plain message. */
-  readonly task = signal<{ kind: "reply" | "edit"; event: Event } | undefined>(undefined);
+  readonly task: Writing["task"];
   readonly menu = signal<{ seq: bigint; anchor: Element } | undefined>(undefined);
 
   constructor(
@@ -22,6 +23,13 @@ export class Pane {
     readonly thread?: bigint,
   ) {
     this.scroller = new Scroller(timeline);
+    this.task = room.writing(thread).task;
+  }
+
+  edit(event: Event): void {
+    const draft = new Draft();
+    draft.write(unparse(text(event), event.entities));
+    this.task.value = { kind: "edit", event, draft };
   }
 }
 

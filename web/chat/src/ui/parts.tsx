@@ -148,12 +148,28 @@ export function Field({ label, value, ...input }: FieldProps): VNode {
   );
 }
 
-/** Moves the focus among the matching elements by the arrow keys. */
-export function moveFocus(event: KeyboardEvent, selector: string): void {
+/** A button that removes or hides itself would leave the focus nowhere. It goes to the nearest thing that is still there. */
+export function rescueFocus({ target }: MouseEvent): void {
+  const button = (target as Element).closest("button");
+  const around = [button?.closest("[data-seq]"), button?.closest(".pane")?.querySelector(".messages")];
+  requestAnimationFrame(() => {
+    const isShown = (element: Element | null | undefined): boolean => !!element?.getClientRects().length;
+    if (!button || isShown(button) || (document.activeElement !== document.body && isShown(document.activeElement)))
+      return;
+    const next = [
+      ...around,
+      ...[".messages", ".rooms button"].map((selector) => document.querySelector(selector)),
+    ].find(isShown);
+    (next as HTMLElement | undefined)?.focus({ preventScroll: true });
+  });
+}
+
+/** Moves the focus among the matching elements by the arrow keys. From outside it goes to the one at `first`. */
+export function moveFocus(event: KeyboardEvent, selector: string, first = 0): void {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (!step || event.altKey) return;
   event.preventDefault();
   const all = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>(selector)];
   const at = all.findIndex((element) => element.contains(document.activeElement));
-  (at < 0 ? all.at(Math.min(step, 0)) : all[at + step])?.focus();
+  (at < 0 ? all.at(first) : all[at + step])?.focus();
 }

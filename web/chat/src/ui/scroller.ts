@@ -3,7 +3,7 @@
 import { type Signal, signal } from "@preact/signals";
 import type { Timeline } from "@stentor/client";
 
-const AT_END_PX = 32;
+const AT_END_PX = 4;
 const LOAD_AHEAD_PX = 900;
 
 export class Scroller {
@@ -36,7 +36,10 @@ export class Scroller {
   /** Rows are about to change. */
   before(): void {
     this.#anchors = [];
-    if (!this.#box || (this.atEnd.peek() && this.#box.scrollTop >= this.#lastTop)) return;
+    if (!this.#box) return;
+    // The browser tells of scrolling only with the next frame.
+    if (this.#hasLeft(this.#box)) this.#follow(false);
+    if (this.atEnd.peek()) return;
     const { top } = this.#box.getBoundingClientRect();
     for (const row of this.#box.querySelectorAll("[data-seq]")) {
       const { bottom } = row.getBoundingClientRect();
@@ -57,6 +60,7 @@ export class Scroller {
 
   toEnd(): void {
     this.#follow(true);
+    this.#target = undefined;
     if (this.timeline.hasNewer) this.#await(this.timeline.latest());
     this.after();
   }
@@ -73,6 +77,10 @@ export class Scroller {
     const target = this.#target;
     if (target === undefined || this.#loads) return;
     this.#target = undefined;
+    if (this.timeline.error && !this.timeline.events.some(({ seq }) => seq === target)) {
+      this.#scrolled(box);
+      return;
+    }
     const row = [...box.querySelectorAll<HTMLElement>("[data-seq]")].find(
       (row) => BigInt(row.dataset.seq ?? 0) >= target,
     );
@@ -95,11 +103,14 @@ export class Scroller {
     if (this.atEnd.peek()) this.#move(box, box.scrollHeight);
   }
 
+  /** Rows that grow take the reader from the end too, but only scrolling up means to leave it. */
+  #hasLeft(box: HTMLElement): boolean {
+    return box.scrollTop < this.#lastTop && below(box) >= AT_END_PX;
+  }
+
   #scrolled(box: HTMLElement): void {
-    const isAtEnd = below(box) < AT_END_PX;
-    // Rows that grow take the reader from the end too, but only scrolling up means to leave it.
-    if (isAtEnd && !this.timeline.hasNewer && this.#target === undefined) this.#follow(true);
-    else if (!isAtEnd && box.scrollTop < this.#lastTop) this.#follow(false);
+    if (below(box) < AT_END_PX && !this.timeline.hasNewer && this.#target === undefined) this.#follow(true);
+    else if (this.#hasLeft(box)) this.#follow(false);
     this.#lastTop = box.scrollTop;
     this.#loadAhead(box);
   }
@@ -110,7 +121,8 @@ export class Scroller {
     // On a screen so tall that a full window is near both ends, loading at one would undo the other for ever.
     const ahead =
       timeline.events.length < 100 ? LOAD_AHEAD_PX : Math.min(LOAD_AHEAD_PX, (box.scrollHeight - box.clientHeight) / 4);
-    if (timeline.hasOlder && box.scrollTop < ahead) this.#await(timeline.older());
+    if (timeline.hasNewer && this.atEnd.peek()) this.#await(timeline.latest());
+    else if (timeline.hasOlder && box.scrollTop < ahead) this.#await(timeline.older());
     else if (timeline.hasNewer && below(box) < ahead) this.#await(timeline.newer());
   }
 

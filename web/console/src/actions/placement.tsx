@@ -53,7 +53,7 @@ export function ChangeBroker({ broker, resume }: { broker: string; resume: boole
     <Confirm title={`${verb} ${broker}`} verb={verb} ready={preview.ready} act={act}>
       <p>
         {resume
-          ? "The broker gets its share of replicas again."
+          ? "The broker gets its share of replicas again. This also cancels its removal, if one has begun."
           : "The broker gives its replicas to others and gets none until it is resumed."}{" "}
         Leaders are spread evenly afterwards.
       </p>
