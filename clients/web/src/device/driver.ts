@@ -10,6 +10,7 @@ import { BACKGROUND, FOREGROUND, type Session } from "../session/session.js";
 import type { Output } from "../session/types.js";
 
 const FIRST_WAIT_MS = 200;
+const HANGS_MS = 2_000;
 const LONGEST_WAIT_MS = { foreground: 5_000, background: 30_000 };
 /** A connection that has lasted so long was a good one: the backoff begins anew. */
 const STEADY_MS = 10_000;
@@ -37,6 +38,7 @@ export class Driver {
   /** The next connection, while sends finish on the one that goes away. */
   #spare: Dialed | undefined;
   #isDialing = false;
+  #dialedAt = 0;
   #isDue = false;
   #failures = 0;
   /** When the gateway first spoke on this connection. */
@@ -63,8 +65,12 @@ export class Driver {
 
   /** Connects now if there is no connection, and checks the one that there is. */
   wake(): void {
-    if (this.#link) this.session.ping(now());
-    else void this.#dial();
+    this.session.ping(now());
+    if (this.#link) return;
+    // Failures, and an attempt that hangs, were of the network before.
+    this.#failures = 0;
+    if (this.#isDialing && now() - this.#dialedAt > HANGS_MS) this.dialer.stop();
+    void this.#dial();
   }
 
   /** The session was given something. Inputs of one turn are written together. */
@@ -108,6 +114,7 @@ export class Driver {
   async #dial(): Promise<void> {
     if (this.#isDialing || this.#spare || this.#isClosed) return;
     this.#isDialing = true;
+    this.#dialedAt = now();
     clearTimeout(this.#retry);
     if (!this.#link) this.#tell({ state: "connecting" });
     let dialed: Dialed;
