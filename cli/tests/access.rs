@@ -131,6 +131,7 @@ fn users_join_by_links() {
     }
     assert_eq!(club.why("dave", &join), "UNKNOWN_LINK");
     assert_eq!(club.why("dave", "conversation join nonsense"), "UNKNOWN_LINK");
+    assert_eq!(club.why("dave", "conversation join -_begins-like-a-flag"), "UNKNOWN_LINK");
 
     let link = club.told("ann", "conversation link create CLUB --approval");
     let join = format!("conversation join {}", link["token"].as_str().unwrap());

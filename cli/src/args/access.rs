@@ -74,7 +74,7 @@ pub(crate) enum AccessVerb {
         #[command(flatten)]
         context: ContextArgs,
         /// The link's token
-        #[arg(value_name = "TOKEN")]
+        #[arg(value_name = "TOKEN", allow_hyphen_values = true)]
         link: String,
     },
     /// List who has asked to join
