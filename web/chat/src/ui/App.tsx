@@ -2,7 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useLayoutEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
 import { sentence, summary } from "../text/words.js";
 import { JoinDialog } from "./dialogs.js";
@@ -13,7 +13,7 @@ import { Sidebar } from "./Sidebar.js";
 export function App({ chat, invitation }: { chat: Chat; invitation: string | null }): VNode {
   const room = chat.current.value;
   const joining = useSignal(invitation);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const listener = (event: KeyboardEvent): void => shortcut(chat, event);
     addEventListener("keydown", listener);
     return () => removeEventListener("keydown", listener);

@@ -3,7 +3,7 @@
 import { useSignal } from "@preact/signals";
 import { EventKind, isMessage, text } from "@stentor/client";
 import type { VNode } from "preact";
-import { useEffect, useId, useLayoutEffect, useRef } from "preact/hooks";
+import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import type { Draft } from "../model/draft.js";
 import type { Room } from "../model/room.js";
 import { parse, unparse } from "../text/markup.js";
@@ -52,8 +52,9 @@ function Entry({ pane, draft }: { pane: Pane; draft: Draft }): VNode {
   const [box, list, place] = [useRef<HTMLTextAreaElement>(null), useId(), useSignal(0)];
   const [typed, task] = [draft.text.value, pane.task.value];
   const users = place.value < 0 ? [] : suggested(room, typed);
-  useEffect(() => {
-    if (task || !isTouch()) box.current?.focus();
+  useLayoutEffect(() => {
+    // After a dialog has closed, and before the next key: later it would take the focus from where the user has gone.
+    if (task || !isTouch()) queueMicrotask(() => box.current?.focus());
   }, [task]);
   useLayoutEffect(() => fit(box.current));
   const complete = (user: string | undefined): void => draft.write(typed.replace(MENTIONING, () => `@${user} `));
