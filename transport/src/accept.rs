@@ -167,6 +167,24 @@ where
     Ok(())
 }
 
+/// Runs an HTTP connection to its end. Once `stop` is cancelled, `wind_down` tells it to take no further requests.
+pub(crate) async fn drive<C, E>(mut connection: Pin<&mut C>, stop: CancellationToken, wind_down: fn(Pin<&mut C>))
+where
+    C: Future<Output = Result<(), E>>,
+    E: std::fmt::Display,
+{
+    let result = tokio::select! {
+        result = &mut connection => result,
+        () = stop.cancelled() => {
+            wind_down(connection.as_mut());
+            connection.await
+        }
+    };
+    if let Err(error) = result {
+        tracing::debug!(%error, "connection ended");
+    }
+}
+
 fn is_callers_fault(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset, Interrupted};
     matches!(error.kind(), ConnectionAborted | ConnectionReset | Interrupted)

@@ -230,17 +230,8 @@ where
         .keep_alive_interval(SERVER_PING_EVERY)
         .keep_alive_timeout(SERVER_PING_TIMEOUT)
         .auto_date_header(false);
-    let mut connection = pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));
-    let result = tokio::select! {
-        result = &mut connection => result,
-        () = stop.cancelled() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-    };
-    if let Err(error) = result {
-        tracing::debug!(%error, "connection ended");
-    }
+    let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
+    accept::drive(pin!(connection), stop, |connection| connection.graceful_shutdown()).await;
 }
 
 /// Lets a call pass whose caller's certificate allows it: an interceptor for a service of nodes.

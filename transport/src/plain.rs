@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{service::Routes, transport::server::Connected};
 use tower::Service;
 
-use crate::{connect::Refused, origins};
+use crate::{accept, connect::Refused, origins};
 
 /// The first byte of every TLS connection (RFC 8446, section 5.1), and of no HTTP request.
 const TLS_HANDSHAKE: u8 = 22;
@@ -68,17 +68,8 @@ pub(crate) async fn serve(stream: TcpStream, plain: Plain, routes: Routes, stop:
     if objection.is_some() {
         builder.keep_alive(false).header_read_timeout(REFUSED_WITHIN);
     }
-    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service).with_upgrades());
-    let result = tokio::select! {
-        result = &mut connection => result,
-        () = stop.cancelled() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-    };
-    if let Err(error) = result {
-        tracing::debug!(%error, "connection ended");
-    }
+    let connection = builder.serve_connection(TokioIo::new(stream), service).with_upgrades();
+    accept::drive(pin!(connection), stop, |connection| connection.graceful_shutdown()).await;
 }
 
 #[cfg(test)]

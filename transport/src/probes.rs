@@ -127,17 +127,7 @@ async fn serve_connection(stream: ByteStream, router: Router, stop: Cancellation
         .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(MAX_BUFFER_BYTES)
         .serve_connection(TokioIo::new(stream), service_fn(move |request| router.clone().call(request)));
-    let mut connection = pin!(connection);
-    let result = tokio::select! {
-        result = &mut connection => result,
-        () = stop.cancelled() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-    };
-    if let Err(error) = result {
-        tracing::debug!(%error, "probe's connection ended");
-    }
+    accept::drive(pin!(connection), stop, |connection| connection.graceful_shutdown()).await;
 }
 
 #[cfg(test)]

@@ -321,6 +321,7 @@ async function expectShownSoon(broker: string, which: NodeJS.Signals): Promise<v
     performance.now() - began,
     which === "SIGKILL" ? 5_000 : 7_000,
   );
+  if (which === "SIGKILL") expect(performance.now() - began).toBeLessThan(5_000);
   await expect(health()).toContainText(`${broker} unreachable`);
 }
 

@@ -95,7 +95,7 @@ test("offline and back", async ({ cluster, visit }) => {
   const since = Date.now();
   await sam.page.context().setOffline(false);
   await expectAll(cluster, ["sam", "tom"], [sam, tom], ["before", ...queued], missed);
-  figure("from online until all has arrived", Date.now() - since, 10_000);
+  figure("from online until all has arrived", Date.now() - since, 5_000);
   await expect(sam.button("🎉 1")).toBeVisible();
   await expect(sam.connection).toBeEmpty();
 });

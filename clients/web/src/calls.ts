@@ -15,6 +15,8 @@ import type { Refusal } from "./gen/stentor/v1/event_pb.js";
 import { randomId } from "./numbers.js";
 import type { Call, Result } from "./session/types.js";
 
+const MAX_ID_BYTES = 264;
+
 /** What a second attempt does: nothing but read, the same as one, or the same again. */
 export type Repeat = "read" | "harmless" | "never";
 
@@ -23,6 +25,9 @@ export function checked<Schema extends DescMessage>(
   schema: Schema,
   fields: MessageInitShape<Schema>,
 ): MessageShape<Schema> {
+  // The gateway judges ids, but one that fits into no frame would end the session, and from the store every later one too.
+  if (Object(fields).conversation?.length > MAX_ID_BYTES)
+    throw failure("BAD_ID", `a conversation's id has at most ${MAX_ID_BYTES} bytes`);
   try {
     return fromBinary(schema, toBinary(schema, create(schema, fields)));
   } catch (error) {

@@ -150,6 +150,7 @@ export class Core extends Emitter<Told> {
 
   /** Streams a conversation from behind a seq, from its head, or from this device's stored cursor. */
   subscribe(conversation: string, from: Start = "cursor"): void {
+    checked(CursorSchema, { conversation });
     const after = from === "head" || from === "cursor" ? from : seqOf(conversation, from);
     this.#subscribed.set(conversation, { after });
     this.#post({ type: "subscribe", client: this.#id, conversation, after });

@@ -1,21 +1,14 @@
-// The browser's storage, which a user may have switched off. The console then works until it is reloaded.
+// The console's part of the browser's storage. Without that, the console works until it is reloaded.
 
-type Place = "sessionStorage" | "localStorage";
+import { type Area, read, using } from "../../shared/storage.js";
 
-export function recall(place: Place, name: string): string {
-  try {
-    return window[place].getItem(`stentor.console.${name}`) ?? "";
-  } catch {
-    return "";
-  }
+const PREFIX = "stentor.console.";
+
+export function recall(area: Area, name: string): string {
+  return read(area, PREFIX + name) ?? "";
 }
 
 /** An empty value removes it. */
-export function keep(place: Place, name: string, value: string): void {
-  try {
-    if (value) window[place].setItem(`stentor.console.${name}`, value);
-    else window[place].removeItem(`stentor.console.${name}`);
-  } catch {
-    // See above.
-  }
+export function keep(area: Area, name: string, value: string): void {
+  using(area, (storage) => (value ? storage.setItem(PREFIX + name, value) : storage.removeItem(PREFIX + name)));
 }

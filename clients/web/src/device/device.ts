@@ -19,6 +19,13 @@ const CREDIT_BYTES = 128 * 1024;
 export const CLOSED: Refusal = refusal("CLOSED", "the client is closed");
 export const SIGNED_OUT: Refusal = refusal("SIGNED_OUT", "the user has signed out");
 
+interface Unsent {
+  ticket: string;
+  send: Send;
+  /** When an earlier device may have transmitted it. */
+  triedAt?: number;
+}
+
 export class Device implements Port {
   readonly #session: Session;
   readonly #kept: Kept;
@@ -28,10 +35,10 @@ export class Device implements Port {
   /** Commands that came before the store was read. */
   #early: Command[] | undefined = [];
   readonly #started: Promise<void>;
-  /** The gateway's clock less this machine's; none before the first welcome. */
-  #clockOffsetMs: number | undefined;
+  /** The gateway's clock less this machine's, as of the last welcome. */
+  #clockOffsetMs = 0;
   /** Sends that wait for a connection before the session gets them. */
-  #unsent: { ticket: string; triedAt?: number }[] = [];
+  #unsent: Unsent[] = [];
   /** Tickets of sends that an earlier session has transmitted. */
   readonly #inherited = new Set<string>();
   /** The clients that have subscribed, by conversation. */
@@ -57,7 +64,7 @@ export class Device implements Port {
   async #start(): Promise<void> {
     await this.#kept.load();
     for (const [ticket, { send }] of this.#kept.sends) {
-      this.#unsent.push({ ticket });
+      this.#unsent.push({ ticket, send });
       if (send.firstTryMs) this.#inherited.add(ticket);
     }
     for (const conversation of this.#kept.cursors.keys()) this.#restored.add(conversation);
@@ -132,26 +139,24 @@ export class Device implements Port {
 
   #queue(ticket: string, send: Send, ageMs: number | undefined): void {
     if (this.#kept.sends.has(ticket)) return;
-    this.#kept.putSend(ticket, send);
-    this.#unsent.push({ ticket, triedAt: ageMs === undefined ? undefined : now() - ageMs });
+    const unsent = { ticket, send, triedAt: ageMs === undefined ? undefined : now() - ageMs };
     this.tell({ type: "queued", ticket, send });
-    if (this.#driver.status.state === "online") this.#release();
+    if (this.#driver.status.state === "online") {
+      this.#release(unsent);
+    } else {
+      this.#kept.putSend(ticket, send);
+      this.#unsent.push(unsent);
+    }
   }
 
   /**
    * Send numbers end with the page; after that the client id tells a repeat. The time of the first attempt, by the gateway's
    * clock, lets the server refuse an id that it may have forgotten.
    */
-  #release(): void {
-    if (this.#clockOffsetMs === undefined) return;
-    for (const { ticket, triedAt = now() } of this.#unsent.splice(0)) {
-      const serverMs = BigInt(Math.max(triedAt + this.#clockOffsetMs, 1));
-      const kept = this.#kept.sends.get(ticket)?.send;
-      if (!kept) continue;
-      const send = { ...kept, firstTryMs: kept.firstTryMs || serverMs };
-      this.#kept.putSend(ticket, send);
-      this.#session.send(now(), send, ticket);
-    }
+  #release({ ticket, send, triedAt = now() }: Unsent): void {
+    const stamped = { ...send, firstTryMs: send.firstTryMs || BigInt(Math.max(triedAt + this.#clockOffsetMs, 1)) };
+    this.#kept.putSend(ticket, stamped);
+    this.#session.send(now(), stamped, ticket);
   }
 
   #subscribe({ client, conversation, after, resumes }: Extract<Command, { type: "subscribe" }>): void {
@@ -203,7 +208,7 @@ export class Device implements Port {
     switch (output.type) {
       case "welcome":
         this.#clockOffsetMs = Number(output.welcome.serverMs) - now();
-        this.#release();
+        for (const unsent of this.#unsent.splice(0)) this.#release(unsent);
         return;
       case "state":
         this.#skipBacklog(output.conversation, output.head);

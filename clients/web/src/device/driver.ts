@@ -14,6 +14,7 @@ const HANGS_MS = 2_000;
 const LONGEST_WAIT_MS = { foreground: 5_000, background: 30_000 };
 /** A connection that has lasted so long was a good one: the backoff begins anew. */
 const STEADY_MS = 10_000;
+const SHAKY = { ...FOREGROUND, silentMs: BACKGROUND.silentMs };
 /** After these, a fresh token may be good. */
 const OF_OLD_TOKENS = ["TOKEN_EXPIRED", "TOKEN_REVOKED"];
 
@@ -33,17 +34,16 @@ export interface Listener {
 
 export class Driver {
   status: Status = { state: "connecting" };
+  foreground = false;
   readonly #nonce = randomBytes(16);
   #link: Link | undefined;
   /** The next connection, while sends finish on the one that goes away. */
   #spare: Dialed | undefined;
-  #isDialing = false;
-  #dialedAt = 0;
+  #dialingSince: number | undefined;
   #isDue = false;
   #failures = 0;
   /** When the gateway first spoke on this connection. */
   #heardAt: number | undefined;
-  #foreground = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #retry: ReturnType<typeof setTimeout> | undefined;
 
@@ -58,18 +58,13 @@ export class Driver {
     return this.status.state === "closed";
   }
 
-  set foreground(foreground: boolean) {
-    this.#foreground = foreground;
-    this.#setPatience();
-  }
-
   /** Connects now if there is no connection, and checks the one that there is. */
   wake(): void {
     this.session.ping(now());
     if (this.#link) return;
     // Failures, and an attempt that hangs, were of the network before.
     this.#failures = 0;
-    if (this.#isDialing && now() - this.#dialedAt > HANGS_MS) this.dialer.stop();
+    if (this.#dialingSince !== undefined && now() - this.#dialingSince > HANGS_MS) this.dialer.stop();
     void this.#dial();
   }
 
@@ -102,9 +97,8 @@ export class Driver {
   /** Connections that end early may be slow ones, which were given up too soon. */
   #setPatience(): void {
     const isShaky = this.#failures > 2 && !this.#isSteady();
-    this.session.patience = this.#foreground
-      ? { ...FOREGROUND, silentMs: (isShaky ? BACKGROUND : FOREGROUND).silentMs }
-      : BACKGROUND;
+    const watched = isShaky ? SHAKY : FOREGROUND;
+    this.session.patience = this.foreground ? watched : BACKGROUND;
   }
 
   #isSteady(): boolean {
@@ -112,9 +106,8 @@ export class Driver {
   }
 
   async #dial(): Promise<void> {
-    if (this.#isDialing || this.#spare || this.#isClosed) return;
-    this.#isDialing = true;
-    this.#dialedAt = now();
+    if (this.#dialingSince !== undefined || this.#spare || this.#isClosed) return;
+    this.#dialingSince = now();
     clearTimeout(this.#retry);
     if (!this.#link) this.#tell({ state: "connecting" });
     let dialed: Dialed;
@@ -127,7 +120,7 @@ export class Driver {
       else this.#dialLater(describe(error));
       return;
     } finally {
-      this.#isDialing = false;
+      this.#dialingSince = undefined;
     }
     if (this.#isClosed) {
       dialed.link.close();
@@ -144,7 +137,7 @@ export class Driver {
     if (this.#isClosed) return;
     // The wait grows once all gateways have had their turn.
     const round = Math.floor(this.#failures++ / this.dialer.gateways);
-    const longest = LONGEST_WAIT_MS[this.#foreground ? "foreground" : "background"];
+    const longest = LONGEST_WAIT_MS[this.foreground ? "foreground" : "background"];
     const wait = Math.round(Math.random() * Math.min(FIRST_WAIT_MS * 2 ** round, longest));
     clearTimeout(this.#retry);
     this.#retry = setTimeout(() => this.#dial(), wait);

@@ -9,6 +9,11 @@ import type { Call, Output, Result, Watched } from "./types.js";
 const IN_FLIGHT = 8;
 const WATCH_AGAIN_MS = 500;
 
+/** The gateway would end the connection over such a call. */
+function tooLarge(maxFrameBytes: number): Result {
+  return { case: "refusal", value: refusal("BODY_TOO_LARGE", `a call has at most ${maxFrameBytes} bytes`) };
+}
+
 export class Requests {
   watched: Watched | undefined;
   watchAgainAt: number = Infinity;
@@ -37,12 +42,17 @@ export class Requests {
   }
 
   /** The frame that asks for presence, if somebody is watched. */
-  watch(): Uint8Array[] {
+  watch(maxFrameBytes: number): Uint8Array[] {
     this.watchAgainAt = Infinity;
     if (!this.watched) return [];
     this.#watchId = ++this.#lastId;
+    const frame = encode("request", { id: this.#watchId, call: { case: "watchPresence", value: this.watched } });
+    if (frame.length > maxFrameBytes) {
+      this.#watchAnswered(0, tooLarge(maxFrameBytes));
+      return [];
+    }
     this.#inFlight++;
-    return [encode("request", { id: this.#watchId, call: { case: "watchPresence", value: this.watched } })];
+    return [frame];
   }
 
   write(maxFrameBytes: number, out: Uint8Array[]): void {
@@ -61,9 +71,7 @@ export class Requests {
         this.#transmitted.set(request.id, ticket);
         return frame;
       }
-      // The gateway would end the connection over it.
-      const value = refusal("BODY_TOO_LARGE", `a call has at most ${maxFrameBytes} bytes`);
-      this.outputs.push({ type: "response", ticket, result: { case: "refusal", value } });
+      this.outputs.push({ type: "response", ticket, result: tooLarge(maxFrameBytes) });
     }
     return undefined;
   }

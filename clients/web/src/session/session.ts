@@ -137,7 +137,7 @@ export class Session {
 
   watchPresence(watched: Watched): void {
     this.requests.watched = watched;
-    this.#open?.control.push(...this.requests.watch());
+    this.#watch();
   }
 
   /** Asks the gateway for a sign of life. */
@@ -169,7 +169,7 @@ export class Session {
     if (now >= this.#sends.overdueAt) throw unavailable("the gateway does not answer sends");
     if (now >= this.#silentAt(connection)) throw unavailable("the gateway is silent");
     if (now >= this.#pingAt(connection)) this.ping(now);
-    if (now >= this.requests.watchAgainAt) connection.control.push(...this.requests.watch());
+    if (now >= this.requests.watchAgainAt) this.#watch();
     if (now >= connection.awayAt) {
       connection.awayAt = Infinity;
       this.outputs.push({ type: "goAway" });
@@ -220,6 +220,11 @@ export class Session {
 
   #silentAt({ welcome, heardAt, pingedAt }: Connection): number {
     return welcome ? pingedAt + this.patience.silentMs : heardAt + WELCOME_MS;
+  }
+
+  #watch(): void {
+    const connection = this.#connection;
+    if (connection?.welcome) connection.control.push(...this.requests.watch(connection.welcome.maxFrameBytes));
   }
 
   #use(conversation: string): void {
@@ -312,7 +317,7 @@ export class Session {
       if (seq === undefined) connection.control.push(subscription(conversation, seq));
     }
     if (this.#away !== undefined) connection.control.push(encode("activity", { away: this.#away }));
-    connection.control.push(...this.requests.watch());
+    this.#watch();
     this.#sends.opened(now, welcome);
   }
 

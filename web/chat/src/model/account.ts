@@ -2,24 +2,11 @@
 
 import { effect, type Signal, signal } from "@preact/signals";
 import { type Identity, identityOf } from "@stentor/client";
+import { read, using } from "../../../shared/storage.js";
 
-type Area = "localStorage" | "sessionStorage";
 const ACCOUNT = "stentor.account";
 const TOKEN = "stentor.token.";
 const NOTE = "stentor.note.";
-
-/** A browser that blocks storage throws. Then nothing is remembered. */
-function using<T>(area: Area, work: (storage: Storage) => T): T | undefined {
-  try {
-    return work(window[area]);
-  } catch {
-    return undefined;
-  }
-}
-
-function read(area: Area, key: string): string | undefined {
-  return using(area, (storage) => storage.getItem(key)) ?? undefined;
-}
 
 function keyOf(token: string): string {
   return TOKEN + JSON.stringify(Object.values(identityOf(token)));
