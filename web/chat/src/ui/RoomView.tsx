@@ -167,7 +167,7 @@ function Panel({ pane: { side }, title, children }: { pane: Pane; title: string;
       (opener?.isConnected ? opener : document.querySelector<HTMLElement>(".messages"))?.focus(),
     );
   };
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (!ref.current?.contains(document.activeElement)) ref.current?.focus();
   }, []);
   const onKey = (event: KeyboardEvent): void => {

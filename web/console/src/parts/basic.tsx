@@ -1,7 +1,7 @@
 // Small parts of all views.
 
 import type { ComponentChildren, VNode } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Failure } from "../failure.js";
 import { clock } from "../format.js";
 import type { State } from "../picture.js";
@@ -30,7 +30,7 @@ export function Badge({ tone, text }: State): VNode {
 /** A view's heading. It takes the focus, so that keyboard and screen reader go on from here. */
 export function Title({ text, children }: { text: string } & Parent): VNode {
   const heading = useRef<HTMLHeadingElement>(null);
-  useEffect(() => {
+  useLayoutEffect(() => {
     document.title = `${text} · Stentor console`;
     heading.current?.focus({ preventScroll: true });
     scrollTo(0, 0);
