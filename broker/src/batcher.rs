@@ -30,7 +30,7 @@ use stentor_raft_store::{
     ShardReader, Store,
     types::{BundleBytes, TypeConfig},
 };
-use stentor_signals::{Conversation, Hop, Trace, Traces};
+use stentor_telemetry::{Conversation, Hop, Trace, Traces};
 use stentor_transport::Host;
 use tokio::{
     sync::{mpsc, oneshot, watch},

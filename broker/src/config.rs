@@ -12,7 +12,7 @@ use stentor_engine::limits;
 use stentor_gossip::GossipConfig;
 use stentor_proto::ids::{AppId, BrokerId};
 use stentor_raft_store::StoreConfig;
-use stentor_signals::TracesConfig;
+use stentor_telemetry::TracesConfig;
 pub use stentor_transport::config::ConfigError;
 use stentor_transport::{
     Address,

@@ -14,7 +14,7 @@ use hashbrown::HashMap;
 use stentor_engine::effect::{Applied, Effect};
 use stentor_proto::ids::ShardId;
 use stentor_raft_store::{ApplyHook, types::RaftLogId};
-use stentor_signals::{Conversation, Hop, Traces};
+use stentor_telemetry::{Conversation, Hop, Traces};
 use tokio::{sync::Notify, time::Instant};
 
 use crate::{

@@ -9,7 +9,7 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
     registry::Registry,
 };
-use stentor_signals::{AtScrape, Figures, Latency};
+use stentor_telemetry::{AtScrape, Figures, Latency};
 use stentor_transport::credentials::Credentials;
 
 /// Everything that a broker counts.
@@ -150,7 +150,7 @@ impl Metrics {
 
     /// Adds who this broker is.
     pub(crate) fn describe(&self, name: &str, keys: Credentials) {
-        stentor_signals::describe(&mut self.registry.lock(), "broker", name, Some(keys));
+        stentor_telemetry::describe(&mut self.registry.lock(), "broker", name, Some(keys));
     }
 
     /// Adds what a function says at each scrape.

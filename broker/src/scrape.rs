@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 
 use stentor_engine::limits;
 use stentor_raft_store::Stats;
-use stentor_signals::Figures;
+use stentor_telemetry::Figures;
 use tokio::time::Instant;
 
 use crate::node::Node;

@@ -16,7 +16,7 @@ use stentor_proto::{
     v1::admin_server::AdminServer,
 };
 use stentor_raft_store::{Identity, OpenError, Store};
-use stentor_signals::{BadEndpoint, Traces};
+use stentor_telemetry::{BadEndpoint, Traces};
 use stentor_transport::{
     Address, Host, Listener,
     bind::BindError,

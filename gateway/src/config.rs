@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use stentor_engine::{limits, rate::Rate};
 use stentor_gossip::GossipConfig;
 use stentor_proto::{frame, ids::BrokerId};
-use stentor_signals::TracesConfig;
+use stentor_telemetry::TracesConfig;
 pub use stentor_transport::config::ConfigError;
 use stentor_transport::{
     Address,

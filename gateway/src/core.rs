@@ -29,7 +29,7 @@ use stentor_proto::{
     reason::Reason,
     v1,
 };
-use stentor_signals::Traces;
+use stentor_telemetry::Traces;
 use stentor_transport::{Address, Host, token::Keys};
 use tokio::{sync::watch, time::Instant};
 

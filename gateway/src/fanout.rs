@@ -17,7 +17,7 @@ use stentor_proto::{
     internal,
     v1::{self, Refusal, item},
 };
-use stentor_signals::{Conversation, Delivery, Traces};
+use stentor_telemetry::{Conversation, Delivery, Traces};
 
 use crate::{
     inbox::{Inbox, Push},

@@ -15,7 +15,7 @@ use stentor_proto::{
     ids::{ConversationId, Seq, ShardId},
     internal, v1,
 };
-use stentor_signals::Delivery;
+use stentor_telemetry::Delivery;
 use stentor_transport::token::{BadToken, Caller};
 use tokio::{sync::Notify, time::Instant};
 

@@ -32,7 +32,7 @@ use stentor_api::{BadServices, Health};
 use stentor_engine::health::NEWS;
 use stentor_gossip::Gossip;
 use stentor_proto::internal::NodeCard;
-use stentor_signals::{BadEndpoint, Traces};
+use stentor_telemetry::{BadEndpoint, Traces};
 use stentor_transport::{
     Host, Listener,
     bind::BindError,

@@ -9,7 +9,7 @@ use prometheus_client::{
     registry::Registry,
 };
 use stentor_proto::frame::ClientFrame;
-use stentor_signals::{AtScrape, Figures, Latency};
+use stentor_telemetry::{AtScrape, Figures, Latency};
 use stentor_transport::credentials::Credentials;
 
 macro_rules! metrics {
@@ -133,7 +133,7 @@ impl Metrics {
 
     /// Adds who this gateway is.
     pub(crate) fn describe(&self, name: &str, keys: Credentials) {
-        stentor_signals::describe(&mut self.registry.lock(), "gateway", name, Some(keys));
+        stentor_telemetry::describe(&mut self.registry.lock(), "gateway", name, Some(keys));
     }
 
     /// Adds what a function says at each scrape.

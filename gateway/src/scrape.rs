@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use stentor_engine::limits;
-use stentor_signals::Figures;
+use stentor_telemetry::Figures;
 
 use crate::core::Core;
 

@@ -22,7 +22,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, Refusal},
 };
-use stentor_signals::Traces;
+use stentor_telemetry::Traces;
 
 use crate::{
     fanout::{Begun, Fanout, Named, Place, Slot, Topic},

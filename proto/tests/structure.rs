@@ -18,13 +18,13 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("proto", &[]),
     ("engine", &["proto"]),
     ("transport", &["proto"]),
-    ("signals", &["transport", "proto"]),
+    ("telemetry", &["transport", "proto"]),
     ("raft-store", &["engine", "proto"]),
     ("backup", &["raft-store", "engine", "proto"]),
     ("gossip", &["engine", "transport", "proto"]),
     ("api", &["gossip", "engine", "transport", "proto"]),
-    ("broker", &["api", "gossip", "engine", "transport", "signals", "raft-store", "proto"]),
-    ("gateway", &["api", "gossip", "engine", "transport", "signals", "proto"]),
+    ("broker", &["api", "gossip", "engine", "transport", "telemetry", "raft-store", "proto"]),
+    ("gateway", &["api", "gossip", "engine", "transport", "telemetry", "proto"]),
     ("client", &["engine", "transport", "proto"]),
     (
         "cli",
@@ -32,7 +32,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "proto",
             "engine",
             "transport",
-            "signals",
+            "telemetry",
             "api",
             "raft-store",
             "backup",
@@ -99,14 +99,22 @@ fn manifest(path: &Path) -> Table {
     read(path).parse().unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }
 
+/// The folder names of all workspace members.
 fn members() -> Vec<String> {
-    let members = manifest(&root().join("Cargo.toml"))["workspace"]["members"].as_array().unwrap().clone();
-    members.iter().map(|m| m.as_str().unwrap().to_owned()).collect()
+    let listed = manifest(&root().join("Cargo.toml"))["workspace"]["members"].as_array().unwrap().clone();
+    let top = listed.iter().map(|m| m.as_str().unwrap().to_owned()).filter(|m| m != "crates/*");
+    let nested = fs::read_dir(root().join("crates")).unwrap().map(|entry| entry.unwrap().file_name());
+    top.chain(nested.map(|name| name.into_string().unwrap())).collect()
+}
+
+fn folder(member: &str) -> PathBuf {
+    let nested = root().join("crates").join(member);
+    if nested.is_dir() { nested } else { root().join(member) }
 }
 
 /// (name, declaration) of everything that a crate uses; `kinds` are the tables to look into.
 fn dependencies(crate_dir: &str, kinds: &[&str]) -> Vec<(String, Value)> {
-    let manifest = manifest(&root().join(crate_dir).join("Cargo.toml"));
+    let manifest = manifest(&folder(crate_dir).join("Cargo.toml"));
     let mut tables = vec![&manifest];
     if let Some(targets) = manifest.get("target").and_then(Value::as_table) {
         tables.extend(targets.values().filter_map(Value::as_table));
@@ -120,11 +128,10 @@ const SHIPPED: &[&str] = &["dependencies", "build-dependencies"];
 
 /// Every Rust file of the clone, relative to its root.
 fn sources() -> Vec<PathBuf> {
-    let mut dirs: Vec<PathBuf> = members().into_iter().map(|m| root().join(m)).collect();
-    dirs.push(root().join("fuzz"));
+    let mut dirs: Vec<PathBuf> = members().iter().map(|m| folder(m)).collect();
     let mut files = Vec::new();
     while let Some(dir) = dirs.pop() {
-        // fuzz/ may be absent, and cargo-fuzz leaves its builds in it.
+        // cargo-fuzz leaves its builds in chaos/fuzz/target.
         for entry in fs::read_dir(&dir).into_iter().flatten().map(Result::unwrap) {
             let path = entry.path();
             match path.is_dir() {
@@ -204,7 +211,7 @@ fn the_engine_uses_nothing_that_acts() {
 
 #[test]
 fn only_transport_opens_sockets() {
-    let files = sources().into_iter().filter(|file| !file.starts_with("transport") && !is_test(file));
+    let files = sources().into_iter().filter(|file| !file.starts_with("crates/transport") && !is_test(file));
     none(files.flat_map(|file| {
         let code = code(&file);
         let found = SOCKETS.iter().filter(move |call| code.contains(**call));
@@ -215,7 +222,7 @@ fn only_transport_opens_sockets() {
 #[test]
 fn every_crate_follows_the_lints_of_the_house() {
     none(members().into_iter().filter_map(|member| {
-        let manifest = manifest(&root().join(&member).join("Cargo.toml"));
+        let manifest = manifest(&folder(&member).join("Cargo.toml"));
         let inherits = |table: &str, key: &str| manifest.get(table)?.get(key)?.get("workspace")?.as_bool();
         let lints = manifest.get("lints").and_then(|l| l.get("workspace")).and_then(Value::as_bool);
         let follows = lints == Some(true) && inherits("package", "edition") == Some(true);
@@ -225,7 +232,7 @@ fn every_crate_follows_the_lints_of_the_house() {
 
 #[test]
 fn the_engines_bans_stand_and_repeat_those_of_the_house() {
-    let (house, engine) = (manifest(&root().join("clippy.toml")), manifest(&root().join("engine/clippy.toml")));
+    let (house, engine) = (manifest(&root().join("clippy.toml")), manifest(&folder("engine").join("clippy.toml")));
     let missing = house.iter().filter(|(key, value)| engine.get(*key) != Some(value));
     none(missing.map(|(key, value)| format!("engine/clippy.toml must repeat {key} = {value}")));
     assert_eq!(house["too-many-lines-threshold"].as_integer(), Some(70));

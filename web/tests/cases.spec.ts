@@ -1,4 +1,4 @@
-// The table of cases that the Rust SDK answers (cli/tests/api/cases), asked of this SDK in a browser by each transport.
+// The table of cases that the Rust SDK answers (crates/cli/tests/api/cases), asked of this SDK in a browser by each transport.
 // `STENTOR_CASES` names the table.
 
 import { readFileSync } from "node:fs";

@@ -15,7 +15,7 @@ use stentor_proto::reason::Reason;
 use crate::support::{Cluster, Ended, run};
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap().to_owned()
 }
 
 fn read(path: &str) -> String {
@@ -239,10 +239,12 @@ fn events(text: &str) -> Vec<Result<String, String>> {
 #[test]
 fn the_table_of_events_is_that_of_the_code() {
     let mut sources = Vec::new();
-    for folder in ["api", "broker", "gateway", "gossip", "raft-store", "signals", "transport"] {
+    for folder in
+        ["broker", "gateway", "raft-store", "crates/api", "crates/gossip", "crates/telemetry", "crates/transport"]
+    {
         files(&root().join(folder).join("src"), "rs", &mut sources);
     }
-    sources.extend(["canary", "logs", "node"].map(|name| root().join(format!("cli/src/{name}.rs"))));
+    sources.extend(["canary", "logs", "node"].map(|name| root().join(format!("crates/cli/src/{name}.rs"))));
     let mut in_code = BTreeSet::new();
     for source in sources.iter().filter(|source| !source.to_str().unwrap().ends_with("tests.rs")) {
         for event in events(&fs::read_to_string(source).unwrap()) {

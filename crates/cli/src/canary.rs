@@ -20,7 +20,7 @@ use stentor_proto::{
     ids::{ConversationId, DeviceId},
     reason::Reason,
 };
-use stentor_signals::Latency;
+use stentor_telemetry::Latency;
 use stentor_transport::{
     Address, Host,
     probes::{Probes, serve_probes},
@@ -253,7 +253,7 @@ impl Metrics {
         let (messages, last_delivery) = (Family::<_, Counter>::default(), Gauge::default());
         let (ack, delivery) = (Latency::default(), Latency::default());
         let mut registry = Registry::default();
-        stentor_signals::describe(&mut registry, "canary", user, None);
+        stentor_telemetry::describe(&mut registry, "canary", user, None);
         let own = registry.sub_registry_with_prefix("stentor_canary");
         // From the beginning: what appears with its first failure has not grown.
         RESULTS.iter().for_each(|result| drop(messages.get_or_create(&[("result", *result)])));

@@ -4,7 +4,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-#[path = "../../../broker/tests/support/mod.rs"]
+#[path = "../../../../broker/tests/support/mod.rs"]
 mod brokers;
 mod proxy;
 

@@ -15,7 +15,7 @@ use stentor_proto::{
 use self::gateway::{CONVERSATIONS, Gateway};
 use super::super::{Config, DeviceSession, Draws, Output, SendAnswer, Start, Step};
 
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../clients/traces.txt");
+const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/traces.txt");
 const SESSIONS: u64 = 10;
 const INPUTS: u64 = 400;
 const CREDIT_BYTES: u64 = 200;

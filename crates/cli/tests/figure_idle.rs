@@ -163,7 +163,7 @@ async fn idle_gateway(cluster: &Processes, of: &[Vec<String>], each: usize, then
     (after, connection)
 }
 
-/// The bare server of `transport/examples`, beside the binary.
+/// The bare server of `crates/transport/examples`, beside the binary.
 struct Bare {
     child: Child,
     address: SocketAddr,
