@@ -42,6 +42,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "bench",
         ],
     ),
+    ("dev-features", &["cli", "chaos"]),
     ("bench", &["client", "transport", "proto"]),
     ("chaos", &["broker", "gateway", "client", "raft-store", "engine", "transport", "proto"]),
 ];
@@ -184,7 +185,7 @@ fn crates_depend_on_each_other_in_one_direction() {
 #[test]
 fn each_library_of_one_crate_is_used_by_that_crate_alone() {
     let mut problems = Vec::new();
-    for member in members() {
+    for member in members().into_iter().filter(|member| member != "dev-features") {
         let shipped: BTreeSet<String> = dependencies(&member, SHIPPED).into_iter().map(|(name, _)| name).collect();
         for (name, declared) in dependencies(&member, ALL) {
             let owner = OWNED.iter().find(|(library, _)| *library == name).map(|(_, owner)| *owner);

@@ -30,7 +30,10 @@ pub(crate) fn build(purpose: Purpose) -> io::Result<Runtime> {
         (1, Purpose::Node | Purpose::Load) => Builder::new_current_thread(),
         _ => Builder::new_multi_thread(),
     };
-    runtime.worker_threads(workers).disable_lifo_slot().enable_all().build()
+    // `cargo install` ignores .cargo/config.toml, which sets this flag. Without it, socket writes are batched less.
+    #[cfg(tokio_unstable)]
+    runtime.disable_lifo_slot();
+    runtime.worker_threads(workers).enable_all().build()
 }
 
 /// Every connection and every file of a store takes one. What cannot be raised shows when they run out.

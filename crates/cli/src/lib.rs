@@ -1,0 +1,139 @@
+//! The binary `stentor`: reads the command line, calls the verb, turns its end into an exit code (0 done, 1 failed,
+//! 2 misuse, 3 refused). Decides nothing about conversations itself.
+
+mod access;
+mod admin;
+mod allocator;
+mod api;
+mod args;
+mod bench;
+mod canary;
+mod chat;
+mod cluster;
+mod cluster_file;
+mod config;
+mod context;
+mod conversation;
+mod credential;
+mod demo;
+mod dev;
+mod devices;
+mod doctor;
+mod event_line;
+mod failure;
+mod history;
+mod keys;
+mod kubernetes;
+mod layout;
+mod log_json;
+mod log_writer;
+mod logs;
+mod message;
+mod node;
+mod output;
+mod patience;
+mod ports;
+mod presence;
+mod profile;
+mod runtime;
+mod send;
+mod session;
+mod tail;
+mod text;
+mod view;
+
+use std::{io::IsTerminal, process::ExitCode};
+
+use clap::{Parser, error::ErrorKind};
+
+use crate::{
+    args::{Cli, Verb},
+    failure::Failure,
+    output::Output,
+    runtime::Purpose,
+};
+
+/// Runs the command in the arguments of this process.
+pub fn main() -> ExitCode {
+    let cli = match Cli::try_parse() {
+        Ok(cli) => cli,
+        Err(error) => return misuse(&error),
+    };
+    // What reads a node's log reads its last words too.
+    let output = Output::new(cli.verb.json() || runs_on(&cli.verb) && logs::are_json());
+    let ended = start(cli.verb, output);
+    let Err(failure) = ended else { return ExitCode::SUCCESS };
+    output.failure(&failure);
+    ExitCode::from(failure.exit_code())
+}
+
+/// What clap could not read. Help and version are no failures.
+fn misuse(error: &clap::Error) -> ExitCode {
+    let wants_json = std::env::args().any(|arg| arg == "--json");
+    match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
+            let _ = error.print();
+            return ExitCode::SUCCESS;
+        }
+        _ if wants_json => {
+            let text = error.render().to_string();
+            let first = text.lines().next().unwrap_or_default();
+            Output::new(true).failure(&Failure::misuse(first.trim_start_matches("error: ")));
+        }
+        // It quotes what it was given.
+        _ => Output::new(false).notice(error.render().to_string().trim_end()),
+    }
+    ExitCode::from(2)
+}
+
+/// Whether its log is read by operators, who were not there when it began.
+fn runs_on(verb: &Verb) -> bool {
+    matches!(verb, Verb::Broker(_) | Verb::Gateway(_) | Verb::Canary(_))
+}
+
+fn start(verb: Verb, output: Output) -> Result<(), Failure> {
+    // A log line in the middle of a drawn screen helps nobody.
+    let is_drawn_over = matches!(verb, Verb::Chat(_)) && std::io::stderr().is_terminal();
+    if !is_drawn_over {
+        logs::begin(runs_on(&verb));
+    }
+    runtime::raise_file_limit();
+    if matches!(verb, Verb::Broker(_)) {
+        allocator::keep_what_was_used();
+    }
+    let purpose = match &verb {
+        // A worker's machine has nothing else to do.
+        Verb::Broker(_) | Verb::Gateway(_) | Verb::Bench(args::bench::BenchVerb::Worker(_)) => Purpose::Node,
+        Verb::Bench(_) => Purpose::Load,
+        _ => Purpose::Tool,
+    };
+    let runtime = runtime::build(purpose).map_err(Failure::failed)?;
+    runtime.block_on(call(verb, output))
+}
+
+async fn call(verb: Verb, output: Output) -> Result<(), Failure> {
+    let not_built = |what: &str| Err(Failure::NotBuilt(format!("`stentor {what}`")));
+    match verb {
+        Verb::Dev(args) => Box::pin(dev::run(args, output)).await,
+        Verb::Broker(args) => Box::pin(node::broker(&args)).await,
+        Verb::Gateway(args) => Box::pin(node::gateway(&args)).await,
+        Verb::Token(args) => output.text(&context::minted(&args)?),
+        Verb::Conversation(verb) => Box::pin(conversation::run(verb, output)).await,
+        Verb::Message(verb) => Box::pin(message::run(verb, output)).await,
+        Verb::Send(args) => Box::pin(send::run(args, output)).await,
+        Verb::Tail(args) => Box::pin(tail::run(args, output)).await,
+        Verb::History(args) => Box::pin(history::run(args, output)).await,
+        Verb::Presence(args) => Box::pin(presence::run(args, output)).await,
+        Verb::Profile(verb) => Box::pin(profile::run(verb, output)).await,
+        Verb::Block(args) => Box::pin(profile::block(args, output)).await,
+        Verb::Admin(verb) => Box::pin(admin::run(verb, output)).await,
+        Verb::Cluster(verb) => Box::pin(cluster::run(verb, output)).await,
+        Verb::Chat(args) => Box::pin(chat::run(args, output)).await,
+        Verb::Canary(args) => Box::pin(canary::run(args, output)).await,
+        Verb::Bench(verb) => Box::pin(bench::run(verb, output)).await,
+        Verb::Config(verb) => config::run(verb, output),
+        Verb::Doctor(args) => Box::pin(doctor::run(args, output)).await,
+        Verb::Kubernetes(verb) => Box::pin(kubernetes::run(verb, output)).await,
+        Verb::Chaos(_) => not_built("chaos"),
+    }
+}

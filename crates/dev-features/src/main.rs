@@ -1,0 +1,3 @@
+//! Cargo requires one target per package. `Cargo.toml` explains the purpose of this package.
+
+fn main() {}

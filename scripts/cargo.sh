@@ -1,0 +1,15 @@
+#!/usr/bin/env bash
+# Runs a cargo command with the feature set of the whole workspace, so that no dependency is compiled twice:
+# `scripts/cargo.sh test -p stentor-engine --lib dedup`. Without `-p` or `--workspace`, the command covers all crates.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+. scripts/env.sh
+
+command=$1
+shift
+packages=(--workspace)
+case " $* " in
+  *" -p "*) packages=(-p stentor-dev-features) ;;
+  *" --workspace "*) packages=() ;;
+esac
+exec cargo "$command" --locked "${packages[@]}" "$@"
