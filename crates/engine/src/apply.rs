@@ -21,11 +21,10 @@ use crate::{
     rules::Rules,
 };
 
-/// The newest rules that this build knows; it knows all below. Which are followed is the cluster's to say (`upgrade`).
-/// Level 2: changes of a user's list have seqs of his own stream, and a removed device takes its cursors with it. Level 3:
-/// [`RUNS`]. Level 4: the cluster keeps its level, nobody is locked out by what he did over the years, and [`TIMES`].
-pub const LEVEL: ApplyLevel = ApplyLevel(4);
-/// The rules of the first release, whose nodes do not say what they know.
+/// The newest apply level that this build supports; it also supports all lower ones. The cluster decides which one is
+/// active (`upgrade`). Levels up to 4 are released and never change; `docs/internals/storage.md` lists what each adds.
+pub const LEVEL: ApplyLevel = ApplyLevel(5);
+/// The level of the first release. Its nodes report no level, so a missing level means this one.
 pub const RELEASED: ApplyLevel = ApplyLevel(3);
 /// From here on there are runs of sends, and answered results leave a send state many at a time.
 pub(crate) const RUNS: ApplyLevel = ApplyLevel(3);

@@ -120,7 +120,7 @@ const FIRST: Rules = Rules {
     revocations: 10_000,
 };
 
-/// From [`ROOM`] on nobody is locked out by what he did over the years.
+/// Level 4 and later: old stays and devices are evicted instead of locking their user out. Frozen.
 const FOURTH: Rules = Rules { stays_make_room: true, devices: 512, ..FIRST };
 
 /// The first level at which users who have much are told to be crowded.
@@ -189,5 +189,19 @@ mod tests {
             );
             assert!(same, "{rules:?}");
         }
+        let fourth = Rules {
+            stays_make_room: true,
+            devices: 512,
+            devices_kept: 256,
+            device_used_step_ms: 60_000,
+            left_kept_ms: 86_400_000,
+            list_changes: 1_024,
+            status_bytes: 560,
+            gossip_key_bytes: 32,
+            gossip_keys: 2,
+            revocations: 10_000,
+            ..FIRST
+        };
+        assert_eq!(Rules::at(ApplyLevel(4)), &fourth);
     }
 }
