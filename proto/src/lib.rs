@@ -8,6 +8,7 @@ mod content;
 mod erasure;
 pub mod frame;
 pub mod ids;
+pub mod method;
 pub mod reason;
 pub mod record;
 pub mod text;

@@ -86,7 +86,7 @@ impl<C: Cluster> Calls<C> {
             Some(C::ReadThread(asked)) => self.read_thread(claims, asked).await.map(R::ThreadRead),
             Some(C::CountReceipts(asked)) => self.count_receipts(claims, asked).await.map(R::Receipts),
             // It lasts as long as the connection, which answers it.
-            Some(C::WatchPresence(_)) | None => Err(Reason::Malformed.refusal()),
+            Some(C::WatchPresence(_) | C::Rpc(_)) | None => Err(Reason::Malformed.refusal()),
         };
         answer.unwrap_or_else(R::Refusal)
     }
