@@ -12,13 +12,15 @@ use stentor_proto::{
     reason::Reason,
     v1::{NodeStatus, Refusal},
 };
-use stentor_transport::{Host, bind::BindError, datagram::KEY_BYTES};
+use stentor_transport::{Host, bind::BindError, datagram::KEY_BYTES, join_token};
 use tokio::task::JoinSet;
 
 use crate::{config::BrokerConfig, node::Node, router};
 
 /// Between two attempts to give the cluster its first key.
 const AGAIN: Duration = Duration::from_secs(1);
+/// The random part of a key: 192 bits.
+const RANDOM_BYTES: usize = 24;
 
 /// Begins to gossip: beside the port for peers, with those of the configuration.
 pub(crate) async fn start(
@@ -44,7 +46,7 @@ pub(crate) async fn keep_key(node: Arc<Node>) {
         let lacks = view.borrow_and_update().as_ref().is_some_and(|view| view.gossip_keys.is_empty());
         let leads = || node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready());
         if lacks && leads() {
-            let made = command::put_gossip_key(new_key(&node), Bytes::new());
+            let made = command::put_gossip_key(new_key(&node, ""), Bytes::new());
             if may_propose(&node, &made)
                 && let Err(refusal) = propose(&node, &made).await
             {
@@ -59,15 +61,22 @@ pub(crate) async fn keep_key(node: Arc<Node>) {
     }
 }
 
-/// Gives the cluster another key.
-pub(crate) async fn rotate_key(node: &Node) -> Result<(), Refusal> {
+/// Gives the cluster another key, unless one of its keys was created under this client id.
+pub(crate) async fn rotate_key(node: &Node, client_id: &str) -> Result<(), Refusal> {
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let is_repeat = |key: &Bytes| key.get(..RANDOM_BYTES).is_some_and(|random| tagged(random, client_id) == key);
+    if !client_id.is_empty() && view.gossip_keys.iter().any(is_repeat) {
+        return Ok(());
+    }
     let newest = view.gossip_keys.first().cloned().unwrap_or_default();
-    let made = command::put_gossip_key(new_key(node), newest);
+    let made = command::put_gossip_key(new_key(node, client_id), newest);
     if !may_propose(node, &made) {
         return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
     }
-    propose(node, &made).await
+    // This broker has not seen the newest key yet, which may be that of an earlier attempt.
+    let is_stale = |refusal: &Refusal| refusal.reason == Reason::WrongVersion.code();
+    let stale = || Reason::Unavailable.with("the gossip key has just changed; try again");
+    propose(node, &made).await.map_err(|refusal| if is_stale(&refusal) { stale() } else { refusal })
 }
 
 fn may_propose(node: &Node, made: &Command) -> bool {
@@ -81,11 +90,15 @@ async fn propose(node: &Node, made: &Command) -> Result<(), Refusal> {
     }
 }
 
-fn new_key(node: &Node) -> Bytes {
+fn new_key(node: &Node, client_id: &str) -> Bytes {
     let half = || node.host.random::<u128>().to_le_bytes();
-    let key: Vec<u8> = [half(), half()].concat();
-    debug_assert_eq!(key.len(), KEY_BYTES);
-    key.into()
+    tagged(&[half(), half()].concat()[..RANDOM_BYTES], client_id)
+}
+
+/// A key ends with a hash of its random part and the client id of its rotation, by which a repeat is recognized.
+fn tagged(random: &[u8], client_id: &str) -> Bytes {
+    let tag = join_token::hash(&format!("{random:?}{client_id}"));
+    random.iter().copied().chain(tag).take(KEY_BYTES).collect()
 }
 
 /// Adds what nodes say of themselves, and the gateways among them.

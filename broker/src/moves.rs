@@ -343,6 +343,12 @@ async fn outlook_from(node: &Node, view: &MetaView, shards: Vec<ShardPlacement>,
 pub(crate) async fn move_one(node: &Node, shard: ShardId, from: &str, to: &str) -> Result<(), Refusal> {
     let _one = node.moves.changing.lock().await;
     let view = in_charge(node).ok_or_else(|| Reason::Unavailable.refusal())?;
+    let (old, new) = (view.find(from), view.find(to));
+    let has = |broker| view.slots.replicas(shard).iter().any(|id| id.broker == broker);
+    // A repeat finds the placement as it asks for.
+    if old.is_ok_and(|old| !has(old)) && new.is_ok_and(has) {
+        return Ok(());
+    }
     let step = checked_move(node, &view, shard, from, to).await?;
     let mut shards = view.placement.shards.clone();
     planner::carry_out(&mut shards, &step);
@@ -400,7 +406,11 @@ async fn shows(node: &Node, change: impl Fn(&MetaView) -> bool) {
 pub(crate) async fn change_broker(node: &Node, name: &str, state: BrokerState) -> Result<(), Refusal> {
     let _one = node.moves.changing.lock().await;
     let view = in_charge(node).ok_or_else(|| Reason::Unavailable.refusal())?;
-    let broker = view.find(name)?;
+    let broker = match view.find(name) {
+        // A repeat of a removal that is complete.
+        Err(_) if state == BrokerState::Leaving && view.removed.contains(name) => return Ok(()),
+        found => found?,
+    };
     if view.state(broker) == state {
         return Ok(());
     }

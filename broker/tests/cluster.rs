@@ -172,7 +172,7 @@ async fn reads_hide_what_they_should() {
         conversation: "general".into(),
         user: user.into(),
         role: Role::Writer as i32,
-        expect_version: None,
+        ..Default::default()
     };
     let mut conversations = ConversationsClient::new(ann.channel.clone());
     assert_eq!(conversations.add_participant(ann.request(change("bob"))).await.unwrap().into_inner().seq, 3);

@@ -186,6 +186,7 @@ async fn moves_that_cannot_be_are_refused_and_change_nothing() {
     assert_eq!(go(shard.shard, voter, &shard.voters[1]).await, Err("ALREADY_EXISTS".into()));
     assert_eq!(cluster.status(0).await.unwrap().placement_version, status.placement_version);
     assert_eq!(go(shard.shard, voter, "broker-4").await, Ok(()));
+    assert_eq!(go(shard.shard, voter, "broker-4").await, Ok(()), "a repeat");
     // A second one while the first one is on its way.
     let second = go(shard.shard, &shard.voters[1], voter).await;
     assert!(second.is_ok() || second == Err("MOVE_UNDER_WAY".into()), "{second:?}");

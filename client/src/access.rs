@@ -116,7 +116,7 @@ impl Client {
     ) -> Result<CreateLinkResponse, ClientError> {
         let NewLink { lasts, max_uses, approval } = link;
         let conversation = conversation.as_str().into();
-        let call = v1::CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval };
+        let call = v1::CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, ..Default::default() };
         match self.call(Call::CreateLink(call), Repeat::Never).await? {
             response::Result::Link(made) => Ok(made),
             _ => Err(other_answer()),
@@ -135,7 +135,12 @@ impl Client {
     /// Nobody joins any more by the link of this name.
     pub async fn revoke_link(&self, conversation: &ConversationId, link: &str) -> Result<Option<Seq>, ClientError> {
         let conversation = conversation.as_str().into();
-        self.change_access(Call::RevokeLink(v1::RevokeLinkRequest { conversation, link: link.into() })).await
+        self.change_access(Call::RevokeLink(v1::RevokeLinkRequest {
+            conversation,
+            link: link.into(),
+            ..Default::default()
+        }))
+        .await
     }
 
     /// Joins the conversation that a link's token names, or asks to be let in.
@@ -165,7 +170,7 @@ impl Client {
         conversation: &ConversationId,
     ) -> Result<JoinResponse, ClientError> {
         let (space, conversation) = (space.to_string(), conversation.to_string());
-        self.enter(v1::JoinRequest { token: String::new(), conversation, space }).await
+        self.enter(v1::JoinRequest { conversation, space, ..Default::default() }).await
     }
 
     async fn enter(&self, request: v1::JoinRequest) -> Result<JoinResponse, ClientError> {
@@ -198,7 +203,7 @@ impl Client {
         is_let_in: bool,
     ) -> Result<Option<Seq>, ClientError> {
         let (conversation, user) = (conversation.as_str().into(), user.as_str().into());
-        let answer = v1::AnswerApplicantRequest { conversation, user, refuse: !is_let_in };
+        let answer = v1::AnswerApplicantRequest { conversation, user, refuse: !is_let_in, ..Default::default() };
         self.change_access(Call::AnswerApplicant(answer)).await
     }
 

@@ -180,7 +180,10 @@ impl Client {
         let send = message.into_send(self.shared.host.wall_ms());
         let message = Some(v1::Send { conversation: conversation.as_str().into(), ..send });
         // Again, it would be sent twice.
-        match self.call(Call::Schedule(v1::ScheduleRequest { message, at_ms }), Repeat::Never).await? {
+        match self
+            .call(Call::Schedule(v1::ScheduleRequest { message, at_ms, ..Default::default() }), Repeat::Never)
+            .await?
+        {
             response::Result::Scheduled(told) => Ok(told.id),
             _ => Err(other_answer()),
         }
@@ -188,7 +191,8 @@ impl Client {
 
     /// Takes back that a message would be sent.
     pub async fn unschedule(&self, conversation: &ConversationId, at_ms: u64, id: u64) -> Result<(), ClientError> {
-        let call = v1::UnscheduleRequest { conversation: conversation.as_str().into(), at_ms, id };
+        let call =
+            v1::UnscheduleRequest { conversation: conversation.as_str().into(), at_ms, id, ..Default::default() };
         match self.call(Call::Unschedule(call), Repeat::Never).await? {
             response::Result::Unscheduled(_) => Ok(()),
             _ => Err(other_answer()),

@@ -485,7 +485,7 @@ fn participant(conversation: &ConversationId, user: &UserId, role: Role) -> v1::
         conversation: conversation.as_str().into(),
         user: user.as_str().into(),
         role: role as i32,
-        expect_version: None,
+        ..Default::default()
     }
 }
 

@@ -121,6 +121,17 @@ mod tests {
     }
 
     #[test]
+    fn every_method_can_be_retried_safely() {
+        struct Check;
+        impl Visitor for Check {
+            fn visit<M: Method>(&mut self) {
+                assert_ne!(M::RETRY, Retry::Unspecified, "make {} idempotent, or give it a `client_id`", M::PATH);
+            }
+        }
+        visit_all(&mut Check);
+    }
+
+    #[test]
     fn methods_that_share_a_request_type_keep_their_released_fields() {
         let request = v1::ParticipantRequest::default;
         assert!(matches!(conversations::AddParticipant::into_call(request()), Call::Add(_)));

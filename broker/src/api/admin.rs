@@ -188,7 +188,7 @@ impl Admin for Api {
         request: Request<RotateGossipKeyRequest>,
     ) -> Result<Response<RotateGossipKeyResponse>, Status> {
         self.admin(&request)?;
-        gossip::rotate_key(&self.node).await.map_err(refused)?;
+        gossip::rotate_key(&self.node, &request.get_ref().client_id).await.map_err(refused)?;
         Ok(Response::new(RotateGossipKeyResponse {}))
     }
 

@@ -1,7 +1,7 @@
 //! Apps and the keys that sign their users' tokens. Must never let one app's admin change another app's keys: he would be
 //! everybody there.
 
-use stentor_engine::{apply::LEVEL, command, effect::Outcome, meta::app_key, rules::Rules};
+use stentor_engine::{apply::LEVEL, command, effect::Outcome, meta::app_key, rows::Row, rules::Rules};
 use stentor_proto::{
     Bytes,
     ids::{AppId, META_SHARD},
@@ -40,16 +40,21 @@ pub(super) async fn put(node: &Node, claims: &Claims, app: App) -> Result<(), Re
     for key in &mut keys {
         key.dev = before().any(|known| known.dev && known.kid == key.kid && known.public_key_pem == key.public_key_pem);
     }
-    let is_new = async {
+    let known = async {
         let hosted = node.replicas.get(META_SHARD).ok_or(Reason::Unavailable)?;
         reads::may_answer(&hosted, true).await?;
-        Ok::<_, NotRead>(hosted.reader.row(&app_key(name.as_str())).await?.is_none())
+        Ok::<_, NotRead>(hosted.reader.row(&app_key(name.as_str())).await?)
     };
-    let is_new = is_new.await.map_err(|why| match why {
+    let known = known.await.map_err(|why| match why {
         NotRead::Refused(refusal) => refusal,
         NotRead::NotLeader { .. } => Reason::Unavailable.refusal(),
     })?;
+    let is_new = known.is_none();
     if name != claims.app && !is_new {
+        // A repeat of the call that created the app changes nothing, and `ListApps` shows these keys to every admin.
+        if matches!(&known, Some(Row::App(app)) if app.keys == keys) {
+            return Ok(());
+        }
         return Err(Reason::WrongApp.with("only an admin of the app itself may change its keys"));
     }
     // A new one may be part of a backup that is restored.

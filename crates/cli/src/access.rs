@@ -152,7 +152,8 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
     match verb {
         LinkVerb::Create { conversation, lasts, uses, approval, .. } => {
             let (conversation, max_uses) = (checked(conversation)?, uses.unwrap_or_default());
-            let request = CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval };
+            let request =
+                CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, ..Default::default() };
             let create =
                 |channel| async { ConversationsClient::new(channel).create_link(api.request(request.clone())).await };
             let made = api.change(create).await?;
@@ -186,7 +187,7 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
             output.table(&rows)
         }
         LinkVerb::Revoke { conversation, link, .. } => {
-            let request = RevokeLinkRequest { conversation: checked(conversation)?, link };
+            let request = RevokeLinkRequest { conversation: checked(conversation)?, link, ..Default::default() };
             let revoke =
                 |channel| async { ConversationsClient::new(channel).revoke_link(api.request(request.clone())).await };
             tell(output, &api.call(revoke).await?)
@@ -236,7 +237,7 @@ async fn requests(api: &Api, conversation: String, output: Output) -> Result<(),
 async fn answer(api: &Api, of: RestrictArgs, refuse: bool, output: Output) -> Result<(), Failure> {
     let RestrictArgs { conversation, subject: user, .. } = of;
     UserId::new(&user)?;
-    let request = AnswerApplicantRequest { conversation: checked(conversation)?, user, refuse };
+    let request = AnswerApplicantRequest { conversation: checked(conversation)?, user, refuse, ..Default::default() };
     let answer =
         |channel| async { ConversationsClient::new(channel).answer_applicant(api.request(request.clone())).await };
     tell(output, &api.call(answer).await?)

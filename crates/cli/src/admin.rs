@@ -192,7 +192,7 @@ async fn rotate(args: &ContextArgs, output: Output) -> Result<(), Failure> {
 }
 
 async fn rotate_key(api: Api, channel: Channel) -> Result<Response<RotateGossipKeyResponse>, Status> {
-    AdminClient::new(channel).rotate_gossip_key(api.request(RotateGossipKeyRequest {})).await
+    AdminClient::new(channel).rotate_gossip_key(api.request(RotateGossipKeyRequest::default())).await
 }
 
 async fn transfer_leader(

@@ -167,7 +167,7 @@ fn participant_request(conversation: &str, user: &str, role: Option<Role>) -> Re
         conversation: conversation.into(),
         user: user.into(),
         role: role.into(),
-        expect_version: None,
+        ..Default::default()
     })
 }
 

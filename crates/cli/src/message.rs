@@ -95,7 +95,7 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
     match verb {
         MessageVerb::Schedule { conversation, text, after, .. } => {
             let message = Some(Send { conversation: checked(conversation)?, text, ..Send::default() });
-            let request = ScheduleRequest { message, at_ms: from_now(after) };
+            let request = ScheduleRequest { message, at_ms: from_now(after), ..Default::default() };
             let schedule =
                 |channel| async { MessagesClient::new(channel).schedule(api.request(request.clone())).await };
             let id = api.change(schedule).await?.id;
@@ -120,7 +120,7 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
             let conversation = checked(conversation)?;
             let waiting = scheduled(api, &conversation).await?;
             let at_ms = waiting.iter().find(|message| message.id == id).map_or(1, |message| message.at_ms);
-            let request = UnscheduleRequest { conversation, at_ms, id };
+            let request = UnscheduleRequest { conversation, at_ms, id, ..Default::default() };
             let take_back =
                 |channel| async { MessagesClient::new(channel).unschedule(api.request(request.clone())).await };
             api.change(take_back).await?;

@@ -30,6 +30,8 @@ pub const RELEASED: ApplyLevel = ApplyLevel(3);
 pub(crate) const RUNS: ApplyLevel = ApplyLevel(3);
 /// From here on an entry may say what time it is for people, and its events keep that.
 pub(crate) const TIMES: ApplyLevel = ApplyLevel(4);
+/// From this level on a client id keeps the whole first result: the conversation's version, and the salt of a join link.
+pub const FIRST_RESULTS: ApplyLevel = ApplyLevel(5);
 
 /// What an entry says about all of its commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

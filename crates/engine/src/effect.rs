@@ -55,6 +55,13 @@ pub enum Outcome {
         /// Given to nobody else, ever.
         incarnation: Incarnation,
     },
+    /// An earlier command with the same client id created the join link.
+    LinkRepeated {
+        /// The salt of that command, from which the proposer derives the token again.
+        salt: internal::Salt,
+        /// When the link was created.
+        stamp: StampMs,
+    },
     /// Done, nothing to tell.
     Done,
 }
@@ -87,6 +94,9 @@ impl Outcome {
             }
             Self::StatusSet(status) => O::StatusSet(internal::StatusSet { status: Some(status.clone()) }),
             Self::Joined { incarnation } => O::Joined(internal::Joined { incarnation: incarnation.0 }),
+            &Self::LinkRepeated { salt, stamp } => {
+                O::LinkRepeated(internal::LinkRepeated { salt: Some(salt), stamp_ms: stamp.0 })
+            }
             Self::Done => O::Done(internal::Done {}),
         };
         internal::Outcome { outcome: Some(outcome) }
@@ -111,6 +121,9 @@ impl Outcome {
             }
             Some(O::StatusSet(s)) => Self::StatusSet(s.status.clone().unwrap_or_default()),
             Some(O::Joined(j)) => Self::Joined { incarnation: Incarnation(j.incarnation) },
+            Some(O::LinkRepeated(first)) => {
+                Self::LinkRepeated { salt: first.salt.unwrap_or_default(), stamp: StampMs(first.stamp_ms) }
+            }
             Some(O::Done(_)) => Self::Done,
             None => Self::refused(Reason::Internal),
         }

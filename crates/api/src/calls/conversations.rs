@@ -69,7 +69,7 @@ impl<C: Cluster> Calls<C> {
             change: change as i32,
             role: request.role,
             expect_version: request.expect_version,
-            client_key: Some(client_key(self.cluster.host(), "", 0)),
+            client_key: Some(client_key(self.cluster.host(), &request.client_id, 0)),
         };
         let made = command::change_participant(&claims.app, &conversation, change);
         match self.propose(&claims.app, &conversation, &made).await? {

@@ -1,6 +1,7 @@
 //! Who may do what in a conversation, and who gets in. Must never keep nor log a link's token: only who makes the link gets it.
 
 use stentor_engine::{
+    apply::FIRST_RESULTS,
     command,
     conversation::guard::{LINK_NAME_BYTES, link_name},
     effect::Outcome,
@@ -8,9 +9,9 @@ use stentor_engine::{
 };
 use stentor_proto::{
     Bytes,
-    ids::ConversationId,
+    ids::{ClientId, ConversationId},
     internal::{
-        AccessTold, AskAccess, ChangeLink, Command, Join, Restrict, SetPermissions, access_told::Told,
+        AccessTold, AskAccess, ChangeLink, Command, Join, Restrict, Salt, SetPermissions, access_told::Told,
         ask_access::About, lookup, lookup_done,
     },
     reason::Reason,
@@ -23,7 +24,7 @@ use stentor_proto::{
 };
 use stentor_transport::{join_token, token::Claims};
 
-use super::{Calls, actor, client_key, conversation_id, user_id};
+use super::{Calls, actor, bad_id, client_key, conversation_id, fresh_id, user_id};
 use crate::Cluster;
 
 impl<C: Cluster> Calls<C> {
@@ -69,25 +70,37 @@ impl<C: Cluster> Calls<C> {
         claims: &Claims,
         request: CreateLinkRequest,
     ) -> Result<CreateLinkResponse, Refusal> {
-        let CreateLinkRequest { conversation, for_ms, max_uses, approval } = request;
+        let CreateLinkRequest { conversation, for_ms, max_uses, approval, client_id } = request;
         let (conversation, host) = (conversation_id(&conversation)?, self.cluster.host());
-        let token = join_token::make(&conversation, host.random());
-        let hash = join_token::hash(&token);
+        let client_id = if client_id.is_empty() { fresh_id(host) } else { client_id };
+        ClientId::check(client_id.as_bytes()).map_err(bad_id)?;
+        let (salt, keeps_salt) =
+            (Salt { high: host.random(), low: host.random() }, self.cluster.level() >= FIRST_RESULTS);
+        let token = |salt| join_token::make(&conversation, salt, &client_id);
         let link = ChangeLink {
             actor: Some(actor(claims)),
-            hash: Bytes::copy_from_slice(&hash),
+            hash: Bytes::copy_from_slice(&join_token::hash(&token(salt))),
             revoke: false,
             for_ms,
             max_uses,
             approval,
-            client_key: Some(client_key(host, "", 0)),
+            client_key: Some(client_key(host, &join_token::key(&client_id), 0)),
+            salt: keeps_salt.then_some(salt),
         };
         let made = command::change_link(&claims.app, &conversation, link);
-        let Outcome::Accepted { stamp, .. } = self.propose(&claims.app, &conversation, &made).await? else {
-            return Err(Reason::Internal.refusal());
+        let (token, stamp) = match self.propose(&claims.app, &conversation, &made).await {
+            Ok(Outcome::Accepted { stamp, .. }) => (token(salt), stamp),
+            Ok(Outcome::LinkRepeated { salt, stamp }) => (token(salt), stamp),
+            Ok(_) => return Err(Reason::Internal.refusal()),
+            Err(refusal) if !keeps_salt && refusal.reason == Reason::ClientIdReused.code() => {
+                let message =
+                    "`clientId` has created a link already; below apply level 5 its token is returned only once";
+                return Err(Reason::ClientIdReused.with(message));
+            }
+            Err(refusal) => return Err(refusal),
         };
         let link = JoinLink {
-            link: link_name(&hash[..LINK_NAME_BYTES]),
+            link: link_name(&join_token::hash(&token)[..LINK_NAME_BYTES]),
             created_by: claims.user.to_string(),
             created_ms: stamp.0,
             ends_ms: if for_ms == 0 { 0 } else { rights::end(stamp.0.saturating_add(for_ms)) },
@@ -110,7 +123,7 @@ impl<C: Cluster> Calls<C> {
     pub async fn revoke_link(&self, claims: &Claims, request: RevokeLinkRequest) -> Result<UpdateResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
         let name = name_of(&request.link).ok_or_else(|| Reason::UnknownLink.refusal())?;
-        let client_key = Some(client_key(self.cluster.host(), "", 0));
+        let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
         let link = ChangeLink {
             actor: Some(actor(claims)),
             hash: Bytes::copy_from_slice(&name),
@@ -131,7 +144,7 @@ impl<C: Cluster> Calls<C> {
         let join = Join {
             actor: Some(actor(claims)),
             hash: Bytes::copy_from_slice(&join_token::hash(&request.token)),
-            client_key: Some(client_key(self.cluster.host(), "", 0)),
+            client_key: Some(client_key(self.cluster.host(), &request.client_id, 0)),
             ..Join::default()
         };
         let made = command::join(&claims.app, &conversation, join);
@@ -154,7 +167,7 @@ impl<C: Cluster> Calls<C> {
         }
         let conversation = conversation_id(&request.conversation)?;
         self.state(claims, &conversation_id(&request.space)?).await?;
-        let client_key = Some(client_key(self.cluster.host(), "", 0));
+        let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
         let join = Join { actor: Some(actor(claims)), space: request.space.into(), client_key, ..Join::default() };
         match self.propose(&claims.app, &conversation, &command::join(&claims.app, &conversation, join)).await? {
             Outcome::Accepted { seq, .. } => {
@@ -187,7 +200,7 @@ impl<C: Cluster> Calls<C> {
             actor: Some(actor(claims)),
             user: Bytes::copy_from_slice(user.as_str().as_bytes()),
             refuse: request.refuse,
-            client_key: Some(client_key(self.cluster.host(), "", 0)),
+            client_key: Some(client_key(self.cluster.host(), &request.client_id, 0)),
             ..Join::default()
         };
         self.change_access(claims, &conversation, command::join(&claims.app, &conversation, join)).await

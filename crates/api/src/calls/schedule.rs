@@ -2,6 +2,7 @@
 
 use stentor_engine::{command, effect::Outcome, rows::MOST};
 use stentor_proto::{
+    Message,
     internal::{Schedule, lookup, lookup_done},
     reason::Reason,
     v1::{
@@ -10,6 +11,7 @@ use stentor_proto::{
     },
 };
 use stentor_transport::token::Claims;
+use twox_hash::XxHash3_64;
 
 use super::{Calls, actor, client_key, conversation_id};
 use crate::Cluster;
@@ -20,31 +22,34 @@ impl<C: Cluster> Calls<C> {
         let send = request.message.unwrap_or_default();
         let is_free = send.expect_version.is_none() && send.expect_epoch.is_none() && send.client_id.is_empty();
         if send.send_no > 0 || !is_free {
-            return Err(Reason::Malformed.with("what is sent later has no number, client id or condition"));
+            return Err(Reason::Malformed.with("`message` cannot have `sendNo`, `expectVersion`, `expectEpoch` or `clientId`; `clientId` goes beside it"));
         }
         let conversation = send.conversation.clone();
         let item = self.item(send, None);
         if let Some(reason) = Reason::from_number(item.refused) {
             return Err(self.with_limit(reason.refusal()));
         }
-        // Programs hold numbers below 2^53 exactly.
-        let no = self.cluster.host().random::<u64>() % (MOST - 1) + 1;
-        let schedule = Schedule { item: Some(item), at_ms: request.at_ms, no, ..Schedule::default() };
-        self.change_schedule(claims, &conversation, schedule).await.map(|()| ScheduleResponse { id: no })
+        let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
+        let schedule = Schedule { item: Some(item), at_ms: request.at_ms, client_key, ..Schedule::default() };
+        // A repeat must propose the same command, so the id is a hash. It stays below 2^53, which JSON numbers hold exactly.
+        let user = XxHash3_64::oneshot(claims.user.as_str().as_bytes());
+        let no = XxHash3_64::oneshot_with_seed(user, &schedule.encode_to_vec()) % (MOST - 1) + 1;
+        self.change_schedule(claims, &conversation, Schedule { no, ..schedule }).await?;
+        Ok(ScheduleResponse { id: no })
     }
 
     /// Takes back that a message would be sent.
     pub async fn unschedule(&self, claims: &Claims, request: UnscheduleRequest) -> Result<UnscheduleResponse, Refusal> {
         // What could not be sent has no time.
         let at_ms = if request.at_ms == 0 { MOST } else { request.at_ms };
-        let schedule = Schedule { at_ms, no: request.id, cancel: true, ..Schedule::default() };
+        let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
+        let schedule = Schedule { at_ms, no: request.id, cancel: true, client_key, ..Schedule::default() };
         self.change_schedule(claims, &request.conversation, schedule).await.map(|()| UnscheduleResponse {})
     }
 
     async fn change_schedule(&self, claims: &Claims, conversation: &str, schedule: Schedule) -> Result<(), Refusal> {
         let conversation = conversation_id(conversation)?;
-        let client_key = Some(client_key(self.cluster.host(), "", 0));
-        let schedule = Schedule { actor: Some(actor(claims)), client_key, ..schedule };
+        let schedule = Schedule { actor: Some(actor(claims)), ..schedule };
         let command = command::schedule(&claims.app, &conversation, schedule);
         match self.propose(&claims.app, &conversation, &command).await? {
             Outcome::Done => Ok(()),

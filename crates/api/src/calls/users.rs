@@ -185,10 +185,12 @@ impl<C: Cluster> Calls<C> {
         let device = DeviceId::new(&request.device).map_err(bad_id)?;
         let claims = Claims { device: Some(device.clone()), ..on_behalf(claims, &request.user)? };
         let is_it = |known: &Device| known.device == device.as_str();
-        if !self.devices(&claims).await?.devices.iter().any(is_it) {
+        let (is_known, cursors) =
+            (self.devices(&claims).await?.devices.iter().any(is_it), self.cursors_of(&claims).await?);
+        // An attempt that was interrupted may have removed the device and left some of its cursors.
+        if !is_known && cursors.is_empty() && !request.allow_missing {
             return Err(Reason::UnknownDevice.refusal());
         }
-        let cursors = self.cursors_of(&claims).await?;
         let mut parts = cursors.chunks(limits::CURSOR_MOVES_PER_COMMAND);
         let mut part = parts.next().unwrap_or_default();
         loop {

@@ -76,7 +76,7 @@ pub(super) async fn space(api: &Api, verb: SpaceVerb, output: Output) -> Result<
             changed(output, &space, update(api, &space, listed(String::new()), None).await?, "removed")
         }
         SpaceVerb::Join(_) => {
-            let request = JoinRequest { token: String::new(), conversation: id.clone(), space };
+            let request = JoinRequest { conversation: id.clone(), space, ..Default::default() };
             let join = |channel| async { ConversationsClient::new(channel).join(api.request(request.clone())).await };
             let seq = api.call(join).await?.seq;
             if output.json() { output.value(&json!({ "conversation": id, "seq": seq })) } else { output.text(&id) }

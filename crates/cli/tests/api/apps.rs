@@ -49,7 +49,9 @@ async fn an_app_comes_and_changes_its_keys_while_the_cluster_runs() {
     assert_eq!(nobody.call("Admin/PutApp", &put("k1", &first_public)).await, refused("ADMIN_ONLY"));
     let operator = caller(cluster.admin_token());
     assert_eq!(operator.call("Admin/PutApp", &put("k1", "no key")).await, refused("MALFORMED"));
-    assert_eq!(operator.call("Admin/PutApp", &put("k1", &first_public)).await, Ok(json!({})));
+    for attempt in ["the first", "a repeat"] {
+        assert_eq!(operator.call("Admin/PutApp", &put("k1", &first_public)).await, Ok(json!({})), "{attempt}");
+    }
 
     let eve = caller(token_of(&first, "k1", true));
     until(&eve, "Conversations/List", Result::is_ok).await;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, StampMs, Version},
+    ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, StampMs},
     internal::{ChangeDetails, Command, ConversationRow, DetailsRow, command::Op},
     reason::Reason,
     v1::{Details, EventHeader, Permission, Relation, Role},
@@ -73,9 +73,7 @@ impl Operation for ChangeDetails {
         let hash = keys::hash_of_details(self);
         let key = keys::find(call, &entity, actor, self.client_key.as_ref(), hash)?;
         match key.known {
-            Known::First { seq, stamp } => {
-                return Ok(Outcome::Accepted { seq, stamp, repeat: true, version: Version(head.version) });
-            }
+            Known::First { .. } => return Ok(key.repeat(head.version)),
             Known::Reused => return refuse(Reason::ClientIdReused),
             Known::Absent | Known::NoKey => {}
         }
@@ -97,7 +95,7 @@ impl Operation for ChangeDetails {
             Err(reason) => return refuse(reason),
         };
         if let Some(insert) = insert {
-            insert.write(call, Seq(head.next_seq))?;
+            insert.write_change(call, Seq(head.next_seq), head.version + 1, None)?;
         }
         write(self, call, &entity, &head, row)
     }

@@ -2,7 +2,7 @@
 //! above his own role.
 
 use stentor_proto::{
-    ids::{AppId, ConversationId, SendNo, Seq, StampMs, UserId, Version},
+    ids::{AppId, ConversationId, SendNo, Seq, UserId, Version},
     internal::{
         Actor, ChangeParticipant, Command, ConversationRow, ParticipantRow, Stay, change_participant::Change,
         command::Op,
@@ -125,7 +125,7 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, change: &ChangeParticipant) -> Result<
     let hash = keys::hash_of_change(change);
     let key = keys::find(call, &entity, actor, change.client_key.as_ref(), hash)?;
     match key.known {
-        Known::First { seq, stamp } => return Ok(repeat(seq, stamp, &head)),
+        Known::First { .. } => return Ok(key.repeat(head.version)),
         Known::Reused => return Ok(Outcome::refused(Reason::ClientIdReused)),
         Known::Absent | Known::NoKey => {}
     }
@@ -143,13 +143,9 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, change: &ChangeParticipant) -> Result<
     let version = head.version + 1;
     write(call, change, &entity, (&head, &subject), new_role)?;
     if let Some(insert) = insert {
-        insert.write(call, seq)?;
+        insert.write_change(call, seq, version, None)?;
     }
     Ok(accepted(call, seq, version))
-}
-
-fn repeat(seq: Seq, stamp: StampMs, head: &ConversationRow) -> Outcome {
-    Outcome::Accepted { seq, stamp, repeat: true, version: Version(head.version) }
 }
 
 /// Whether the change may be made; the role that the subject has afterwards, or had until now.

@@ -4,13 +4,13 @@
 use bytes::Bytes;
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq, UserId},
-    internal::{Command, ConversationRow, GapsRow, Restore, RestoredRow, Stay, command::Op},
+    internal::{ClientKeyRow, Command, ConversationRow, GapsRow, Restore, RestoredRow, Stay, command::Op},
     reason::Reason,
     record,
 };
 
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Call, FIRST_RESULTS},
     command,
     effect::{Effect, Outcome},
     key::{Entity, Kind, RowKey},
@@ -152,6 +152,10 @@ fn write<R: Rows>(
         match row {
             Row::Conversation(end) => head = end,
             Row::Gaps(row) => gaps = row,
+            // A replica of an older release drops these fields when it decodes the row.
+            Row::ClientKey(row) if call.ctx.level < FIRST_RESULTS => {
+                call.rows.put(key, ClientKeyRow { version: 0, salt: None, ..row }.into());
+            }
             row => {
                 if matches!(row, Row::Outbox(_)) {
                     call.effects.push(Effect::Outbox);

@@ -4,10 +4,10 @@
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    ids::{Seq, StampMs},
+    ids::{Seq, StampMs, Version},
     internal::{
         Actor, ChangeDetails, ChangeParticipant, ClientKey, ClientKeyRow, ClientOrderRow, ClientScopeRow, Create,
-        Relate, RunItem,
+        Relate, RunItem, Salt,
     },
     reason::Reason,
 };
@@ -15,7 +15,8 @@ use twox_hash::XxHash3_64;
 
 use super::send_no::hash_words;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Call, FIRST_RESULTS},
+    effect::Outcome,
     key::{Entity, Kind, RowKey},
     rows::Rows,
     rules::Rules,
@@ -41,6 +42,20 @@ pub(crate) struct Lookup {
     pub(crate) known: Known,
     client_id: Bytes,
     first_try_ms: u64,
+    first: Option<ClientKeyRow>,
+}
+
+impl Lookup {
+    /// The outcome for a repeated change of participants, details or access. A key that was stored below
+    /// [`FIRST_RESULTS`] has no version, and reports the `current` one.
+    pub(crate) fn repeat(&self, current: u64) -> Outcome {
+        let ClientKeyRow { seq, stamp_ms, version, salt, .. } = self.first.unwrap_or_default();
+        let (seq, stamp) = (Seq(seq), StampMs(stamp_ms));
+        if let Some(salt) = salt {
+            return Outcome::LinkRepeated { salt, stamp };
+        }
+        Outcome::Accepted { seq, stamp, repeat: true, version: Version(if version > 0 { version } else { current }) }
+    }
 }
 
 fn key_of(entity: &Entity, user: &str, client_id: &[u8]) -> RowKey {
@@ -70,17 +85,18 @@ pub(crate) fn find<R: Rows>(
     hash: u64,
 ) -> Result<Lookup, ApplyError> {
     let Some(key) = key.filter(|key| !key.client_id.is_empty()) else {
-        return Ok(Lookup { known: Known::NoKey, client_id: Bytes::new(), first_try_ms: 0 });
+        return Ok(Lookup { known: Known::NoKey, client_id: Bytes::new(), first_try_ms: 0, first: None });
     };
     let row_key = key_of(entity, crate::command::text(&actor.user), &key.client_id);
-    let known = match state::read::<ClientKeyRow>(call.rows, &row_key)? {
+    let first = state::read::<ClientKeyRow>(call.rows, &row_key)?;
+    let known = match first {
         None => Known::Absent,
         #[cfg(feature = "planted")]
         Some(_) if crate::planted::is_planted(crate::planted::Bug::NoDeduplication) => Known::Absent,
         Some(row) if row.command_hash == hash => Known::First { seq: Seq(row.seq), stamp: StampMs(row.stamp_ms) },
         Some(_) => Known::Reused,
     };
-    Ok(Lookup { known, client_id: key.client_id.clone(), first_try_ms: key.first_try_ms })
+    Ok(Lookup { known, client_id: key.client_id.clone(), first_try_ms: key.first_try_ms, first: first.copied() })
 }
 
 /// Whether a command with this key, which is not known, may be accepted; if so, the insert to write with it. The inner
@@ -115,7 +131,7 @@ pub(crate) fn admit<R: Rows>(
             command_hash: hash,
             first_try_ms: key.first_try_ms,
             order: scope.next_order,
-            seq: 0,
+            ..ClientKeyRow::default()
         },
         client_id: state::own(&key.client_id),
         drop: Vec::new(),
@@ -169,6 +185,20 @@ impl Insert {
                 };
         }
         Ok(())
+    }
+
+    /// As [`Self::write`], and keeps what [`Lookup::repeat`] needs.
+    pub(crate) fn write_change<R: Rows>(
+        mut self,
+        call: &mut Call<'_, R>,
+        seq: Seq,
+        version: u64,
+        salt: Option<Salt>,
+    ) -> Result<(), ApplyError> {
+        if call.ctx.level >= FIRST_RESULTS {
+            (self.row.version, self.row.salt) = (version, salt);
+        }
+        self.write(call, seq)
     }
 
     /// Writes it all; `seq` is the key's first result.

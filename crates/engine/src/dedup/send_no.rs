@@ -106,7 +106,11 @@ impl Claim {
             Outcome::Accepted { seq, stamp, .. } => (result.seq, result.stamp_ms) = (seq.0, stamp.0),
             Outcome::Refused { reason, .. } => result.reason = reason as u32,
             Outcome::Barred { reason, until, .. } => (result.reason, result.stamp_ms) = (reason as u32, until.0),
-            Outcome::SessionOpened { .. } | Outcome::StatusSet(_) | Outcome::Joined { .. } | Outcome::Done => {}
+            Outcome::SessionOpened { .. }
+            | Outcome::StatusSet(_)
+            | Outcome::Joined { .. }
+            | Outcome::LinkRepeated { .. }
+            | Outcome::Done => {}
         }
         result
     }

@@ -1,6 +1,7 @@
 //! Links by which users join. Whoever proposes one has drawn its token, and tells only the hash. Must never keep what would let
 //! somebody in who reads the log or the rows.
 
+use bytes::Bytes;
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId},
     internal::{ChangeLink, Command, LinkRow, LinksRow, command::Op},
@@ -10,7 +11,7 @@ use stentor_proto::{
 
 use super::{Change, LINK_NAME_BYTES, Stop, answer, told};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Call, FIRST_RESULTS},
     command,
     conversation::{default_role, prefetch_client_key},
     dedup::client_id as keys,
@@ -38,14 +39,14 @@ impl Operation for ChangeLink {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        rights::SINCE
+        if self.salt.is_none() { rights::SINCE } else { FIRST_RESULTS }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         let bytes = if self.revoke { LINK_NAME_BYTES } else { HASH_BYTES };
-        if self.hash.len() == bytes { Ok(()) } else { Err(Reason::Malformed) }
+        if self.hash.len() == bytes && !(self.revoke && self.salt.is_some()) { Ok(()) } else { Err(Reason::Malformed) }
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
@@ -63,8 +64,12 @@ impl Operation for ChangeLink {
 }
 
 fn apply<R: Rows>(call: &mut Call<'_, R>, asked: &ChangeLink) -> Result<Outcome, Stop> {
-    let hash = keys::hash_of_access(8, &ChangeLink { actor: None, client_key: None, ..asked.clone() });
+    // Each attempt draws a new salt, and so has another token. Neither makes it another request.
+    let hash = if asked.salt.is_none() { asked.hash.clone() } else { Bytes::new() };
+    let request = ChangeLink { actor: None, client_key: None, hash, salt: None, ..asked.clone() };
+    let hash = keys::hash_of_access(8, &request);
     let mut change = Change::begin(call, asked.actor.as_ref(), asked.client_key.as_ref(), hash)?;
+    change.salt = asked.salt;
     change.rights.may_admit(default_role(change.head.kind()), call.ctx.shown())?;
     let mut row = change.links(call)?;
     let link = if asked.revoke {
@@ -79,7 +84,7 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, asked: &ChangeLink) -> Result<Outcome,
     call.rows.put(change.entity.links(), row.into());
     change.head.gated = true;
     let told = AccessChange { link: Some(told(&link)), revoked: asked.revoke, ..AccessChange::default() };
-    let about = (Relation::Link, &bytes::Bytes::new());
+    let about = (Relation::Link, &Bytes::new());
     let seq = change.tell(call, asked.client_key.as_ref(), about, &told)?;
     Ok(change.end(call, insert, seq)?)
 }

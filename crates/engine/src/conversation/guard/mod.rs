@@ -13,8 +13,10 @@ mod voice;
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    ids::{SendNo, Seq, Version},
-    internal::{AccessRow, Actor, ApplicantRow, BanRow, ClientKey, ConversationRow, LinkRow, LinksRow, ParticipantRow},
+    ids::{SendNo, Seq},
+    internal::{
+        AccessRow, Actor, ApplicantRow, BanRow, ClientKey, ConversationRow, LinkRow, LinksRow, ParticipantRow, Salt,
+    },
     reason::Reason,
     v1::{AccessChange, ConversationKind, EventHeader, JoinLink, Relation},
 };
@@ -108,6 +110,8 @@ struct Change<'c> {
     rights: Rights,
     key: Lookup,
     hash: u64,
+    /// Of the link that it creates; stored with the client key.
+    salt: Option<Salt>,
 }
 
 impl<'c> Change<'c> {
@@ -124,10 +128,7 @@ impl<'c> Change<'c> {
         let key = keys::find(call, &entity, actor, client_key, hash)?;
         match key.known {
             Known::First { seq: Seq(0), .. } => return Err(Stop::Answer(Outcome::Done)),
-            Known::First { seq, stamp } => {
-                let version = Version(head.version);
-                return Err(Stop::Answer(Outcome::Accepted { seq, stamp, repeat: true, version }));
-            }
+            Known::First { .. } => return Err(Stop::Answer(key.repeat(head.version))),
             Known::Reused => return Err(Reason::ClientIdReused.into()),
             Known::Absent | Known::NoKey => {}
         }
@@ -135,7 +136,7 @@ impl<'c> Change<'c> {
             return Err(Reason::DirectIsFixed.into());
         }
         let rights = rights_of(call, &entity, actor, &head)?;
-        Ok(Self { actor, entity, head, rights, key, hash })
+        Ok(Self { actor, entity, head, rights, key, hash, salt: None })
     }
 
     /// By which links users join.
@@ -188,7 +189,7 @@ impl<'c> Change<'c> {
         seq: Seq,
     ) -> Result<Outcome, ApplyError> {
         if let Some(insert) = insert {
-            insert.write(call, seq)?;
+            insert.write_change(call, seq, self.head.version, self.salt)?;
         }
         Ok(if seq == Seq(0) { Outcome::Done } else { accepted(call, seq, self.head.version) })
     }

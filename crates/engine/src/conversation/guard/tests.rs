@@ -435,3 +435,49 @@ fn events_say_enough_to_bring_settings_and_bans_back() {
         .collect();
     assert_eq!((again.len(), bans), (3, vec![(&b"bob"[..], NEVER), (b"eve", 1_010)]));
 }
+
+fn key(client_id: &'static str) -> Option<ClientKey> {
+    Some(ClientKey { client_id: client_id.into(), first_try_ms: 0 })
+}
+
+#[test]
+fn a_repeat_of_a_link_gets_the_first_salt_and_never_a_second_link() {
+    let attempt = |club: &mut Club, level, (n, is_salted): (u8, bool), max_uses| {
+        let salt = is_salted.then_some(Salt { high: 7, low: n.into() });
+        let (actor, hash) = (Some(actor("ann")), vec![n; 32].into());
+        let link = ChangeLink { actor, hash, salt, max_uses, client_key: key("k"), ..ChangeLink::default() };
+        club.apply(&command::change_link(&app(), &club.id(), link), level).outcomes.remove(0)
+    };
+    let mut club = Club::new(ConversationKind::Group);
+    assert_eq!(text(&attempt(&mut club, LEVEL, (1, true), 0)), "4");
+    let rows = club.rows.clone();
+    club.now += 5;
+    let first = Outcome::LinkRepeated { salt: Salt { high: 7, low: 1 }, stamp: StampMs(1_000) };
+    assert_eq!(attempt(&mut club, LEVEL, (2, true), 0), first);
+    assert_eq!(Outcome::from_proto(&first.to_proto()), first);
+    assert_eq!(text(&attempt(&mut club, LEVEL, (3, true), 9)), "CLIENT_ID_REUSED");
+    assert!(club.rows == rows);
+
+    let mut club = Club::new(ConversationKind::Group);
+    assert_eq!(text(&attempt(&mut club, SINCE, (1, true), 0)), "MALFORMED", "level 4 has no salts");
+    assert_eq!(text(&attempt(&mut club, SINCE, (1, false), 0)), "4");
+    assert_eq!(text(&attempt(&mut club, SINCE, (2, false), 0)), "CLIENT_ID_REUSED");
+    assert_eq!(text(&attempt(&mut club, LEVEL, (3, true), 0)), "CLIENT_ID_REUSED", "the level has risen in between");
+}
+
+#[test]
+fn a_repeat_reports_the_version_of_the_first_attempt_from_level_5_on() {
+    for (level, later) in [(SINCE, 1), (LEVEL, 0)] {
+        let mut club = Club::new(ConversationKind::Group);
+        let permissions = Some(Permissions { slow_mode_s: Some(1), ..Permissions::default() });
+        let set = SetPermissions { actor: Some(actor("ann")), permissions, client_key: key("k"), expect_version: None };
+        let set = command::set_permissions(&app(), &club.id(), set);
+        let version = |club: &mut Club| match club.apply(&set, level).outcomes[0] {
+            Outcome::Accepted { version, .. } => version.0,
+            ref other => panic!("{other:?}"),
+        };
+        let first = version(&mut club);
+        club.gives("bob", Role::Reader);
+        assert_eq!(version(&mut club), first + later, "level {level}");
+    }
+}
