@@ -1,5 +1,5 @@
-// Calls with their retries. Must never repeat one that may have been carried out, unless that is harmless. Changes of
-// one conversation go one after the other, so that a retry cannot undo a later one.
+// Calls in progress, with their retries. A call that may have taken effect is repeated only if its retry class allows it.
+// Changes to one conversation run one after the other, so that a retry cannot undo a later change.
 
 import {
   create,
@@ -11,14 +11,12 @@ import {
 } from "@bufbuild/protobuf";
 import type { Command } from "./device/messages.js";
 import { describe, failure, refusal, StentorError } from "./error.js";
+import { Retry } from "./gen/stentor/v1/api_pb.js";
 import type { Refusal } from "./gen/stentor/v1/event_pb.js";
 import { randomId } from "./numbers.js";
 import type { Call, Result } from "./session/types.js";
 
 const MAX_ID_BYTES = 264;
-
-/** What a second attempt does: nothing but read, the same as one, or the same again. */
-export type Repeat = "read" | "harmless" | "never";
 
 /** A message of what a caller has written, with each value in its proper type. */
 export function checked<Schema extends DescMessage>(
@@ -37,7 +35,9 @@ export function checked<Schema extends DescMessage>(
 
 interface Open {
   call: Call;
-  repeat: Repeat;
+  retryClass: Retry;
+  /** The conversation whose changes it is ordered with; empty if it names none. */
+  line: string;
   resolve(result: Result): void;
   reject(error: StentorError): void;
   attempts: number;
@@ -65,15 +65,22 @@ export class Calls {
     private readonly timeoutMs: number,
   ) {}
 
-  make(call: Call, repeat: Repeat): Promise<Result> {
+  make(call: Call, retryClass: Retry, line: string): Promise<Result> {
     return new Promise((resolve, reject) => {
       const ticket = randomId();
       const late = (): void =>
         this.#fail(ticket, open, open.refusal ?? refusal("TIMEOUT", `no answer within ${this.timeoutMs} ms`, true));
-      const open: Open = { call, repeat, resolve, reject, attempts: 0, timeout: setTimeout(late, this.timeoutMs) };
+      const open: Open = {
+        call,
+        retryClass,
+        line,
+        resolve,
+        reject,
+        attempts: 0,
+        timeout: setTimeout(late, this.timeoutMs),
+      };
       this.#open.set(ticket, open);
-      if (repeat !== "read")
-        this.#lines.set(lineOf(call), (this.#lines.get(lineOf(call)) ?? new Set<string>()).add(ticket));
+      if (retryClass !== Retry.READ) this.#lines.set(line, (this.#lines.get(line) ?? new Set<string>()).add(ticket));
       this.#attempt(ticket, open);
     });
   }
@@ -89,7 +96,7 @@ export class Calls {
     }
     open.refusal = result.value;
     open.isInDoubt ||= result.value.reason === LOST.reason;
-    if (!result.value.retryable || open.repeat === "never") this.#fail(ticket, open, result.value);
+    if (!result.value.retryable || open.retryClass === Retry.UNSPECIFIED) this.#fail(ticket, open, result.value);
     else
       open.retry = setTimeout(
         () => this.#attempt(ticket, open),
@@ -115,28 +122,24 @@ export class Calls {
 
   #attempt(ticket: string, open: Open): void {
     clearTimeout(open.retry);
-    const [first] = open.repeat === "read" ? [ticket] : (this.#lines.get(lineOf(open.call)) ?? []);
+    const [first] = open.retryClass === Retry.READ ? [ticket] : (this.#lines.get(open.line) ?? []);
     if (first === ticket) open.isPosted ||= this.post({ type: "request", ticket, call: open.call });
   }
 
   #fail(ticket: string, open: Open, refusal: Refusal): void {
     this.#end(ticket, open);
     if (open.isPosted) this.post({ type: "cancel", ticket });
-    open.reject(new StentorError(refusal, open.repeat !== "read" && !!(open.isPosted || open.isInDoubt)));
+    open.reject(new StentorError(refusal, open.retryClass !== Retry.READ && !!(open.isPosted || open.isInDoubt)));
   }
 
   #end(ticket: string, open: Open): void {
     this.#open.delete(ticket);
     clearTimeout(open.timeout);
     clearTimeout(open.retry);
-    const line = this.#lines.get(lineOf(open.call));
+    const line = this.#lines.get(open.line);
     if (!line?.delete(ticket)) return;
     const [next] = line;
     if (next) this.#attempt(next, this.#open.get(next) as Open);
-    else this.#lines.delete(lineOf(open.call));
+    else this.#lines.delete(open.line);
   }
-}
-
-function lineOf({ value }: Call): string {
-  return value && "conversation" in value ? value.conversation : "";
 }

@@ -1,14 +1,13 @@
-// The client: its core, and the calls of the API under their names. Requests and answers are the messages of the proto files.
+// The client: its core, and a named wrapper of `call` for each common method. Requests and responses are the messages of the
+// proto files.
 
-import type { DescMessage, MessageInitShape } from "@bufbuild/protobuf";
-import { checked, type Repeat } from "./calls.js";
+import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { checked } from "./calls.js";
 import { messageOf } from "./content.js";
 import { Core } from "./core.js";
-import { failure } from "./error.js";
+import { Conversations, Messages, Presence, Users } from "./gen/stentor/v1/api_pb.js";
 import * as pb from "./gen/stentor/v1/client_pb.js";
 import { ConversationKind } from "./gen/stentor/v1/event_pb.js";
-import { randomId } from "./numbers.js";
-import type { Call, Result } from "./session/types.js";
 import { readPage } from "./wire/record.js";
 
 /** The content type of the signal "is typing". Show it for 5 s. */
@@ -16,91 +15,87 @@ export const TYPING = "application/x-typing";
 const TYPING_EVERY_MS = 3_000;
 const WEEK_MS = 7 * 24 * 60 * 60 * 1_000;
 
-type Answers = { [One in Result as NonNullable<One["case"]>]: One["value"] };
-type Method<Schema extends DescMessage, Answer> = (request: MessageInitShape<Schema>) => Promise<Answer>;
-
 export class Client extends Core {
   /** Makes a group or channel, or opens a direct conversation. */
-  readonly create = this.#call("create", pb.CreateRequestSchema, "create", "harmless");
+  readonly create = this.#wrap(Conversations.method.create);
   /** A conversation with its details, permissions and pins. */
-  readonly show = this.#call("show", pb.ShowRequestSchema, "show", "read");
+  readonly show = this.#wrap(Conversations.method.show);
   /** A page of the user's conversations, with unread counts. */
-  readonly list = this.#call("list", pb.ListRequestSchema, "list", "read");
+  readonly list = this.#wrap(Conversations.method.list);
   /** Changes title, description, picture, vanishing, retention or a space's list. */
-  readonly update = this.#call("update", pb.UpdateRequestSchema, "updated", "harmless");
+  readonly update = this.#wrap(Conversations.method.update);
   /** Adds a user. */
-  readonly addParticipant = this.#call("add", pb.ParticipantRequestSchema, "participant", "never");
+  readonly addParticipant = this.#wrap(Conversations.method.addParticipant);
   /** Removes a user, or leaves. */
-  readonly removeParticipant = this.#call("remove", pb.ParticipantRequestSchema, "participant", "never");
+  readonly removeParticipant = this.#wrap(Conversations.method.removeParticipant);
   /** Gives a participant another role. */
-  readonly changeRole = this.#call("changeRole", pb.ParticipantRequestSchema, "participant", "never");
+  readonly changeRole = this.#wrap(Conversations.method.changeRole);
   /** A page of participants, with how far each has received and read. */
-  readonly listParticipants = this.#call("participants", pb.ListParticipantsRequestSchema, "participants", "read");
+  readonly listParticipants = this.#wrap(Conversations.method.listParticipants);
   /** Adds a reaction, or takes it back. */
-  readonly react = this.#call("react", pb.ReactRequestSchema, "related", "harmless");
+  readonly react = this.#wrap(Messages.method.react);
   /** Replaces the content of the user's own message. */
-  readonly edit = this.#call("edit", pb.EditRequestSchema, "related", "harmless");
+  readonly edit = this.#wrap(Messages.method.edit);
   /** Deletes a message for everybody. */
-  readonly delete = this.#call("delete", pb.DeleteRequestSchema, "related", "harmless");
+  readonly delete = this.#wrap(Messages.method.delete);
   /** Pins a message, or unpins it. */
-  readonly pin = this.#call("pin", pb.PinRequestSchema, "related", "harmless");
+  readonly pin = this.#wrap(Messages.method.pin);
   /** Chooses in a poll. */
-  readonly vote = this.#call("vote", pb.VoteRequestSchema, "related", "harmless");
+  readonly vote = this.#wrap(Messages.method.vote);
   /** Ends a poll. */
-  readonly endPoll = this.#call("endPoll", pb.EndPollRequestSchema, "related", "harmless");
+  readonly endPoll = this.#wrap(Messages.method.endPoll);
   /** Notes how far the user has read the replies to an event. */
-  readonly readThread = this.#call("readThread", pb.ReadThreadRequestSchema, "threadRead", "harmless");
+  readonly readThread = this.#wrap(Messages.method.readThread);
   /** How many participants have received and read events. */
-  readonly countReceipts = this.#call("countReceipts", pb.CountReceiptsRequestSchema, "receipts", "read");
+  readonly countReceipts = this.#wrap(Messages.method.countReceipts);
   /** Sends a message later. */
-  readonly schedule = this.#call("schedule", pb.ScheduleRequestSchema, "scheduled", "never");
+  readonly schedule = this.#wrap(Messages.method.schedule);
   /** Takes a scheduled message back. */
-  readonly unschedule = this.#call("unschedule", pb.UnscheduleRequestSchema, "unscheduled", "never");
+  readonly unschedule = this.#wrap(Messages.method.unschedule);
   /** The user's scheduled messages. */
-  readonly listScheduled = this.#call("scheduled", pb.ListScheduledRequestSchema, "scheduledMessages", "read");
+  readonly listScheduled = this.#wrap(Messages.method.listScheduled);
   /** This device's send numbers. */
-  readonly getSendState = this.#call("sendState", pb.SendStateRequestSchema, "sendState", "read");
+  readonly getSendState = this.#wrap(Messages.method.getSendState);
   /** Changes which role is needed for what, and slow mode. */
-  readonly setPermissions = this.#call("setPermissions", pb.SetPermissionsRequestSchema, "updated", "harmless");
+  readonly setPermissions = this.#wrap(Conversations.method.setPermissions);
   /** Bans or mutes a user, or lifts that. */
-  readonly restrict = this.#call("restrict", pb.RestrictRequestSchema, "updated", "harmless");
+  readonly restrict = this.#wrap(Conversations.method.restrict);
   /** A page of banned users. */
-  readonly listBans = this.#call("listBans", pb.ListBansRequestSchema, "bans", "read");
+  readonly listBans = this.#wrap(Conversations.method.listBans);
   /** Makes a link by which users join. */
-  readonly createLink = this.#call("createLink", pb.CreateLinkRequestSchema, "link", "never");
+  readonly createLink = this.#wrap(Conversations.method.createLink);
   /** The join links, without their tokens. */
-  readonly listLinks = this.#call("listLinks", pb.ListLinksRequestSchema, "links", "read");
+  readonly listLinks = this.#wrap(Conversations.method.listLinks);
   /** Ends a join link. */
-  readonly revokeLink = this.#call("revokeLink", pb.RevokeLinkRequestSchema, "updated", "harmless");
+  readonly revokeLink = this.#wrap(Conversations.method.revokeLink);
   /** Joins by a link's token, or from a space. */
-  readonly join = this.#call("join", pb.JoinRequestSchema, "joined", "harmless");
+  readonly join = this.#wrap(Conversations.method.join);
   /** A page of users who have asked to join. */
-  readonly listApplicants = this.#call("listApplicants", pb.ListApplicantsRequestSchema, "applicants", "read");
+  readonly listApplicants = this.#wrap(Conversations.method.listApplicants);
   /** Lets an applicant in, or does not. */
-  readonly answerApplicant = this.#call("answerApplicant", pb.AnswerApplicantRequestSchema, "updated", "harmless");
+  readonly answerApplicant = this.#wrap(Conversations.method.answerApplicant);
   /** What a user may do, and why not. */
-  readonly explain = this.#call("explain", pb.ExplainRequestSchema, "explained", "read");
+  readonly explain = this.#wrap(Conversations.method.explain);
   /** The presence of users now; `watchPresence` tells of changes. */
-  readonly getPresence = this.#call("getPresence", pb.GetPresenceRequestSchema, "presence", "read");
+  readonly getPresence = this.#wrap(Presence.method.get);
   /** Sets the user's state and status text. */
-  readonly setPresence = this.#call("setPresence", pb.SetPresenceRequestSchema, "presenceSet", "harmless");
+  readonly setPresence = this.#wrap(Presence.method.set);
   /** Changes the user's name, picture or fields. */
-  readonly updateProfile = this.#call("updateProfile", pb.UpdateProfileRequestSchema, "profileUpdated", "harmless");
+  readonly updateProfile = this.#wrap(Users.method.updateProfile);
   /** Profiles of up to 100 users. */
-  readonly getProfiles = this.#call("getProfiles", pb.GetProfilesRequestSchema, "profiles", "read");
+  readonly getProfiles = this.#wrap(Users.method.getProfiles);
   /** Archives, mutes, marks as unread, keeps a draft or saves a message, for the user alone. */
-  readonly setView = this.#call("setView", pb.SetViewRequestSchema, "viewSet", "harmless");
+  readonly setView = this.#wrap(Users.method.setView);
   /** Blocks a user, or unblocks. */
-  readonly block = this.#call("block", pb.BlockRequestSchema, "blockSet", "harmless");
+  readonly block = this.#wrap(Users.method.block);
   /** A page of blocked users. */
-  readonly listBlocked = this.#call("listBlocked", pb.ListBlockedRequestSchema, "blocked", "read");
-  readonly #history = this.#call("history", pb.HistoryRequestSchema, "history", "read");
+  readonly listBlocked = this.#wrap(Users.method.listBlocked);
   #typed = { conversation: "", at: 0 };
 
   /** A page of `events`, each with its last edit, its reactions and its count of replies. */
   async history(request: MessageInitShape<typeof pb.HistoryRequestSchema>): Promise<pb.HistoryResponse> {
     const asked = { ...checked(pb.HistoryRequestSchema, request), withDeleted: request.withDeleted ?? true };
-    const page = await this.#history(asked);
+    const page = await this.call(Messages.method.history, asked);
     return readPage(this.identity?.app ?? "", asked, page);
   }
 
@@ -124,19 +119,9 @@ export class Client extends Core {
     this.signal(conversation, TYPING);
   }
 
-  #call<Schema extends DescMessage, Answer extends keyof Answers>(
-    name: Call["case"],
-    schema: Schema,
-    answer: Answer,
-    repeat: Repeat,
-  ): Method<Schema, Answers[Answer]> {
-    return async (request) => {
-      const value: object = checked(schema, request);
-      // What makes a second attempt harmless.
-      if ("clientId" in value) value.clientId ||= randomId();
-      const result = await this.request({ case: name, value } as Call, repeat);
-      if (result.case !== answer) throw failure("DAMAGED", "the answer is to another question");
-      return result.value as Answers[Answer];
-    };
+  #wrap<Input extends DescMessage, Output extends DescMessage>(
+    method: DescMethodUnary<Input, Output>,
+  ): (request: MessageInitShape<Input>) => Promise<MessageShape<Output>> {
+    return (request) => this.call(method, request);
   }
 }

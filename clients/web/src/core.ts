@@ -1,8 +1,8 @@
 // A client's side of its device: sends, streams, cursors, presence and the connection's state. Must never tell of an event twice,
 // also when the device moves to another tab.
 
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Calls, checked, type Repeat } from "./calls.js";
+import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { Calls, checked } from "./calls.js";
 import { CLOSED, Device, SIGNED_OUT } from "./device/device.js";
 import type { Command, Notice, Port, Start, Wishes } from "./device/messages.js";
 import { empty, IndexedDbStore, MemoryStore, type Store } from "./device/store.js";
@@ -33,7 +33,8 @@ import {
   tokenOf,
   urlsOf,
 } from "./options.js";
-import type { Call, Result, SendAnswer, Watched } from "./session/types.js";
+import { invoke } from "./rpc.js";
+import type { SendAnswer, Watched } from "./session/types.js";
 import { firstSeq, isMessage } from "./wire/record.js";
 
 const MAX_PENDING = 10_000;
@@ -211,9 +212,13 @@ export class Core extends Emitter<Told> {
     if (this.#store) await empty(this.#store);
   }
 
-  protected async request(call: Call, repeat: Repeat): Promise<Result> {
+  /** Calls a unary method of the API, such as `Users.method.listDevices`, and retries it as its retry class allows. */
+  async call<Input extends DescMessage, Output extends DescMessage>(
+    method: DescMethodUnary<Input, Output>,
+    request: MessageInitShape<Input>,
+  ): Promise<MessageShape<Output>> {
     this.#throwIfClosed();
-    return this.#calls.make(call, repeat);
+    return invoke(this.#calls, method, request);
   }
 
   #throwIfClosed(): void {

@@ -10,7 +10,7 @@ import { usePoll } from "../poll.js";
 
 export function RemoveDevice({ user, device }: { user: string; device: string }): VNode {
   async function act(): Promise<string> {
-    await users.removeDevice({ user, device });
+    await users.removeDevice({ user, device, allowMissing: true });
     return `The device ${device} of ${user} is removed.`;
   }
   return (
