@@ -115,3 +115,16 @@ pub(crate) fn add_nodes(nodes: &mut Vec<NodeStatus>, gossiped: Vec<gossip::Node>
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_recognized_only_by_the_client_id_of_its_rotation() {
+        let key = tagged(&[7; RANDOM_BYTES], "one");
+        assert_eq!(key.len(), KEY_BYTES);
+        assert_eq!(tagged(&key[..RANDOM_BYTES], "one"), key);
+        assert_ne!(tagged(&key[..RANDOM_BYTES], "two"), key);
+    }
+}

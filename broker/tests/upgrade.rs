@@ -2,7 +2,14 @@
 //! away or older keeps it down, and that a restart forgets nothing.
 
 use stentor_engine::apply::{LEVEL, RELEASED};
-use stentor_proto::v1::{UpgradeAction, UpgradeRequest, UpgradeResponse, admin_client::AdminClient};
+use stentor_proto::{
+    ids::ApplyLevel,
+    v1::{
+        CreateLinkRequest, ScheduleRequest, Send, UpgradeAction, UpgradeRequest, UpgradeResponse,
+        admin_client::AdminClient, conversations_client::ConversationsClient, messages_client::MessagesClient,
+    },
+};
+use stentor_transport::status;
 use tonic::Status;
 
 use crate::support::{Cluster, agree, bodies, eventually, with_token};
@@ -79,5 +86,31 @@ async fn the_level_rises_with_the_last_broker_and_not_while_it_is_held() {
     let texts: Vec<_> = bodies(&tea, &items).into_iter().map(|(_, text)| text).filter(|t| !t.is_empty()).collect();
     assert_eq!(texts, ["before", "held", "after"]);
     agree(&cluster).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn at_level_4_a_repeat_has_no_second_effect() {
+    let mut cluster = Cluster::configure(3, 2);
+    cluster.start_one(0).await;
+    for n in 1..3 {
+        cluster.start_older(n, ApplyLevel(4)).await;
+    }
+    cluster.ready().await;
+    eventually("level 4", || async { (told(&cluster, 0).await.active_level == 4).then_some(()) }).await;
+    let ann = cluster.caller(0, "ann");
+    let conversation = ann.create("tea", &[]).await.unwrap();
+    let link = CreateLinkRequest { conversation: conversation.clone(), client_id: "k".into(), ..Default::default() };
+    let create = async || ConversationsClient::new(cluster.api(0)).create_link(ann.request(link.clone())).await;
+    // Each broker hears of the level by itself.
+    eventually("a link is created", || async { create().await.ok() }).await;
+    let refusal = status::to_refusal(&create().await.unwrap_err()).unwrap();
+    assert!(refusal.reason == "CLIENT_ID_REUSED" && refusal.message.contains("level 5"), "{refusal:?}");
+
+    let message = Some(Send { conversation, text: "later".into(), ..Default::default() });
+    let at_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64 + 3_600_000;
+    let later = ScheduleRequest { message, at_ms, client_id: "k".into() };
+    let schedule = async || MessagesClient::new(cluster.api(0)).schedule(ann.request(later.clone())).await.unwrap();
+    assert_eq!(schedule().await.into_inner(), schedule().await.into_inner());
     cluster.stop().await;
 }

@@ -8,4 +8,5 @@ mod event;
 mod frames;
 mod live;
 mod presence;
+mod retries;
 pub(crate) mod ways;

@@ -17,6 +17,7 @@ mod polls;
 mod presence;
 mod reactions;
 mod reading;
+mod retries;
 mod roles;
 mod spaces;
 mod strangers;
@@ -89,8 +90,9 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         groups.extend(topic);
     }
     if !is_sdk {
-        // The SDK counts its sends by itself.
+        // The SDK counts its sends and chooses client ids by itself.
         groups.extend(numbers::groups());
+        groups.extend(retries::groups());
     }
     groups
 }
