@@ -4,114 +4,56 @@
 use std::{future::Future, net::SocketAddr, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-
 use stentor_engine::{
     health::{NEWS, in_short},
     limits,
 };
 use stentor_gossip::Gossip;
 use stentor_proto::{
-    ids::{BrokerId, META_SHARD, ShardId},
+    ids::{META_SHARD, ShardId},
     internal::{broker_server::BrokerServer, peer_server::PeerServer},
     v1::admin_server::AdminServer,
 };
-use stentor_raft_store::{Identity, OpenError, Store};
-use stentor_telemetry::{BadEndpoint, Traces};
+use stentor_raft_store::{Identity, Store};
+use stentor_telemetry::Traces;
 use stentor_transport::{
     Address, Host, Listener,
-    bind::BindError,
     credentials::Credentials,
     grpc::{self, Routes},
     line::Lines,
     probes::{Probes, serve_probes},
     role::Role,
-    tls::{ServerTls, TlsError},
+    tls::ServerTls,
 };
-use thiserror::Error;
 use tokio::{task::JoinSet, time::Instant};
 use tonic::service::interceptor::InterceptedService;
 
 use crate::{
-    api::Api,
-    app_keys, blocks,
-    clocks::Clocks,
-    config::{BrokerConfig, ConfigError},
-    due,
-    effects::Hook,
-    enrol,
-    environment::Environment,
-    gateway_service::{self, GatewayService},
-    gossip, hand_over, health, heartbeat, join, membership,
-    metrics::Metrics,
-    moves,
-    network::{
-        self, Links,
-        server::{self, PeerService},
+    base::{
+        clocks::Clocks,
+        config::BrokerConfig,
+        environment::Environment,
+        error::{Addresses, ReadyError, StartError},
+        metrics::Metrics,
     },
-    node::{Node, NodeParts, Outgoing},
-    parking::Parking,
-    release, retention, room, scrape, upgrade, upkeep,
+    cluster::{
+        app_keys, enrol, gossip_key, hand_over, health, heartbeat, join, membership, moves, peers, remove_replicas,
+        upgrade, upkeep,
+    },
+    network::Links,
+    node::{
+        Node,
+        context::{NodeParts, Outgoing},
+    },
+    replica::{effects::Hook, parked::Parking},
+    service::{
+        api::Api,
+        gateway::{self, GatewayService},
+        peer::{self, PeerService},
+        scrape,
+    },
+    tasks::{due, eviction, retention, user_blocks},
 };
-
-/// Why a broker did not start. Nothing runs, and nothing on disk has changed.
-#[derive(Debug, Error)]
-pub enum StartError {
-    /// The configuration is at fault.
-    #[error(transparent)]
-    Config(#[from] ConfigError),
-    /// A port is taken, or not this machine's.
-    #[error("`{key}`: {source}")]
-    Listen {
-        /// Of the configuration.
-        key: &'static str,
-        /// Why.
-        source: BindError,
-    },
-    /// Certificates or keys cannot be used.
-    #[error(transparent)]
-    Tls(#[from] TlsError),
-    /// The data directory cannot be opened.
-    #[error(transparent)]
-    Store(#[from] OpenError),
-    /// The data directory belongs to somebody else.
-    #[error("the data directory belongs to broker {found} of cluster {cluster}, not to {asked}")]
-    OtherDirectory {
-        /// Its cluster.
-        cluster: String,
-        /// Its broker.
-        found: BrokerId,
-        /// What the configuration says: broker and cluster.
-        asked: String,
-    },
-    /// Traces cannot be sent where they should go.
-    #[error(transparent)]
-    Traces(#[from] BadEndpoint),
-    /// A server could not begin, in the operating system's words.
-    #[error("cannot serve: {0}")]
-    Serve(String),
-}
-
-/// Why a broker did not become ready.
-#[derive(Debug, Error)]
-pub enum ReadyError {
-    /// It takes too long; it goes on trying.
-    #[error("not ready in time: {0}")]
-    Deadline(String),
-    /// It has stopped and says why.
-    #[error("{0}")]
-    Failed(String),
-}
-
-/// Where a broker listens.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Addresses {
-    /// The public gRPC API.
-    pub api: SocketAddr,
-    /// Other brokers and gateways.
-    pub peer: SocketAddr,
-    /// Probes and metrics.
-    pub http: SocketAddr,
-}
 
 /// A running broker. Must be stopped by [`Broker::shutdown`] or [`Broker::halt`]: dropping it ends only a part.
 pub struct Broker {
@@ -148,7 +90,7 @@ pub async fn start_in(environment: Environment, config: BrokerConfig) -> Result<
         http: listen(&host, "http_listen", &config.http_listen).await?,
     };
     let mut tasks = JoinSet::new();
-    let gossip = gossip::start(&host, &config, local(&listeners.peer)?, &mut tasks).await;
+    let gossip = gossip_key::start(&host, &config, local(&listeners.peer)?, &mut tasks).await;
     let gossip = gossip.map_err(|source| StartError::Listen { key: "gossip.listen", source })?;
     let started = Instant::now();
     let metrics = Arc::new(Metrics::default());
@@ -186,7 +128,7 @@ impl Listeners {
 
 /// Starts what uses the store. Whoever calls closes the store after an error.
 fn begin(
-    (environment, config, met): (Environment, BrokerConfig, Vec<crate::config::PeerConfig>),
+    (environment, config, met): (Environment, BrokerConfig, Vec<crate::base::config::PeerConfig>),
     listeners: Listeners,
     (gossip, mut tasks): (Gossip, JoinSet<()>),
     store: Arc<Store>,
@@ -213,7 +155,7 @@ fn begin(
     serve(&node, &mut servers, (peer, &server_tls), (api, &api_tls), http)?;
     for peer in node.config.peers.iter().chain(&met) {
         // What runs for the first ones must not outlive a failure.
-        network::meet(&node, peer.broker, &peer.peer_addr).inspect_err(|_| node.stop.cancel())?;
+        peers::meet(&node, peer.broker, &peer.peer_addr).inspect_err(|_| node.stop.cancel())?;
     }
     tasks.spawn(join::take_part(node.clone()));
     if !node.config.seeds.is_empty() {
@@ -223,19 +165,19 @@ fn begin(
     tasks.spawn(heartbeat::run(node.clone()));
     tasks.spawn(health::run(node.clone()));
     tasks.spawn(upgrade::run(node.clone()));
-    tasks.spawn(gossip::keep_key(node.clone()));
+    tasks.spawn(gossip_key::keep_key(node.clone()));
     tasks.spawn(app_keys::run(node.clone()));
     tasks.spawn(moves::run(node.clone()));
-    tasks.spawn(release::run(node.clone()));
+    tasks.spawn(remove_replicas::run(node.clone()));
     tasks.spawn(upkeep::checkpoints(node.clone()));
     tasks.spawn(upkeep::rounds(node.clone()));
     tasks.spawn(upkeep::scrubs(node.clone()));
     tasks.spawn(due::run(node.clone()));
     tasks.spawn(retention::run(node.clone()));
     tasks.spawn(upkeep::failures(node.clone()));
-    tasks.spawn(gateway_service::beats(node.clone()));
-    tasks.spawn(room::run(node.clone()));
-    tasks.spawn(blocks::run(node.clone()));
+    tasks.spawn(gateway::beats(node.clone()));
+    tasks.spawn(eviction::run(node.clone()));
+    tasks.spawn(user_blocks::run(node.clone()));
     tasks.spawn(stentor_api::tell_receipts(Api::new(node.clone())));
     introduce(&node, addresses);
     Ok(Broker { node, addresses, tasks, servers })
@@ -297,7 +239,7 @@ fn serve(
     let (api_routes, health) =
         stentor_api::routes(stentor_api::Calls::new(api_calls), |routes| routes.add_service(admin))
             .map_err(|error| StartError::Serve(error.to_string()))?;
-    let lines = server::lines(node, gateway_service::lines(node, Lines::default()));
+    let lines = peer::lines(node, gateway::lines(node, Lines::default()));
     let peers = grpc::serve_with(peer, peer_tls, (peer_routes, lines), node.stop.clone().cancelled_owned());
     run(node, servers, "peer port", peers);
     run(node, servers, "API port", grpc::serve(api, api_tls, api_routes, node.stop.clone().cancelled_owned()));

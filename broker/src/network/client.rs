@@ -45,8 +45,8 @@ const APPEND_PATIENCE: Duration = Duration::from_secs(10);
 /// (the picture of the cluster, parking, `verify`) does so for hundreds of milliseconds.
 const COMMIT_NEWS: Duration = Duration::from_millis(5);
 /// By so much openraft may count a lease from a later moment than that from which the follower keeps it; whoever rests on
-/// a lease takes it for shorter ([`crate::raft::READ_LEASE`]). As long as fsyncs take less, no answer waits for it.
-const LEASE_SLACK: Duration = Duration::from_millis(crate::raft::LEASE.as_millis() as u64 / 10);
+/// a lease takes it for shorter ([`crate::base::raft::READ_LEASE`]). As long as fsyncs take less, no answer waits for it.
+const LEASE_SLACK: Duration = Duration::from_millis(crate::base::raft::LEASE.as_millis() as u64 / 10);
 
 /// Makes the ways to the peers of one shard's replica.
 #[derive(Clone)]

@@ -17,9 +17,11 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use super::*;
 use crate::{
-    clocks::Clocks,
-    parking::Parking,
-    queue::{Batches, FrameQueue},
+    base::{
+        clocks::Clocks,
+        queue::{Batches, FrameQueue},
+    },
+    replica::parked::Parking,
 };
 
 /// What may wait for the line.

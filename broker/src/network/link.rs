@@ -26,11 +26,11 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{
+use super::replaced::{REPLACED, Replaced};
+use crate::base::{
     clocks::Clocks,
     metrics::Metrics,
     queue::{Batches, FrameQueue, Refused},
-    replaced::{REPLACED, Replaced},
 };
 
 /// Which of the lines of a pair of brokers.
@@ -224,7 +224,7 @@ impl Drop for Forget<'_> {
 
 impl Lane {
     /// The protocol of its line.
-    pub(super) fn protocol(self) -> line::Protocol {
+    pub(crate) fn protocol(self) -> line::Protocol {
         match self {
             Self::Control => line::CONTROL,
             Self::Append => line::APPEND,

@@ -22,8 +22,8 @@ use stentor_raft_store::{
 use stentor_transport::grpc::Channel;
 use tonic::{Status, Streaming};
 
-use super::{Links, link::Route};
-use crate::{raft::Raft, replaced::REPLACED};
+use super::{Links, link::Route, replaced::REPLACED};
+use crate::base::raft::Raft;
 
 type Error = StreamingError<TypeConfig>;
 

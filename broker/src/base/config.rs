@@ -1,0 +1,464 @@
+//! The broker's configuration as it stands in a TOML file. Must never take values that contradict each other.
+
+use std::{
+    collections::BTreeSet,
+    fmt,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use serde::{Deserialize, Serialize};
+use stentor_engine::limits;
+use stentor_gossip::GossipConfig;
+use stentor_proto::ids::{AppId, BrokerId};
+use stentor_raft_store::StoreConfig;
+use stentor_telemetry::TracesConfig;
+use stentor_transport::{
+    Address,
+    config::{self, NodeConfig, Written},
+    role::{Allowed, Role},
+    tls::TlsFiles,
+};
+
+pub use stentor_transport::config::ConfigError;
+
+/// Everything that a broker needs to start.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BrokerConfig {
+    /// The node's name, as `cluster.json` and certificates have it.
+    pub name: String,
+    /// This broker's number, from 1. Without one it is that of its name in `peers`, or the cluster gives one.
+    #[serde(default = "no_number", with = "broker_number", skip_serializing_if = "is_no_number")]
+    pub broker: BrokerId,
+    /// Where both RocksDB instances live. One process at a time.
+    pub data_dir: PathBuf,
+    /// Where other brokers and gateways connect (mTLS).
+    pub peer_listen: Address,
+    /// Where callers of the public gRPC API connect (TLS).
+    pub api_listen: Address,
+    /// Where probes and metrics are served (plain HTTP).
+    pub http_listen: Address,
+    /// The brokers that found the cluster, or some to join it by; with a number, this one included.
+    #[serde(default)]
+    pub peers: Vec<PeerConfig>,
+    /// Peer addresses by which a broker without a number joins, beside `peers`. A name may stand for many.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub seeds: Vec<Address>,
+    /// This node's certificate and the CA that signed it.
+    pub tls: TlsFiles,
+    /// Where this node stands: what fails together has one name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
+    /// A file that says so, for whoever learns it only where the node was placed. Empty or missing: nobody says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone_file: Option<PathBuf>,
+    /// Takes tokens that are signed with development keys. `dev` and `cluster` say so; production does not.
+    #[serde(default)]
+    pub development: bool,
+    /// What the `aud` of tokens must name; unless given it does not count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_audience: Option<String>,
+    /// Apps whose signing keys are read again while the cluster runs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub apps: Vec<AppKeys>,
+    /// How a cluster is made the first time. Ignored by a directory that belongs to a cluster already.
+    #[serde(default)]
+    pub bootstrap: Option<Bootstrap>,
+    /// A shard in which nothing happened for so long parks, in ms; 0: none ever does.
+    #[serde(default = "park_after_ms")]
+    pub park_after_ms: u64,
+    /// Replicas of a shard, as far as there are brokers for them: 1, 3 or 5.
+    #[serde(default = "replicas", skip_serializing_if = "is_usual")]
+    pub replicas: usize,
+    /// A broker that is away for so long is replaced by others, in ms; 0: none ever is.
+    #[serde(default = "replace_after_ms", skip_serializing_if = "is_patient")]
+    pub replace_after_ms: u64,
+    /// What snapshots may send, in bytes a second, all together; 0: as fast as it goes.
+    #[serde(default = "snapshot_bytes_per_s", skip_serializing_if = "is_usual_pace")]
+    pub snapshot_bytes_per_s: u64,
+    /// Refuses nodes whose certificates name no role.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub require_roles: bool,
+    /// Tuning of the store.
+    #[serde(default)]
+    pub store: StoreTuning,
+    /// Where it hears of other nodes; unless given, at `peer_listen` by UDP.
+    #[serde(default, skip_serializing_if = "GossipConfig::is_default")]
+    pub gossip: GossipConfig,
+    /// Where traces of single messages go; unless given, there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traces: Option<TracesConfig>,
+}
+
+/// A shard that was woken on purpose must not park before that is over.
+const PARK_AFTER_LEAST_MS: u64 = 500;
+
+fn no_number() -> BrokerId {
+    BrokerId(0)
+}
+
+fn is_no_number(broker: &BrokerId) -> bool {
+    broker.0 == 0
+}
+
+fn shards() -> u32 {
+    limits::SHARDS
+}
+
+fn snapshot_bytes_per_s() -> u64 {
+    limits::SNAPSHOT_BYTES_PER_S
+}
+
+fn is_usual_pace(bytes_per_s: &u64) -> bool {
+    *bytes_per_s == limits::SNAPSHOT_BYTES_PER_S
+}
+
+fn replicas() -> usize {
+    limits::REPLICAS
+}
+
+fn is_usual(replicas: &usize) -> bool {
+    *replicas == limits::REPLICAS
+}
+
+fn replace_after_ms() -> u64 {
+    limits::REPLACE_AFTER_MS
+}
+
+fn is_patient(after_ms: &u64) -> bool {
+    *after_ms == limits::REPLACE_AFTER_MS
+}
+
+fn park_after_ms() -> u64 {
+    limits::PARK_AFTER_MS
+}
+
+/// Where another broker is. One that joins names itself and some that are there; it learns of the others.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PeerConfig {
+    /// Its number.
+    #[serde(with = "broker_number")]
+    pub broker: BrokerId,
+    /// Its name.
+    pub name: String,
+    /// Its peer address.
+    pub peer_addr: Address,
+    /// Its API address.
+    pub api_addr: Address,
+}
+
+/// Where the signing keys of an app are published.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AppKeys {
+    /// The app's name.
+    pub app: String,
+    /// A JWKS, a PEM file or a folder of PEM files; or the `https` URL of a JWKS.
+    pub keys: KeySource,
+    /// Who certifies the URL's server: a PEM file. Unless given, whom this machine trusts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca: Option<PathBuf>,
+}
+
+/// A place with public keys.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub enum KeySource {
+    /// On this machine.
+    Path(PathBuf),
+    /// Elsewhere.
+    Url(String),
+}
+
+impl From<String> for KeySource {
+    fn from(text: String) -> Self {
+        if text.contains("://") { Self::Url(text) } else { Self::Path(text.into()) }
+    }
+}
+
+impl From<KeySource> for String {
+    fn from(source: KeySource) -> Self {
+        source.to_string()
+    }
+}
+
+impl fmt::Display for KeySource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Path(path) => write!(f, "{}", path.display()),
+            Self::Url(url) => f.write_str(url),
+        }
+    }
+}
+
+/// What the first start of a cluster writes into the meta shard.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Bootstrap {
+    /// Carried by every directory and handshake of this cluster.
+    pub cluster_id: String,
+    /// How many data shards; fixed until shards can be split.
+    #[serde(default = "shards")]
+    pub shards: u32,
+    /// The first apps and their keys.
+    #[serde(default)]
+    pub apps: Vec<AppConfig>,
+}
+
+/// An app and the keys that may sign its tokens.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AppConfig {
+    /// The app's name.
+    pub app: String,
+    /// Its public keys.
+    #[serde(default)]
+    pub keys: Vec<KeyConfig>,
+}
+
+/// A public key that may sign an app's tokens.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KeyConfig {
+    /// The `kid` of the tokens that it signs.
+    pub kid: String,
+    /// `EdDSA` or `ES256`.
+    pub algorithm: String,
+    /// The public key.
+    pub public_key_pem: String,
+    /// Made by `dev` or `cluster`; refused unless `development` is true.
+    #[serde(default)]
+    pub dev: bool,
+}
+
+/// Tuning of the store; every key has a default.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct StoreTuning {
+    /// Rows kept in memory, in bytes, over all shards.
+    pub cache_bytes: usize,
+    /// A shard is checkpointed at the latest after so many bytes of log.
+    pub checkpoint_log_bytes: u64,
+    /// A shard is checkpointed at the latest after so long, in ms.
+    pub checkpoint_interval_ms: u64,
+    /// Log that no durable checkpoint covers, in bytes, over all shards.
+    pub undurable_log_bytes: u64,
+    /// Log entries kept in memory, in bytes per shard.
+    pub tail_bytes: usize,
+    /// Log kept below a shard's own checkpoint for slower replicas, in bytes.
+    pub keep_log_bytes: u64,
+    /// So long after a deletion, in ms, the log is purged past it, though slower replicas may need it.
+    pub erase_after_ms: u64,
+    /// So often, in ms, leaders look for events that are older than their retention.
+    pub expire_every_ms: u64,
+}
+
+impl Default for StoreTuning {
+    fn default() -> Self {
+        let store = StoreConfig::new(PathBuf::new());
+        Self {
+            cache_bytes: store.cache_bytes,
+            checkpoint_log_bytes: store.checkpoint_log_bytes,
+            checkpoint_interval_ms: store.checkpoint_interval.as_millis() as u64,
+            undurable_log_bytes: store.undurable_log_bytes,
+            tail_bytes: store.tail_bytes,
+            keep_log_bytes: store.keep_log_bytes,
+            erase_after_ms: store.erase_after.as_millis() as u64,
+            expire_every_ms: 60 * 60 * 1_000,
+        }
+    }
+}
+
+impl BrokerConfig {
+    /// Reads a TOML text and checks it.
+    pub fn from_toml(text: &str) -> Result<Self, ConfigError> {
+        Written::new(text, Vec::new()).read()
+    }
+
+    /// The same of a file in `folder`, from which its relative paths count.
+    pub fn in_folder(mut self, folder: &Path) -> Self {
+        config::beside(folder, &mut self.data_dir);
+        self.zone_file.iter_mut().for_each(|path| config::beside(folder, path));
+        for app in &mut self.apps {
+            if let KeySource::Path(path) = &mut app.keys {
+                config::beside(folder, path);
+            }
+            app.ca.iter_mut().for_each(|ca| config::beside(folder, ca));
+        }
+        Self { tls: self.tls.in_folder(folder), ..self }
+    }
+
+    /// After how long without news a shard parks.
+    pub(crate) fn park_after(&self) -> Option<Duration> {
+        (self.park_after_ms > 0).then(|| Duration::from_millis(self.park_after_ms))
+    }
+
+    /// Refuses values that contradict each other or leave their range.
+    pub fn check(&self) -> Result<(), ConfigError> {
+        NodeConfig::check(self)
+    }
+
+    /// Where this broker stands; empty: nobody says.
+    pub(crate) fn zone(&self) -> String {
+        config::zone(self.zone.as_deref(), self.zone_file.as_deref())
+    }
+
+    /// What is wrong with `[[apps]]`.
+    fn wrong_apps(&self) -> Vec<String> {
+        let mut names = BTreeSet::new();
+        let wrong = |AppKeys { app, keys, .. }: &AppKeys| match (AppId::check(app.as_bytes()), keys) {
+            (Err(bad), _) => Some(format!("`apps`: {bad}")),
+            _ if !names.insert(app.clone()) => Some(format!("`apps` names `{app}` twice")),
+            (_, KeySource::Url(url)) if !url.starts_with("https://") => {
+                Some(format!("`{url}` does not begin with https://"))
+            }
+            _ => None,
+        };
+        self.apps.iter().filter_map(wrong).collect()
+    }
+
+    /// The number that this broker has by its configuration. `None`: the cluster gives it.
+    pub(crate) fn founds_as(&self) -> Option<BrokerId> {
+        let named = || self.peers.iter().find(|peer| peer.name == self.name).map(|peer| peer.broker);
+        Some(self.broker).filter(|own| own.0 > 0).or_else(named)
+    }
+
+    /// Where other brokers may be found.
+    pub(crate) fn seeds(&self) -> Vec<Address> {
+        let others = self.peers.iter().filter(|peer| Some(peer.broker) != self.founds_as());
+        self.seeds.iter().chain(others.map(|peer| &peer.peer_addr)).cloned().collect()
+    }
+
+    /// Nodes of these roles.
+    pub(crate) fn allows(&self, roles: &'static [Role]) -> Allowed {
+        Allowed { roles, without: !self.require_roles }
+    }
+
+    pub(crate) fn store_config(&self) -> StoreConfig {
+        StoreConfig {
+            dir: self.data_dir.clone(),
+            cache_bytes: self.store.cache_bytes,
+            checkpoint_log_bytes: self.store.checkpoint_log_bytes,
+            checkpoint_interval: Duration::from_millis(self.store.checkpoint_interval_ms),
+            undurable_log_bytes: self.store.undurable_log_bytes,
+            tail_bytes: self.store.tail_bytes,
+            keep_log_bytes: self.store.keep_log_bytes,
+            erase_after: Duration::from_millis(self.store.erase_after_ms),
+        }
+    }
+}
+
+impl NodeConfig for BrokerConfig {
+    fn contradictions(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));
+        unless(
+            !(1..PARK_AFTER_LEAST_MS).contains(&self.park_after_ms),
+            &format!("`park_after_ms` is 0 or at least {PARK_AFTER_LEAST_MS}"),
+        );
+        unless(self.peers.iter().all(|peer| peer.broker.0 > 0), "`broker` counts from 1");
+        unless(
+            self.broker.0 > 0 || !self.peers.is_empty() || !self.seeds.is_empty(),
+            "without a `broker` number, `seeds` or `peers` say which cluster to join",
+        );
+        let mut numbers: Vec<u32> = self.peers.iter().map(|p| p.broker.0).collect();
+        numbers.sort_unstable();
+        unless(numbers.windows(2).all(|w| w[0] != w[1]), "two `peers` have the same number");
+        unless(
+            self.broker.0 == 0 || numbers.contains(&self.broker.0),
+            &format!("`peers` does not list broker {} itself", self.broker),
+        );
+        unless([1, 3, 5].contains(&self.replicas), "`replicas` is 1, 3 or 5");
+        unless(self.zone.is_none() || self.zone_file.is_none(), "`zone_file` cannot be given beside `zone`");
+        unless(
+            self.bootstrap.as_ref().is_none_or(|b| b.shards > 0 && !b.cluster_id.is_empty()),
+            "`bootstrap` needs a cluster id and at least one shard",
+        );
+        let keys = self.bootstrap.iter().flat_map(|b| &b.apps).flat_map(|app| &app.keys);
+        for KeyConfig { kid, .. } in keys.filter(|key| key.dev && !self.development) {
+            unless(false, &format!("`bootstrap` has the development key `{kid}`, but `development` is not true"));
+        }
+        found.extend(self.wrong_apps());
+        found
+    }
+}
+
+/// The number types of `stentor-proto` know nothing of serde.
+mod broker_number {
+    use serde::{Deserialize, Deserializer, Serializer};
+    use stentor_proto::ids::BrokerId;
+
+    pub(super) fn serialize<S: Serializer>(id: &BrokerId, s: S) -> Result<S::Ok, S::Error> {
+        s.serialize_u32(id.0)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(d: D) -> Result<BrokerId, D::Error> {
+        u32::deserialize(d).map(BrokerId)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GOOD: &str = r#"
+name = "broker-1"
+broker = 1
+data_dir = "/tmp/b1"
+peer_listen = "127.0.0.1:7411"
+api_listen = "127.0.0.1:7410"
+http_listen = "127.0.0.1:7490"
+tls = { ca = "ca.pem", cert = "c.pem", key = "k.pem" }
+peers = [{ broker = 1, name = "broker-1", peer_addr = "127.0.0.1:7411", api_addr = "127.0.0.1:7410" }]
+"#;
+
+    #[test]
+    fn a_good_config_is_read_and_survives_a_round_trip() {
+        let config = BrokerConfig::from_toml(GOOD).unwrap();
+        assert_eq!(config.broker, BrokerId(1));
+        let again = BrokerConfig::from_toml(&toml::to_string(&config).unwrap()).unwrap();
+        assert_eq!(again.peers[0].peer_addr, config.peers[0].peer_addr);
+    }
+
+    #[test]
+    fn an_unknown_key_is_named_with_the_nearest_one() {
+        for (text, key, nearest) in [
+            (format!("peer_lissen = \"x\"\n{GOOD}"), "peer_lissen", Some("peer_listen")),
+            (format!("{GOOD}\n[store]\ncache_byte = 3"), "cache_byte", Some("cache_bytes")),
+            (format!("zzzzzzzzzzzzzz = 1\n{GOOD}"), "zzzzzzzzzzzzzz", None),
+        ] {
+            match BrokerConfig::from_toml(&text) {
+                Err(ConfigError::UnknownKey { key: k, nearest: n, .. }) => {
+                    assert_eq!((k.as_str(), n.as_deref()), (key, nearest));
+                }
+                other => panic!("{other:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn keys_of_apps_come_from_files_or_by_https() {
+        let apps = |keys: &str| {
+            let section = |app| format!("\n[[apps]]\napp = \"{app}\"\nkeys = \"{keys}\"");
+            BrokerConfig::from_toml(&format!("{GOOD}{}{}", section("a"), section("b")))
+        };
+        let config = apps("keys").unwrap().in_folder(Path::new("/etc/stentor"));
+        assert_eq!(config.apps[1].keys, KeySource::Path("/etc/stentor/keys".into()));
+        let again = BrokerConfig::from_toml(&toml::to_string(&config).unwrap()).unwrap();
+        assert_eq!(again.apps[0].keys, config.apps[0].keys);
+        let url = "https://login.example/jwks";
+        assert_eq!(apps(url).unwrap().in_folder(Path::new("/etc")).apps[0].keys, KeySource::Url(url.into()));
+        assert!(matches!(apps("http://login.example/jwks"), Err(ConfigError::Contradiction(_))));
+        let twice = "\n[[apps]]\napp = \"a\"\nkeys = \"x\"".repeat(2);
+        assert!(matches!(BrokerConfig::from_toml(&format!("{GOOD}{twice}")), Err(ConfigError::Contradiction(_))));
+    }
+
+    #[test]
+    fn contradictions_are_refused() {
+        let text = GOOD.replace("\nbroker = 1\n", "\nbroker = 2\n");
+        assert!(matches!(BrokerConfig::from_toml(&text), Err(ConfigError::Contradiction(_))));
+        assert!(matches!(BrokerConfig::from_toml("name = 3"), Err(ConfigError::Malformed { .. })));
+    }
+}

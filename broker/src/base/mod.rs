@@ -1,0 +1,10 @@
+//! Configuration, metrics, clocks and other types that depend on nothing else in the broker.
+
+pub(crate) mod clocks;
+pub(crate) mod config;
+pub(crate) mod environment;
+pub(crate) mod error;
+pub(crate) mod levels;
+pub(crate) mod metrics;
+pub(crate) mod queue;
+pub(crate) mod raft;

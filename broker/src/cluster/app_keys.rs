@@ -1,0 +1,216 @@
+//! The signing keys of apps that the configuration names: read again while the broker runs, and brought into the meta shard by
+//! its leader. Must never take an app's keys away because a source fails.
+
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use stentor_engine::{apply::LEVEL, command, effect::Outcome, rules::Rules};
+use stentor_proto::{
+    ids::{AppId, META_SHARD},
+    internal::SigningKey,
+};
+use stentor_transport::{
+    fetch::{self, FetchError},
+    jwks,
+};
+use thiserror::Error;
+use tokio::time::Instant;
+
+use crate::{
+    base::config::{AppKeys, KeySource},
+    node::{Node, router},
+};
+
+/// How often files are read again.
+const FILES_EVERY: Duration = Duration::from_secs(5);
+/// The same of URLs.
+const URLS_EVERY: Duration = Duration::from_secs(60);
+/// The longest file or document.
+const MAX_BYTES: usize = 256 * 1024;
+/// Files of a folder that are looked at.
+const MAX_FILES: usize = 256;
+
+/// Why a source has no keys. Those that the app has stay.
+#[derive(Debug, Error)]
+enum NoKeys {
+    #[error("cannot read {}: {source}", path.display())]
+    Read { path: PathBuf, source: io::Error },
+    #[error("{} is no public key in PEM", .0.display())]
+    NoKey(PathBuf),
+    #[error(transparent)]
+    Fetch(#[from] FetchError),
+    #[error("it is no JWKS")]
+    NoSet,
+    #[error("it has no key that can verify tokens")]
+    Empty,
+    #[error("it has more than {0} keys")]
+    TooMany(usize),
+    #[error("the keys are refused: {0}")]
+    Refused(String),
+}
+
+/// One app's source, and what was last said of it.
+struct Source<'a> {
+    of: &'a AppKeys,
+    due: Instant,
+    complaint: Option<String>,
+}
+
+/// Runs until the broker stops.
+pub(crate) async fn run(node: Arc<Node>) {
+    let source = |of| Source { of, due: Instant::now(), complaint: None };
+    let mut sources: Vec<Source<'_>> = node.config.apps.iter().map(source).collect();
+    while !sources.is_empty() {
+        tokio::select! {
+            () = node.heartbeats.notified() => {}
+            () = node.stop.cancelled() => return,
+        }
+        let leads = node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready()) && node.meta.view().is_some();
+        let now = Instant::now();
+        for source in sources.iter_mut().filter(|source| leads && source.due <= now) {
+            let every = if matches!(source.of.keys, KeySource::Url(_)) { URLS_EVERY } else { FILES_EVERY };
+            let told = bring(&node, source.of).await.err().map(|error| error.to_string());
+            if let Some(error) = told.as_ref().filter(|_| told != source.complaint) {
+                tracing::warn!(
+                    event = "keys_unusable",
+                    app = source.of.app,
+                    keys = %source.of.keys,
+                    error,
+                    "the app keeps the keys that it has"
+                );
+            }
+            (source.complaint, source.due) = (told, Instant::now() + every);
+        }
+    }
+}
+
+/// Reads a source, and gives the app its keys if they are others.
+async fn bring(node: &Node, of: &AppKeys) -> Result<(), NoKeys> {
+    let keys = read(of).await?;
+    let most = Rules::at(LEVEL).signing_keys;
+    match keys.len() {
+        0 => return Err(NoKeys::Empty),
+        count if count > most => return Err(NoKeys::TooMany(most)),
+        _ => {}
+    }
+    let view = node.meta.view();
+    let known = view.as_ref().and_then(|view| view.apps.iter().find(|app| app.app == of.app));
+    if known.is_some_and(|known| known.keys == keys) {
+        return Ok(());
+    }
+    let app = AppId::new(&of.app).map_err(|bad| NoKeys::Refused(bad.to_string()))?;
+    let kids = keys.iter().map(|key| String::from_utf8_lossy(&key.kid).into_owned()).collect::<Vec<_>>().join(", ");
+    match router::propose(node, META_SHARD, command::encode(&command::put_app(&app, keys))).await {
+        Ok(Outcome::Done) => tracing::info!(app = of.app, kids, "signing keys renewed"),
+        Ok(other) => return Err(NoKeys::Refused(other.refusal().unwrap_or_default().reason)),
+        Err(refusal) => return Err(NoKeys::Refused(refusal.reason)),
+    }
+    Ok(())
+}
+
+async fn read(of: &AppKeys) -> Result<Vec<SigningKey>, NoKeys> {
+    match &of.keys {
+        KeySource::Url(url) => {
+            let set = fetch::https(url, of.ca.as_deref(), MAX_BYTES).await?;
+            jwks::of_set(&set).ok_or(NoKeys::NoSet)
+        }
+        KeySource::Path(path) if path.is_dir() => of_folder(path),
+        KeySource::Path(path) => {
+            let text = text(path)?;
+            match text.trim_start().starts_with('{') {
+                true => jwks::of_set(text.as_bytes()).ok_or(NoKeys::NoSet),
+                false => {
+                    jwks::of_pem(&kid(path), &text).map(|key| vec![key]).ok_or_else(|| NoKeys::NoKey(path.clone()))
+                }
+            }
+        }
+    }
+}
+
+/// A public key for each file. One that is none may be half written: then all stay as they are.
+fn of_folder(folder: &Path) -> Result<Vec<SigningKey>, NoKeys> {
+    let failed = |source| NoKeys::Read { path: folder.to_owned(), source };
+    let mut keys = BTreeMap::new();
+    for (count, entry) in fs::read_dir(folder).map_err(failed)?.enumerate() {
+        if count == MAX_FILES {
+            return Err(failed(io::Error::new(
+                io::ErrorKind::FileTooLarge,
+                format!("it has more than {MAX_FILES} files"),
+            )));
+        }
+        let path = entry.map_err(failed)?.path();
+        // Kubernetes keeps what it replaces in hidden folders.
+        let is_hidden = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+        if is_hidden || path.is_dir() {
+            continue;
+        }
+        let pem = text(&path)?;
+        if !pem.contains("PRIVATE KEY") {
+            let key = jwks::of_pem(&kid(&path), &pem).ok_or(NoKeys::NoKey(path))?;
+            keys.insert(key.kid.clone(), key);
+        }
+    }
+    Ok(keys.into_values().collect())
+}
+
+fn text(path: &Path) -> Result<String, NoKeys> {
+    let failed = |source| NoKeys::Read { path: path.to_owned(), source };
+    if fs::metadata(path).map_err(failed)?.len() > MAX_BYTES as u64 {
+        return Err(failed(io::Error::new(io::ErrorKind::FileTooLarge, "it is too long")));
+    }
+    fs::read_to_string(path).map_err(failed)
+}
+
+fn kid(path: &Path) -> String {
+    path.file_stem().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_transport::token;
+
+    use super::*;
+
+    async fn kids(path: &Path) -> Result<Vec<String>, String> {
+        let keys = KeySource::Path(path.to_owned());
+        let keys = read(&AppKeys { app: "a".into(), keys, ca: None }).await.map_err(|error| error.to_string())?;
+        Ok(keys.iter().map(|key| String::from_utf8_lossy(&key.kid).into_owned()).collect())
+    }
+
+    #[tokio::test]
+    async fn a_folder_has_a_key_for_each_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let (private, public) = token::generate_key().unwrap();
+        for (name, content) in [("2026-b.pem", &public), ("2026-a.pub", &public), ("2026-a.key", &private)] {
+            fs::write(dir.path().join(name), content).unwrap();
+        }
+        fs::create_dir(dir.path().join("..data")).unwrap();
+        assert_eq!(kids(dir.path()).await.unwrap(), ["2026-a", "2026-b"]);
+        assert_eq!(kids(&dir.path().join("2026-b.pem")).await.unwrap(), ["2026-b"]);
+        fs::write(dir.path().join("2026-c.pem"), &public[..40]).unwrap();
+        let half = kids(dir.path()).await.unwrap_err();
+        assert!(half.contains("2026-c.pem is no public key"), "{half}");
+        fs::remove_file(dir.path().join("2026-c.pem")).unwrap();
+        (0..MAX_FILES).for_each(|n| fs::write(dir.path().join(format!(".{n}")), "").unwrap());
+        let many = kids(dir.path()).await.unwrap_err();
+        assert!(many.contains("more than"), "{many}");
+    }
+
+    #[tokio::test]
+    async fn what_is_no_source_of_keys_is_named() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("keys");
+        assert!(kids(&file).await.unwrap_err().contains("cannot read"));
+        let long = "x".repeat(MAX_BYTES + 1);
+        for (content, why) in [("{}", "no JWKS"), ("", "no public key"), (&long[..], "too long")] {
+            fs::write(&file, content).unwrap();
+            let told = kids(&file).await.unwrap_err();
+            assert!(told.contains(why), "{told}");
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Gives what this broker leads to others that have answered lately. Must never wait for them: whoever asks decides how
+//! long that may take.
+
+use openraft::{Instant as _, alias::SerdeInstantOf, async_runtime::WatchReceiver};
+use stentor_engine::membership::caught_up;
+use stentor_proto::ids::ReplicaId;
+use stentor_raft_store::types::TypeConfig;
+
+use super::parking;
+use crate::{base::raft::LEASE, node::Node, replica::shard::HostedShard};
+
+/// Asks a successor for each of them; where there is none, this broker goes on leading.
+pub(crate) async fn all(node: &Node) {
+    let led = node.replicas.leaders();
+    parking::settle(&node.links.parking, led.iter().map(|hosted| &**hosted)).await;
+    for hosted in led {
+        if let Some(successor) = successor(&hosted, |_| true) {
+            // An error means that the replica has stopped.
+            let _ = hosted.raft.trigger().transfer_leader(successor).await;
+        }
+    }
+}
+
+/// Whether a replica has nearly all of the log: the shard takes nothing until its next leader has all of it.
+pub(crate) fn is_near(hosted: &HostedShard, id: &ReplicaId) -> bool {
+    let metrics = hosted.raft.metrics();
+    let metrics = metrics.borrow_watched();
+    let matched = metrics.replication.as_ref().and_then(|matched| matched.get(id).copied().flatten());
+    caught_up(matched.map(|id| id.index), metrics.last_log_index.unwrap_or(0))
+}
+
+/// Asks this voter to lead, if it is near.
+pub(crate) async fn to(node: &Node, hosted: &HostedShard, successor: ReplicaId) {
+    if !is_near(hosted, &successor) {
+        return;
+    }
+    parking::settle(&node.links.parking, [hosted]).await;
+    // An error means that the replica has stopped.
+    let _ = hosted.raft.trigger().transfer_leader(successor).await;
+}
+
+/// A voter that has answered lately; different ones for different shards, so that none gets everything.
+pub(crate) fn successor(hosted: &HostedShard, fits: impl Fn(&ReplicaId) -> bool) -> Option<ReplicaId> {
+    let metrics = hosted.raft.metrics().borrow_watched().clone();
+    let heard = metrics.heartbeat?;
+    let lately = |at: &Option<_>| at.as_ref().is_some_and(|at: &SerdeInstantOf<TypeConfig>| at.elapsed() < LEASE);
+    let voters: Vec<_> = metrics.membership_config.voter_ids().collect();
+    let there = heard.iter().filter(|(id, at)| **id != hosted.own && voters.contains(id) && fits(id) && lately(at));
+    let there: Vec<_> = there.map(|(id, _)| *id).collect();
+    there.get(hosted.shard.0 as usize % there.len().max(1)).copied()
+}

@@ -1,0 +1,121 @@
+//! Looks every second how this broker and its cluster are, and tells people: lines of the log, two metrics, the reason of a
+//! refused call. What counts as lost is decided in `stentor_engine::health`. Must never ask anybody: this is what the broker
+//! knows when nobody answers.
+
+use std::{sync::Arc, time::Duration};
+
+use stentor_engine::health::{NEWS, News, in_short};
+use stentor_raft_store::space;
+use tokio::time::Instant;
+
+use super::upkeep::Readiness;
+use crate::{base::environment::Place, node::Node, replica::shard::HostedShard};
+
+/// Between two looks.
+const EVERY: Duration = Duration::from_secs(1);
+/// A cluster that starts has no leaders at first. A broker that is not ready by then says what it lacks.
+const STARTING: Duration = Duration::from_secs(20);
+
+/// Runs until the broker stops.
+pub(crate) async fn run(node: Arc<Node>) {
+    let mut starting = Some(Readiness::default());
+    let mut looked = Instant::now();
+    loop {
+        tokio::select! {
+            () = node.heartbeats.notified() => {}
+            () = node.stop.cancelled() => return,
+        }
+        if looked.elapsed() < EVERY {
+            continue;
+        }
+        looked = Instant::now();
+        if starting.as_mut().is_some_and(|readiness| readiness.is_ready(&node)) {
+            starting = None;
+            tracing::info!(target: NEWS, event = "ready", "{} is ready", node.config.name);
+        }
+        look(&node, starting.is_none() || node.started.elapsed() >= STARTING);
+    }
+}
+
+/// `has_begun`: what is missing counts.
+fn look(node: &Node, has_begun: bool) {
+    let parking = &node.links.parking;
+    let ticking = parking.ticking(&node.replicas);
+    let peers = node.links.peers().into_iter();
+    let silent = peers.filter(|peer| has_begun && !node.links.reaches(*peer));
+    let without = ticking.iter().filter(|hosted| has_begun && !has_quorum(node, hosted)).map(|hosted| hosted.shard);
+    let is_real = matches!(node.environment.place, Place::Directory);
+    // Not under the lock: a disk that hangs must not hold up calls.
+    let disk = is_real.then(|| space(&node.config.data_dir).ok()).flatten();
+    if let Some((free, all)) = disk {
+        node.metrics.disk.0.set(free as i64);
+        node.metrics.disk.1.set(all as i64);
+    }
+    let mut health = node.health.lock();
+    let mut news = health.look(node.started.elapsed().as_millis() as u64, silent, without);
+    let lost = health.lost_shards();
+    // A parked shard has a quorum for as long as it is parked.
+    let led = ticking.iter().filter(|hosted| hosted.leadership().leads && !lost.contains(&hosted.shard)).count();
+    let led = led + parking.leaders();
+    node.metrics.leaders.set(led as i64);
+    node.metrics.without_quorum.set(lost.len() as i64);
+    news.extend(health.leads(led));
+    news.extend(disk.and_then(|(free, all)| health.disk(free, all)));
+    let away = health.silent(|broker| node.name_of(broker));
+    drop(health);
+    news.iter().for_each(|news| tell(node, news, &away));
+}
+
+/// Whether a replica that ticks knows that its shard can be written to.
+fn has_quorum(node: &Node, hosted: &HostedShard) -> bool {
+    let known = hosted.leadership();
+    match known.leader {
+        _ if known.leads => hosted.is_confirmed(),
+        // A follower keeps the name of a leader that is gone, until there is another.
+        Some(leader) => leader.broker != node.broker && node.links.reaches(leader.broker),
+        // A newer directory is in this one's place, and nobody tells it any more.
+        None => node.links.replaced.has(hosted.shard),
+    }
+}
+
+fn tell(node: &Node, news: &News, away: &str) {
+    let own = &node.config.name;
+    match news {
+        News::BrokerLost(broker) => {
+            tracing::info!(target: NEWS, event = "broker_lost", "{own}: {} does not answer", node.name_of(*broker))
+        }
+        News::BrokerFound(broker) => {
+            tracing::info!(target: NEWS, event = "broker_found", "{own}: {} answers again", node.name_of(*broker))
+        }
+        News::QuorumLost(shards) => {
+            let away = if away.is_empty() { String::new() } else { format!("; no answer from {away}") };
+            tracing::warn!(
+                target: NEWS,
+                event = "quorum_lost",
+                "{own}: shards without a quorum: {}{away}",
+                in_short(shards)
+            );
+        }
+        News::QuorumFound(after_ms) => {
+            tracing::warn!(
+                target: NEWS,
+                event = "quorum_found",
+                "{own}: all shards have a quorum again, after {} s",
+                after_ms / 1_000
+            );
+        }
+        News::Leads(now, before) => {
+            tracing::info!(target: NEWS, event = "leaders_changed", "{own} leads {now} shards, {before} before")
+        }
+        News::DiskLow(free) => tracing::warn!(
+            target: NEWS,
+            event = "disk_low",
+            dir = %node.config.data_dir.display(),
+            "{own}: the disk is nearly full, {} MiB are free",
+            free >> 20
+        ),
+        News::DiskFine(free) => {
+            tracing::warn!(target: NEWS, event = "disk_fine", "{own}: the disk has room again, {} MiB", free >> 20)
+        }
+    }
+}

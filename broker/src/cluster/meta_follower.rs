@@ -1,0 +1,325 @@
+//! The meta shard's rows as this broker knows them: cluster, placement, brokers, apps; and how they come to be. Must
+//! never write the rows of a new cluster over those of an existing one.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, atomic::Ordering},
+};
+
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use stentor_engine::{
+    command,
+    effect::Outcome,
+    health::NEWS,
+    key::{Entity, Kind, Parts, RowKey},
+    limits,
+    meta::FIRST_INCARNATION,
+    placement::{self, SlotMap},
+    planner,
+    rows::Row,
+    upgrade,
+};
+use stentor_proto::{
+    Bytes, Message,
+    ids::{AppId, BrokerId, META_SHARD, ReplicaId, ShardId},
+    internal::{self, AppInfo, BrokerInfo, BrokerState, SigningKey},
+    reason::Reason,
+};
+use stentor_raft_store::{ReadError, ShardReader};
+use stentor_transport::{Address, token::Keys};
+use thiserror::Error;
+
+use super::{
+    open_replicas::{self, HostError},
+    peers, upgrade as upgrade_task,
+};
+use crate::{
+    base::config::{Bootstrap, BrokerConfig},
+    node::{
+        Node,
+        meta_view::{Known, MetaView, text},
+    },
+    replica::shard::HostedShard,
+};
+
+/// Rows of one scan; the meta shard has few.
+const SCAN_ROWS: usize = 256;
+
+/// Why the meta shard's rows cannot be used: damage, or a fault of ours.
+#[derive(Debug, Error)]
+pub(crate) enum MetaError {
+    /// They cannot be read.
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    /// They contradict themselves.
+    #[error("the placement cannot be used: {0}")]
+    Placement(#[from] placement::BadPlacement),
+}
+
+async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<MetaView>, MetaError> {
+    let (entity, position) = (Entity::meta(), reader.applied().borrow().map_or(0, |id| id.index));
+    let (mut cluster, mut placement, mut brokers, mut apps) = (None, None, Vec::new(), Vec::new());
+    let (mut revoked, mut retentions) = (Vec::new(), BTreeMap::new());
+    let (mut all, mut removed) = (BTreeMap::new(), BTreeSet::new());
+    let mut after: Option<RowKey> = None;
+    loop {
+        let rows = reader.scan(entity.as_bytes(), after.as_ref(), SCAN_ROWS).await?;
+        let last = rows.len() < SCAN_ROWS;
+        after = rows.last().map(|(key, _)| key.clone());
+        for (key, row) in rows {
+            match row {
+                Row::Cluster(row) => cluster = Some(row),
+                Row::Placement(row) => placement = Some(row),
+                Row::Broker(row) => {
+                    let known = Known::of(&row);
+                    let state = known.state;
+                    all.extend(broker_of(&key).map(|broker| (broker, known)));
+                    // Without an address a number was given, and has not reached a disk yet.
+                    let Some(put) = row.broker else { continue };
+                    match state {
+                        BrokerState::Removed => drop(removed.insert(text(&put.name))),
+                        _ => brokers.push(broker_info(&put)),
+                    }
+                }
+                Row::App(row) => apps.extend(app_info(&key, row.keys)),
+                Row::Revoked(row) => revoked = row.revoked,
+                Row::Retention(row) => drop(retentions.insert(key.name().sub, row.retention_ms)),
+                _ => {}
+            }
+        }
+        if last {
+            break;
+        }
+    }
+    let (Some(cluster), Some(placement)) = (cluster, placement) else { return Ok(None) };
+    let slots = SlotMap::from_row(&placement)?;
+    let ids = brokers.iter().map(|info| BrokerId(info.broker));
+    let ids = ids.filter_map(|broker| Some(ReplicaId { broker, incarnation: all.get(&broker)?.current }));
+    let followers = ids.filter(|id| !slots.replicas(META_SHARD).contains(id)).collect();
+    Ok(Some(MetaView {
+        cluster_id: text(&cluster.cluster_id),
+        level: upgrade::level(cluster.level),
+        gossip_keys: cluster.gossip_keys,
+        backup_ms: cluster.backup_ms,
+        slots,
+        placement,
+        brokers,
+        known: all,
+        followers,
+        removed,
+        keys: Keys::new(apps.clone(), config.development)
+            .for_audience(config.token_audience.clone())
+            .without(revoked.clone()),
+        apps,
+        position,
+        revoked,
+        retentions,
+    }))
+}
+
+fn broker_of(key: &RowKey) -> Option<BrokerId> {
+    let parts = Parts::of(key.as_bytes()).filter(|parts| parts.kind == Kind::Broker)?;
+    Some(BrokerId(u32::from_be_bytes(parts.sub.try_into().ok()?)))
+}
+
+fn broker_info(row: &internal::PutBroker) -> BrokerInfo {
+    BrokerInfo { broker: row.broker, name: text(&row.name), peer: text(&row.peer), api: text(&row.api) }
+}
+
+/// The rows have where a broker was when they were written; where it is now, the configuration says.
+fn relocate(broker: &mut BrokerInfo, config: &BrokerConfig) {
+    if let Some(peer) = config.peers.iter().find(|peer| peer.broker.0 == broker.broker) {
+        (broker.peer, broker.api) = (peer.peer_addr.to_string(), peer.api_addr.to_string());
+    }
+}
+
+fn app_info(key: &RowKey, keys: Vec<SigningKey>) -> Option<AppInfo> {
+    let parts = Parts::of(key.as_bytes()).filter(|parts| parts.kind == Kind::App)?;
+    Some(AppInfo { app: text(parts.sub), keys })
+}
+
+/// Keeps the picture up to date and the replicas open, until the broker stops.
+pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId) {
+    // Moved by every entry, and by a snapshot that takes the place of many.
+    let mut applied = reader.applied();
+    // One at a time, beside this: thousands of replicas take long to open, and meanwhile the picture changes.
+    let (mut opening, mut behind, mut at_start) = (FuturesUnordered::new(), false, true);
+    loop {
+        applied.mark_unchanged();
+        match load(&reader, &node.config).await {
+            Ok(Some(mut view)) => {
+                view.brokers.iter_mut().for_each(|broker| relocate(broker, &node.config));
+                node.levels.heard(view.level);
+                node.gossip.hear_keys(&view.gossip_keys);
+                node.hook.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));
+                node.meta.publish(view);
+                keep_lines(&node);
+                behind = true;
+            }
+            Ok(None) => {}
+            Err(_) if node.stop.is_cancelled() => return,
+            Err(error) => return node.fail(&format!("cannot read the meta shard: {error}")),
+        }
+        loop {
+            if behind && opening.is_empty() {
+                opening.push(open_replicas(&node, own, std::mem::take(&mut at_start)));
+                behind = false;
+            }
+            tokio::select! {
+                changed = applied.changed() => match changed {
+                    Ok(()) => break,
+                    Err(_) => return,
+                },
+                Some(opened) = opening.next(), if !opening.is_empty() => match opened {
+                    Ok(()) => {}
+                    Err(_) if node.stop.is_cancelled() => return,
+                    Err(error) => return node.fail(&error.to_string()),
+                },
+                () = node.stop.cancelled() => return,
+            }
+        }
+    }
+}
+
+/// Talks to the brokers that the cluster has now, where they are now.
+fn keep_lines(node: &Arc<Node>) {
+    let Some(view) = node.meta.view() else { return };
+    for broker in &view.brokers {
+        let (id, name) = (BrokerId(broker.broker), &broker.name);
+        match broker.peer.parse::<Address>() {
+            Ok(addr) => {
+                if let Err(error) = peers::meet(node, id, &addr) {
+                    tracing::error!(event = "broker_unusable", name, %error, "cannot talk to this broker");
+                }
+            }
+            Err(error) => {
+                tracing::error!(
+                    event = "broker_unusable",
+                    name,
+                    address = broker.peer,
+                    %error,
+                    "this broker's address is none"
+                )
+            }
+        }
+    }
+    warn_of_bootstrap(node, &view);
+    let gone = node.links.peers().into_iter().filter(|peer| view.brokers.iter().all(|known| known.broker != peer.0));
+    gone.for_each(|peer| peers::part(node, peer));
+}
+
+/// An empty directory founds a cluster if nobody whom its configuration names knows of one.
+fn warn_of_bootstrap(node: &Node, view: &MetaView) {
+    // Once, with what is there when it starts: brokers that come later may be in its file already.
+    if node.moves.warned.swap(true, Ordering::Relaxed) || node.config.bootstrap.is_none() {
+        return;
+    }
+    let configured = |broker: &&BrokerInfo| node.config.peers.iter().any(|peer| peer.broker.0 == broker.broker);
+    if let Some(missing) = view.brokers.iter().find(|broker| !configured(broker)) {
+        tracing::warn!(
+            target: NEWS,
+            event = "peers_incomplete",
+            "{}: `[[peers]]` lacks {}, and there is a `[bootstrap]`: remove it, or name all brokers",
+            node.config.name,
+            missing.name
+        );
+    }
+}
+
+async fn open_replicas(node: &Arc<Node>, own: ReplicaId, at_start: bool) -> Result<(), HostError> {
+    match node.meta.view() {
+        Some(view) => open_replicas::reconcile(node, &view, own, at_start).await,
+        None => Ok(()),
+    }
+}
+
+/// Writes the rows of a new cluster when this broker leads the meta shard and there are none yet; ends when there are.
+pub(crate) async fn found(node: Arc<Node>, meta: Arc<HostedShard>, bootstrap: Bootstrap) {
+    let (mut leadership, mut view) = (meta.leadership.clone(), node.meta.watch());
+    loop {
+        if view.borrow_and_update().is_some() {
+            return;
+        }
+        if leadership.borrow_and_update().ready {
+            // The first entry of this term is applied: no rows here means that nobody has written any.
+            match load(&meta.reader, &node.config).await {
+                Ok(None) => {
+                    if let Err(what) = write_rows(&node, &meta, &bootstrap).await {
+                        tracing::info!(what, "the cluster is not founded yet");
+                    }
+                }
+                Ok(Some(_)) => return,
+                Err(error) => return node.fail(&format!("cannot read the meta shard: {error}")),
+            }
+        }
+        tokio::select! {
+            changed = leadership.changed() => if changed.is_err() { return },
+            changed = view.changed() => if changed.is_err() { return },
+            () = tokio::time::sleep(std::time::Duration::from_millis(200)) => {}
+            () = node.stop.cancelled() => return,
+        }
+    }
+}
+
+async fn write_rows(node: &Node, meta: &HostedShard, bootstrap: &Bootstrap) -> Result<(), String> {
+    for (place, command) in founding_commands(node, bootstrap)?.into_iter().enumerate() {
+        if place == 1 {
+            // The cluster has its name. With its placement it is there, and should follow the newest rules by then.
+            upgrade_task::step(node, meta).await;
+        }
+        match meta.proposer.call(command::encode(&command), 1).await.as_deref() {
+            Ok([Outcome::Refused { reason: Reason::WrongVersion | Reason::AlreadyExists, .. }]) => {}
+            Ok([Outcome::Refused { reason, .. }]) => return Err(format!("refused: {}", reason.code())),
+            Ok(_) => {}
+            Err(why) => return Err(format!("{why:?}")),
+        }
+    }
+    Ok(())
+}
+
+fn founding_commands(node: &Node, bootstrap: &Bootstrap) -> Result<Vec<internal::Command>, String> {
+    let bytes = |text: &str| Bytes::copy_from_slice(text.as_bytes());
+    let mut commands = vec![command::put_cluster(&bootstrap.cluster_id, bootstrap.shards)];
+    for app in &bootstrap.apps {
+        let keys = app.keys.iter().map(|key| SigningKey {
+            kid: bytes(&key.kid),
+            algorithm: bytes(&key.algorithm),
+            public_key_pem: bytes(&key.public_key_pem),
+            dev: key.dev,
+        });
+        let name = AppId::new(&app.app).map_err(|e| e.to_string())?;
+        commands.push(command::put_app(&name, keys.collect()));
+    }
+    for peer in &node.config.peers {
+        commands.push(command::put_broker(internal::PutBroker {
+            broker: peer.broker.0,
+            name: bytes(&peer.name),
+            peer: bytes(&peer.peer_addr.to_string()),
+            api: bytes(&peer.api_addr.to_string()),
+            incarnation: FIRST_INCARNATION.0,
+        }));
+    }
+    let replicas = first_replicas(&node.config);
+    let replication = node.config.replicas.min(replicas.len());
+    let mut plan = placement::plan(&replicas, bootstrap.shards, replication).map_err(|e| e.to_string())?;
+    for shard in plan.iter_mut().filter(|p| ShardId(p.shard) == META_SHARD) {
+        shard.replicas = meta_voters(&node.config).map(ReplicaId::to_u64).collect();
+    }
+    commands.push(command::put_placement(plan, 0));
+    debug_assert!(commands.iter().all(|c| c.encoded_len() <= limits::MAX_COMMAND_BYTES));
+    Ok(commands)
+}
+
+fn first_replicas(config: &BrokerConfig) -> Vec<ReplicaId> {
+    let mut replicas: Vec<_> =
+        config.peers.iter().map(|peer| ReplicaId { broker: peer.broker, incarnation: FIRST_INCARNATION }).collect();
+    replicas.sort_unstable();
+    replicas
+}
+
+/// Who votes in the meta shard of a new cluster; the others get a copy.
+pub(crate) fn meta_voters(config: &BrokerConfig) -> impl Iterator<Item = ReplicaId> + use<> {
+    let replicas = first_replicas(config);
+    let voters = planner::meta_replicas(replicas.len(), config.replicas);
+    replicas.into_iter().take(voters)
+}

@@ -1,0 +1,77 @@
+//! Opens and closes the connections to other brokers.
+
+use std::sync::{Arc, Weak};
+
+use futures_util::FutureExt;
+use stentor_proto::ids::BrokerId;
+use stentor_transport::{Address, tls::TlsError};
+
+use crate::{
+    network::{
+        Peer,
+        forward::{self, Forwarder},
+        link::{self, Lane, Link},
+    },
+    node::Node,
+};
+
+/// Keeps lines to another broker from now on, under this address; they end with the node, or with [`part`].
+pub(crate) fn meet(node: &Arc<Node>, broker: BrokerId, addr: &Address) -> Result<(), TlsError> {
+    let links = &node.links;
+    if broker == node.broker || links.peer(broker).is_some_and(|known| known.addr == *addr) {
+        return Ok(());
+    }
+    let peer = Arc::new(Peer {
+        addr: addr.clone(),
+        control: Link::new(broker, &links.replaced),
+        append: Link::new(broker, &links.replaced),
+        forwarder: Forwarder::new(broker),
+        bulk: node.host.channel(addr.clone(), &node.tls.peers)?,
+        end: node.stop.child_token(),
+    });
+    part(node, broker);
+    links.change(|peers| drop(peers.insert(broker, peer.clone())));
+    let dialler = || node.host.dialler(addr.clone(), &node.tls.peers);
+    for (lane, link) in [(Lane::Control, &peer.control), (Lane::Append, &peer.append)] {
+        let way = link::Way { link: link.clone(), own: node.broker, lane, dialler: dialler(), host: node.host.clone() };
+        let known = Arc::downgrade(node);
+        let back = move |peer, lane| is_back(&known, peer, lane);
+        let running = link::run(way, node.clocks.clone(), node.metrics.clone(), back);
+        node.spawn(peer.end.clone().run_until_cancelled_owned(running).map(drop));
+    }
+    let calling = forward::run(
+        peer.forwarder.clone(),
+        dialler(),
+        node.config.name.clone(),
+        node.store.clone(),
+        node.host.clone(),
+    );
+    node.spawn(peer.end.clone().run_until_cancelled_owned(calling).map(drop));
+    Ok(())
+}
+
+/// Ends the lines to a broker that the cluster does not know any more, or not there.
+pub(crate) fn part(node: &Node, broker: BrokerId) {
+    if let Some(peer) = node.links.peer(broker) {
+        node.links.change(|peers| drop(peers.remove(&broker)));
+        peer.end.cancel();
+        peer.broken();
+    }
+}
+
+/// A peer is back: whatever waited before trying it again need not wait longer.
+fn is_back(known: &Weak<Node>, peer: BrokerId, lane: Lane) {
+    let Some(node) = known.upgrade() else { return };
+    let asked = node.clone();
+    asked.spawn(async move {
+        if lane == Lane::Control {
+            node.links.parking.connected(peer);
+        }
+        for hosted in node.replicas.leaders() {
+            let replicas: Vec<_> = hosted.raft.voter_ids().chain(hosted.raft.learner_ids()).collect();
+            let back = replicas.into_iter().filter(|replica| replica.broker == peer);
+            // An error means that the replica has stopped.
+            let _ = hosted.raft.trigger().reset_backoff(back).await;
+        }
+    });
+}

@@ -1,0 +1,26 @@
+//! Elections in place of a leader whose broker is gone. openraft alone would wait half a second longer: it cannot know that nobody is
+//! there any more. Must never disturb a leader whom others still reach: what is asked for here is a pre-vote, which openraft
+//! refuses as long as the leader's lease lasts.
+
+use futures_util::FutureExt;
+use rand::Rng;
+
+use crate::{node::Node, replica::shard::HostedShard};
+
+/// Stands for election where the leader's broker has ended its line. Called with every round of heartbeats.
+pub(crate) fn look(node: &Node, ticking: &[std::sync::Arc<HostedShard>]) {
+    for hosted in ticking {
+        let Some(leader) = hosted.leadership().elsewhere() else { continue };
+        // By lot: two who stand at the same time split the votes.
+        if !node.links.reaches(leader) && may_stand(node, hosted) && node.host.rng().random_bool(0.5) {
+            // Polled once: a full queue or a stopped replica gets no word, and openraft's own time comes later.
+            let _ = tokio::task::unconstrained(hosted.raft.trigger().elect(true)).now_or_never();
+        }
+    }
+}
+
+/// A trigger passes over what keeps a replica from standing by itself.
+fn may_stand(node: &Node, hosted: &HostedShard) -> bool {
+    let is_silent = hosted.voted_before && node.within_first_lease();
+    !is_silent && !hosted.is_indebted() && !node.links.replaced.has(hosted.shard)
+}

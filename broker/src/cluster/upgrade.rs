@@ -1,0 +1,150 @@
+//! The rules that the cluster follows: what this broker has heard of them, the meta shard's leader raising them, and an
+//! operator holding them back. When they may rise is decided in `stentor_engine::upgrade`.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use stentor_engine::upgrade::{self, Step, Support};
+use stentor_proto::{
+    ids::{BrokerId, META_SHARD},
+    internal::{HoldUpgradeRequest, peer_client::PeerClient},
+    line,
+    reason::Reason,
+    v1::{Refusal, UpgradeNode, UpgradeResponse},
+};
+use tonic::Code;
+
+use super::ask::{self, Told};
+use crate::{node::Node, replica::shard::HostedShard};
+
+/// How often the meta shard's leader asks while some broker is of an older release.
+const LOOK: Duration = Duration::from_secs(1);
+/// How long another broker may take to note a hold.
+const HOLD_PATIENCE: Duration = Duration::from_secs(2);
+/// How long a finalized upgrade may take until the level has risen.
+const RISE_PATIENCE: Duration = Duration::from_secs(5);
+
+/// Raises the level when this broker leads the meta shard and all know a newer one, until the broker stops.
+pub(crate) async fn run(node: Arc<Node>) {
+    let mut view = node.meta.watch();
+    loop {
+        let level = view.borrow_and_update().as_ref().map(|view| view.level);
+        let may_rise = level.is_some_and(|level| level < node.levels.newest());
+        if may_rise && let Some(meta) = node.replicas.get(META_SHARD).filter(|meta| meta.ready()) {
+            step(&node, &meta).await;
+        }
+        tokio::select! {
+            changed = view.changed() => if changed.is_err() { return },
+            () = tokio::time::sleep(LOOK), if may_rise => {}
+            () = node.stop.cancelled() => return,
+        }
+    }
+}
+
+/// Asks all brokers what they know, and raises the level if it may rise.
+pub(crate) async fn step(node: &Node, meta: &HostedShard) {
+    let told = ask::ask_all(node).await;
+    let step = decide(node, &told).await;
+    let Step::Raise(level) = step else { return tracing::debug!(?step, "the apply level stays") };
+    match meta.proposer.raise(level).await.as_deref() {
+        Ok([outcome]) if outcome.refusal().is_none() => tracing::info!(%level, "the cluster follows newer rules"),
+        other => tracing::info!(%level, ?other, "the apply level has not risen yet"),
+    }
+}
+
+async fn decide(node: &Node, told: &[(BrokerId, Option<Told>)]) -> Step {
+    let own = Support { level: node.levels.newest(), held: is_held(node).await };
+    let others = told.iter().map(|(broker, told)| (*broker, told.as_ref().map(|told| told.support)));
+    let all: Vec<_> = [(node.broker, Some(own))].into_iter().chain(others).collect();
+    upgrade::next(node.levels.active(), &all)
+}
+
+/// Whether this broker's directory says that the level is held. What cannot be read may say so.
+pub(crate) async fn is_held(node: &Node) -> bool {
+    let store = node.store.clone();
+    !matches!(node.environment.blocking(move || store.upgrade_held()).await, Ok(Ok(false)))
+}
+
+/// Notes in this broker's directory that the level is held, or no longer.
+pub(crate) async fn hold_here(node: &Node, held: bool) -> Result<(), Refusal> {
+    let store = node.store.clone();
+    match node.environment.blocking(move || store.hold_upgrade(held)).await {
+        Ok(Ok(())) => Ok(()),
+        Ok(Err(error)) => Err(Reason::Unavailable.with(format!("the data directory refuses: {error}"))),
+        Err(error) => Err(Reason::Unavailable.with(error)),
+    }
+}
+
+/// Holds the level back on every broker that can be reached; one that does is enough. Brokers of the first release have
+/// nothing to hold.
+pub(crate) async fn hold(node: &Node) -> Result<(), Refusal> {
+    hold_here(node, true).await?;
+    hold_others(node, true).await;
+    Ok(())
+}
+
+/// Lets the level rise, and waits a moment for it.
+///
+/// # Errors
+/// `UNAVAILABLE` names the broker that could not be told: as long as it holds the level, that stays.
+pub(crate) async fn finalize(node: &Node) -> Result<(), Refusal> {
+    hold_here(node, false).await?;
+    if let Some(silent) = hold_others(node, false).await {
+        let name = node.meta.view().map_or_else(|| silent.to_string(), |view| view.broker_name(silent));
+        return Err(Reason::Unavailable.with(format!("{name} does not answer, and may hold the level: try again")));
+    }
+    let mut view = node.meta.watch();
+    let newest = node.levels.newest();
+    let risen = view.wait_for(|view| view.as_ref().is_some_and(|view| view.level >= newest));
+    // Otherwise the answer says what it waits for.
+    let _ = tokio::time::timeout(RISE_PATIENCE, risen).await;
+    Ok(())
+}
+
+/// The first that could not be told.
+async fn hold_others(node: &Node, held: bool) -> Option<BrokerId> {
+    let tell = |peer: BrokerId| async move {
+        let Some(channel) = node.links.channel(peer) else { return Some(peer) };
+        let mut client = PeerClient::new(channel);
+        match tokio::time::timeout(HOLD_PATIENCE, client.hold_upgrade(HoldUpgradeRequest { held })).await {
+            Ok(Ok(_)) => None,
+            Ok(Err(status)) if status.code() == Code::Unimplemented => None,
+            _ => Some(peer),
+        }
+    };
+    join_all(node.links.peers().into_iter().map(tell)).await.into_iter().flatten().next()
+}
+
+/// What an operator sees.
+pub(crate) async fn status(node: &Node) -> UpgradeResponse {
+    let told = ask::ask_all(node).await;
+    let waits_for = match decide(node, &told).await {
+        Step::Newest => String::new(),
+        Step::Raise(level) => format!("the meta shard's leader, to raise it to {level}"),
+        Step::Wait(waiting) => waiting.to_string(),
+    };
+    let view = node.meta.view();
+    let name = |broker: BrokerId| view.as_ref().map_or_else(|| broker.to_string(), |view| view.broker_name(broker));
+    let of = |broker, support: Support, protocol| UpgradeNode {
+        name: name(broker),
+        state: "up".into(),
+        level: support.level.0,
+        protocol,
+        held: support.held,
+    };
+    let own = Support { level: node.levels.newest(), held: is_held(node).await };
+    let mut nodes = vec![(node.broker, of(node.broker, own, line::CONTROL.newest))];
+    nodes.extend(told.iter().map(|(broker, told)| match told {
+        Some(told) => (*broker, of(*broker, told.support, told.protocol)),
+        None => (*broker, UpgradeNode { name: name(*broker), state: "unreachable".into(), ..Default::default() }),
+    }));
+    nodes.sort_by_key(|(broker, _)| *broker);
+    let nodes: Vec<UpgradeNode> = nodes.into_iter().map(|(_, node)| node).collect();
+    UpgradeResponse {
+        active_level: node.levels.active().0,
+        newest_level: nodes.iter().map(|node| node.level).max().unwrap_or_default(),
+        held: nodes.iter().any(|node| node.held),
+        waits_for,
+        nodes,
+    }
+}

@@ -1,0 +1,186 @@
+//! What all parts of one broker share. Must never outlive the store: whatever holds a node ends when its `stop` does.
+
+use std::{sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use stentor_api::Receipts;
+use stentor_engine::health::{Health, NEWS};
+use stentor_gossip::Gossip;
+use stentor_proto::ids::BrokerId;
+use stentor_raft_store::Store;
+use stentor_transport::{Host, tls::ClientTls};
+use tokio::{
+    sync::{Notify, RwLock, watch},
+    task::JoinSet,
+    time::Instant,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{meta_view::Meta, move_state::Moves};
+use crate::{
+    base::{
+        clocks::Clocks, config::BrokerConfig, environment::Environment, levels::Levels, metrics::Metrics, raft::LEASE,
+    },
+    network::Links,
+    replica::{effects::Hook, interest::Watched, replicas::Replicas},
+};
+
+/// One running broker.
+pub(crate) struct Node {
+    pub(crate) broker: BrokerId,
+    pub(crate) config: BrokerConfig,
+    pub(crate) host: Host,
+    pub(crate) environment: Environment,
+    pub(crate) store: Arc<Store>,
+    pub(crate) replicas: Replicas,
+    pub(crate) hook: Arc<Hook>,
+    pub(crate) clocks: Arc<Clocks>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) links: Arc<Links>,
+    pub(crate) tls: Outgoing,
+    pub(crate) meta: Meta,
+    pub(crate) moves: Moves,
+    /// Held while a replica is removed: nobody opens one meanwhile.
+    pub(crate) removing: RwLock<()>,
+    pub(crate) gossip: Gossip,
+    /// Of callers whose cursors have moved here.
+    pub(crate) receipts: Receipts,
+    pub(crate) levels: Arc<Levels>,
+    pub(crate) stop: CancellationToken,
+    pub(crate) started: Instant,
+    pub(crate) failed: watch::Sender<Option<String>>,
+    /// In which shards gateways are interested.
+    pub(crate) watched: Watched,
+    /// Told whenever a replica here learns who leads.
+    pub(crate) leaders: watch::Sender<()>,
+    /// Told after each heartbeat: whoever looks at something regularly does so then, since each waking up of an idle
+    /// broker costs more than the look.
+    pub(crate) heartbeats: Notify,
+    /// Which brokers are silent, and which shards have no quorum.
+    pub(crate) health: Mutex<Health>,
+    /// What this broker waits for before it can take part, for people.
+    waits_for: Mutex<Option<String>>,
+    /// Everything that runs beside calls: a stopped broker must hold nothing of its directory any more.
+    tasks: Mutex<JoinSet<()>>,
+}
+
+/// What [`Node::new`] takes: everything but what is made here.
+pub(crate) struct NodeParts {
+    pub(crate) config: BrokerConfig,
+    pub(crate) environment: Environment,
+    pub(crate) store: Arc<Store>,
+    pub(crate) hook: Arc<Hook>,
+    pub(crate) clocks: Arc<Clocks>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) links: Arc<Links>,
+    pub(crate) tls: Outgoing,
+    pub(crate) gossip: Gossip,
+    pub(crate) started: Instant,
+}
+
+/// TLS of what this broker dials.
+pub(crate) struct Outgoing {
+    /// Other brokers, which are shown its certificate.
+    pub(crate) peers: ClientTls,
+    /// Their public API, for calls that are passed on.
+    pub(crate) api: ClientTls,
+}
+
+impl Node {
+    /// The time by the median of the brokers' clocks; by this one's where less than three are known.
+    pub(crate) fn wall_ms(&self) -> u64 {
+        let own_ms = self.host.wall_ms();
+        let ahead_ms = self.clocks.offset_ms(own_ms, Instant::now()).unwrap_or_default();
+        own_ms.saturating_add_signed(ahead_ms.saturating_neg())
+    }
+
+    pub(crate) fn new(parts: NodeParts) -> Arc<Self> {
+        let NodeParts { config, environment, store, hook, clocks, metrics, links, tls, gossip, started } = parts;
+        Arc::new(Self {
+            levels: Arc::new(Levels::new(environment.level)),
+            broker: config.broker,
+            config,
+            host: environment.host.clone(),
+            environment,
+            store,
+            hook,
+            clocks,
+            metrics,
+            links,
+            tls,
+            meta: Meta::default(),
+            moves: Moves::default(),
+            removing: RwLock::default(),
+            gossip,
+            receipts: Receipts::default(),
+            replicas: Replicas::default(),
+            stop: CancellationToken::new(),
+            started,
+            failed: watch::Sender::new(None),
+            watched: Watched::default(),
+            leaders: watch::Sender::new(()),
+            heartbeats: Notify::new(),
+            health: Mutex::default(),
+            waits_for: Mutex::default(),
+            tasks: Mutex::default(),
+        })
+    }
+
+    /// Runs a task that ends with this broker.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let mut tasks = self.tasks.lock();
+        while tasks.try_join_next().is_some() {}
+        if !self.stop.is_cancelled() {
+            tasks.spawn(task);
+        }
+    }
+
+    /// Ends all tasks, and what waits for other brokers. `stop` must have been cancelled.
+    pub(crate) async fn end_tasks(&self) {
+        let mut tasks = std::mem::take(&mut *self.tasks.lock());
+        tasks.shutdown().await;
+        self.links.close();
+    }
+
+    /// A broker's name; its number where nobody has told it.
+    pub(crate) fn name_of(&self, broker: BrokerId) -> String {
+        let configured = self.config.peers.iter().find(|peer| peer.broker == broker).map(|peer| peer.name.clone());
+        let known = || self.meta.view().map(|view| view.broker_name(broker));
+        configured.or_else(known).unwrap_or_else(|| format!("broker {broker}"))
+    }
+
+    /// How much of the first lease after the process's start is left.
+    pub(crate) fn first_lease_left(&self) -> Duration {
+        LEASE.saturating_sub(self.started.elapsed())
+    }
+
+    /// Whether the process started less than one lease ago.
+    pub(crate) fn within_first_lease(&self) -> bool {
+        !self.first_lease_left().is_zero()
+    }
+
+    /// Notes, and says once, what this broker waits for before it can take part.
+    pub(crate) fn waits_for(&self, what: &str) {
+        let mut noted = self.waits_for.lock();
+        if noted.as_deref() != Some(what) {
+            tracing::info!(target: NEWS, event = "waiting", "{} waits: {what}", self.config.name);
+            *noted = Some(what.to_owned());
+        }
+    }
+
+    /// The last thing that it waited for.
+    pub(crate) fn last_waited_for(&self) -> Option<String> {
+        self.waits_for.lock().clone()
+    }
+
+    /// The broker cannot go on: it says why, loudly, and stops taking part.
+    pub(crate) fn fail(&self, what: &str) {
+        self.failed.send_if_modified(|failed| {
+            let first = failed.is_none();
+            failed.get_or_insert_with(|| what.to_owned());
+            first
+        });
+        self.stop.cancel();
+        tracing::error!(event = "stopped", broker = %self.broker, what, "this broker stops");
+    }
+}

@@ -1,0 +1,137 @@
+//! Runs commands and reads on the replicas of this broker, for gateways and for the router. Commands are validated
+//! before they are proposed.
+
+use std::sync::Arc;
+
+use stentor_engine::command;
+use stentor_proto::{
+    Bytes, Message,
+    ids::{META_SHARD, ShardId, StampMs},
+    internal::{
+        Command, Heads, HeadsDone, Lookup, LookupDone, Proposed, Read, ReadDone, broker_frame::Frame as Out,
+        command::Op, gateway_frame::Frame as In, lookup_done, read_done,
+    },
+    reason::Reason,
+};
+
+use super::Node;
+use crate::{
+    query::{
+        dispatch::{self, Found},
+        reader::NotRead,
+    },
+    replica::{batcher::not_leader, replicas::Replicas, shard::HostedShard},
+};
+
+/// Why a command is not put into the batcher.
+pub(crate) enum Unfit {
+    /// The shard, or the command's slot, is elsewhere.
+    NotHere,
+    /// The cluster does not follow its rules yet, as far as this broker has heard.
+    Early,
+    /// Nobody may propose it.
+    Refused(Reason),
+}
+
+/// A command that may be put into the batcher.
+pub(crate) struct Fit {
+    pub(crate) hosted: Arc<HostedShard>,
+    /// So many it will have.
+    pub(crate) outcomes: usize,
+    /// The command, if it opens a session: that may need no entry.
+    pub(crate) open: Option<Command>,
+}
+
+/// Checks a command that came from another process, and that it belongs to this shard.
+pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fit, Unfit> {
+    let decoded = Command::decode(command.clone()).map_err(|_| Unfit::Refused(Reason::Malformed))?;
+    command::check(&decoded).map_err(Unfit::Refused)?;
+    if command::since(&decoded) > node.levels.active() {
+        return Err(Unfit::Early);
+    }
+    let hosted = node.replicas.get(shard).ok_or(Unfit::NotHere)?;
+    let fits = match command::target_shard_slot(&decoded) {
+        Some(slot) => hosted.slots.contains(&slot.0),
+        None => shard == META_SHARD,
+    };
+    if !fits {
+        return Err(Unfit::NotHere);
+    }
+    let outcomes = command::outcomes(&decoded);
+    let open = matches!(decoded.op, Some(Op::OpenSession(_))).then_some(decoded);
+    Ok(Fit { hosted, outcomes, open })
+}
+
+/// Answers a read, for a gateway's stream or for a call of this broker.
+pub(crate) async fn call(node: &Node, frame: In) -> Out {
+    match frame {
+        In::Read(read) => Out::Read(page(node, read).await),
+        In::Heads(heads) => Out::Heads(states(node, heads).await),
+        In::Lookup(lookup) => Out::Lookup(look(node, lookup).await),
+        // Frames without an answer never come here.
+        _ => Out::Proposed(Proposed::default()),
+    }
+}
+
+fn led(replicas: &Replicas, shard: u32) -> Result<Arc<HostedShard>, NotRead> {
+    replicas.get(ShardId(shard)).ok_or(NotRead::NotLeader { leader: None, retry_here: false })
+}
+
+async fn page(node: &Node, read: Read) -> ReadDone {
+    let page = match led(&node.replicas, read.shard) {
+        Ok(hosted) => dispatch::page(&hosted, &read).await,
+        Err(e) => Err(e),
+    };
+    node.metrics.pages.inc();
+    let version = node.meta.view().map_or(0, |view| view.version());
+    let result = match page {
+        Ok(page) => read_done::Result::Page(page),
+        Err(NotRead::NotLeader { leader, retry_here }) => {
+            read_done::Result::NotLeader(not_leader(leader, retry_here, version))
+        }
+        Err(NotRead::Refused(refusal)) => read_done::Result::Refusal(refusal),
+    };
+    ReadDone { id: read.id, result: Some(result) }
+}
+
+async fn states(node: &Node, heads: Heads) -> HeadsDone {
+    let states = match led(&node.replicas, heads.shard) {
+        Ok(hosted) => dispatch::heads(&hosted, &heads, node.levels.active()).await,
+        Err(e) => Err(e),
+    };
+    let version = node.meta.view().map_or(0, |view| view.version());
+    let done = HeadsDone { id: heads.id, ..Default::default() };
+    match states {
+        Ok(states) => HeadsDone { states, ..done },
+        Err(NotRead::NotLeader { leader, retry_here }) => {
+            HeadsDone { not_leader: Some(not_leader(leader, retry_here, version)), ..done }
+        }
+        Err(NotRead::Refused(refusal)) => HeadsDone { refusal: Some(refusal), ..done },
+    }
+}
+
+async fn look(node: &Node, lookup: Lookup) -> LookupDone {
+    let found = match led(&node.replicas, lookup.shard) {
+        Ok(hosted) => dispatch::lookup(&hosted, &lookup, StampMs(node.wall_ms())).await,
+        Err(e) => Err(e),
+    };
+    let version = node.meta.view().map_or(0, |view| view.version());
+    let result = match found {
+        Ok(Found::Conversations(state)) => lookup_done::Result::Conversations(state),
+        Ok(Found::Show(show)) => lookup_done::Result::Show(*show),
+        Ok(Found::Participants(page)) => lookup_done::Result::Participants(page),
+        Ok(Found::Devices(devices)) => lookup_done::Result::Devices(devices),
+        Ok(Found::Presence(last)) => lookup_done::Result::Presence(last),
+        Ok(Found::Access(told)) => lookup_done::Result::Access(told),
+        Ok(Found::Scheduled(messages)) => lookup_done::Result::Scheduled(messages),
+        Ok(Found::Receipts(counts)) => lookup_done::Result::Receipts(counts),
+        Ok(Found::Traces(traces)) => lookup_done::Result::Traces(traces),
+        Ok(Found::Profiles(profiles)) => lookup_done::Result::Profiles(profiles),
+        Ok(Found::Blocked(page)) => lookup_done::Result::Blocked(page),
+        Err(NotRead::NotLeader { leader, retry_here }) => {
+            lookup_done::Result::NotLeader(not_leader(leader, retry_here, version))
+        }
+        Err(NotRead::Refused(refusal)) => lookup_done::Result::Refusal(refusal),
+    };
+    LookupDone { id: lookup.id, result: Some(result) }
+}

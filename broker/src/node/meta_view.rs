@@ -1,0 +1,188 @@
+//! This broker's latest snapshot of the meta shard: cluster, placement, brokers and apps.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use stentor_engine::{membership::Goal, meta::numbers, placement::SlotMap};
+use stentor_proto::{
+    Bytes,
+    ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
+    internal::{AppInfo, BrokerInfo, BrokerRow, BrokerState, LeaderHint, PlacementRow, PlacementView, Revoke, Revoked},
+    reason::Reason,
+    v1::Refusal,
+};
+use stentor_transport::token::Keys;
+use tokio::sync::watch;
+
+use crate::replica::replicas::Replicas;
+
+/// What the cluster knows of a broker besides where it is.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Known {
+    /// The number of its directory; 0: it has none yet.
+    pub(crate) current: Incarnation,
+    /// The last one given.
+    given: Incarnation,
+    zone: String,
+    pub(crate) state: BrokerState,
+}
+
+/// One picture of the meta shard.
+#[derive(Default)]
+pub(crate) struct MetaView {
+    pub(crate) cluster_id: String,
+    pub(crate) placement: PlacementRow,
+    pub(crate) slots: SlotMap,
+    pub(crate) brokers: Vec<BrokerInfo>,
+    /// What the cluster knows of each broker, of removed ones too.
+    pub(crate) known: BTreeMap<BrokerId, Known>,
+    /// Brokers without a vote in the meta shard: they get a copy.
+    pub(crate) followers: Vec<ReplicaId>,
+    /// The names of brokers that were removed.
+    pub(crate) removed: BTreeSet<String>,
+    pub(crate) apps: Vec<AppInfo>,
+    pub(crate) keys: Keys,
+    /// The rules that the cluster follows.
+    pub(crate) level: ApplyLevel,
+    /// What nodes gossip is sealed with these, the newest first.
+    pub(crate) gossip_keys: Vec<Bytes>,
+    /// When the newest complete backup was begun; 0: there is none.
+    pub(crate) backup_ms: u64,
+    /// Of this shard's log, that the picture shows at least.
+    pub(crate) position: u64,
+    /// Whose tokens are refused.
+    pub(crate) revoked: Vec<Revoke>,
+    /// The age in ms at which events are removed, by app.
+    pub(crate) retentions: BTreeMap<Bytes, u64>,
+}
+
+impl MetaView {
+    /// The retention of an app; 0: it has none.
+    pub(crate) fn retention_ms(&self, app: &[u8]) -> u64 {
+        self.retentions.get(app).copied().unwrap_or_default()
+    }
+
+    /// The placement's version, that fences callers.
+    pub(crate) fn version(&self) -> u64 {
+        self.placement.version
+    }
+
+    /// A broker's name; its number where it has none.
+    pub(crate) fn broker_name(&self, broker: BrokerId) -> String {
+        let known = self.brokers.iter().find(|b| b.broker == broker.0);
+        known.map_or_else(|| format!("broker {broker}"), |b| b.name.clone())
+    }
+
+    /// The number of a broker's directory; 0 for an unknown broker.
+    pub(crate) fn incarnation(&self, broker: BrokerId) -> Incarnation {
+        self.known.get(&broker).map_or(Incarnation(0), |known| known.current)
+    }
+
+    /// The last number given to a directory of a broker; 0 for an unknown broker.
+    pub(crate) fn given(&self, broker: BrokerId) -> Incarnation {
+        self.known.get(&broker).map_or(Incarnation(0), |known| known.given)
+    }
+
+    /// In which zone a broker stands; empty: nobody has said.
+    pub(crate) fn zone(&self, broker: BrokerId) -> &str {
+        self.known.get(&broker).map_or("", |known| &known.zone)
+    }
+
+    /// Whether a broker gets replicas.
+    pub(crate) fn state(&self, broker: BrokerId) -> BrokerState {
+        self.known.get(&broker).map_or(BrokerState::Unspecified, |known| known.state)
+    }
+
+    /// The broker of a name.
+    pub(crate) fn find(&self, name: &str) -> Result<BrokerId, Refusal> {
+        let known = self.brokers.iter().find(|broker| broker.name == name).map(|broker| BrokerId(broker.broker));
+        known.ok_or_else(|| Reason::UnknownBroker.with(format!("the cluster has no broker `{name}`")))
+    }
+
+    /// Who is to have a shard.
+    pub(crate) fn goal(&self, shard: ShardId) -> Goal<'_> {
+        let followers = if shard == META_SHARD { &self.followers[..] } else { &[] };
+        Goal { placed: self.slots.replicas(shard), followers }
+    }
+
+    /// Whether a broker is to have a replica of a shard.
+    pub(crate) fn is_placed(&self, shard: ShardId, broker: BrokerId) -> bool {
+        let Goal { placed, followers } = self.goal(shard);
+        placed.iter().chain(followers).any(|replica| replica.broker == broker)
+    }
+
+    /// Whether the cluster has removed this directory's broker since.
+    pub(crate) fn is_removed(&self, replica: ReplicaId) -> bool {
+        self.state(replica.broker) == BrokerState::Removed && self.incarnation(replica.broker) == replica.incarnation
+    }
+
+    /// Whether the cluster wants another directory in this one's place. As long as a shard's members have it, it is needed
+    /// there all the same.
+    pub(crate) fn is_replaced(&self, replica: ReplicaId) -> bool {
+        self.incarnation(replica.broker) > replica.incarnation
+    }
+
+    /// As gateways get it.
+    pub(crate) fn to_proto(&self, leaders: Vec<LeaderHint>) -> PlacementView {
+        PlacementView {
+            cluster_id: self.cluster_id.clone(),
+            version: self.placement.version,
+            shards: self.placement.shards.clone(),
+            brokers: self.brokers.clone(),
+            apps: self.apps.clone(),
+            leaders,
+            level: self.level.0,
+            gossip_keys: self.gossip_keys.clone(),
+            position: self.position,
+            revoked: Some(Revoked { tokens: self.revoked.clone() }),
+        }
+    }
+}
+
+/// The latest picture; `None` until the cluster is made and this broker has heard of it.
+pub(crate) struct Meta(watch::Sender<Option<Arc<MetaView>>>);
+
+impl Default for Meta {
+    fn default() -> Self {
+        Self(watch::Sender::new(None))
+    }
+}
+
+impl Meta {
+    pub(crate) fn view(&self) -> Option<Arc<MetaView>> {
+        self.0.borrow().clone()
+    }
+
+    pub(crate) fn watch(&self) -> watch::Receiver<Option<Arc<MetaView>>> {
+        self.0.subscribe()
+    }
+
+    pub(crate) fn publish(&self, view: MetaView) {
+        self.0.send_replace(Some(Arc::new(view)));
+    }
+}
+
+impl Known {
+    pub(crate) fn of(row: &BrokerRow) -> Self {
+        let (current, given) = numbers(row);
+        let state = BrokerState::try_from(row.state).unwrap_or_default();
+        Self { current: Incarnation(current), given: Incarnation(given), zone: text(&row.zone), state }
+    }
+}
+
+pub(crate) fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+/// Who leads which shard, as far as this broker's replicas know.
+pub(crate) fn leader_hints(replicas: &Replicas) -> Vec<LeaderHint> {
+    let all = replicas.all();
+    let hints = all.iter().filter_map(|hosted| {
+        let known = hosted.leadership();
+        let broker = known.leader?.broker.0;
+        Some(LeaderHint { shard: hosted.shard.0, broker, term: known.term })
+    });
+    hints.collect()
+}

@@ -1,0 +1,10 @@
+//! The state that all parts of a broker share, and the routing of commands and reads to shard leaders.
+
+pub(crate) mod context;
+pub(crate) mod local;
+pub(crate) mod meta_view;
+pub(crate) mod move_state;
+pub(crate) mod refusals;
+pub(crate) mod router;
+
+pub(crate) use context::Node;

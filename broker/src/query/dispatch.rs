@@ -1,0 +1,220 @@
+//! Routes history reads, head reads and lookups to their queries.
+
+use stentor_engine::{access::View, conversation::receive, effect::Outcome, key::Entity, limits, rows::Row, user};
+use stentor_proto::{
+    ids::{ApplyLevel, ConversationId, DeviceId, Seq, SessionNo, StampMs, UserId},
+    internal::{AccessTold, Command, Heads, LastPresenceDone, Lookup, Read, Traces, UserState, lookup},
+    reason::Reason,
+    v1::{
+        Conversation, ConversationState, CountReceiptsResponse, GetProfilesResponse, HistoryRequest, HistoryResponse,
+        ListBlockedResponse, ListDevicesResponse, ListParticipantsResponse, ListScheduledResponse, ReceivedPosition,
+    },
+};
+
+use super::{
+    deleted, details, directory, lists, participants, permissions,
+    reader::{NotRead, Reader, bad_id, conversation_of, may_answer, participant_of},
+    receipts, related, scheduled, threads, unread, user_data,
+};
+use crate::replica::shard::HostedShard;
+
+/// Whether the reader may have this page. A stream that was begun while he was a participant still brings what he had
+/// not got yet when he was removed, that event included.
+fn may_go_on(view: &View, read: &Read) -> Result<(), Reason> {
+    let after = read.request.as_ref().and_then(|request| request.after_seq);
+    match view.may_read() {
+        Err(_) if read.upto_removal && after.is_some_and(|after| Seq(after) < view.head()) => Ok(()),
+        may => may,
+    }
+}
+
+/// One page of a conversation.
+pub(crate) async fn page(hosted: &HostedShard, read: &Read) -> Result<HistoryResponse, NotRead> {
+    let request: &HistoryRequest = read.request.as_ref().ok_or(Reason::Malformed)?;
+    ConversationId::check(request.conversation.as_bytes()).map_err(bad_id)?;
+    UserId::check(read.user.as_bytes()).map_err(bad_id)?;
+    may_answer(hosted, request.linearizable).await?;
+    let mut reader = Reader::open(hosted, &read.app, &request.conversation, &read.user, read.admin).await?;
+    if request.held && read.admin {
+        reader.held = hosted.reader.row(&reader.entity.hold()).await?.is_some();
+    }
+    may_go_on(&reader.view, read)?;
+    let limit = match request.limit as usize {
+        0 => limits::PAGE_ITEMS,
+        n => n.min(limits::PAGE_ITEMS),
+    };
+    let max_bytes = match read.max_bytes as usize {
+        0 => limits::PAGE_BYTES,
+        n => n.min(limits::PAGE_BYTES),
+    };
+    if request.thread > 0 {
+        return Box::pin(threads::page(hosted, &reader, (&read.user, request), max_bytes)).await;
+    }
+    let mut page = match (request.after_seq, request.before_seq) {
+        (Some(_), Some(_)) => return Err(Reason::Malformed.into()),
+        (Some(after), None) => reader.forward(Seq(after), limit, max_bytes).await?,
+        // Without either, the last ones (docs/internals/protocol.md, "History").
+        (None, before) => reader.backward(Seq(before.unwrap_or(u64::MAX)), limit, max_bytes).await?,
+    };
+    if reader.view.has_erased() && !request.with_deleted && !reader.held {
+        deleted::hide(&mut page)?;
+    }
+    // A stream brings the later events themselves.
+    if !read.upto_removal {
+        let of = (&reader.entity, &reader.view);
+        related::add(hosted, of, (&read.user, request), &mut page, max_bytes).await?;
+    }
+    Ok(page)
+}
+
+/// Where a session's streams begin, in a cluster of this level.
+pub(crate) async fn heads(
+    hosted: &HostedShard,
+    heads: &Heads,
+    level: ApplyLevel,
+) -> Result<Vec<ConversationState>, NotRead> {
+    if heads.conversations.len() > limits::HEADS_PER_QUERY {
+        return Err(Reason::TooManySubscriptions.into());
+    }
+    UserId::check(heads.user.as_bytes()).map_err(bad_id)?;
+    may_answer(hosted, false).await?;
+    let is_id = |conversation: &str| ConversationId::check(conversation.as_bytes()).is_ok();
+    let has_device = DeviceId::check(heads.device.as_bytes()).is_ok();
+    let known = heads.conversations.iter().filter(|conversation| is_id(conversation));
+    let keys = known.flat_map(|conversation| {
+        let entity = Entity::conversation(&heads.app, conversation);
+        let sends = has_device.then(|| entity.send_state(&heads.user, &heads.device));
+        [entity.head(), entity.participant(&heads.user)].into_iter().chain(sends)
+    });
+    let mut rows = hosted.reader.rows(keys.collect()).await?.into_iter();
+    let mut next = || rows.next().flatten();
+    let states = heads.conversations.iter().map(|conversation| match is_id(conversation) {
+        true => head_state(conversation, (next(), next()), has_device.then(&mut next).flatten()),
+        false => Ok(refused_state(conversation, Reason::BadId)),
+    });
+    let mut states: Vec<_> = states.collect::<Result<_, _>>()?;
+    if level < receive::SINCE {
+        states.iter_mut().for_each(|state| state.told = None);
+    }
+    Ok(states)
+}
+
+fn refused_state(conversation: &str, reason: Reason) -> ConversationState {
+    let conversation = conversation.to_owned();
+    ConversationState { conversation, refusal: Some(reason.refusal()), ..Default::default() }
+}
+
+/// From the rows of the conversation and the participant, and the device's send state.
+fn head_state(
+    conversation: &str,
+    (row, participant): (Option<Row>, Option<Row>),
+    sends: Option<Row>,
+) -> Result<ConversationState, NotRead> {
+    let Some(row) = conversation_of(row)? else {
+        return Ok(refused_state(conversation, Reason::UnknownConversation));
+    };
+    let participant = participant_of(participant)?;
+    let told = participant.as_ref().map(receive::position);
+    let told = told.map(|(delivered, read)| ReceivedPosition { user: String::new(), delivered, read });
+    let view = View::new(row, participant);
+    let mut state =
+        ConversationState { conversation: conversation.to_owned(), head: view.head().0, told, ..Default::default() };
+    if let Err(reason) = view.may_read() {
+        state.refusal = Some(reason.refusal());
+    }
+    if let Some(Row::SendState(sends)) = sends {
+        (state.last_send_no, state.done_no) = (sends.last, sends.done_no);
+    }
+    Ok(state)
+}
+
+/// The answer to a lookup.
+pub(crate) enum Found {
+    /// One page of a user's list, or of the shard's.
+    Conversations(UserState),
+    /// One conversation.
+    Show(Box<Conversation>),
+    /// Who is in it.
+    Participants(ListParticipantsResponse),
+    /// What waits to be sent.
+    Scheduled(ListScheduledResponse),
+    /// A user's.
+    Devices(ListDevicesResponse),
+    /// When he was here last.
+    Presence(LastPresenceDone),
+    /// What users tell of themselves.
+    Profiles(GetProfilesResponse),
+    /// Whom one blocks.
+    Blocked(ListBlockedResponse),
+    /// Who may do what in a conversation.
+    Access(AccessTold),
+    /// How many have received and read events.
+    Receipts(CountReceiptsResponse),
+    /// What is left of a user who is being erased.
+    Traces(Box<Traces>),
+}
+
+/// Reads of a user's shard, or one conversation's description, at this time by the wall clock.
+pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, now: StampMs) -> Result<Found, NotRead> {
+    UserId::check(lookup.user.as_bytes()).map_err(bad_id)?;
+    match lookup.what.as_ref().ok_or(Reason::Malformed)? {
+        lookup::What::Show(show) => {
+            ConversationId::check(show.conversation.as_bytes()).map_err(bad_id)?;
+            may_answer(hosted, show.linearizable).await?;
+            let reader = Reader::open(hosted, &lookup.app, &show.conversation, &lookup.user, lookup.admin).await?;
+            // Who may do what else the gateway tells by the description.
+            if lookup.writes && !lookup.admin && reader.view.is_blocked() {
+                return Err(Reason::PermissionDenied.into());
+            }
+            let mut shown = reader.view.show(&show.conversation)?;
+            details::add(hosted, (&reader.entity, &reader.view), lookup.read.is_some(), &mut shown).await?;
+            match lookup.read {
+                Some(read) => {
+                    unread::add(hosted, (&reader.entity, &reader.view), (&lookup.user, Seq(read)), &mut shown).await?;
+                }
+                None => permissions::add(hosted, (&reader.entity, &reader.view), now, &mut shown).await?,
+            }
+            Ok(Found::Show(shown.into()))
+        }
+        lookup::What::Conversations(list) => {
+            lists::conversations(hosted, lookup, list, now.0).await.map(Found::Conversations)
+        }
+        lookup::What::Participants(request) => {
+            participants::participants(hosted, lookup, request, now).await.map(Found::Participants)
+        }
+        lookup::What::Scheduled(request) => {
+            ConversationId::check(request.conversation.as_bytes()).map_err(bad_id)?;
+            scheduled::messages(hosted, lookup, request).await.map(Found::Scheduled)
+        }
+        lookup::What::Receipts(request) => receipts::count(hosted, lookup, request).await.map(Found::Receipts),
+        lookup::What::Traces(place) => {
+            Box::pin(user_data::find(hosted, lookup, place)).await.map(|it| Found::Traces(it.into()))
+        }
+        lookup::What::Directory(asked) => directory::find(hosted, lookup, asked).await.map(Found::Conversations),
+        lookup::What::Devices(_) => participants::devices(hosted, lookup).await.map(Found::Devices),
+        lookup::What::Presence(_) => participants::last_presence(hosted, lookup).await.map(Found::Presence),
+        lookup::What::Profiles(request) => lists::profiles(hosted, lookup, request).await.map(Found::Profiles),
+        lookup::What::Blocked(list) => lists::blocked(hosted, lookup, list).await.map(Found::Blocked),
+        lookup::What::Access(asked) => {
+            may_answer(hosted, false).await?;
+            permissions::tell(hosted, lookup, asked, now).await.map(Found::Access)
+        }
+    }
+}
+
+/// The session that a command would open, if that goes on: its device has connected again, and nothing is to be written.
+/// `None` if it is new, or if this replica cannot say.
+pub(crate) async fn running_session(hosted: &HostedShard, command: &Command) -> Option<Outcome> {
+    let (user, device, nonce) = user::opened(command)?;
+    let running = async || match &hosted.reader.rows(vec![user.clone(), device.clone()]).await.ok()?[..] {
+        [user, Some(Row::Device(row))] if row.nonce == nonce => {
+            let status = if let Some(Row::User(user)) = user { user.status.clone() } else { None };
+            Some(Outcome::SessionOpened { session_no: SessionNo(row.session_no), status })
+        }
+        _ => None,
+    };
+    // New ones should not cost a question for the lease.
+    running().await?;
+    may_answer(hosted, false).await.ok()?;
+    running().await
+}

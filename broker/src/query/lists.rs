@@ -1,0 +1,167 @@
+//! A user's own lists: his conversations with how he keeps them, whom he blocks, and what users tell of themselves. Must never
+//! tell of a change before its seq, since whoever reads a list goes on from its head.
+
+use std::collections::VecDeque;
+
+use stentor_engine::{
+    key::{Entity, Kind},
+    limits,
+    rows::Row,
+    user::{self, set_view},
+};
+use stentor_proto::{
+    Message,
+    ids::{ConversationId, DeviceId, UserId},
+    internal::{CursorRow, Lookup, UserConversationRow, UserConversationState, UserState, ViewRow},
+    reason::Reason,
+    v1::{GetProfilesRequest, GetProfilesResponse, ListBlockedRequest, ListBlockedResponse, ListRequest, UserProfile},
+};
+
+use super::{
+    paging::{self, limit, sub},
+    reader::{NotRead, bad_id, may_answer, user_head},
+};
+use crate::replica::shard::HostedShard;
+
+/// Scans of one page: there may be few that are asked for among many.
+const SCANS: usize = 32;
+/// Users of one question for profiles: those of one call.
+const PROFILES: usize = 100;
+
+/// One page of a user's list, at this time by the wall clock.
+pub(crate) async fn conversations(
+    hosted: &HostedShard,
+    lookup: &Lookup,
+    list: &ListRequest,
+    now_ms: u64,
+) -> Result<UserState, NotRead> {
+    may_answer(hosted, false).await?;
+    let user = Entity::user(&lookup.app, &lookup.user);
+    // Before the list: whatever changes while that is read has a higher seq.
+    let head = user_head(hosted, &user).await?.0;
+    let (listed, next) = page(hosted, &user, lookup, list).await?;
+    let device = DeviceId::check(lookup.device.as_bytes()).ok();
+    let mut keys: Vec<_> = device.map(|device| user::device_key(&user, device)).into_iter().collect();
+    for (conversation, row) in &listed {
+        keys.push(user::read_key(&user, conversation));
+        keys.extend(device.map(|device| user.delivered(device, conversation)));
+        keys.extend(row.view.as_ref().filter(|view| view.draft).map(|_| user::draft_key(&user, conversation)));
+    }
+    let mut rows: VecDeque<Option<Row>> = hosted.reader.rows(keys).await?.into();
+    let mut next_row = || rows.pop_front().flatten();
+    let session_no = device.map(|_| match next_row() {
+        Some(Row::Device(row)) => row.session_no,
+        _ => 0,
+    });
+    let state = |(conversation, row): (String, UserConversationRow)| UserConversationState {
+        conversation,
+        read: cursor(next_row()),
+        delivered: device.map_or(0, |_| cursor(next_row())),
+        removed: row.removed,
+        seq: row.seq,
+        view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), now_ms)),
+    };
+    Ok(UserState { conversations: listed.into_iter().map(state).collect(), next, head, session_no })
+}
+
+fn cursor(row: Option<Row>) -> u64 {
+    match row {
+        Some(Row::Cursor(CursorRow { seq })) => seq,
+        _ => 0,
+    }
+}
+
+fn draft(view: &ViewRow, next_row: &mut impl FnMut() -> Option<Row>) -> String {
+    match view.draft.then(next_row).flatten() {
+        Some(Row::Draft(draft)) => draft.text,
+        _ => String::new(),
+    }
+}
+
+/// Those that are asked for, and where the next page begins.
+async fn page(
+    hosted: &HostedShard,
+    user: &Entity,
+    lookup: &Lookup,
+    list: &ListRequest,
+) -> Result<(Vec<(String, UserConversationRow)>, String), NotRead> {
+    if !lookup.only.is_empty() {
+        ConversationId::check(lookup.only.as_bytes()).map_err(bad_id)?;
+        let row = hosted.reader.row(&user::conversation_key(user, &lookup.only)).await?;
+        let found = if let Some(Row::UserConversation(row)) = row { Some((lookup.only.clone(), row)) } else { None };
+        return Ok((found.into_iter().collect(), String::new()));
+    }
+    let limit = limit(list.limit);
+    let of = user.key(Kind::UserConversation, &[]);
+    let mut after = (!list.after.is_empty()).then(|| user::conversation_key(user, &list.after));
+    let mut found = Vec::new();
+    for _ in 0..SCANS {
+        let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), limit).await?;
+        let is_last = rows.len() < limit;
+        for (key, row) in rows {
+            let Row::UserConversation(row) = row else { return Err(Reason::Internal.into()) };
+            let is_news = lookup.changed_after == 0 || row.user_seq > lookup.changed_after;
+            let is_archived = row.view.as_ref().is_some_and(|view| view.archived);
+            if is_news && list.archived.is_none_or(|wanted| wanted == is_archived) {
+                found.push((sub(&key)?, row));
+            }
+            if found.len() == limit {
+                let next = sub(&key)?;
+                return Ok((found, next));
+            }
+            after = Some(key);
+        }
+        if is_last {
+            return Ok((found, String::new()));
+        }
+    }
+    let next = after.as_ref().map(sub).transpose()?.unwrap_or_default();
+    Ok((found, next))
+}
+
+/// Whom a user blocks, a page at a time.
+pub(crate) async fn blocked(
+    hosted: &HostedShard,
+    lookup: &Lookup,
+    list: &ListBlockedRequest,
+) -> Result<ListBlockedResponse, NotRead> {
+    may_answer(hosted, false).await?;
+    let user = Entity::user(&lookup.app, &lookup.user);
+    let is_blocked = |row: &Row| matches!(row, Row::Blocked(row) if !row.lifted);
+    if !lookup.only.is_empty() {
+        UserId::check(lookup.only.as_bytes()).map_err(bad_id)?;
+        let row = hosted.reader.row(&user::blocked_key(&user, &lookup.only)).await?;
+        let users = row.filter(is_blocked).map(|_| lookup.only.clone()).into_iter().collect();
+        return Ok(ListBlockedResponse { users, next: String::new() });
+    }
+    let (rows, next) = paging::page(hosted, (&user, Kind::Blocked), &list.after, list.limit).await?;
+    let users = rows.into_iter().filter(|(_, row)| is_blocked(row)).map(|(user, _)| user);
+    Ok(ListBlockedResponse { users: users.collect(), next })
+}
+
+/// What users tell of themselves, as far as a page has room for it.
+pub(crate) async fn profiles(
+    hosted: &HostedShard,
+    lookup: &Lookup,
+    request: &GetProfilesRequest,
+) -> Result<GetProfilesResponse, NotRead> {
+    if request.users.len() > PROFILES {
+        return Err(Reason::TooManyParticipants.into());
+    }
+    request.users.iter().try_for_each(|user| UserId::check(user.as_bytes()).map(drop)).map_err(bad_id)?;
+    may_answer(hosted, false).await?;
+    let key = |user: &String| user::profile_key(&Entity::user(&lookup.app, user));
+    let rows = hosted.reader.rows(request.users.iter().map(key).collect()).await?;
+    let (mut told, mut bytes) = (GetProfilesResponse::default(), 0);
+    for (user, row) in request.users.iter().cloned().zip(rows) {
+        let profile = if let Some(Row::Profile(row)) = row { row.profile } else { None };
+        let profile = UserProfile { user, profile };
+        bytes += profile.encoded_len();
+        if bytes > limits::PAGE_BYTES && !told.profiles.is_empty() {
+            told.left.push(profile.user);
+        } else {
+            told.profiles.push(profile);
+        }
+    }
+    Ok(told)
+}

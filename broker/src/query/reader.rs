@@ -1,0 +1,264 @@
+//! What a user may read of a shard: pages, heads, lists, each checked against the rows of the same moment. Must never
+//! answer before the leader's lease (or a quorum) vouches for it, nor tell a seq beyond the reader's own head.
+
+use std::{collections::VecDeque, time::Duration};
+
+use openraft::{
+    ReadPolicy,
+    errors::{LinearizableReadError, RaftError},
+    raft::linearizable_read::LinearizerOption,
+};
+use stentor_engine::{
+    access::{self, Segment, View},
+    key::Entity,
+    rows::Row,
+    user,
+};
+use stentor_proto::{
+    Bytes,
+    ids::{BrokerId, Seq},
+    internal::{ConversationRow, ParticipantRow},
+    reason::Reason,
+    v1::{HistoryResponse, Item, Refusal, item},
+};
+use stentor_raft_store::ReadError;
+
+use crate::{
+    base::raft::READ_LEASE,
+    replica::{
+        batcher::{NotProposed, forwarded},
+        shard::HostedShard,
+    },
+};
+
+/// Why a read has no answer.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum NotRead {
+    /// This replica may not answer now.
+    NotLeader {
+        /// Who may, if known.
+        leader: Option<BrokerId>,
+        /// The same broker may again shortly.
+        retry_here: bool,
+    },
+    /// It may, and refuses.
+    Refused(Refusal),
+}
+
+impl From<Reason> for NotRead {
+    fn from(reason: Reason) -> Self {
+        Self::Refused(reason.refusal())
+    }
+}
+
+impl From<ReadError> for NotRead {
+    fn from(error: ReadError) -> Self {
+        tracing::error!(event = "read_failed", %error, "a read failed");
+        match error {
+            // This broker stops; whoever leads then has the bytes.
+            ReadError::Damaged(_) => Self::NotLeader { leader: None, retry_here: false },
+            ReadError::Contradiction(_) => Reason::Damaged.into(),
+            ReadError::Io(_) | ReadError::Stopped => Reason::Unavailable.into(),
+        }
+    }
+}
+
+/// Returns once this replica may answer: by its lease, or by asking a quorum.
+pub(crate) async fn may_answer(hosted: &HostedShard, linearizable: bool) -> Result<(), NotRead> {
+    let leadership = hosted.leadership();
+    if !leadership.ready {
+        let leader = leadership.elsewhere();
+        return Err(NotRead::NotLeader { leader, retry_here: leadership.leads });
+    }
+    #[cfg(feature = "planted")]
+    if linearizable && stentor_engine::planted::is_planted(stentor_engine::planted::Bug::StaleRead) {
+        return Ok(());
+    }
+    hosted.idle.in_use().await;
+    let quorum = match linearizable {
+        true => ReadPolicy::ReadIndex.into(),
+        false => LinearizerOption::new(Some(READ_LEASE), false).with_wait_timeout(Duration::ZERO),
+    };
+    let linearizer = match hosted.raft.get_read_linearizer(quorum).await {
+        Ok(linearizer) => linearizer,
+        Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => {
+            let NotProposed::NotLeader { leader, retry_here } = forwarded(&forward) else {
+                return Err(Reason::Unavailable.into());
+            };
+            // A lease that ran out comes back with the next heartbeat's answer, or another leader does.
+            let retry_here = retry_here || leader.is_none() && leadership.leads;
+            return Err(NotRead::NotLeader { leader, retry_here });
+        }
+        Err(_) => return Err(Reason::Unavailable.into()),
+    };
+    match linearizer.await_ready(&hosted.raft).await {
+        Ok(_) => Ok(()),
+        Err(_) => Err(Reason::Unavailable.into()),
+    }
+}
+
+/// One reader of one conversation.
+pub(crate) struct Reader<'a> {
+    hosted: &'a HostedShard,
+    pub(crate) entity: Entity,
+    pub(crate) view: View,
+    /// He gets deleted messages as they were, where a legal hold keeps them.
+    pub(crate) held: bool,
+}
+
+impl<'a> Reader<'a> {
+    /// The view of one user (or an admin) on one conversation; the ids have been checked.
+    pub(crate) async fn open(
+        hosted: &'a HostedShard,
+        app: &str,
+        conversation: &str,
+        user: &str,
+        admin: bool,
+    ) -> Result<Reader<'a>, NotRead> {
+        let entity = Entity::conversation(app, conversation);
+        let row = conversation_of(hosted.reader.row(&entity.head()).await?)?.ok_or(Reason::UnknownConversation)?;
+        let gaps = match access::may_have_gaps(&row) {
+            true => hosted.reader.row(&entity.gaps()).await?,
+            false => None,
+        };
+        let view = match admin {
+            true => View::admin(row),
+            false => View::new(row, participant_of(hosted.reader.row(&entity.participant(user)).await?)?),
+        };
+        let view = view.with_gaps(if let Some(Row::Gaps(gaps)) = gaps { Some(gaps) } else { None });
+        Ok(Reader { hosted, entity, view, held: false })
+    }
+
+    /// Whether he may read it now.
+    pub(crate) fn may_read(&self) -> Result<(), Reason> {
+        self.view.may_read()
+    }
+
+    /// See [`stentor_raft_store::ShardReader::events`].
+    async fn events(&self, from: Seq, to: Seq, max_bytes: usize) -> Result<Vec<Bytes>, ReadError> {
+        let reader = &self.hosted.reader;
+        match self.held {
+            true => reader.stored_events(&self.entity, from, to, max_bytes).await,
+            false => reader.events(&self.entity, from, to, max_bytes).await,
+        }
+    }
+
+    /// See [`stentor_raft_store::ShardReader::events_before`].
+    async fn events_before(&self, before: Seq, limit: usize, max_bytes: usize) -> Result<Vec<Bytes>, ReadError> {
+        let reader = &self.hosted.reader;
+        match self.held {
+            true => reader.stored_events_before(&self.entity, before, limit, max_bytes).await,
+            false => reader.events_before(&self.entity, before, limit, max_bytes).await,
+        }
+    }
+
+    pub(crate) async fn forward(&self, after: Seq, limit: usize, max_bytes: usize) -> Result<HistoryResponse, NotRead> {
+        let head = self.view.head();
+        let (mut items, mut bytes, mut covered) = (Vec::new(), 0, after);
+        'page: for segment in self.view.segments(after, head) {
+            if items.len() >= limit {
+                break;
+            }
+            if let Some(hidden) = segment.hidden() {
+                covered = Seq(hidden.to);
+                items.push(Item { item: Some(item::Item::Hidden(hidden)) });
+                continue;
+            }
+            let Segment::Visible { from, to } = segment else { continue };
+            let to = to.min(Seq(from.0.saturating_add((limit - items.len()) as u64 - 1)));
+            let left = max_bytes.saturating_sub(bytes);
+            if left == 0 {
+                break 'page;
+            }
+            let records = self.events(from, to, left).await?;
+            if records.is_empty() {
+                return Err(Reason::Internal.into());
+            }
+            // One always comes, however long it is: only the page's first may be longer than the page.
+            let more_bytes = records.iter().map(|r| r.len()).sum::<usize>();
+            if bytes > 0 && more_bytes > left {
+                break 'page;
+            }
+            covered = Seq(from.0 + records.len() as u64 - 1);
+            bytes += more_bytes;
+            items.extend(records.into_iter().map(|record| Item { item: Some(item::Item::Record(record)) }));
+            if covered < to {
+                break 'page;
+            }
+        }
+        Ok(HistoryResponse { items, head: head.0, more: covered < head, ..Default::default() })
+    }
+
+    pub(crate) async fn backward(
+        &self,
+        before: Seq,
+        limit: usize,
+        max_bytes: usize,
+    ) -> Result<HistoryResponse, NotRead> {
+        let head = self.view.head();
+        let upto = head.min(Seq(before.0.saturating_sub(1)));
+        let (mut items, mut bytes, mut lowest) = (VecDeque::new(), 0, upto.next());
+        for segment in self.view.segments(Seq(0), upto).into_iter().rev() {
+            let room = limit - items.len();
+            let left = max_bytes.saturating_sub(bytes);
+            if room == 0 || left == 0 {
+                break;
+            }
+            if let Some(hidden) = segment.hidden() {
+                lowest = Seq(hidden.from);
+                items.push_front(Item { item: Some(item::Item::Hidden(hidden)) });
+                continue;
+            }
+            let Segment::Visible { from, to } = segment else { continue };
+            let wanted = room.min((to.0 - from.0 + 1) as usize);
+            let records = self.events_before(to.next(), wanted, left).await?;
+            if records.is_empty() {
+                return Err(Reason::Internal.into());
+            }
+            let more_bytes = records.iter().map(|r| r.len()).sum::<usize>();
+            if bytes > 0 && more_bytes > left {
+                break;
+            }
+            let got = records.len();
+            lowest = Seq(to.0 + 1 - got as u64);
+            bytes += more_bytes;
+            for record in records.into_iter().rev() {
+                items.push_front(Item { item: Some(item::Item::Record(record)) });
+            }
+            if got < wanted {
+                break;
+            }
+        }
+        Ok(HistoryResponse { items: items.into(), head: head.0, more: lowest > Seq(1), ..Default::default() })
+    }
+}
+
+pub(crate) fn conversation_of(row: Option<Row>) -> Result<Option<ConversationRow>, NotRead> {
+    match row {
+        None => Ok(None),
+        // One that is just being restored has no kind yet.
+        Some(Row::Conversation(row)) => Ok(Some(row).filter(|row| row.kind != 0)),
+        Some(_) => Err(Reason::Internal.into()),
+    }
+}
+
+pub(crate) fn participant_of(row: Option<Row>) -> Result<Option<ParticipantRow>, NotRead> {
+    match row {
+        None => Ok(None),
+        Some(Row::Participant(row)) => Ok(Some(row)),
+        Some(_) => Err(Reason::Internal.into()),
+    }
+}
+
+pub(crate) fn bad_id(_: stentor_proto::ids::BadId) -> NotRead {
+    Reason::BadId.into()
+}
+
+/// The head of a user's own stream.
+pub(crate) async fn user_head(hosted: &HostedShard, user: &Entity) -> Result<Seq, NotRead> {
+    match hosted.reader.row(&user::user_key(user)).await? {
+        None => Ok(Seq(0)),
+        Some(Row::User(row)) => Ok(user::head(&row)),
+        Some(_) => Err(Reason::Internal.into()),
+    }
+}

@@ -1,0 +1,179 @@
+//! What a list tells of a conversation besides its description: when something last happened, and how much of it its reader
+//! has not read. Must never read more than a page and the newest mentions for somebody who was away for long.
+
+use std::collections::BTreeSet;
+
+use stentor_engine::{
+    access::{Segment, View, is_unread},
+    delivery::header,
+    key::Entity,
+    limits,
+    rows::Row,
+};
+use stentor_proto::{
+    Bytes,
+    ids::Seq,
+    reason::Reason,
+    v1::{Conversation, EventHeader, EventKind},
+};
+
+use super::reader::NotRead;
+use crate::replica::shard::HostedShard;
+
+/// So many events before the unread ones are looked through for a message, where the page has none.
+const LOOKED_BACK: u64 = 32;
+/// Unread mentions that are told.
+const MENTIONS: usize = 100;
+
+/// Adds it to what `show` tells a user who has read up to `read`.
+pub(crate) async fn add(
+    hosted: &HostedShard,
+    (entity, view): (&Entity, &View),
+    (user, read): (&str, Seq),
+    shown: &mut Conversation,
+) -> Result<(), NotRead> {
+    // All of its events may have expired.
+    shown.newest_ms = view.created_ms();
+    if let Some((_, last)) = view.visible(Seq(0)).next_back() {
+        let newest = hosted.reader.events_before(entity, last.next(), 1, 1).await?;
+        shown.newest_ms = newest.last().map_or(Ok(0), |record| decoded(record).map(|header| header.shown_ms()))?;
+    }
+    let after = read.max(Seq(shown.since_seq.saturating_sub(1)));
+    let (mut unread, mut left) = (Unread::default(), limits::PAGE_BYTES);
+    for (from, to) in view.visible(after) {
+        let records = match left {
+            0 => Vec::new(),
+            _ => hosted.reader.events(entity, from, to, left).await?,
+        };
+        for record in &records {
+            left = left.saturating_sub(record.len());
+            unread.count(&decoded(record)?, user);
+        }
+        let rest = (to.0 - from.0 + 1).saturating_sub(records.len() as u64);
+        unread.beyond += rest;
+        // The page ends with the first event that is left out.
+        left = if rest > 0 { 0 } else { left };
+    }
+    if unread.beyond > 0 && unread.last_no.is_none() {
+        unread.last_no = number_before(hosted, (entity, view), after).await?;
+    }
+    shown.unread = unread.total(view.messages());
+    if shown.unread > 0 && view.has_mentions() {
+        shown.mentions = mentions(hosted, (entity, view), (user, after)).await?;
+    }
+    Ok(())
+}
+
+/// The newest messages of others behind `after` that mention a user and are not deleted.
+async fn mentions(
+    hosted: &HostedShard,
+    (entity, view): (&Entity, &View),
+    (user, after): (&str, Seq),
+) -> Result<Vec<u64>, NotRead> {
+    let rows = hosted.reader.rows(vec![entity.mentions(user), entity.mentions("")]).await?;
+    let seqs = rows.into_iter().flat_map(|row| if let Some(Row::Mentions(row)) = row { row.seqs } else { Vec::new() });
+    let seqs: BTreeSet<Seq> = seqs.map(Seq).filter(|&seq| seq > after && view.sees(seq)).collect();
+    let mut unread = Vec::new();
+    for &seq in seqs.iter().skip(seqs.len().saturating_sub(MENTIONS)) {
+        for record in hosted.reader.events(entity, seq, seq, 1).await? {
+            unread.extend(is_unread(&decoded(&record)?, user).then_some(seq.0));
+        }
+    }
+    Ok(unread)
+}
+
+/// What is known of the events that a user has not read.
+#[derive(Debug, Default)]
+struct Unread {
+    /// Messages of others in the page.
+    others: u64,
+    /// The number of the last message up to the end of the page; 0: it was not counted.
+    last_no: Option<u64>,
+    /// Events beyond the page.
+    beyond: u64,
+}
+
+impl Unread {
+    fn count(&mut self, event: &EventHeader, user: &str) {
+        self.others += u64::from(is_unread(event, user));
+        self.last_no = number(event).or(self.last_no);
+    }
+
+    /// Beyond the page the numbers of messages say how many there are, up to the last one. Where they do not, every event
+    /// counts.
+    fn total(&self, messages: u64) -> u64 {
+        let beyond = match self.last_no {
+            None | Some(0) => self.beyond,
+            Some(last_no) => messages.saturating_sub(last_no).min(self.beyond),
+        };
+        self.others + beyond
+    }
+}
+
+/// The number of a message; `None` for any other event.
+fn number(event: &EventHeader) -> Option<u64> {
+    matches!(event.kind(), EventKind::Message | EventKind::Action).then_some(event.message_no)
+}
+
+/// The number of the last message up to here, if there is one close by: who reads has mostly read a message last.
+async fn number_before(
+    hosted: &HostedShard,
+    (entity, view): (&Entity, &View),
+    upto: Seq,
+) -> Result<Option<u64>, NotRead> {
+    let Some((from, to)) = view.segments(Seq(0), upto).into_iter().filter_map(ends).next_back() else {
+        return Ok(None);
+    };
+    let limit = LOOKED_BACK.min(to.0 - from.0 + 1) as usize;
+    for record in hosted.reader.events_before(entity, to.next(), limit, limits::PAGE_BYTES).await?.iter().rev() {
+        if let Some(number) = number(&decoded(record)?) {
+            return Ok(Some(number));
+        }
+    }
+    Ok(None)
+}
+
+fn ends(segment: Segment) -> Option<(Seq, Seq)> {
+    match segment {
+        Segment::Visible { from, to } => Some((from, to)),
+        Segment::Hidden { .. } => None,
+    }
+}
+
+fn decoded(record: &Bytes) -> Result<EventHeader, NotRead> {
+    header(record).map_err(|_| Reason::Damaged.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn event(kind: EventKind, sender: &'static str, message_no: u64) -> EventHeader {
+        EventHeader { kind: kind.into(), sender: sender.into(), message_no, ..EventHeader::default() }
+    }
+
+    fn unread(page: &[EventHeader], beyond: u64, messages: u64) -> u64 {
+        let mut unread = Unread { beyond, ..Unread::default() };
+        page.iter().for_each(|event| unread.count(event, "ann"));
+        unread.total(messages)
+    }
+
+    #[test]
+    fn beyond_the_page_only_messages_count() {
+        let page = [
+            event(EventKind::Message, "bob", 7),
+            event(EventKind::Message, "ann", 8),
+            event(EventKind::Action, "bob", 9),
+            event(EventKind::ParticipantAdded, "bob", 0),
+        ];
+        assert_eq!(unread(&page, 0, 9), 2);
+        assert_eq!(unread(&page, 1_000, 12), 2 + 3, "and 997 other events");
+        assert_eq!(unread(&page, 2, 20), 2 + 2, "some came since the head was read");
+    }
+
+    #[test]
+    fn where_messages_have_no_numbers_all_events_count() {
+        assert_eq!(unread(&[event(EventKind::Message, "bob", 0)], 10, 4), 1 + 10, "of an earlier release");
+        assert_eq!(unread(&[event(EventKind::ParticipantAdded, "bob", 0)], 10, 4), 10);
+    }
+}

@@ -1,0 +1,179 @@
+//! Finds what a shard has of a user who is being erased, a bounded piece at a time, and makes the command that removes it. Must
+//! never rely on the user's own list: it lacks conversations that he left long ago.
+
+use std::cmp::Reverse;
+
+use stentor_engine::{
+    access, command,
+    conversation::forget::{self, AT_ONCE, KINDS},
+    key::{Entity, Kind, Parts, RowKey},
+    limits,
+    rows::Row,
+};
+use stentor_proto::{
+    Bytes,
+    ids::{AppId, ConversationId, Seq, UserId, key_crc},
+    internal::{
+        ErasurePlace, ForgetEvents, ForgetParticipant, ForgetRows, Lookup, Traces, erasure_place::Stage, forget::Step,
+    },
+    reason::Reason,
+    record,
+    v1::{EraseUserResponse, EventKind},
+};
+
+use super::reader::{NotRead, Reader, bad_id, may_answer};
+use crate::replica::shard::HostedShard;
+
+/// Conversations that one search looks into.
+const SEARCHED: usize = 512;
+/// Rows that one step reads: some have thousands of names.
+const ROWS: usize = 128;
+/// A conversation that knows a user has one of these rows under his name, or a send state.
+const MARKS: [Kind; 4] = [Kind::Participant, Kind::ClientScope, Kind::Ban, Kind::Applicant];
+
+struct Search<'a> {
+    hosted: &'a HostedShard,
+    app: AppId,
+    user: UserId,
+}
+
+/// What there is of the lookup's user at this place.
+pub(crate) async fn find(hosted: &HostedShard, lookup: &Lookup, place: &ErasurePlace) -> Result<Traces, NotRead> {
+    let (app, user) = (AppId::new(&lookup.app).map_err(bad_id)?, UserId::new(&lookup.user).map_err(bad_id)?);
+    let (search, id) = (Search { hosted, app, user }, ConversationId::new(&place.conversation).map_err(bad_id));
+    may_answer(hosted, false).await?;
+    match place.stage() {
+        Stage::Search => search.conversation(id.ok()).await,
+        Stage::Events => search.events(&id?, Seq(place.seq)).await,
+        Stage::Rows => search.rows(&id?, place).await,
+        Stage::User => search.own_rows(place).await,
+    }
+}
+
+fn id_of(key: &RowKey) -> Result<ConversationId, NotRead> {
+    ConversationId::new(Parts::of(key.as_bytes()).ok_or(Reason::Internal)?.id).map_err(bad_id)
+}
+
+impl Search<'_> {
+    fn entity(&self, id: &ConversationId) -> Entity {
+        Entity::conversation(self.app.as_str(), id.as_str())
+    }
+
+    fn place(&self, stage: Stage, id: &ConversationId) -> ErasurePlace {
+        ErasurePlace {
+            shard: self.hosted.shard.0,
+            stage: stage.into(),
+            conversation: id.to_string(),
+            seq: 0,
+            row: None,
+        }
+    }
+
+    fn traces(&self, id: &ConversationId, step: Option<Step>, found: EraseUserResponse, next: ErasurePlace) -> Traces {
+        let command = step.map(|step| command::encode(&command::forget(&self.app, id, &self.user, step)));
+        Traces { command: command.unwrap_or_default(), found: Some(found), next: Some(next) }
+    }
+
+    /// The next conversation that knows him, which he leaves.
+    async fn conversation(&self, after: Option<ConversationId>) -> Result<Traces, NotRead> {
+        let (reader, user) = (&self.hosted.reader, self.user.as_str());
+        let after = after.map(|id| self.entity(&id).head());
+        let heads = reader.heads(after.as_ref(), SEARCHED, |parts, _| parts.app == self.app.as_str().as_bytes());
+        let ids = heads.iter().map(|(key, _)| id_of(key)).collect::<Result<Vec<_>, _>>()?;
+        let Some(last) = ids.last() else { return Ok(Traces::default()) };
+        let entities: Vec<_> = ids.iter().map(|id| self.entity(id)).collect();
+        let marks: Vec<_> = entities.iter().flat_map(|of| MARKS.map(|kind| of.key(kind, &[user.as_bytes()]))).collect();
+        let marked = reader.rows(marks.clone()).await?.into_iter().zip(marks).find_map(|(row, key)| row.map(|_| key));
+        let sends = entities.iter().map(|of| forget::prefix(of, Kind::SendState, user)).collect();
+        let Some(first) = reader.send_states(sends, 1).await?.into_iter().chain(marked).min() else {
+            return Ok(Traces { next: Some(self.place(Stage::Search, last)), ..Traces::default() });
+        };
+        let id = id_of(&first)?;
+        let direct = id.direct_users().filter(|(a, b)| [*a, *b].contains(&user)).map(|_| id.to_string());
+        let found = EraseUserResponse { conversations: 1, direct: direct.into_iter().collect(), ..Default::default() };
+        let leave = Step::Leave(ForgetParticipant { heir: self.heir(&id).await? });
+        Ok(self.traces(&id, Some(leave), found, self.place(Stage::Events, &id)))
+    }
+
+    /// Of the first other participants the one with the highest role, who has been there for longest.
+    async fn heir(&self, id: &ConversationId) -> Result<Bytes, NotRead> {
+        let (of, mut after) = (self.entity(id).key(Kind::Participant, &[]), None);
+        loop {
+            let mut rows = self.hosted.reader.scan(of.as_bytes(), after.as_ref(), AT_ONCE).await?;
+            let others = rows.iter().filter_map(|(key, row)| {
+                let (Row::Participant(row), name) = (row, key.name().sub) else { return None };
+                (name != self.user.as_str()).then_some((Reverse(access::role(row)?), row.stays.last()?.from, name))
+            });
+            match others.min() {
+                None if rows.len() == AT_ONCE => after = rows.pop().map(|(key, _)| key),
+                best => return Ok(best.map(|(.., name)| name).unwrap_or_default()),
+            }
+        }
+    }
+
+    async fn events(&self, id: &ConversationId, after: Seq) -> Result<Traces, NotRead> {
+        let (app, user) = (self.app.as_str(), self.user.as_str());
+        let Reader { entity, view, .. } = Reader::open(self.hosted, app, id.as_str(), user, true).await?;
+        let Some((from, to)) = view.visible(after).next() else {
+            return Ok(Traces { next: Some(self.place(Stage::Rows, id)), ..Traces::default() });
+        };
+        let (upto, crc) = (to.min(Seq(from.0 + AT_ONCE as u64 - 1)), key_crc(app.as_bytes(), id.as_str().as_bytes()));
+        let records = self.hosted.reader.events(&entity, from, upto, limits::PAGE_BYTES).await?;
+        let (mut events, mut found) = (ForgetEvents::default(), EraseUserResponse::default());
+        for record in &records {
+            let event = record::decode(record, crc).map_err(|_| Reason::Damaged)?;
+            forget::note(&mut events, &event, user);
+            let is_his = [events.senders.last(), events.subjects.last()].contains(&Some(&event.header.seq));
+            match event.header.kind() {
+                EventKind::Message | EventKind::Action => found.messages += u64::from(is_his),
+                _ => found.events += u64::from(is_his),
+            }
+        }
+        let seq = from.0 + records.len() as u64 - 1;
+        // Others may write faster than this reads.
+        let stage = if seq >= view.head().0 { Stage::Rows } else { Stage::Events };
+        let step = (events != ForgetEvents::default()).then_some(Step::Events(events));
+        Ok(self.traces(id, step, found, ErasurePlace { seq, ..self.place(stage, id) }))
+    }
+
+    async fn rows(&self, id: &ConversationId, place: &ErasurePlace) -> Result<Traces, NotRead> {
+        let (entity, user) = (self.entity(id), self.user.as_str());
+        let mut after = place.row.as_ref().and_then(|row| entity.named(row));
+        let done = KINDS.iter().position(|&kind| Some(kind) == after.as_ref().and_then(RowKey::kind));
+        let (mut rows, mut room, mut next) = (Vec::new(), ROWS, self.place(Stage::Search, id));
+        for &kind in &KINDS[done.unwrap_or_default()..] {
+            let read = self.scan(forget::prefix(&entity, kind, user), after.take(), room).await?;
+            let his = read.iter().filter(|(key, row)| forget::without(key, row.clone(), user).as_ref() != Some(row));
+            rows.extend(his.map(|(key, _)| key.name()));
+            room -= read.len();
+            if room == 0 {
+                next = ErasurePlace { row: read.last().map(|(key, _)| key.name()), ..self.place(Stage::Rows, id) };
+                break;
+            }
+        }
+        let found = EraseUserResponse { rows: rows.len() as u64, ..Default::default() };
+        Ok(self.traces(id, (!rows.is_empty()).then_some(Step::Rows(ForgetRows { rows })), found, next))
+    }
+
+    async fn scan(&self, of: RowKey, after: Option<RowKey>, limit: usize) -> Result<Vec<(RowKey, Row)>, NotRead> {
+        let reader = &self.hosted.reader;
+        if of.kind() != Some(Kind::SendState) {
+            let after = after.filter(|after| after.as_bytes().starts_with(of.as_bytes()));
+            return Ok(reader.scan(of.as_bytes(), after.as_ref(), limit).await?);
+        }
+        // Those before `after` are gone by now.
+        let keys = reader.send_states([of].into(), limit).await?;
+        let rows = reader.rows(keys.clone()).await?;
+        Ok(keys.into_iter().zip(rows).filter_map(|(key, row)| Some((key, row?))).collect())
+    }
+
+    async fn own_rows(&self, place: &ErasurePlace) -> Result<Traces, NotRead> {
+        let user = Entity::user(self.app.as_str(), self.user.as_str());
+        let after = place.row.as_ref().and_then(|row| user.named(row));
+        let rows = self.hosted.reader.scan(user.as_bytes(), after.as_ref(), AT_ONCE).await?;
+        let rows: Vec<_> = rows.iter().map(|(key, _)| key.name()).collect();
+        let found = Some(EraseUserResponse { rows: rows.len() as u64, ..Default::default() });
+        let next = (rows.len() == AT_ONCE).then(|| ErasurePlace { row: rows.last().cloned(), ..place.clone() });
+        Ok(Traces { command: command::encode(&command::forget_user(&self.app, &self.user, rows)), found, next })
+    }
+}

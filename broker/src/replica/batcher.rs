@@ -1,0 +1,468 @@
+//! One shard's way in: commands become bundles, bundles become entries, answers go back in order. Must never propose
+//! under a stamp or a term that is not this leader's, and never hold more than its bounds.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
+
+use futures_util::{StreamExt, stream::FuturesOrdered};
+use openraft::{
+    errors::{ClientWriteError, ForwardReason, ForwardToLeader},
+    impls::ProgressResponder,
+    raft::ClientWriteResult,
+};
+use stentor_engine::{
+    batch::{Admit, Batch, Close},
+    command,
+    effect::Outcome,
+    limits,
+    stamp::{StampClock, shown_ms},
+};
+use stentor_proto::{
+    Bytes, Message,
+    bundle::Builder,
+    ids::{ApplyLevel, BrokerId, StampMs},
+    internal::{Command, NotLeader, Proposed, broker_frame::Frame, proposed},
+    reason::Reason,
+};
+use stentor_raft_store::{
+    ShardReader, Store,
+    types::{BundleBytes, TypeConfig},
+};
+use stentor_telemetry::{Conversation, Hop, Trace, Traces};
+use stentor_transport::Host;
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::Instant,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{idle::Idle, interest::Attached, leadership::Leadership};
+use crate::base::{clocks::Clocks, levels::Levels, metrics::Metrics, raft::Raft};
+
+/// Why a command has no outcome.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NotProposed {
+    /// This replica does not lead: nothing was proposed.
+    NotLeader {
+        /// Who does, if known.
+        leader: Option<BrokerId>,
+        /// The same broker may lead again shortly.
+        retry_here: bool,
+    },
+    /// Its entry may or may not have been committed.
+    Unknown {
+        /// Who leads now, if known.
+        leader: Option<BrokerId>,
+    },
+    /// Too much waits: nothing was proposed.
+    Overloaded,
+}
+
+/// What came of a command: `command::outcomes` of them.
+pub(crate) type ProposalAnswer = Result<Vec<Outcome>, NotProposed>;
+
+/// Who waits for it.
+pub(crate) enum Reply {
+    /// A call of this broker.
+    Once(oneshot::Sender<ProposalAnswer>),
+    /// A proposal that came on a stream.
+    Stream {
+        /// The stream.
+        stream: Arc<Attached>,
+        /// The proposal's id there.
+        id: u64,
+        /// Told to callers whose placement may be older.
+        placement_version: u64,
+    },
+}
+
+impl Reply {
+    /// Hands the answer over: the command's outcomes, or why it has none.
+    pub(crate) fn answer(self, answer: Result<&[Outcome], NotProposed>) {
+        match self {
+            Self::Once(sender) => drop(sender.send(answer.map(<[_]>::to_vec))),
+            Self::Stream { stream, id, placement_version } => {
+                let result = match answer {
+                    Ok([outcome]) => proposed::Result::Outcome(outcome.to_proto()),
+                    Ok(outcomes) => proposed::Result::Outcomes(Outcome::spans(outcomes)),
+                    Err(NotProposed::Overloaded) => proposed::Result::Refusal(Reason::Overloaded.refusal()),
+                    Err(NotProposed::NotLeader { leader, retry_here }) => {
+                        proposed::Result::NotLeader(not_leader(leader, retry_here, placement_version))
+                    }
+                    Err(NotProposed::Unknown { leader }) => {
+                        let elsewhere = not_leader(leader, false, placement_version);
+                        proposed::Result::NotLeader(NotLeader { unknown: true, ..elsewhere })
+                    }
+                };
+                stream.answer(Frame::Proposed(Proposed { id, result: Some(result) }), 32);
+            }
+        }
+    }
+}
+
+/// As it travels.
+pub(crate) fn not_leader(leader: Option<BrokerId>, retry_here: bool, placement_version: u64) -> NotLeader {
+    NotLeader { leader: leader.map_or(0, |l| l.0), retry_here, placement_version, unknown: false }
+}
+
+struct Waiting {
+    /// The rules that its entry must have, if newer ones than the cluster's.
+    level: ApplyLevel,
+    command: Bytes,
+    /// How many outcomes it will have.
+    outcomes: usize,
+    reply: Reply,
+    since: Instant,
+}
+
+/// The end of a shard's batcher where commands are put in; cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Proposer {
+    sender: mpsc::Sender<Waiting>,
+    waiting_bytes: Arc<AtomicUsize>,
+    leadership: watch::Receiver<Leadership>,
+    store: Arc<Store>,
+    metrics: Arc<Metrics>,
+}
+
+impl Proposer {
+    /// Queues a command that was checked before and will have so many outcomes. Commands of one caller are proposed in
+    /// the order of the calls. The reply is answered in any case.
+    pub(crate) fn propose(&self, command: Bytes, outcomes: usize, reply: Reply) {
+        self.propose_at(ApplyLevel(0), command, outcomes, reply);
+    }
+
+    fn propose_at(&self, level: ApplyLevel, command: Bytes, outcomes: usize, reply: Reply) {
+        let leadership = *self.leadership.borrow();
+        if !leadership.ready {
+            let leader = leadership.elsewhere();
+            return reply.answer(Err(NotProposed::NotLeader { leader, retry_here: leadership.leads }));
+        }
+        let bytes = command.len();
+        let waiting = self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let full = waiting > 0 && waiting + bytes > limits::BATCHER_BYTES;
+        let refused = if full || self.store.overloaded() {
+            Some(reply)
+        } else {
+            match self.sender.try_send(Waiting { level, command, outcomes, reply, since: Instant::now() }) {
+                Ok(()) => None,
+                Err(mpsc::error::TrySendError::Full(back) | mpsc::error::TrySendError::Closed(back)) => {
+                    Some(back.reply)
+                }
+            }
+        };
+        if let Some(reply) = refused {
+            self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
+            self.metrics.overloads.inc();
+            reply.answer(Err(NotProposed::Overloaded));
+        }
+    }
+
+    /// What waits here: commands, and their bytes.
+    pub(crate) fn waiting(&self) -> (usize, usize) {
+        (self.sender.max_capacity() - self.sender.capacity(), self.waiting_bytes.load(Ordering::Relaxed))
+    }
+
+    /// Proposes and waits for the outcomes.
+    pub(crate) async fn call(&self, command: Bytes, outcomes: usize) -> ProposalAnswer {
+        let (sender, receiver) = oneshot::channel();
+        self.propose(command, outcomes, Reply::Once(sender));
+        receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
+    }
+
+    /// Proposes the command that raises the cluster's apply level, in an entry of that level.
+    pub(crate) async fn raise(&self, level: ApplyLevel) -> ProposalAnswer {
+        let (sender, receiver) = oneshot::channel();
+        self.propose_at(level, command::encode(&command::raise_level(level)), 1, Reply::Once(sender));
+        receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
+    }
+}
+
+/// What a batcher works with.
+pub(crate) struct Parts {
+    pub(crate) raft: Raft,
+    pub(crate) reader: ShardReader,
+    pub(crate) store: Arc<Store>,
+    pub(crate) clocks: Arc<Clocks>,
+    pub(crate) leadership: watch::Receiver<Leadership>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) own: BrokerId,
+    pub(crate) host: Host,
+    pub(crate) idle: Arc<Idle>,
+    pub(crate) levels: Arc<Levels>,
+    pub(crate) traces: Option<Traces>,
+}
+
+/// A shard's batcher, and the task that it is; it ends with `stop`.
+pub(crate) fn start(parts: Parts, stop: CancellationToken) -> (Proposer, impl Future<Output = ()> + Send + 'static) {
+    let (sender, receiver) = mpsc::channel(limits::BATCHER_COMMANDS);
+    let waiting_bytes = Arc::new(AtomicUsize::new(0));
+    let proposer = Proposer {
+        sender,
+        waiting_bytes: waiting_bytes.clone(),
+        leadership: parts.leadership.clone(),
+        store: parts.store.clone(),
+        metrics: parts.metrics.clone(),
+    };
+    let batcher = Batcher {
+        parts,
+        receiver,
+        waiting_bytes,
+        batch: Batch::default(),
+        builder: Builder::new(),
+        replies: Vec::new(),
+        joined: Vec::new(),
+        level: ApplyLevel(0),
+        held: None,
+        in_flight: FuturesOrdered::new(),
+        stamps: None,
+        origin: Instant::now(),
+    };
+    (proposer, batcher.run(stop))
+}
+
+/// Who waits, and for how many outcomes.
+struct Replying {
+    reply: Reply,
+    outcomes: usize,
+    since: Instant,
+    /// Where its events are, if messages are traced.
+    traced: Option<Conversation>,
+}
+
+/// A bundle that was proposed, and when.
+struct Proposal {
+    replies: Vec<Replying>,
+    at: Instant,
+    result: Option<ClientWriteResult<TypeConfig>>,
+}
+
+type Ending = std::pin::Pin<Box<dyn Future<Output = Proposal> + Send>>;
+
+struct Batcher {
+    parts: Parts,
+    receiver: mpsc::Receiver<Waiting>,
+    waiting_bytes: Arc<AtomicUsize>,
+    batch: Batch,
+    builder: Builder,
+    replies: Vec<Replying>,
+    /// What has joined since rows were last asked for: once for all, since `apply` holds their lock for a whole entry.
+    joined: Vec<Bytes>,
+    /// The open bundle needs these rules at least.
+    level: ApplyLevel,
+    /// Did not fit into the open bundle; begins the next one.
+    held: Option<Waiting>,
+    in_flight: FuturesOrdered<Ending>,
+    /// The stamps of the term in which they began.
+    stamps: Option<(u64, StampClock)>,
+    origin: Instant,
+}
+
+impl Batcher {
+    async fn run(mut self, stop: CancellationToken) {
+        loop {
+            self.fill();
+            if !self.joined.is_empty() {
+                self.parts.reader.prefetch(&self.joined);
+                self.joined.clear();
+            }
+            let room = self.in_flight.len() < limits::BUNDLES_IN_FLIGHT;
+            let mut deadline = None;
+            if room {
+                match self.decide() {
+                    Close::Now => {
+                        self.propose().await;
+                        continue;
+                    }
+                    Close::At(at) => deadline = Some(self.origin + at),
+                    Close::Empty => {}
+                }
+            }
+            tokio::select! {
+                biased;
+                Some(proposal) = self.in_flight.next(), if !self.in_flight.is_empty() => self.answer(proposal),
+                waiting = self.receiver.recv(), if self.held.is_none() => match waiting {
+                    Some(waiting) => self.admit(waiting),
+                    None => return,
+                },
+                () = tokio::time::sleep_until(deadline.unwrap_or(self.origin)), if deadline.is_some() => {}
+                () = stop.cancelled() => return,
+            }
+        }
+    }
+
+    /// Whether the open bundle leaves.
+    fn decide(&self) -> Close {
+        if self.held.is_some() {
+            return Close::Now;
+        }
+        self.batch.close(limits::BUNDLE_CLOSE_BYTES, self.origin.elapsed(), self.in_flight.is_empty())
+    }
+
+    /// Takes what waits already, as far as it fits.
+    fn fill(&mut self) {
+        if let Some(held) = self.held.take() {
+            self.admit(held);
+        }
+        while self.held.is_none() {
+            let Ok(waiting) = self.receiver.try_recv() else { return };
+            self.admit(waiting);
+        }
+    }
+
+    fn admit(&mut self, waiting: Waiting) {
+        let bytes = waiting.command.len();
+        match self.batch.admit(limits::BUNDLE_CLOSE_BYTES, bytes) {
+            Admit::Join => {
+                let Waiting { level, command, outcomes, reply, since } = waiting;
+                self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
+                let now = self.origin.elapsed();
+                self.batch.joined(now, bytes);
+                self.level = self.level.max(level);
+                self.builder.push(&command);
+                let traced = self.parts.traces.as_ref().and_then(|_| conversation(&command));
+                self.joined.push(command);
+                self.replies.push(Replying { reply, outcomes, since, traced });
+            }
+            Admit::CloseFirst => self.held = Some(waiting),
+            Admit::TooLarge => {
+                self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
+                let refused = vec![Outcome::refused(Reason::BodyTooLarge); waiting.outcomes];
+                waiting.reply.answer(Ok(&refused));
+            }
+        }
+    }
+
+    async fn propose(&mut self) {
+        let builder = std::mem::take(&mut self.builder);
+        let replies = std::mem::take(&mut self.replies);
+        let level = std::mem::take(&mut self.level).max(self.parts.levels.active());
+        // Nothing is in it; what it grew to in one bundle is not kept by every shard for ever.
+        self.joined = Vec::new();
+        self.batch.closed();
+        let leadership = *self.parts.leadership.borrow();
+        let not_leader = NotProposed::NotLeader { leader: leadership.elsewhere(), retry_here: leadership.leads };
+        if !leadership.ready {
+            return refuse(replies, not_leader);
+        }
+        self.parts.idle.in_use().await;
+        let wall_ms = self.parts.clocks.wall_ms(self.parts.host.wall_ms(), Instant::now());
+        let stamp = self.stamp(leadership.term, wall_ms);
+        let (metrics, at) = (&self.parts.metrics, Instant::now());
+        metrics.bundles.inc();
+        let sends: usize = replies.iter().map(|waiting| waiting.outcomes).sum();
+        metrics.proposals.inc_by(sends as u64);
+        replies.iter().for_each(|waiting| metrics.ack.bundle.observe_for(at - waiting.since, waiting.outcomes));
+        metrics.commands_per_bundle.observe(sends as f64);
+        let (responder, result) = ProgressResponder::complete_only();
+        let bundle = BundleBytes::new(builder.finish_at(level, stamp, shown_ms(level, stamp, wall_ms)));
+        let write = self.parts.raft.write(bundle).responder(responder).with_leader(leadership.term);
+        if write.await.is_err() {
+            return refuse(replies, NotProposed::Unknown { leader: None });
+        }
+        self.in_flight.push_back(Box::pin(async move { Proposal { replies, at, result: result.await.ok() } }));
+    }
+
+    /// Hands the answers of a bundle over, and notes how long they took.
+    fn answer(&self, Proposal { replies, at, result }: Proposal) {
+        let committed = result.as_ref().and_then(|result| result.as_ref().ok()?.data.committed);
+        let sends = replies.iter().map(|waiting| waiting.outcomes).sum();
+        let traces = self.parts.traces.as_ref();
+        let traced = traces.map(|traces| traced(traces, &replies, result.as_ref())).unwrap_or_default();
+        answer(replies, result);
+        if let Some(committed) = committed {
+            for (trace, since) in traced {
+                traces.iter().for_each(|traces| {
+                    traces.record(trace, Hop::Bundle, since, at);
+                    traces.record(trace, Hop::Commit, at, committed);
+                    traces.passed(trace, Hop::Apply, committed);
+                });
+            }
+            let ack = &self.parts.metrics.ack;
+            ack.commit.observe_for(committed.saturating_duration_since(at), sends);
+            ack.apply.observe_for(committed.elapsed(), sends);
+        }
+    }
+
+    /// The stamp of the next entry.
+    fn stamp(&mut self, term: u64, wall: u64) -> StampMs {
+        let now = self.origin.elapsed();
+        match &mut self.stamps {
+            Some((of, clock)) if *of == term => clock.stamp(now, wall),
+            _ => {
+                // The first entry of the term is applied, so everything before it is, and this is the log's last.
+                let last = self.parts.reader.last_stamp();
+                let peers = self.parts.raft.voter_ids().map(|id| id.broker).filter(|&b| b != self.parts.own);
+                let mut clocks = self.parts.clocks.of(peers, Instant::now());
+                clocks.push(wall);
+                let mut clock = StampClock::begin(last, &clocks, now);
+                let stamp = clock.stamp(now, wall);
+                self.stamps = Some((term, clock));
+                stamp
+            }
+        }
+    }
+}
+
+/// Whose events a command makes.
+fn conversation(command: &Bytes) -> Option<Conversation> {
+    let command = Command::decode(command.clone()).ok()?;
+    Some(Conversation::new(&command.app, &command.target))
+}
+
+/// The traced messages of a bundle, each with the time since which it had waited.
+fn traced(
+    traces: &Traces,
+    replies: &[Replying],
+    result: Option<&ClientWriteResult<TypeConfig>>,
+) -> Vec<(Trace, Instant)> {
+    let Some(Ok(written)) = result else { return Vec::new() };
+    let commands = replies.iter().flat_map(|waiting| std::iter::repeat_n(waiting, waiting.outcomes));
+    let trace = |(waiting, outcome): (&Replying, &Outcome)| match outcome {
+        Outcome::Accepted { seq, repeat: false, .. } => Some((traces.of(waiting.traced?, seq.0)?, waiting.since)),
+        _ => None,
+    };
+    commands.zip(&written.data.outcomes).filter_map(trace).collect()
+}
+
+fn refuse(replies: Vec<Replying>, why: NotProposed) {
+    replies.into_iter().for_each(|waiting| waiting.reply.answer(Err(why)));
+}
+
+fn answer(replies: Vec<Replying>, result: Option<ClientWriteResult<TypeConfig>>) {
+    let unknown = |leader| NotProposed::Unknown { leader };
+    match result {
+        Some(Ok(written)) => {
+            let mut outcomes = &written.data.outcomes[..];
+            for waiting in replies {
+                let own;
+                waiting.reply.answer(match outcomes.split_at_checked(waiting.outcomes) {
+                    Some(split) => {
+                        (own, outcomes) = split;
+                        Ok(own)
+                    }
+                    None => {
+                        // What is left belongs to nobody that could be told apart.
+                        outcomes = &[];
+                        Err(unknown(None))
+                    }
+                });
+            }
+        }
+        Some(Err(ClientWriteError::ForwardToLeader(forward))) => refuse(replies, forwarded(&forward)),
+        Some(Err(ClientWriteError::LogEntryDiscarded(forward))) => {
+            refuse(replies, unknown(forward.leader_id.map(|l| l.broker)));
+        }
+        Some(Err(_)) | None => refuse(replies, unknown(None)),
+    }
+}
+
+/// openraft says where to go; an expired lease names nobody and is no reason to go anywhere.
+pub(crate) fn forwarded(forward: &ForwardToLeader<TypeConfig>) -> NotProposed {
+    NotProposed::NotLeader {
+        leader: forward.leader_id.map(|l| l.broker),
+        retry_here: forward.reason == ForwardReason::LeaseExpired,
+    }
+}

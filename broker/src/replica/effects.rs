@@ -1,0 +1,141 @@
+//! What happens on the apply thread after each entry: events go to the gateways that want them, and who carries the
+//! outbox is woken. Must never carry an effect out but for the term that this replica leads, and must never wait.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use arc_swap::ArcSwap;
+use hashbrown::HashMap;
+use stentor_engine::effect::{Applied, Effect};
+use stentor_proto::ids::ShardId;
+use stentor_raft_store::{ApplyHook, types::RaftLogId};
+use stentor_telemetry::{Conversation, Hop, Traces};
+use tokio::{sync::Notify, time::Instant};
+
+use super::{
+    interest::{ShardInterest, Watched},
+    untold::Untold,
+    wakeups::Crowds,
+};
+use crate::base::environment::Observer;
+
+/// One shard's place on the apply thread.
+pub(crate) struct ShardEffects {
+    /// The term that this replica leads in; 0 while it does not lead.
+    leading: AtomicU64,
+    pub(crate) interest: ShardInterest,
+    /// Told of new items in the outbox.
+    pub(crate) outbox: Notify,
+}
+
+impl ShardEffects {
+    pub(crate) fn new(shard: ShardId, watched: Watched) -> Arc<Self> {
+        let interest = ShardInterest::new(shard, watched);
+        Arc::new(Self { leading: AtomicU64::new(0), interest, outbox: Notify::new() })
+    }
+
+    /// From now on entries of this term are this leader's; 0: it leads no more.
+    pub(crate) fn lead(&self, term: u64) {
+        self.leading.store(term, Ordering::Release);
+    }
+
+    /// The term that this replica leads in; 0 while it does not lead.
+    pub(crate) fn leading(&self) -> u64 {
+        self.leading.load(Ordering::Acquire)
+    }
+
+    fn applied(&self, applied: &Applied, metrics: &crate::base::metrics::Metrics) {
+        self.interest.fan_out(&applied.effects, metrics);
+        if applied.effects.contains(&Effect::Outbox) {
+            self.outbox.notify_one();
+        }
+    }
+}
+
+/// The hook that the store calls. Shards are added before their replicas start.
+pub(crate) struct Hook {
+    shards: ArcSwap<HashMap<ShardId, Arc<ShardEffects>>>,
+    metrics: Arc<crate::base::metrics::Metrics>,
+    observer: Option<Arc<dyn Observer>>,
+    /// Where traced messages are told; none unless asked for.
+    pub(crate) traces: Option<Traces>,
+    /// Users who have much.
+    pub(crate) crowds: Crowds,
+    /// Users whose blocks have not been told.
+    pub(crate) untold: Untold,
+}
+
+impl Hook {
+    pub(crate) fn new(
+        metrics: Arc<crate::base::metrics::Metrics>,
+        observer: Option<Arc<dyn Observer>>,
+        traces: Option<Traces>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            shards: ArcSwap::default(),
+            metrics,
+            observer,
+            traces,
+            crowds: Crowds::default(),
+            untold: Untold::default(),
+        })
+    }
+
+    pub(crate) fn remove(&self, shard: ShardId) {
+        self.shards.rcu(|shards| {
+            let mut shards = HashMap::clone(shards);
+            shards.remove(&shard);
+            shards
+        });
+    }
+
+    pub(crate) fn add(&self, shard: ShardId, effects: Arc<ShardEffects>) {
+        self.shards.rcu(|shards| {
+            let mut shards = HashMap::clone(shards);
+            shards.insert(shard, effects.clone());
+            shards
+        });
+    }
+}
+
+fn trace_fan_out(traces: &Traces, effects: &[Effect], since: Instant) {
+    for effect in effects {
+        if let Effect::FanOut { app, conversation, seq, .. } = effect
+            && let Some(trace) = traces.of(Conversation::new(app, conversation), seq.0)
+        {
+            traces.passed(trace, Hop::FanOut, since);
+        }
+    }
+}
+
+impl ApplyHook for Hook {
+    fn applied(&self, shard: ShardId, log_id: RaftLogId, applied: &mut Applied) {
+        if let Some(observer) = &self.observer {
+            observer.applied(shard, log_id, applied);
+        }
+        if applied.effects.is_empty() {
+            return;
+        }
+        let shards = self.shards.load();
+        let Some(effects) = shards.get(&shard) else { return };
+        if effects.leading() == log_id.leader_id.term {
+            let began = self.traces.as_ref().map(|traces| (traces, Instant::now()));
+            effects.applied(applied, &self.metrics);
+            if let Some((traces, since)) = began {
+                trace_fan_out(traces, &applied.effects, since);
+            }
+            self.crowds.note(shard, &applied.effects);
+            self.untold.note(shard, &applied.effects);
+        }
+        applied.effects.clear();
+    }
+
+    fn synced(&self, took: Duration) {
+        self.metrics.fsync.observe(took);
+    }
+}

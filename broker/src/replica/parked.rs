@@ -1,0 +1,144 @@
+//! A broker's tables of parked shards, both those that it leads and those that it follows. A follower refuses votes
+//! while its leader's lease relies on it. `cluster/parking.rs` runs the protocol.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU8, AtomicU32},
+    },
+    time::Duration,
+};
+
+use hashbrown::HashMap;
+use parking_lot::Mutex;
+use stentor_engine::parking::{Follows, Leads, Rules};
+use stentor_proto::ids::{BrokerId, ShardId};
+use tokio::time::Instant;
+
+use super::{
+    idle::{AWAKE, Idle, Ticking, Woken},
+    replicas::Replicas,
+    shard::HostedShard,
+};
+use crate::base::raft::{LEASE, Raft};
+
+/// Four heartbeats, and less than a follower's shortest election time-out.
+const SILENCE: Duration = Duration::from_millis(590);
+/// Two heartbeats.
+const ANSWER: Duration = Duration::from_millis(300);
+/// With every second heartbeat, whatever its clock's steps: what nobody uses should cost next to nothing.
+const REPEAT: Duration = Duration::from_millis(250);
+/// Clocks may differ in speed by so much: a leader counts on less than what its followers keep.
+const DRIFT: u32 = 10;
+
+/// What one broker knows of parked shards, of those that it leads and of those that it follows.
+pub(crate) struct Parking {
+    origin: Instant,
+    /// `None`: nothing parks.
+    pub(crate) after: Option<Duration>,
+    pub(crate) tables: Mutex<Tables>,
+    pub(crate) woken: Woken,
+    ticking: Ticking,
+    /// What must wake with the next heartbeat.
+    pub(crate) must_wake: Mutex<Vec<ShardId>>,
+    pub(crate) rounds: AtomicU32,
+}
+
+pub(crate) struct Tables {
+    pub(crate) leads: Leads,
+    pub(crate) follows: Follows,
+    pub(crate) quiet: HashMap<ShardId, Quiet>,
+}
+
+/// Since when nothing has happened in a shard that is led here.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Quiet {
+    pub(crate) term: u64,
+    pub(crate) last_index: u64,
+    pub(crate) since: Duration,
+    /// Somebody used it in this term.
+    pub(crate) touched: bool,
+}
+
+impl Parking {
+    /// `first_list`: differs from that of every earlier process.
+    pub(crate) fn new(after: Option<Duration>, first_list: u64) -> Self {
+        let follows = Rules { lease: LEASE, answer: ANSWER, silence: SILENCE, repeat: REPEAT };
+        let leads = Rules { lease: LEASE - LEASE / DRIFT, ..follows };
+        let tables =
+            Tables { leads: Leads::new(leads, first_list), follows: Follows::new(follows), quiet: HashMap::new() };
+        Self {
+            origin: Instant::now(),
+            after,
+            tables: Mutex::new(tables),
+            woken: Woken::default(),
+            ticking: Ticking::default(),
+            must_wake: Mutex::default(),
+            rounds: AtomicU32::new(0),
+        }
+    }
+
+    pub(crate) fn idle(&self, shard: ShardId, raft: Raft) -> Arc<Idle> {
+        let (state, used) = (AtomicU8::new(AWAKE), AtomicBool::new(false));
+        let (woken, ticking) = (self.woken.clone(), self.ticking.clone());
+        ticking.lock().insert(shard);
+        Arc::new(Idle { shard, raft, state, change: Mutex::default(), used, woken, ticking })
+    }
+
+    pub(crate) fn now(&self) -> Duration {
+        self.origin.elapsed()
+    }
+
+    /// For how long this broker leads a parked shard yet, without that Raft knows it.
+    pub(crate) fn lease_left(&self, shard: ShardId) -> Duration {
+        self.tables.lock().leads.lease_left(self.now(), shard)
+    }
+
+    /// Whether votes for the shard must neither be given nor be asked for: its leader counts on it. Either way the replica
+    /// wakes soon.
+    pub(crate) fn refuses(&self, shard: ShardId) -> bool {
+        let (now, mut tables) = (self.now(), self.tables.lock());
+        let leads = !tables.leads.lease_left(now, shard).is_zero();
+        let asked = tables.follows.refuses(now, shard);
+        drop(tables);
+        if leads || asked.woke {
+            self.must_wake.lock().push(shard);
+        }
+        asked.refused || leads
+    }
+
+    /// The replicas that tick, ascending.
+    pub(crate) fn ticking(&self, replicas: &Replicas) -> Vec<Arc<HostedShard>> {
+        let shards: Vec<ShardId> = self.ticking.lock().iter().copied().collect();
+        shards.into_iter().filter_map(|shard| replicas.get(shard)).collect()
+    }
+
+    /// The parked replicas that lead, ascending.
+    pub(crate) fn led(&self, replicas: &Replicas) -> Vec<Arc<HostedShard>> {
+        let shards: Vec<ShardId> = self.tables.lock().leads.shards().collect();
+        shards.into_iter().filter_map(|shard| replicas.get(shard)).collect()
+    }
+
+    /// How many of the parked replicas lead.
+    pub(crate) fn leaders(&self) -> usize {
+        self.tables.lock().leads.len()
+    }
+
+    /// How many replicas are parked here.
+    pub(crate) fn parked(&self) -> usize {
+        let tables = self.tables.lock();
+        tables.leads.len() + tables.follows.parked()
+    }
+
+    /// A replica is here no more.
+    pub(crate) fn forget(&self, shard: ShardId) {
+        self.ticking.lock().remove(&shard);
+        self.woken.lock().push(shard);
+        self.tables.lock().quiet.remove(&shard);
+    }
+
+    /// A stream to a peer is new: what was on the way to it may be lost.
+    pub(crate) fn connected(&self, peer: BrokerId) {
+        self.tables.lock().leads.forget(peer);
+    }
+}

@@ -1,0 +1,66 @@
+//! One replica hosted by this broker: its Raft, its reads, who leads it, and its way in for commands. Must never say
+//! that it leads before the first entry of its term is applied.
+
+use std::{ops::Range, sync::Arc};
+
+use openraft::{Instant as _, async_runtime::WatchReceiver};
+use stentor_engine::membership::is_replaced;
+use stentor_proto::ids::{ReplicaId, ShardId};
+use stentor_raft_store::{ShardReader, types::RaftLogId};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::{batcher::Proposer, effects::ShardEffects, idle::Idle, leadership::Leadership};
+use crate::base::raft::{LEASE, Raft};
+
+/// A replica of this broker.
+pub(crate) struct HostedShard {
+    pub(crate) shard: ShardId,
+    pub(crate) own: ReplicaId,
+    pub(crate) raft: Raft,
+    pub(crate) reader: ShardReader,
+    pub(crate) slots: Range<u16>,
+    /// It had a stored vote when this process started.
+    pub(crate) voted_before: bool,
+    pub(crate) leadership: watch::Receiver<Leadership>,
+    pub(crate) proposer: Proposer,
+    pub(crate) effects: Arc<ShardEffects>,
+    pub(crate) idle: Arc<Idle>,
+    /// Its log was given up once when it was so far.
+    pub(crate) owed: Option<RaftLogId>,
+    /// Ends what runs beside the replica.
+    pub(crate) end: CancellationToken,
+}
+
+impl HostedShard {
+    /// Who leads now.
+    pub(crate) fn leadership(&self) -> Leadership {
+        *self.leadership.borrow()
+    }
+
+    /// Whether a newer directory of its broker has this replica's place, as the members say that are committed here.
+    pub(crate) fn has_replaced(&self, id: ReplicaId) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        is_replaced(id, metrics.committed_membership_config.membership().nodes().map(|(id, _)| *id))
+    }
+
+    /// Whether a quorum has answered this replica, which leads and ticks, within the last lease.
+    pub(crate) fn is_confirmed(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        // A shard with one replica has nobody who could answer.
+        metrics.last_quorum_acked.as_ref().is_some_and(|at| at.elapsed() < LEASE)
+            || metrics.membership_config.voter_ids().eq([self.own])
+    }
+
+    /// Whether it lacks what it once acknowledged: its vote could help to a leader that lacks it too.
+    pub(crate) fn is_indebted(&self) -> bool {
+        self.owed.is_some_and(|owed| *self.reader.applied().borrow() < Some(owed))
+    }
+
+    /// Whether this replica may answer for the shard.
+    pub(crate) fn ready(&self) -> bool {
+        self.leadership.borrow().ready
+    }
+}

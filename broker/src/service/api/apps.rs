@@ -1,0 +1,117 @@
+//! Apps and the keys that sign their users' tokens. Must never let one app's admin change another app's keys: he would be
+//! everybody there.
+
+use stentor_engine::{apply::LEVEL, command, effect::Outcome, meta::app_key, rows::Row, rules::Rules};
+use stentor_proto::{
+    Bytes,
+    ids::{AppId, META_SHARD},
+    internal::{self, AppInfo},
+    reason::Reason,
+    v1::{App, Refusal, SigningKey},
+};
+use stentor_transport::token::{self, Claims};
+
+use crate::{
+    node::{Node, router},
+    query::reader::{self, NotRead},
+};
+
+/// An app as callers see it.
+pub(super) fn told(app: &AppInfo) -> App {
+    let text = |bytes: &Bytes| String::from_utf8_lossy(bytes).into_owned();
+    let key = |key: &internal::SigningKey| SigningKey {
+        kid: text(&key.kid),
+        algorithm: text(&key.algorithm),
+        public_key_pem: text(&key.public_key_pem),
+        development: key.dev,
+    };
+    App { app: app.app.clone(), keys: app.keys.iter().map(key).collect() }
+}
+
+/// Creates an app, or replaces the keys of the caller's own. This broker leads the meta shard: only there it is certain that
+/// an app is new.
+pub(super) async fn put(node: &Node, claims: &Claims, app: App) -> Result<(), Refusal> {
+    let name = AppId::new(&app.app).map_err(|bad| Reason::BadId.with(bad.to_string()))?;
+    let mut keys = checked(app.keys)?;
+    // A development key that stays must not become one that a production cluster accepts.
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let before = || view.apps.iter().filter(|known| known.app == name.as_str()).flat_map(|known| &known.keys);
+    for key in &mut keys {
+        key.dev = before().any(|known| known.dev && known.kid == key.kid && known.public_key_pem == key.public_key_pem);
+    }
+    let known = async {
+        let hosted = node.replicas.get(META_SHARD).ok_or(Reason::Unavailable)?;
+        reader::may_answer(&hosted, true).await?;
+        Ok::<_, NotRead>(hosted.reader.row(&app_key(name.as_str())).await?)
+    };
+    let known = known.await.map_err(|why| match why {
+        NotRead::Refused(refusal) => refusal,
+        NotRead::NotLeader { .. } => Reason::Unavailable.refusal(),
+    })?;
+    let is_new = known.is_none();
+    if name != claims.app && !is_new {
+        // A repeat of the call that created the app changes nothing, and `ListApps` shows these keys to every admin.
+        if matches!(&known, Some(Row::App(app)) if app.keys == keys) {
+            return Ok(());
+        }
+        return Err(Reason::WrongApp.with("only an admin of the app itself may change its keys"));
+    }
+    // A new one may be part of a backup that is restored.
+    if !is_new && node.config.apps.iter().any(|configured| configured.app == name.as_str()) {
+        return Err(Reason::PermissionDenied.with("the brokers' configuration says which keys this app has"));
+    }
+    match router::propose(node, META_SHARD, command::encode(&command::put_app(&name, keys))).await? {
+        Outcome::Done => Ok(()),
+        other => Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
+    }
+}
+
+/// Sets an app's retention if one is given, and tells it.
+pub(super) async fn retention(node: &Node, app: &AppId, wanted_ms: Option<u64>) -> Result<u64, Refusal> {
+    let Some(retention_ms) = wanted_ms else {
+        let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+        return Ok(view.retention_ms(app.as_str().as_bytes()));
+    };
+    let made = command::put_retention(app, retention_ms);
+    command::check(&made).map_err(|reason| reason.with("a retention is 5 s to 100 years, or 0"))?;
+    router::propose(node, META_SHARD, command::encode(&made)).await?.refusal().map_or(Ok(retention_ms), Err)
+}
+
+/// Keys with which tokens can be verified: an app without one would have locked itself out.
+fn checked(keys: Vec<SigningKey>) -> Result<Vec<internal::SigningKey>, Refusal> {
+    let most = Rules::at(LEVEL).signing_keys;
+    if keys.is_empty() || keys.len() > most {
+        return Err(Reason::Malformed.with(format!("an app has 1 to {most} keys")));
+    }
+    let key = |SigningKey { kid, algorithm, public_key_pem, .. }: SigningKey| {
+        let (named, public_key_pem) = (kid.clone(), public_key_pem.into());
+        let key = internal::SigningKey { kid: kid.into(), algorithm: algorithm.into(), public_key_pem, dev: false };
+        let what =
+            || Reason::Malformed.with(format!("the key `{named}` is no public EdDSA, ES256 or RS256 key in PEM"));
+        if named.is_empty() || !token::is_usable(&key) { Err(what()) } else { Ok(key) }
+    };
+    keys.into_iter().map(key).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_keys_that_verify_are_taken() {
+        let (_, public) = token::generate_key().unwrap();
+        let key = |kid: &str, algorithm: &str, pem: &str| SigningKey {
+            kid: kid.into(),
+            algorithm: algorithm.into(),
+            public_key_pem: pem.into(),
+            development: false,
+        };
+        assert_eq!(checked(vec![key("k", "EdDSA", &public)]).unwrap()[0].kid, "k");
+        for bad in
+            [key("", "EdDSA", &public), key("k", "HS256", &public), key("k", "ES256", &public), key("k", "EdDSA", "x")]
+        {
+            assert_eq!(checked(vec![bad.clone()]).unwrap_err().reason, "MALFORMED", "{bad:?}");
+        }
+        assert_eq!(checked(Vec::new()).unwrap_err().reason, "MALFORMED");
+    }
+}

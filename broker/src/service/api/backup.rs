@@ -1,0 +1,133 @@
+//! Backups: a shard's rows for whoever stores them, and rows that come back. Must never hand out less than what was
+//! acknowledged before the call.
+
+use std::time::Duration;
+
+use futures_util::{future::join_all, stream};
+use openraft::async_runtime::WatchReceiver;
+use stentor_api::Answers;
+use stentor_engine::{command, effect::Outcome, key::Class, limits};
+use stentor_proto::{
+    ids::{AppId, ConversationId, META_SHARD, ShardId, UserId},
+    internal::{self, Command, RestoredRow},
+    reason::Reason,
+    v1::{BackupRow, ReadShardRequest, ReadShardResponse, Refusal, RestorePart},
+};
+use stentor_raft_store::{ReadError, SnapshotRows};
+use tokio::time::Instant;
+
+use super::refused;
+use crate::{
+    node::{Node, router},
+    query::reader::{self, NotRead},
+    replica::shard::HostedShard,
+};
+
+/// How long the checkpoint may take that has what was acknowledged.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Between two looks at it.
+const AGAIN: Duration = Duration::from_millis(50);
+/// Parts of one call.
+const MOST_PARTS: usize = 1_024;
+
+/// Rows on their way to a caller.
+pub(super) type Rows = Answers<ReadShardResponse>;
+
+/// Rows of a shard that this broker leads.
+pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, Refusal> {
+    let shard = ShardId(asked.shard);
+    let hosted =
+        node.replicas.get(shard).filter(|_| shard != META_SHARD).ok_or_else(|| Reason::UnknownShard.refusal())?;
+    reader::may_answer(&hosted, true).await.map_err(|why| match why {
+        NotRead::Refused(refusal) => refusal,
+        NotRead::NotLeader { leader, .. } => {
+            let view = node.meta.view();
+            let name = leader.and_then(|leader| Some(view?.broker_name(leader))).unwrap_or_default();
+            Reason::Unavailable.with(format!("shard {shard} is led by {name}"))
+        }
+    })?;
+    let class = if asked.users { Class::User } else { Class::Conversation };
+    let rows = as_of_now(&hosted, class).await?;
+    // Rows that end without a last chunk were cut short.
+    Ok(Box::pin(stream::unfold(Some(rows), |rows| async {
+        let mut rows = rows?;
+        let cut_short = || ReadError::Stopped;
+        match rows.next_chunk().await.and_then(|chunk| chunk.ok_or_else(cut_short)) {
+            Ok(chunk) => Some((Ok(ReadShardResponse { rows: chunk.rows }), Some(rows).filter(|_| !chunk.last))),
+            Err(error) => Some((Err(refused(Reason::Unavailable.with(error.to_string()))), None)),
+        }
+    })))
+}
+
+/// A checkpoint that has everything that is applied by now.
+async fn as_of_now(hosted: &HostedShard, class: Class) -> Result<SnapshotRows, Refusal> {
+    let applied = hosted.raft.metrics().borrow_watched().last_applied.map_or(0, |id| id.index);
+    let deadline = Instant::now() + PATIENCE;
+    let unavailable = |why: &dyn std::fmt::Display| Reason::Unavailable.with(format!("no checkpoint: {why}"));
+    loop {
+        let rows = hosted.reader.export(class).await.map_err(|error| unavailable(&error))?;
+        if let Some(rows) = rows.filter(|rows| rows.applied().index >= applied) {
+            return Ok(rows);
+        }
+        if Instant::now() >= deadline {
+            return Err(unavailable(&"the disk is too slow"));
+        }
+        hosted.raft.trigger().snapshot().await.map_err(|error| unavailable(&error))?;
+        tokio::time::sleep(AGAIN).await;
+    }
+}
+
+/// Proposes parts of a backup, all at once.
+pub(super) async fn restore(node: &Node, parts: Vec<RestorePart>) -> Result<Vec<bool>, Refusal> {
+    if parts.len() > MOST_PARTS {
+        return Err(Reason::Malformed.with(format!("at most {MOST_PARTS} parts go in one call")));
+    }
+    let commands: Vec<Command> = parts.into_iter().map(part).collect::<Result<_, _>>()?;
+    join_all(commands.iter().map(|command| propose(node, command))).await.into_iter().collect()
+}
+
+async fn propose(node: &Node, command: &Command) -> Result<bool, Refusal> {
+    if command::since(command) > node.levels.active() {
+        return Err(Reason::Unavailable.with("the cluster follows the rules of an older release still"));
+    }
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let slot = command::target_shard_slot(command).ok_or_else(|| Reason::Malformed.refusal())?;
+    let shard = view.slots.shard_of(slot).ok_or_else(|| Reason::Unavailable.refusal())?;
+    command::check(command).map_err(Reason::refusal)?;
+    match router::propose(node, shard, command::encode(command)).await? {
+        Outcome::Done => Ok(true),
+        Outcome::Refused { reason: Reason::AlreadyExists, .. } => Ok(false),
+        Outcome::Refused { reason: Reason::WrongVersion, .. } => {
+            let id = String::from_utf8_lossy(&command.target);
+            Err(Reason::WrongVersion.with(format!(
+                "the restoration of another backup into `{id}` is unfinished: end that one, or take another id or cluster"
+            )))
+        }
+        other => Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
+    }
+}
+
+fn part(part: RestorePart) -> Result<Command, Refusal> {
+    let bad = |bad: stentor_proto::ids::BadId| Reason::BadId.with(bad.to_string());
+    let app = AppId::new(&part.app).map_err(bad)?;
+    let row = |BackupRow { kind, sub, message }| RestoredRow { kind, sub, value: message };
+    let rows = part.rows.into_iter().map(row).collect();
+    if !part.user.is_empty() {
+        return Ok(command::restore_user(&app, &UserId::new(&part.user).map_err(bad)?, rows));
+    }
+    let RestorePart { first_seq, records, leap, source, .. } = part;
+    let restore = internal::Restore { first_seq, records, rows, leap, source };
+    Ok(command::restore(&app, &ConversationId::new(&part.conversation).map_err(bad)?, restore))
+}
+
+/// The cluster knows of a complete backup from now on.
+pub(super) async fn note(node: &Node, begun_ms: u64) -> Result<(), Refusal> {
+    // A clock that is ahead must not make a backup look young for ever.
+    let begun_ms = begun_ms.min(node.wall_ms());
+    match router::propose(node, META_SHARD, command::encode(&command::note_backup(begun_ms))).await? {
+        Outcome::Done => Ok(()),
+        other => Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
+    }
+}
+
+const _: () = assert!(limits::SNAPSHOT_CHUNK_BYTES < limits::PEER_MESSAGE_BYTES);

@@ -1,0 +1,98 @@
+//! The erasure of a user: his tokens first, then shard by shard his conversations, his own rows last. Must never report as removed
+//! what a shard has not applied.
+
+use std::time::Duration;
+
+use stentor_engine::effect::Outcome;
+use stentor_proto::{
+    Message,
+    ids::{META_SHARD, ShardId, UserId},
+    internal::{ErasurePlace, Lookup, Traces, erasure_place::Stage, lookup, lookup_done},
+    reason::Reason,
+    v1::{EraseUserRequest, EraseUserResponse, Refusal, RevokeRequest},
+};
+use stentor_transport::{erased_name, token::Claims};
+use tokio::time::Instant;
+
+use super::revoke;
+use crate::node::{Node, router};
+
+/// One call begins no further step after this time.
+const WORK: Duration = Duration::from_secs(1);
+
+/// Goes on with an erasure for a while.
+pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -> Result<EraseUserResponse, Refusal> {
+    let user = UserId::new(&asked.user).map_err(|bad| Reason::BadId.with(bad.to_string()))?;
+    if user == admin.user {
+        return Err(Reason::Malformed.with("the erasure would revoke the caller's own token"));
+    }
+    let erasure = Erasure { node, app: admin.app.as_str(), user: user.as_str() };
+    let mut place = if asked.after.is_empty() {
+        let user = erased_name(erasure.app, erasure.user);
+        revoke::revoke(node, admin, RevokeRequest { user, ..RevokeRequest::default() }).await?;
+        erasure.behind(META_SHARD)?
+    } else {
+        let place = ErasurePlace::decode(asked.after).ok().filter(|place| erasure.is_place(place));
+        place.ok_or_else(|| Reason::Malformed.with("`after` is not the `next` of an earlier call"))?
+    };
+    let (deadline, mut report) = (Instant::now() + WORK, EraseUserResponse::default());
+    while let Some(next) = erasure.step(place, &mut report).await? {
+        if Instant::now() >= deadline {
+            report.next = next.encode_to_vec().into();
+            break;
+        }
+        place = next;
+    }
+    Ok(report)
+}
+
+struct Erasure<'a> {
+    node: &'a Node,
+    app: &'a str,
+    user: &'a str,
+}
+
+impl Erasure<'_> {
+    /// Whether an erasure can get there.
+    fn is_place(&self, place: &ErasurePlace) -> bool {
+        let (Some(view), shard) = (self.node.meta.view(), ShardId(place.shard)) else { return false };
+        let is_there = |id: &str| view.slots.shard_of_id(self.app, id) == Some(shard);
+        match place.stage() {
+            Stage::Search => shard != META_SHARD && view.slots.shard(shard).is_some(),
+            Stage::Events | Stage::Rows => is_there(&place.conversation),
+            Stage::User => is_there(self.user),
+        }
+    }
+
+    /// Where it goes on when the conversations of this shard are done.
+    fn behind(&self, done: ShardId) -> Result<ErasurePlace, Refusal> {
+        let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+        let next = view.slots.shards().map(|(shard, _)| shard).filter(|&shard| shard > done).min();
+        let stage = if next.is_some() { Stage::Search } else { Stage::User };
+        let shard =
+            next.or(view.slots.shard_of_id(self.app, self.user)).ok_or_else(|| Reason::Unavailable.refusal())?;
+        Ok(ErasurePlace { shard: shard.0, stage: stage.into(), ..ErasurePlace::default() })
+    }
+
+    /// Removes what is found at one place; the next place.
+    async fn step(&self, place: ErasurePlace, report: &mut EraseUserResponse) -> Result<Option<ErasurePlace>, Refusal> {
+        let (shard, stage) = (ShardId(place.shard), place.stage());
+        let (app, user, what) = (self.app.into(), self.user.into(), Some(lookup::What::Traces(place)));
+        let asked = Lookup { shard: shard.0, app, user, what, ..Lookup::default() };
+        let lookup_done::Result::Traces(traces) = router::lookup(self.node, asked).await? else {
+            return Err(Reason::Internal.refusal());
+        };
+        let Traces { command, found, mut next } = *traces;
+        let outcome =
+            if command.is_empty() { Outcome::Done } else { router::propose(self.node, shard, command).await? };
+        match (outcome, &mut next) {
+            (Outcome::Done, _) => report.add(found.unwrap_or_default()),
+            (Outcome::Refused { reason: Reason::LegalHold, .. }, Some(next)) => {
+                report.held.push(next.conversation.clone());
+                next.set_stage(Stage::Search);
+            }
+            (other, _) => return Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
+        }
+        if next.is_some() || stage == Stage::User { Ok(next) } else { self.behind(shard).map(Some) }
+    }
+}

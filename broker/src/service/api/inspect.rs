@@ -1,0 +1,151 @@
+//! Conversations and users of an admin's app: which there are, where they live, and how far replicas and devices are. Must
+//! never show a replica that did not answer as one that has an event.
+
+use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
+use stentor_api::{Calls, Cluster};
+use stentor_engine::{gossip::device_hash, rules::ROOM};
+use stentor_proto::{
+    ids::{BadId, BrokerId, ConversationId, META_SHARD, ShardId, Slot, UserId},
+    internal::{Lookup, UserState, lookup, lookup_done},
+    reason::Reason,
+    v1::{
+        DeviceSession, FindConversationsRequest, FindConversationsResponse, InspectConversationRequest,
+        InspectConversationResponse, InspectUserRequest, InspectUserResponse, ListConnectedResponse,
+        ListDevicesRequest, ListRequest, Refusal, ReplicaHead, ShowRequest,
+    },
+};
+use stentor_transport::token::Claims;
+use tonic::{Request, metadata::MetadataMap};
+
+use super::{Api, status::PEER_PATIENCE};
+use crate::query::reader::{NotRead, Reader};
+
+/// Conversations or users in one answer.
+const PAGE: u32 = 100;
+/// Questions to shards that one call has open.
+const AT_ONCE: usize = 8;
+
+fn bad_id(bad: BadId) -> Refusal {
+    Reason::BadId.with(bad.to_string())
+}
+
+fn question(admin: &Claims, shard: ShardId, what: lookup::What) -> Lookup {
+    let (app, user) = (admin.app.to_string(), admin.user.to_string());
+    Lookup { shard: shard.0, app, user, admin: true, what: Some(what), ..Lookup::default() }
+}
+
+async fn listed(api: &Api, asked: Lookup) -> Result<UserState, Refusal> {
+    match api.lookup(asked).await? {
+        lookup_done::Result::Conversations(state) => Ok(state),
+        _ => Err(Reason::Internal.refusal()),
+    }
+}
+
+/// A page of the app's conversations, shard after shard.
+pub(super) async fn find(
+    api: &Api,
+    admin: &Claims,
+    asked: FindConversationsRequest,
+) -> Result<FindConversationsResponse, Refusal> {
+    let calls = &Calls::new(api.clone());
+    calls.check_level(ROOM)?;
+    let view = api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let limit = if asked.limit == 0 { PAGE } else { asked.limit.min(PAGE) };
+    let first = view.slots.shard_of_id(admin.app.as_str(), &asked.after).filter(|_| !asked.after.is_empty());
+    let mut shards: Vec<_> = view.slots.shards().map(|(shard, _)| shard).collect();
+    shards.retain(|&shard| shard != META_SHARD && Some(shard) >= first);
+    shards.sort_unstable();
+    let ask = |shard| {
+        let after = if Some(shard) == first { asked.after.clone() } else { String::new() };
+        let page = FindConversationsRequest { prefix: asked.prefix.clone(), after, limit };
+        listed(api, question(admin, shard, lookup::What::Directory(page)))
+    };
+    let (mut pages, mut ids) = (stream::iter(shards).map(ask).buffered(AT_ONCE), Vec::new());
+    while ids.len() < limit as usize
+        && let Some(page) = pages.try_next().await?
+    {
+        ids.extend(page.conversations.into_iter().map(|found| found.conversation));
+    }
+    drop(pages);
+    ids.truncate(limit as usize);
+    let next = ids.last().filter(|_| ids.len() == limit as usize).cloned().unwrap_or_default();
+    // As in a list, of which everything was read.
+    let show = |conversation| calls.describe(admin, ShowRequest { conversation, linearizable: false }, Some(u64::MAX));
+    let conversations = stream::iter(ids).map(show).buffered(AT_ONCE).try_collect().await?;
+    Ok(FindConversationsResponse { conversations, next })
+}
+
+/// Needs no leader: each replica tells what it has applied.
+pub(super) async fn conversation(
+    api: &Api,
+    admin: &Claims,
+    metadata: &MetadataMap,
+    asked: &InspectConversationRequest,
+) -> Result<InspectConversationResponse, Refusal> {
+    let id = &ConversationId::new(&asked.conversation).map_err(bad_id)?;
+    let view = &api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let shard = api.shard_of(&admin.app, id.as_str()).map_err(Reason::refusal)?;
+    let brokers = match asked.local {
+        true => vec![api.node.broker],
+        false => view.slots.replicas(shard).iter().map(|replica| replica.broker).collect(),
+    };
+    let replicas = join_all(brokers.into_iter().map(|broker| async move {
+        let head = match broker == api.node.broker {
+            true => head_here(api, admin, shard, id).await,
+            false => head_at(api, broker, metadata.clone(), id).await,
+        };
+        ReplicaHead { broker: view.broker_name(broker), head }
+    }));
+    let slot = Slot::of(admin.app.as_str(), id.as_str()).0.into();
+    Ok(InspectConversationResponse { slot, shard: shard.0, replicas: replicas.await })
+}
+
+async fn head_here(api: &Api, admin: &Claims, shard: ShardId, id: &ConversationId) -> Option<u64> {
+    let Some(hosted) = api.node.replicas.get(shard) else { return Some(0) };
+    match Reader::open(&hosted, admin.app.as_str(), id.as_str(), admin.user.as_str(), true).await {
+        Ok(reader) => Some(reader.view.head().0),
+        Err(NotRead::Refused(refusal)) if refusal.reason == Reason::UnknownConversation.code() => Some(0),
+        Err(_) => None,
+    }
+}
+
+async fn head_at(api: &Api, broker: BrokerId, mut metadata: MetadataMap, id: &ConversationId) -> Option<u64> {
+    // It is that of the caller's request, which is shorter.
+    metadata.remove("content-length");
+    let asked = InspectConversationRequest { conversation: id.to_string(), local: true };
+    let mut client = api.api_of(broker).ok()?;
+    let answer = client.inspect_conversation(Request::from_parts(metadata, Default::default(), asked));
+    tokio::time::timeout(PEER_PATIENCE, answer).await.ok()?.ok()?.get_ref().replicas.first()?.head
+}
+
+/// Devices as the user's shard knows them, with their connections as gateways gossip them.
+pub(super) async fn user(api: &Api, admin: &Claims, asked: InspectUserRequest) -> Result<InspectUserResponse, Refusal> {
+    let him = &Claims { user: UserId::new(&asked.user).map_err(bad_id)?, ..admin.clone() };
+    let calls = Calls::new(api.clone());
+    calls.check_level(ROOM)?;
+    let shard = api.shard_of(&him.app, &asked.user).map_err(Reason::refusal)?;
+    let page = lookup::What::Conversations(ListRequest { after: asked.after, limit: PAGE, archived: None });
+    let list = Lookup { only: asked.conversation, ..question(him, shard, page) };
+    let connections = api.node.gossip.connections(him.app.as_str(), &asked.user);
+    let mut devices = Vec::new();
+    for device in calls.list_devices(him, ListDevicesRequest::default()).await?.devices {
+        let mut session = DeviceSession::default();
+        if let Some((gateway, connection)) = connections.get(&device_hash(&device.device)) {
+            (session.gateway, session.connected_ms) = (gateway.clone(), connection.since_ms);
+        }
+        if !list.only.is_empty() {
+            let state = listed(api, Lookup { device: device.device.clone(), ..list.clone() }).await?;
+            session.delivered = state.conversations.first().map_or(0, |found| found.delivered);
+        }
+        devices.push(DeviceSession { device: Some(device), ..session });
+    }
+    let UserState { conversations, next, .. } = listed(api, list).await?;
+    let conversations = conversations.into_iter().filter(|found| !found.removed).map(|found| found.conversation);
+    Ok(InspectUserResponse { shard: shard.0, devices, conversations: conversations.collect(), next })
+}
+
+/// Some of the app's users who are connected.
+pub(super) fn connected(api: &Api, admin: &Claims) -> ListConnectedResponse {
+    let (users, more) = api.node.gossip.connected_users(admin.app.as_str(), PAGE as usize);
+    ListConnectedResponse { users, more }
+}

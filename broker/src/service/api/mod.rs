@@ -1,0 +1,124 @@
+//! The public API at a broker: the calls of every node, each carried to the shard's leader wherever it is, and those of an
+//! admin. Must never act for somebody whose token was not verified for this very call.
+
+mod admin;
+mod apps;
+mod backup;
+mod erase;
+mod inspect;
+mod placement;
+mod revoke;
+mod status;
+
+use std::{ops::RangeInclusive, sync::Arc};
+
+use stentor_api::{Cluster, Receipts, Subscription, caller, until_disowned};
+use stentor_engine::{effect::Outcome, limits};
+use stentor_gossip::Gossip;
+use stentor_proto::{
+    Bytes,
+    ids::{AppId, ApplyLevel, ShardId},
+    internal::{Heads, Lookup, Read, lookup_done},
+    reason::Reason,
+    v1::{ConversationState, HistoryResponse, Refusal, SubscribeRequest},
+};
+use stentor_transport::{
+    Host,
+    token::{Caller, Claims},
+};
+use tokio::time::Instant;
+use tonic::{Request, Status};
+
+use crate::{
+    node::{Node, router},
+    status::from_refusal,
+};
+
+/// The cluster as this broker reaches it; cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Api {
+    node: Arc<Node>,
+}
+
+fn refused(refusal: Refusal) -> Status {
+    from_refusal(&refusal)
+}
+
+fn because(reason: Reason) -> Status {
+    refused(reason.refusal())
+}
+
+impl Api {
+    pub(crate) fn new(node: Arc<Node>) -> Self {
+        Self { node }
+    }
+
+    /// Lets those through who show an admin's token.
+    fn admin<T>(&self, request: &Request<T>) -> Result<Claims, Status> {
+        let claims = caller(self, request.metadata())?.claims;
+        if claims.admin { Ok(claims) } else { Err(because(Reason::AdminOnly)) }
+    }
+}
+
+impl Cluster for Api {
+    fn host(&self) -> &Host {
+        &self.node.host
+    }
+
+    fn gossip(&self) -> &Gossip {
+        &self.node.gossip
+    }
+
+    fn receipts(&self) -> &Receipts {
+        &self.node.receipts
+    }
+
+    fn caller(&self, token: &str) -> Result<Caller, Refusal> {
+        let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+        Ok(view.keys.verify(token, self.node.host.wall_ms() / 1_000)?)
+    }
+
+    async fn disowned(&self, caller: &Caller) -> Refusal {
+        let judge =
+            |caller: &Caller, now_s| self.node.meta.view().map_or(Ok(()), |view| view.keys.check(caller, now_s));
+        until_disowned(self.node.meta.watch(), (self.host(), caller), judge).await
+    }
+
+    fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason> {
+        let view = self.node.meta.view().ok_or(Reason::Unavailable)?;
+        view.slots.shard_of_id(app.as_str(), id).ok_or(Reason::Unavailable)
+    }
+
+    fn level(&self) -> ApplyLevel {
+        self.node.levels.active()
+    }
+
+    fn max_body_bytes(&self) -> usize {
+        limits::DEFAULT_MAX_BODY_BYTES
+    }
+
+    async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal> {
+        router::propose_run(&self.node, shard, command).await
+    }
+
+    fn sent(&self, app: &AppId, conversation: &str, seqs: RangeInclusive<u64>, since: Instant) {
+        self.node.hook.traces.iter().for_each(|traces| traces.sent(app.as_str(), conversation, seqs.clone(), since));
+    }
+
+    async fn read(&self, read: Read) -> Result<HistoryResponse, Refusal> {
+        router::read(&self.node, read).await
+    }
+
+    async fn heads(&self, heads: Heads) -> Result<Vec<ConversationState>, Refusal> {
+        router::heads(&self.node, heads).await
+    }
+
+    async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal> {
+        router::lookup(&self.node, lookup).await
+    }
+
+    /// Streams end where devices' connections do.
+    fn subscribe(&self, _: &Caller, _: &SubscribeRequest) -> Result<Subscription, Refusal> {
+        Err(Reason::NotBuilt.with("a broker has no live events: ask a gateway"))
+    }
+}

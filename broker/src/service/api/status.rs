@@ -1,0 +1,172 @@
+//! One picture of nodes and shards, from what each broker tells of its replicas. Must never report as fine what it could not
+//! reach.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use futures_util::{StreamExt, stream};
+use openraft::async_runtime::WatchReceiver;
+use stentor_proto::{
+    ids::{BrokerId, ReplicaId},
+    internal::{BrokerInfo, BrokerState},
+    reason::Reason,
+    v1::{NodeStatus, ReplicaStatus, ShardStatus, ShardsRequest, StatusResponse},
+};
+use tonic::{Request, Status, metadata::MetadataMap};
+
+use super::{Api, because};
+use crate::{
+    cluster::{gossip_key, membership},
+    node::meta_view::MetaView,
+    replica::{parked::Parking, shard::HostedShard},
+};
+
+/// How long another broker may take to tell its state.
+pub(super) const PEER_PATIENCE: Duration = Duration::from_secs(2);
+/// Brokers that are asked at the same time.
+const ASKED_AT_ONCE: usize = 32;
+
+impl Api {
+    /// Asks all brokers, with the caller's token.
+    pub(super) async fn cluster_status(&self, metadata: &MetadataMap) -> Result<StatusResponse, Status> {
+        let view = self.node.meta.view().ok_or_else(|| because(Reason::Unavailable))?;
+        let told = stream::iter(view.brokers.clone())
+            .map(|peer| self.shards_of(peer, metadata.clone()))
+            .buffered(ASKED_AT_ONCE);
+        let (told, ahead): (Vec<_>, Vec<Option<i64>>) = told.unzip().await;
+        let mut status = merged(&view, &told);
+        status.nodes.iter_mut().zip(ahead).for_each(|(node, ahead_ms)| node.ahead_ms = ahead_ms);
+        status.time_ms = self.node.host.wall_ms();
+        gossip_key::add_nodes(&mut status.nodes, self.node.gossip.nodes());
+        Ok(status)
+    }
+
+    pub(super) fn local_shards(&self) -> Result<Vec<ShardStatus>, Status> {
+        let view = self.node.meta.view().ok_or_else(|| because(Reason::Unavailable))?;
+        let durable = |shard| self.node.store.position(shard).and_then(|position| position.durable);
+        let all = self.node.replicas.all();
+        Ok(all
+            .iter()
+            .map(|hosted| {
+                shard_status(&self.node.links.parking, &view, hosted, durable(hosted.shard).map_or(0, |id| id.index))
+            })
+            .collect())
+    }
+
+    /// What a broker tells of its replicas, `None` when it cannot be asked; and by how many ms its clock is ahead of this one's.
+    async fn shards_of(&self, peer: BrokerInfo, metadata: MetadataMap) -> (Told, Option<i64>) {
+        if peer.broker == self.node.broker.0 {
+            let shards = self.local_shards().ok();
+            return ((peer, shards), Some(0));
+        }
+        let (asked_ms, asked) = (self.node.host.wall_ms(), tokio::time::Instant::now());
+        let shards = async {
+            let mut client = self.peer_api(&peer)?;
+            let answer =
+                client.shards(Request::from_parts(metadata, Default::default(), ShardsRequest {})).await.ok()?;
+            Some(answer.into_inner())
+        };
+        let answer = tokio::time::timeout(PEER_PATIENCE, shards).await.ok().flatten();
+        // It looked at its clock half-way. One of an older release does not say.
+        let own_ms = asked_ms + asked.elapsed().as_millis() as u64 / 2;
+        let its_ms = answer.as_ref().map(|answer| answer.time_ms).filter(|&time_ms| time_ms > 0);
+        let ahead_ms = its_ms.map(|its_ms| its_ms as i64 - own_ms as i64);
+        ((peer, answer.map(|answer| answer.shards)), ahead_ms)
+    }
+}
+
+fn shard_status(parking: &Parking, view: &MetaView, hosted: &HostedShard, durable_checkpoint: u64) -> ShardStatus {
+    let metrics = hosted.raft.metrics().borrow_watched().clone();
+    let name = |id: &ReplicaId| view.broker_name(id.broker);
+    let acked = hosted.is_confirmed() || !parking.lease_left(hosted.shard).is_zero();
+    let known = hosted.leadership();
+    let placement = view.slots.shard(hosted.shard);
+    let voters: Vec<_> = metrics.membership_config.voter_ids().collect();
+    let learners: Vec<_> = metrics.membership_config.membership().learner_ids().collect();
+    ShardStatus {
+        shard: hosted.shard.0,
+        leader: known.leader.map(|leader| name(&leader)).unwrap_or_default(),
+        term: known.term,
+        last_log_index: metrics.last_log_index.unwrap_or(0),
+        applied_index: metrics.last_applied.map_or(0, |id| id.index),
+        quorum: if known.leads { acked } else { known.leader.is_some() },
+        voters: voters.iter().map(name).collect(),
+        learners: learners.iter().map(name).collect(),
+        voter_ids: voters.iter().map(|id| id.broker.0).collect(),
+        learner_ids: learners.iter().map(|id| id.broker.0).collect(),
+        durable_checkpoint,
+        first_slot: hosted.slots.start.into(),
+        end_slot: hosted.slots.end.into(),
+        initialized: placement.is_some_and(|p| p.initialized),
+        settled: membership::is_settled(view, hosted),
+        replicas: Vec::new(),
+    }
+}
+
+/// A broker, and its replicas if it could be asked.
+type Told = (BrokerInfo, Option<Vec<ShardStatus>>);
+
+/// One picture of what all brokers told. A shard is as its leader tells it; without one, as the replica of the highest
+/// term does, and then it has no quorum.
+fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
+    let mut shards: BTreeMap<u32, ShardStatus> = BTreeMap::new();
+    for (peer, statuses) in told {
+        for status in statuses.iter().flatten() {
+            let leads = status.leader == peer.name;
+            let rank = |status: &ShardStatus, leads: bool| (leads, status.term);
+            let known = shards.get(&status.shard);
+            if known.is_none_or(|known| rank(status, leads) > rank(known, known.quorum)) {
+                shards.insert(status.shard, ShardStatus { quorum: leads && status.quorum, ..status.clone() });
+            }
+        }
+    }
+    // Those of which nobody could tell anything: no quorum is known, and nothing against their members.
+    for placement in &view.placement.shards {
+        let placed = || placement.replicas.iter().map(|&id| ReplicaId::from_u64(id).broker);
+        shards.entry(placement.shard).or_insert_with(|| ShardStatus {
+            shard: placement.shard,
+            voters: placed().map(|broker| view.broker_name(broker)).collect(),
+            voter_ids: placed().map(|broker| broker.0).collect(),
+            initialized: placement.initialized,
+            first_slot: placement.first_slot,
+            end_slot: placement.end_slot,
+            settled: true,
+            ..Default::default()
+        });
+    }
+    for (peer, statuses) in told {
+        for status in statuses.iter().flatten() {
+            let replica = ReplicaStatus { broker: peer.name.clone(), applied_index: status.applied_index };
+            shards.entry(status.shard).and_modify(|shard| shard.replicas.push(replica));
+        }
+    }
+    let nodes = told.iter().map(|(peer, statuses)| {
+        let of = |status: &ShardStatus| {
+            let last = shards.get(&status.shard).map_or(0, |leader| leader.last_log_index);
+            last.saturating_sub(status.applied_index)
+        };
+        let leaders = shards.values().filter(|shard| shard.leader == peer.name && shard.quorum).count();
+        NodeStatus {
+            name: peer.name.clone(),
+            role: "broker".into(),
+            state: if statuses.is_some() { "up" } else { "unreachable" }.into(),
+            leaders: leaders as u32,
+            lag: statuses.iter().flatten().map(of).max().unwrap_or(0),
+            api: peer.api.clone(),
+            zone: view.zone(BrokerId(peer.broker)).to_owned(),
+            draining: view.state(BrokerId(peer.broker)) != BrokerState::Unspecified,
+            ..Default::default()
+        }
+    });
+    StatusResponse {
+        backup_ms: view.backup_ms,
+        cluster_id: view.cluster_id.clone(),
+        placement_version: view.version(),
+        nodes: nodes.collect(),
+        shards: shards.values().cloned().collect(),
+        ..Default::default()
+    }
+}
+
+#[cfg(test)]
+#[path = "status_tests.rs"]
+mod tests;

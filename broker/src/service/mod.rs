@@ -1,0 +1,6 @@
+//! The servers of a broker: for gateways, other brokers, the public API and metrics.
+
+pub(crate) mod api;
+pub(crate) mod gateway;
+pub(crate) mod peer;
+pub(crate) mod scrape;

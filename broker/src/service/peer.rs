@@ -1,0 +1,321 @@
+//! The incoming half between brokers: hands Raft messages to their shard's replica and answers. Must never reorder
+//! the appends of one shard, nor vote within one lease of the process's start for a shard that has voted before.
+
+use std::{
+    pin::{Pin, pin},
+    sync::Arc,
+};
+
+use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use stentor_engine::{limits, parking::PARKS_AT_ONCE};
+use stentor_proto::{
+    ids::{Incarnation, ReplicaId, ShardId},
+    internal::{
+        AnnounceRequest, EnrolRequest, EnrolResponse, HoldUpgradeRequest, HoldUpgradeResponse, IdentifyRequest,
+        IdentifyResponse, JoinRequest, JoinResponse, PeerBatch, PeerError, PeerFrame, ReleaseRequest, ReleaseResponse,
+        ResignRequest, ResignResponse, SettledRequest, SettledResponse, SnapshotAnswer, SnapshotChunk, join_response,
+        peer_frame::Message, peer_server::Peer,
+    },
+    v1::Refusal,
+};
+use stentor_transport::{
+    line::{Line, LineError, LineReader, Lines},
+    role::Role,
+};
+use tokio::time::Instant;
+use tonic::{Request, Response, Status, Streaming};
+
+use crate::{
+    base::queue::FrameQueue,
+    cluster::{enrol, join, moves, parking, remove_replicas, upgrade},
+    network::{
+        codec,
+        link::{Lane, batches},
+        replaced::REPLACED,
+        snapshot,
+    },
+    node::{Node, meta_view::Meta},
+    replica::shard::HostedShard,
+};
+
+type Work = Pin<Box<dyn Future<Output = Message> + Send>>;
+
+/// The service of the peer port.
+pub(crate) struct PeerService {
+    pub(crate) node: Arc<Node>,
+}
+
+#[tonic::async_trait]
+impl Peer for PeerService {
+    async fn snapshot(&self, request: Request<Streaming<SnapshotChunk>>) -> Result<Response<SnapshotAnswer>, Status> {
+        let mut inbound = request.into_inner();
+        let announced = snapshot::announced(&mut inbound).await?;
+        let shard = self.node.replicas.get(announced.shard);
+        if shard.as_ref().is_some_and(|shard| is_replaced(&self.node.meta, shard, announced.from)) {
+            let error = PeerError { reason: REPLACED.into(), message: TAKEN.into() };
+            return Ok(Response::new(SnapshotAnswer { vote: None, error: Some(error) }));
+        }
+        let shard = shard
+            .filter(|shard| shard.own == announced.to)
+            .ok_or_else(|| Status::not_found("this broker has no such replica"))?;
+        shard.idle.wake();
+        let answer = snapshot::receive(&self.node.store, &shard.raft, announced, inbound).await?;
+        if answer.error.is_none() {
+            self.node.metrics.snapshots_received.inc();
+        }
+        Ok(Response::new(answer))
+    }
+
+    async fn identify(&self, request: Request<IdentifyRequest>) -> Result<Response<IdentifyResponse>, Status> {
+        Ok(Response::new(join::identify(&self.node, &request.into_inner()).await))
+    }
+
+    async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
+        Ok(joined(join::give_number(&self.node, request.into_inner()).await))
+    }
+
+    async fn enrol(&self, request: Request<EnrolRequest>) -> Result<Response<EnrolResponse>, Status> {
+        Ok(Response::new(enrol::give(&self.node, request.into_inner()).await))
+    }
+
+    async fn announce(&self, request: Request<AnnounceRequest>) -> Result<Response<JoinResponse>, Status> {
+        let may_pass_on = !request.metadata().contains_key(join::PASSED_ON);
+        Ok(joined(join::give_places(&self.node, request.into_inner(), may_pass_on).await))
+    }
+
+    async fn hold_upgrade(
+        &self,
+        request: Request<HoldUpgradeRequest>,
+    ) -> Result<Response<HoldUpgradeResponse>, Status> {
+        let held = request.into_inner().held;
+        upgrade::hold_here(&self.node, held).await.map_err(|refusal| Status::unavailable(refusal.message))?;
+        Ok(Response::new(HoldUpgradeResponse {}))
+    }
+
+    async fn release(&self, request: Request<ReleaseRequest>) -> Result<Response<ReleaseResponse>, Status> {
+        let shards = remove_replicas::needless(&self.node, &request.into_inner());
+        Ok(Response::new(ReleaseResponse { shards }))
+    }
+
+    async fn settled(&self, request: Request<SettledRequest>) -> Result<Response<SettledResponse>, Status> {
+        let shards = moves::settled_here(&self.node, request.into_inner().placement_version);
+        Ok(Response::new(SettledResponse { shards }))
+    }
+
+    async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
+        let ResignRequest { shard, successor } = request.into_inner();
+        moves::resign(&self.node, ShardId(shard), ReplicaId::from_u64(successor)).await;
+        Ok(Response::new(ResignResponse {}))
+    }
+}
+
+fn joined(result: Result<Incarnation, Refusal>) -> Response<JoinResponse> {
+    let result = match result {
+        Ok(incarnation) => join_response::Result::Incarnation(incarnation.0),
+        Err(refusal) => join_response::Result::Refusal(refusal),
+    };
+    Response::new(JoinResponse { result: Some(result) })
+}
+
+/// Adds the lines of other brokers.
+pub(crate) fn lines(node: &Arc<Node>, lines: Lines) -> Lines {
+    [Lane::Control, Lane::Append].into_iter().fold(lines, |lines, lane| {
+        let (node, allowed) = (node.clone(), node.config.allows(&[Role::Broker]));
+        lines.with_for(lane.protocol(), allowed, move |line| serve(node.clone(), lane, line))
+    })
+}
+
+/// One task per incoming line works for all shards.
+async fn serve(node: Arc<Node>, lane: Lane, line: Line) {
+    let queue = FrameQueue::new(limits::PEER_QUEUE_BYTES);
+    let (writer, mut inbound) = line.split(limits::PEER_MESSAGE_BYTES);
+    let mut writing = pin!(writer.carry(batches(queue.clone(), lane, node.broker, node.host.clone())));
+    let mut in_flight = FuturesUnordered::new();
+    let stop = node.stop.clone();
+    loop {
+        let room = in_flight.len() < limits::PEER_REQUESTS_IN_FLIGHT;
+        tokio::select! {
+            biased;
+            Some(frame) = in_flight.next(), if !in_flight.is_empty() => {
+                if !queue.push(frame, limits::PEER_SMALL_FRAME_BYTES) {
+                    break;
+                }
+            }
+            () = stop.cancelled() => break,
+            _ = &mut writing => break,
+            batch = next_batch(&mut inbound, &queue), if room => match batch {
+                Ok(Some(batch)) => batch.frames.into_iter().for_each(|frame| {
+                    if let Some(ready) = begin(&node, frame, &mut in_flight) {
+                        queue.push(ready, limits::PEER_SMALL_FRAME_BYTES);
+                    }
+                }),
+                Ok(None) => break,
+                Err(error) => {
+                    tracing::info!(%error, ?lane, "a peer's line ended");
+                    break;
+                }
+            },
+        }
+    }
+    queue.close();
+}
+
+/// Cancel-safe: nothing is taken before there is room for answers.
+async fn next_batch(
+    inbound: &mut LineReader<PeerBatch>,
+    queue: &FrameQueue<PeerFrame>,
+) -> Result<Option<PeerBatch>, LineError> {
+    queue.room().await;
+    inbound.next().await
+}
+
+/// Begins the work for one frame. Its future is polled here once, so that the requests of a shard reach its Raft in
+/// the order in which they came, whatever the order in which they end.
+fn begin<F: Extend<Answering>>(node: &Arc<Node>, frame: PeerFrame, in_flight: &mut F) -> Option<PeerFrame> {
+    let PeerFrame { id, shard, from, to, message } = frame;
+    let sender = ReplicaId::from_u64(from);
+    let message = message?;
+    if let Message::Beat(beat) = message {
+        node.clocks.heard(sender.broker, beat.wall_ms, Instant::now());
+        return None;
+    }
+    let answer = |message| PeerFrame { id, shard, from: to, to: from, message: Some(message) };
+    if let Message::Parked(told) = message {
+        if told.parks.len() > PARKS_AT_ONCE {
+            return Some(answer(error("MALFORMED", "too many shards at once")));
+        }
+        return first_poll(Box::pin(parking::told(node, sender.broker, told)), answer, in_flight);
+    }
+    let hosted = node.replicas.get(ShardId(shard));
+    if hosted.as_ref().is_some_and(|hosted| is_replaced(&node.meta, hosted, sender)) {
+        return Some(answer(error(REPLACED, TAKEN)));
+    }
+    let Some(hosted) = hosted.filter(|hosted| hosted.own.to_u64() == to) else {
+        return Some(answer(error("NO_REPLICA", "this broker has no such replica")));
+    };
+    match dispatch(node, hosted, message) {
+        Ok(work) => first_poll(work, answer, in_flight),
+        Err(refusal) => Some(answer(refusal)),
+    }
+}
+
+fn first_poll<F: Extend<Answering>>(
+    mut work: Work,
+    answer: impl Fn(Message) -> PeerFrame,
+    in_flight: &mut F,
+) -> Option<PeerFrame> {
+    match (&mut work).now_or_never() {
+        Some(done) => Some(answer(done)),
+        None => {
+            in_flight.extend([Answering { work, frame: Some(answer(error("", ""))) }]);
+            None
+        }
+    }
+}
+
+const PARKED: &str = "this broker keeps the shard parked for its leader, or did less than a lease ago";
+const TAKEN: &str = "a newer directory of this broker has its place in the shard";
+
+/// Whether the sender's place in a shard is taken. Placements change first and shards follow, so most messages are
+/// answered by the first half.
+fn is_replaced(meta: &Meta, hosted: &HostedShard, sender: ReplicaId) -> bool {
+    meta.view().is_some_and(|view| view.is_replaced(sender)) && hosted.has_replaced(sender)
+}
+
+/// Work under way, with the frame that will carry its answer.
+struct Answering {
+    work: Work,
+    frame: Option<PeerFrame>,
+}
+
+impl Future for Answering {
+    type Output = PeerFrame;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut std::task::Context<'_>) -> std::task::Poll<PeerFrame> {
+        self.work.as_mut().poll(context).map(|message| {
+            let frame = self.frame.take().unwrap_or_default();
+            PeerFrame { message: Some(message), ..frame }
+        })
+    }
+}
+
+fn error(reason: &str, message: impl Into<String>) -> Message {
+    Message::Error(PeerError { reason: reason.into(), message: message.into() })
+}
+
+fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Result<Work, Message> {
+    let bad = |e: codec::BadMessage| error("MALFORMED", e.to_string());
+    let silent = hosted.voted_before && node.within_first_lease();
+    let raft = hosted.raft.clone();
+    let promised = |message: &Message| {
+        matches!(message, Message::Vote(_) | Message::PreVote(_) | Message::Transfer(_))
+            && node.links.parking.refuses(hosted.shard)
+    };
+    // What was on its way when the shard was parked wakes nobody.
+    let parked = hosted.idle.is_parked();
+    Ok(match message {
+        message if promised(&message) => {
+            hosted.idle.wake();
+            let _ = message;
+            return Err(error("PARKED", PARKED));
+        }
+        Message::Append(request) => {
+            let request = codec::decode_append(hosted.shard, request).map_err(bad)?;
+            Box::pin(async move {
+                let appended = raft.append_entries(request).await;
+                if parked {
+                    // Not before: a tick that comes first would find a leader who has been silent for long.
+                    hosted.idle.wake();
+                }
+                match appended {
+                    Ok(response) => Message::AppendResponse(codec::encode_append_response(&response)),
+                    Err(fatal) => error("STOPPED", fatal.to_string()),
+                }
+            })
+        }
+        Message::Vote(_) | Message::PreVote(_) | Message::Transfer(_) if silent => {
+            return Err(error("FIRST_LEASE", "this broker started less than one lease ago"));
+        }
+        Message::Vote(_) | Message::PreVote(_) | Message::Transfer(_) if hosted.is_indebted() => {
+            return Err(error("BEHIND", "this replica came back, and lacks what it once acknowledged"));
+        }
+        Message::Vote(request) => {
+            let request = codec::decode_vote(&request).map_err(bad)?;
+            let (links, shard) = (node.links.clone(), hosted.shard);
+            Box::pin(async move {
+                let voted = raft.vote(request).await;
+                // Parked for its leader since it was asked: nobody may count on the vote.
+                if voted.as_ref().is_ok_and(|vote| vote.vote_granted) && links.parking.refuses(shard) {
+                    return error("PARKED", PARKED);
+                }
+                vote_answer(voted)
+            })
+        }
+        Message::PreVote(request) => {
+            let request = codec::decode_vote(&request).map_err(bad)?;
+            Box::pin(async move { vote_answer(raft.pre_vote(request).await) })
+        }
+        Message::Transfer(request) => {
+            let request = codec::decode_transfer(&request).map_err(bad)?;
+            Box::pin(async move {
+                match raft.handle_transfer_leader(request).await {
+                    Ok(response) => Message::TransferResponse(codec::encode_transfer_response(&response)),
+                    Err(fatal) => error("STOPPED", fatal.to_string()),
+                }
+            })
+        }
+        _ => return Err(error("UNEXPECTED", "this is no request")),
+    })
+}
+
+type VoteResult = Result<
+    openraft::raft::VoteResponse<stentor_raft_store::types::TypeConfig>,
+    openraft::errors::RaftError<stentor_raft_store::types::TypeConfig>,
+>;
+
+fn vote_answer(result: VoteResult) -> Message {
+    match result {
+        Ok(response) => Message::VoteResponse(codec::encode_vote_response(&response)),
+        Err(fatal) => error("STOPPED", fatal.to_string()),
+    }
+}

@@ -1,0 +1,113 @@
+//! What is read when somebody scrapes: the store's figures, what waits beside its bounds, the clock, the cluster's size. Must
+//! never wait for a disk or for another node.
+
+use std::{fmt, sync::Arc};
+
+use stentor_engine::limits;
+use stentor_raft_store::Stats;
+use stentor_telemetry::Figures;
+use tokio::time::Instant;
+
+use crate::node::Node;
+
+/// Lets a broker's metrics have them, for as long as it is there.
+pub(crate) fn begin(node: &Arc<Node>) {
+    let asked = Arc::downgrade(node);
+    node.metrics.ask(move |out| match asked.upgrade() {
+        Some(node) => figures(&node, out),
+        None => Ok(()),
+    });
+}
+
+fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
+    let stats = node.store.stats();
+    store(&stats, out)?;
+    queues(node, &stats, out)?;
+    if let Some(view) = node.meta.view() {
+        let help = "Shards of the cluster, the meta shard included.";
+        out.gauge("stentor_broker_cluster_shards", help, view.placement.shards.len() as u64)?;
+    }
+    let help = "Brokers of the cluster that have not answered this one for 3 s.";
+    out.gauge("stentor_broker_unreachable_brokers", help, node.health.lock().lost_brokers() as u64)?;
+    match node.clocks.offset_ms(node.host.wall_ms(), Instant::now()) {
+        Some(offset_ms) => {
+            let help = "How far this broker's clock is ahead of the median of all.";
+            out.gauge("stentor_broker_clock_offset_seconds", help, offset_ms as f64 / 1e3)
+        }
+        None => Ok(()),
+    }
+}
+
+fn store(stats: &Stats, out: &mut Figures<'_>) -> fmt::Result {
+    for (name, help, count) in [
+        ("stentor_store_log_operations", "Operations written to the log.", stats.wal_operations),
+        ("stentor_store_log_written_bytes", "Entries written to the log.", stats.wal_bytes),
+        ("stentor_store_entries_applied", "Entries applied.", stats.entries_applied),
+        ("stentor_store_commands_applied", "Commands applied.", stats.commands_applied),
+        ("stentor_store_loads", "Entries that waited for rows from disk.", stats.loads),
+        ("stentor_store_checkpoints_written", "Checkpoints written.", stats.checkpoints),
+    ] {
+        out.counter(name, help, count)?;
+    }
+    for (name, help, value) in [
+        ("stentor_store_dirty_rows_bytes", "Rows in memory that are not on disk.", stats.dirty_bytes),
+        ("stentor_store_clean_rows_bytes", "Rows in memory that are on disk too.", stats.clean_bytes),
+        ("stentor_store_undurable_log_bytes", "Log that no durable checkpoint covers.", stats.undurable_log_bytes),
+    ] {
+        out.gauge(name, help, value)?;
+    }
+    // Names of the first release, for one more: these count, and are no gauges.
+    for (name, instead, count) in [
+        ("stentor_store_wal_syncs", "stentor_store_fsync_seconds_count", stats.wal_syncs),
+        ("stentor_store_wal_operations", "stentor_store_log_operations_total", stats.wal_operations),
+        ("stentor_store_wal_bytes", "stentor_store_log_written_bytes_total", stats.wal_bytes),
+        ("stentor_store_applied_entries", "stentor_store_entries_applied_total", stats.entries_applied),
+        ("stentor_store_applied_commands", "stentor_store_commands_applied_total", stats.commands_applied),
+        ("stentor_store_row_loads", "stentor_store_loads_total", stats.loads),
+        ("stentor_store_checkpoints", "stentor_store_checkpoints_written_total", stats.checkpoints),
+    ] {
+        out.gauge(name, &format!("Deprecated: {instead}."), count)?;
+    }
+    Ok(())
+}
+
+/// Each beside its bound, where commands are refused or wait.
+fn queues(node: &Node, stats: &Stats, out: &mut Figures<'_>) -> fmt::Result {
+    let all = node.replicas.all();
+    let waiting = all.iter().map(|hosted| hosted.proposer.waiting());
+    let (commands, bytes) = waiting.fold((0, 0), |(commands, bytes), (c, b)| (commands.max(c), bytes.max(b)));
+    let tuning = &node.config.store;
+    let queues = [
+        ("commands", bytes as u64, limits::BATCHER_BYTES as u64),
+        ("log", stats.wal_queue_bytes, limits::WAL_QUEUE_BYTES as u64),
+        ("undurable_log", stats.undurable_log_bytes, tuning.undurable_log_bytes),
+        ("dirty_rows", stats.dirty_bytes, tuning.cache_bytes as u64),
+    ];
+    let help = "What waits in a queue; of commands, in the fullest shard.";
+    out.gauges(("stentor_broker_queue_bytes", "queue"), help, queues.map(|(queue, now, _)| (queue, now)))?;
+    let help = "The most that may wait in a queue.";
+    out.gauges(("stentor_broker_queue_limit_bytes", "queue"), help, queues.map(|(queue, _, most)| (queue, most)))?;
+    out.gauge("stentor_broker_queue_commands", "Commands that wait in the fullest shard.", commands as u64)?;
+    let help = "The most commands that may wait in a shard.";
+    out.gauge("stentor_broker_queue_limit_commands", help, limits::BATCHER_COMMANDS as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::metrics::Metrics;
+
+    #[test]
+    fn counts_have_their_new_names_beside_the_old_ones() {
+        let metrics = Metrics::default();
+        metrics.ask(|out| store(&Stats { wal_operations: 3, undurable_log_bytes: 5, ..Stats::default() }, out));
+        let text = metrics.text();
+        for line in [
+            "stentor_store_log_operations_total 3",
+            "stentor_store_wal_operations 3",
+            "stentor_store_undurable_log_bytes 5",
+        ] {
+            assert!(text.lines().any(|found| found == line), "{line} in {text}");
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Looks for events that are older than their retention, in the shards that this broker leads. Must never propose to remove one
+//! whose time it has not read.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::{StreamExt, stream};
+use stentor_engine::{
+    command,
+    conversation::expire::{cutoff_ms, is_expired},
+    effect::Outcome,
+    key::{Entity, Kind, Parts, RowKey},
+    limits,
+    rows::Row,
+};
+use stentor_proto::{
+    ids::{AppId, ConversationId, Seq},
+    internal::{ConversationRow, RowName},
+    reason::Reason,
+    record,
+};
+
+use crate::{
+    node::{Node, router},
+    query::reader::{NotRead, Reader, bad_id},
+    replica::shard::HostedShard,
+};
+
+/// Conversations that are taken from memory at a time.
+const HEADS: usize = 4_096;
+/// Those of them that wait for a commit together.
+const AT_ONCE: usize = 16;
+/// Rows about events that one scan reads.
+const ROWS: usize = 64;
+
+/// Runs until the broker stops. It looks when the wall clock says so: brokers that restart often would never look otherwise.
+pub(crate) async fn run(node: Arc<Node>) {
+    let every_ms = node.config.store.expire_every_ms.max(100);
+    let rounds = async {
+        loop {
+            tokio::time::sleep(Duration::from_millis(every_ms - node.wall_ms() % every_ms)).await;
+            for hosted in node.replicas.all().iter().filter(|hosted| hosted.ready()) {
+                shard(&node, hosted).await;
+            }
+        }
+    };
+    node.stop.run_until_cancelled(rounds).await;
+}
+
+async fn shard(node: &Node, hosted: &HostedShard) {
+    let (Some(meta), mut after) = (node.meta.view(), None) else { return };
+    let may_expire = |parts: &Parts<'_>, head: &ConversationRow| {
+        head.first_seq < head.next_seq && (head.expires || meta.retention_ms(parts.app) > 0)
+    };
+    while hosted.ready() {
+        let heads = hosted.reader.heads(after.as_ref(), HEADS, may_expire);
+        let Some((last, _)) = heads.last() else { return };
+        after = Some(last.clone());
+        stream::iter(heads).for_each_concurrent(AT_ONCE, |(key, _)| conversation(node, hosted, key)).await;
+    }
+}
+
+/// One that fails keeps no other from expiring.
+async fn conversation(node: &Node, hosted: &HostedShard, head: RowKey) {
+    while hosted.ready() {
+        match step(node, hosted, &head).await {
+            Ok(true) => {}
+            Ok(false) => return,
+            Err(why) => {
+                tracing::warn!(event = "expiry_failed", shard = %hosted.shard, ?why, "old events stay until the next round");
+                return;
+            }
+        }
+    }
+}
+
+/// Removes a page of a conversation's events; whether there was one.
+async fn step(node: &Node, hosted: &HostedShard, head: &RowKey) -> Result<bool, NotRead> {
+    let meta = node.meta.view().ok_or(Reason::Unavailable)?;
+    let parts = Parts::of(head.as_bytes()).ok_or(Reason::Internal)?;
+    let (app, id) = (AppId::new(parts.app).map_err(bad_id)?, ConversationId::new(parts.id).map_err(bad_id)?);
+    let Reader { entity, view, .. } = Reader::open(hosted, app.as_str(), id.as_str(), "", true).await?;
+    let own_ms = match &hosted.reader.rows(vec![entity.hold(), entity.details()]).await?[..] {
+        [Some(_hold), _] => return Ok(false),
+        [_, Some(Row::Details(row))] => row.details.as_ref().map_or(0, |details| details.retention_ms()),
+        _ => 0,
+    };
+    let cutoff_ms = cutoff_ms([meta.retention_ms(parts.app), own_ms], node.wall_ms());
+    let (Some(cutoff_ms), Some((from, to))) = (cutoff_ms, view.visible(Seq(0)).next()) else { return Ok(false) };
+    let old = async |max_bytes| {
+        let events = hosted.reader.stored_events(&entity, from, to, max_bytes).await?;
+        let old = events.iter().take_while(|event| record::header(event).is_ok_and(|it| it.shown_ms() < cutoff_ms));
+        Ok::<_, NotRead>(old.count() as u64)
+    };
+    // Mostly the first one is young enough.
+    if old(1).await? == 0 {
+        return Ok(false);
+    }
+    let first = Seq(from.0 + old(limits::PAGE_BYTES).await?);
+    let expire = command::expire(&app, &id, first, rows_before(hosted, &entity, first).await?);
+    let outcome = router::propose(node, hosted.shard, command::encode(&expire)).await.map_err(NotRead::Refused)?;
+    Ok(outcome == Outcome::Done)
+}
+
+/// The rows that speak of events before `first`: about as many as a page has events, at most.
+async fn rows_before(hosted: &HostedShard, entity: &Entity, first: Seq) -> Result<Vec<RowName>, NotRead> {
+    let mut names = Vec::new();
+    for kind in [Kind::Erased, Kind::Related] {
+        let (of, mut after) = (entity.key(kind, &[]), None);
+        while names.len() < limits::PAGE_BYTES / record::PREFIX_BYTES {
+            let mut rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
+            rows.retain(|(key, _)| is_expired(&key.name(), first));
+            names.extend(rows.iter().map(|(key, _)| key.name()));
+            if rows.len() < ROWS {
+                break;
+            }
+            after = rows.pop().map(|(key, _)| key);
+        }
+    }
+    Ok(names)
+}
