@@ -14,7 +14,8 @@ interface Case {
   request: JsonObject;
   /** The reason of a refusal, or fields that the answer has; `null` stands for one that it lacks. */
   answer: JsonValue;
-  isHeardLater: boolean;
+  /** The fields appear once another shard or node has received a change. */
+  isEventual: boolean;
 }
 
 /** No device makes these calls on its connection. */
@@ -78,21 +79,27 @@ for (const transport of ["webtransport", "websocket"]) {
     expect(await client.evaluate((client) => client.ready.then(() => client.status.transport))).toBe(transport);
 
     const wrong: string[] = [];
+    const unavailable = new Set<JsonObject>();
     let bySdkCount = 0;
-    for (const { call: whole, request, answer: wanted, isHeardLater } of cases) {
+    for (const { call: whole, request, answer: wanted, isEventual } of cases) {
       const [call = "", who = OF_HTTP.test(call) ? "ann" : undefined] = whole.split(":").reverse();
       const ask = (): Promise<JsonValue> =>
         who ? byHttp(url, tokens[who], call, request) : bySdk(client, call, request);
       const until = Date.now() + 15_000;
       let answer = await ask();
-      while (!has(answer, wanted) && (isHeardLater || answer === "UNAVAILABLE") && Date.now() < until)
+      while (!has(answer, wanted) && Date.now() < until) {
+        if (answer === "UNAVAILABLE") unavailable.add(request);
+        else if (!isEventual || typeof answer === "string") break;
         answer = await ask();
+      }
       if (!has(answer, wanted))
         wrong.push([whole, request, answer, wanted].map((part) => JSON.stringify(part)?.slice(0, 600)).join(" "));
       if (!who) bySdkCount++;
     }
     console.log(`figure: ${cases.length} cases, ${bySdkCount} of them by ${transport}`);
     expect(wrong).toEqual([]);
+    // A busy machine may lose a leader for a moment.
+    expect(unavailable.size).toBeLessThanOrEqual(3);
     expect(bySdkCount).toBeGreaterThan(400);
   });
 }

@@ -291,7 +291,7 @@ fn choose(
 ) -> Result<Option<SocketAddr>, Failure> {
     let node = before.and_then(|file| file.nodes.iter().find(|node| node.name == name));
     let had = node.and_then(field);
-    let chosen = ports.choose(wire, had.map_or(usual, |address| address.port()))?;
+    let chosen = ports.choose(wire, had.map_or(Ports::first_choice(usual)?, |address| address.port()))?;
     Ok(Some(SocketAddr::new(had.map_or(chosen.ip(), |address| address.ip()), chosen.port())))
 }
 

@@ -5,6 +5,7 @@ use std::{
     collections::HashSet,
     fs::File,
     net::{Ipv4Addr, SocketAddr},
+    ops::RangeInclusive,
 };
 
 use rand::Rng;
@@ -14,6 +15,8 @@ use crate::failure::Failure;
 
 /// Where free ports are looked for: below the range from which systems take ports for outgoing connections.
 const FREE: std::ops::Range<u16> = 18_000..32_000;
+/// `FIRST-LAST`: a range from which new nodes take their ports, instead of the well-known ones and [`FREE`].
+const RANGE_VARIABLE: &str = "STENTOR_PORTS";
 /// Tries before giving up; a machine with so few free ports has other worries.
 const TRIES: u32 = 200;
 
@@ -68,9 +71,15 @@ impl Ports {
         if self.crowded { choose(self) } else { Ok(chosen) }
     }
 
+    /// The port that a new node prefers.
+    pub(crate) fn first_choice(well_known: u16) -> Result<u16, Failure> {
+        Ok(configured_range()?.map_or(well_known, |range| rand::rng().random_range(range)))
+    }
+
     /// The preferred port on loopback if no preferred one was taken so far, else any free one.
     pub(crate) fn choose(&mut self, wire: Wire, preferred: u16) -> Result<SocketAddr, Failure> {
-        let mut port = if self.crowded { rand::rng().random_range(FREE) } else { preferred };
+        let range = configured_range()?.unwrap_or(FREE.start..=FREE.end - 1);
+        let mut port = if self.crowded { rand::rng().random_range(range.clone()) } else { preferred };
         for _ in 0..TRIES {
             let sockets = wire.sockets();
             if sockets.iter().all(|&socket| !self.given.contains(&(socket, port))) {
@@ -80,10 +89,22 @@ impl Ports {
                 }
                 self.crowded = true;
             }
-            port = rand::rng().random_range(FREE);
+            port = rand::rng().random_range(range.clone());
         }
-        Err(Failure::failed("no free port was found on loopback"))
+        Err(Failure::failed(format_args!(
+            "no free port was found on loopback from {} to {}",
+            range.start(),
+            range.end()
+        )))
     }
+}
+
+fn configured_range() -> Result<Option<RangeInclusive<u16>>, Failure> {
+    let Ok(text) = std::env::var(RANGE_VARIABLE) else { return Ok(None) };
+    let range = text.split_once('-').and_then(|(first, last)| Some(first.parse().ok()?..=last.parse().ok()?));
+    let invalid =
+        || Failure::misuse(format_args!("{RANGE_VARIABLE} is {text:?}; expected a range such as 20000-20099"));
+    range.filter(|range| !range.is_empty() && *range.start() > 0).map(Some).ok_or_else(invalid)
 }
 
 fn on_loopback(port: u16) -> SocketAddr {

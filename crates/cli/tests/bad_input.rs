@@ -250,16 +250,13 @@ fn last_words(cluster: &Processes, name: &str) -> String {
 }
 
 #[test]
-fn a_full_disk_stops_the_brokers_and_loses_nothing_that_was_acknowledged() {
+#[ignore = "needs root"]
+fn a_full_disk_stops_the_brokers_and_loses_nothing_as_root() {
     let folder = tempfile::tempdir().unwrap();
     let dir = folder.path().join("disk");
     fs::create_dir(&dir).unwrap();
     // It gets small when all brokers have come up: their logs take some of it in advance.
-    let Some(disk) = SmallDisk::new(&dir, "2g") else {
-        assert!(!rustix::process::geteuid().is_root(), "root could not mount a file system");
-        eprintln!("not tried: only root may mount the small disk that this needs");
-        return;
-    };
+    let disk = SmallDisk::new(&dir, "2g").expect("only root can mount the small disk");
     let cluster = Processes::up_in(dir, folder, 1, 2);
     let group = cluster.run(&["conversation", "create", "--json"], b"").well().rows().remove(0);
     let group = group["conversation"].as_str().unwrap().to_owned();

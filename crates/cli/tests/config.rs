@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Ended, processes::Processes, run, stentor};
+use crate::support::{Ended, brokers::eventually, processes::Processes, run, stentor};
 
 #[test]
 fn all_mistakes_of_a_file_are_told_and_so_are_those_of_its_certificates() {
@@ -49,9 +49,9 @@ fn a_node_needs_no_file() {
     let created = cluster.run(&["conversation", "create", "--json"], b"").well().rows().remove(0);
     let group = created["conversation"].as_str().unwrap();
     let mut gateway = command.spawn().unwrap();
-    // Each attempt waits for a moment; the gateway may need a few.
-    let is_sent = (0..20).any(|_| cluster.run(&["send", group, "by the environment"], b"").code == 0);
+    eventually("the gateway is ready", || cluster.is_ready("gateway-1").then_some(()));
+    let sent = cluster.run(&["send", group, "by the environment"], b"");
     gateway.kill().unwrap();
     gateway.wait().unwrap();
-    assert!(is_sent);
+    sent.well();
 }

@@ -97,3 +97,23 @@ fn a_cluster_with_more_brokers_than_replicas_is_verified() {
     cluster.run(&["admin", "rebalance"], b"").well();
     cluster.run(&["admin", "verify", "--json"], b"").well();
 }
+
+#[test]
+fn new_nodes_take_their_ports_from_the_configured_range() {
+    use crate::support::{Ended, brokers::Brokers, next_ports, stentor};
+    let cluster = Brokers::at(tempfile::tempdir().unwrap());
+    let up = |ports: &str| {
+        let mut command = stentor(&["cluster", "up", "--shards", "1", "--dir", cluster.dir().to_str().unwrap()]);
+        Ended::new(command.env("STENTOR_PORTS", ports).output().unwrap())
+    };
+    for invalid in ["20000", "9-8", "0-9", "1-70000"] {
+        let refused = up(invalid);
+        assert!(refused.code == 2 && refused.stderr.contains("STENTOR_PORTS"), "{invalid}: {}", refused.stderr);
+    }
+    let ports = next_ports();
+    up(&ports).well();
+    let (first, last) = ports.split_once('-').unwrap();
+    let file = std::fs::read_to_string(cluster.dir().join("cluster.json")).unwrap();
+    let used: Vec<&str> = file.split("127.0.0.1:").skip(1).map(|rest| &rest[..5]).collect();
+    assert!(used.len() > 8 && used.iter().all(|port| (first..=last).contains(port)), "{used:?} of {ports}");
+}

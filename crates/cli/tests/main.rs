@@ -1,4 +1,7 @@
 //! The binary and all that it is made of, in one program: each would link all of it anew.
+//!
+//! `scripts/test.sh` runs tests whose names end in `_in_time` alone, since they assert a documented deadline. It runs
+//! those that end in `_as_root` only as root.
 
 // A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
 #![allow(clippy::unwrap_used, clippy::panic)]

@@ -16,11 +16,11 @@ use support::{
     run,
 };
 
-/// Far more than the three seconds that it takes, and less than without the device's questions.
-const LEFT_WITHIN: Duration = Duration::from_secs(12);
+/// The 3 s that docs/clients.md promises, and half a second to connect to the other gateway.
+const LEFT_WITHIN: Duration = Duration::from_millis(3_500);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_device_in_the_foreground_leaves_a_killed_gateway_within_seconds() {
+async fn a_device_in_the_foreground_leaves_a_killed_gateway_in_time() {
     let cluster = Processes::up(2, 2);
     let client = cluster.client("ann", "phone").gateway(cluster.quic("gateway-2")).connect().await.unwrap();
     client.set_foreground(true);
@@ -81,11 +81,11 @@ fn a_lost_majority_is_seen_by_whoever_is_left() {
     }
 }
 
-/// Half of what such commands took when they waited for whoever might come.
-const TOLD_WITHIN: Duration = Duration::from_secs(10);
+/// As docs/cli.md promises.
+const TOLD_WITHIN: Duration = Duration::from_secs(3);
 
 #[test]
-fn a_command_that_reaches_nobody_says_so_soon() {
+fn a_command_that_reaches_nobody_says_so_in_time() {
     let cluster = Cluster::start();
     let group = cluster.group(&[]);
     let stranger = tempfile::tempdir().unwrap();

@@ -128,7 +128,7 @@ fn follower(cluster: &Processes) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_revoked_user_is_cut_off_on_every_gateway_within_seconds() {
+async fn a_revoked_user_is_cut_off_on_every_gateway_in_time() {
     let cluster = Processes::up(2, 2);
     let revoke = |args: &[&str]| {
         let began = Instant::now();

@@ -12,7 +12,11 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use chrono::{Local, NaiveDateTime, TimeZone};
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, DEADLINE, Ended, stentor};
+use crate::support::{
+    Cluster, DEADLINE, Ended,
+    brokers::{eventually, metric},
+    stentor,
+};
 
 fn import(cluster: &Cluster, path: &Path) -> Ended {
     cluster.run(&["admin", "import", path.to_str().unwrap(), "--json"], b"")
@@ -264,12 +268,14 @@ fn an_import_that_broke_off_is_repeated_to_its_end() {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    // Somewhere on its way, on most machines.
-    std::thread::sleep(Duration::from_millis(700));
+    // The file has 14 MB.
+    let logged = || metric(cluster.dir.path(), "broker-1", "stentor_store_log_written_bytes_total");
+    eventually("a part is in the log", || (logged() > 1 << 20).then_some(()));
     child.kill().unwrap();
-    child.wait().unwrap();
-    let [new, unchanged, refused] = told(&import(&cluster, &file).well());
-    assert_eq!((new + unchanged, refused), (1, 0));
+    assert!(!child.wait().unwrap().success(), "the import was interrupted");
+    let partial = cluster.run(&["history", "long", "--user", "bob", "--json"], b"");
+    assert_eq!(partial.error()["reason"], "UNKNOWN_CONVERSATION");
+    assert_eq!(told(&import(&cluster, &file).well()), [1, 0, 0]);
     assert_eq!(told(&import(&cluster, &file).well()), [0, 1, 0]);
     let bodies = messages(&export(&cluster, &[])).remove("long").unwrap();
     assert_eq!(bodies.len(), 60_001);

@@ -53,7 +53,7 @@ async fn told(client: &Client, is_it: impl Fn(&UserPresence) -> bool) -> Duratio
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn partners_see_each_other_through_different_gateways() {
+async fn partners_see_each_other_through_different_gateways_and_a_lost_one_in_time() {
     let cluster = Processes::up(3, 4);
     nodes_know(&cluster, &["gateway-1", "gateway-2", "gateway-3"]).await;
     // His device dies with his gateway, or it would go on at another one.

@@ -34,6 +34,22 @@ pub(crate) fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>
     }
 }
 
+/// One metric of a node of the cluster in `dir`; 0 when it has none.
+pub(crate) fn metric(dir: &std::path::Path, node: &str, name: &str) -> u64 {
+    use std::io::{Read, Write};
+    let text = fs::read_to_string(dir.join("cluster.json")).unwrap();
+    let file: Value = serde_json::from_str(&text).unwrap();
+    let nodes = file["nodes"].as_array().unwrap();
+    let http = nodes.iter().find(|n| n["name"] == node).unwrap()["http"].as_str().unwrap().to_owned();
+    let mut answer = String::new();
+    let Ok(mut stream) = std::net::TcpStream::connect(http) else { return 0 };
+    let asked = stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+    if asked.is_err() || stream.read_to_string(&mut answer).is_err() {
+        return 0;
+    }
+    answer.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
+}
+
 impl Brokers {
     /// Three brokers and a gateway, ready.
     pub(crate) fn start(shards: u32) -> Self {
@@ -105,18 +121,7 @@ impl Brokers {
 
     /// One figure of a node's `/metrics`; 0 when it has none.
     pub(crate) fn metric(&self, node: &str, name: &str) -> u64 {
-        use std::io::{Read, Write};
-        let text = fs::read_to_string(self.dir.path().join("cluster.json")).unwrap();
-        let file: Value = serde_json::from_str(&text).unwrap();
-        let nodes = file["nodes"].as_array().unwrap();
-        let http = nodes.iter().find(|n| n["name"] == node).unwrap()["http"].as_str().unwrap().to_owned();
-        let mut answer = String::new();
-        let Ok(mut stream) = std::net::TcpStream::connect(http) else { return 0 };
-        let asked = stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-        if asked.is_err() || stream.read_to_string(&mut answer).is_err() {
-            return 0;
-        }
-        answer.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
+        metric(self.dir.path(), node, name)
     }
 
     /// `admin verify` until it is clean, with three replicas of every shard and nobody but the placed members.

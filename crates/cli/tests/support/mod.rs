@@ -12,6 +12,7 @@ use std::{
     io::Write,
     path::Path,
     process::{Child, Command, Output, Stdio},
+    sync::atomic::{AtomicU32, Ordering},
     time::{Duration, Instant},
 };
 
@@ -30,7 +31,17 @@ pub(crate) fn stentor(args: &[&str]) -> Command {
     {
         command.env_remove(name);
     }
+    if matches!(args, ["dev" | "bench", ..] | ["cluster", "up" | "add", ..] | ["admin", "backup", "drill", ..]) {
+        command.env("STENTOR_PORTS", next_ports());
+    }
     command
+}
+
+/// A port range for one cluster, so that no other test takes the port of a node while that is stopped.
+pub(crate) fn next_ports() -> String {
+    static CLUSTERS: AtomicU32 = AtomicU32::new(0);
+    let first = 18_000 + CLUSTERS.fetch_add(1, Ordering::Relaxed) % 140 * 100;
+    format!("{first}-{}", first + 99)
 }
 
 /// How a command ended.

@@ -117,13 +117,23 @@ impl Processes {
         builder.connect_timeout(DEADLINE).request_timeout(DEADLINE)
     }
 
+    /// The response to a GET at a node's HTTP port, with its status line.
+    fn get(&self, node: &str, path: &str) -> std::io::Result<String> {
+        let mut stream = TcpStream::connect(self.node(node)["http"].as_str().unwrap())?;
+        write!(stream, "GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n")?;
+        let mut text = String::new();
+        stream.read_to_string(&mut text)?;
+        Ok(text)
+    }
+
+    /// Whether a node's readiness probe succeeds.
+    pub(crate) fn is_ready(&self, node: &str) -> bool {
+        self.get(node, "/readyz").is_ok_and(|response| response.starts_with("HTTP/1.1 200"))
+    }
+
     /// All metrics of a node: its lines by name and labels.
     pub(crate) fn metrics(&self, node: &str) -> BTreeMap<String, f64> {
-        let http: SocketAddr = self.node(node)["http"].as_str().unwrap().parse().unwrap();
-        let mut stream = TcpStream::connect(http).unwrap();
-        write!(stream, "GET /metrics HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").unwrap();
-        let mut text = String::new();
-        stream.read_to_string(&mut text).unwrap();
+        let text = self.get(node, "/metrics").unwrap();
         let line =
             |line: &str| line.rsplit_once(' ').and_then(|(name, value)| Some((name.into(), value.parse().ok()?)));
         text.lines().filter(|line| line.starts_with("stentor_")).filter_map(line).collect()

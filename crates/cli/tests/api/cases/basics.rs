@@ -114,7 +114,7 @@ pub(super) fn of_presence() -> Vec<Case> {
         (
             "Presence/Get",
             json!({ "conversations": ["$c"] }),
-            Fields(json!({ "users": [
+            Told::Eventually(json!({ "users": [
                 { "user": "ann", "state": "PRESENCE_STATE_BUSY", "text": "in $c" },
                 { "user": "bob", "state": "PRESENCE_STATE_OFFLINE" },
             ] })),

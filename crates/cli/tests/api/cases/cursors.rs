@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{
     Case,
     Told::{Fields, Refused},
-    words::{group, seq, within},
+    words::{eventually, group, seq, within},
 };
 
 const MOVE: &str = "Users/MoveCursors";
@@ -34,14 +34,14 @@ fn unread() -> Vec<Case> {
         case("bob:Messages/Send", json!({ "text": "waves", "kind": "EVENT_KIND_ACTION" }), seq(4)),
         case("Messages/Send", json!({ "text": "five" }), seq(5)),
         case("bob:Messages/React", json!({ "seq": 5, "reaction": "👍" }), seq(6)),
-        listed(Value::Null, json!("2")),
+        eventually(listed(Value::Null, json!("2"))),
         (MOVE, json!({ "read": to(3) }), Fields(json!({ "read": moved(3), "delivered": null, "refused": null }))),
         listed(json!("3"), json!("1")),
         (MOVE, json!({ "read": to(2) }), Fields(json!({ "refused": null }))),
         listed(json!("3"), json!("1")),
         (MOVE, json!({ "delivered": to(6) }), Fields(json!({ "delivered": moved(6), "read": null }))),
         listed(json!("3"), json!("1")),
-        receipt("6", "3"),
+        eventually(receipt("6", "3")),
         case("bob:Messages/Delete", json!({ "seq": 4 }), seq(7)),
         listed(json!("3"), Value::Null),
         case("bob:Messages/Edit", json!({ "seq": 3, "text": "3" }), seq(8)),
@@ -49,7 +49,7 @@ fn unread() -> Vec<Case> {
         listed(json!("3"), json!("1")),
         (MOVE, json!({ "read": to(9) }), Fields(json!({ "read": moved(9) }))),
         listed(json!("9"), Value::Null),
-        receipt("9", "9"),
+        eventually(receipt("9", "9")),
     ]
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use super::{
     Case,
     Told::{self, Fields, Refused},
-    words::{again, changed, group, seq, shown, within},
+    words::{again, changed, eventually, group, seq, shown, within},
 };
 
 const UPDATE: &str = "Conversations/Update";
@@ -31,7 +31,7 @@ fn changes() -> Vec<Case> {
     let line = "one\n\ttwo";
     vec![
         group("details"),
-        listed(Value::Null),
+        eventually(listed(Value::Null)),
         case(json!({ "title": "Tea" }), changed(3, 3)),
         told(json!({ "title": "Tea", "description": null, "picture": null, "fields": null })),
         case(json!({ "description": line, "picture": "https://example.org/tea.png" }), changed(4, 4)),

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{
     Case,
     Told::{Fields, Refused},
-    words::{group, seq, shown, within},
+    words::{eventually, group, seq, shown, within},
 };
 
 pub(super) fn groups() -> Vec<Vec<Case>> {
@@ -65,7 +65,7 @@ fn mentions() -> Vec<Case> {
         case("bob:Messages/Send", of("MENTION_ALL", ""), seq(5)),
         case("Messages/Send", of("MENTION_ALL", ""), seq(6)),
         case("bob:Messages/Send", of("MENTION", "ann"), seq(7)),
-        listed(json!(["3", "5", "7"])),
+        eventually(listed(json!(["3", "5", "7"]))),
         case("bob:Messages/Delete", json!({ "seq": 5 }), seq(8)),
         ("Users/MoveCursors", json!({ "read": [{ "conversation": "$c-mentions", "seq": 3 }] }), Fields(json!({}))),
         listed(json!(["7"])),

@@ -46,16 +46,18 @@ use crate::support::{
     processes::{APP, Processes},
 };
 
-/// These tell what other shards or nodes have done, of which they hear a moment later. They are asked again for so long.
-const HEARD_LATER: [&str; 4] =
-    ["Messages/CountReceipts", "Conversations/List", "Conversations/ListParticipants", "Presence/Get"];
-const HEARD_WITHIN: Duration = Duration::from_secs(15);
+/// How long an eventual case, or a call that finds no leader, is retried.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
+/// A busy machine may lose a leader for a moment. More `UNAVAILABLE` cases than this in one run are a fault.
+const MAX_UNAVAILABLE: usize = 3;
 
 /// What a call must be answered.
 #[derive(Clone)]
 enum Told {
     /// At least these fields, those with `null` left out; lists have so many entries.
     Fields(Value),
+    /// The same, once another shard or node has received a change. Until then the call must succeed with other fields.
+    Eventually(Value),
     /// This reason.
     Refused(&'static str),
 }
@@ -124,9 +126,9 @@ fn has(value: &Value, wanted: &Value) -> bool {
 /// What is wrong with an answer.
 fn wrong(name: &str, (call, request, told): &Case, answer: &Answer) -> Option<String> {
     let wanted = match (answer, told) {
-        (Ok(answer), Told::Fields(wanted)) if has(answer, &of(name, wanted)) => return None,
+        (Ok(answer), Told::Fields(wanted) | Told::Eventually(wanted)) if has(answer, &of(name, wanted)) => return None,
         (Err(reason), Told::Refused(wanted)) if reason == wanted => return None,
-        (_, Told::Fields(wanted)) => wanted.to_string(),
+        (_, Told::Fields(wanted) | Told::Eventually(wanted)) => wanted.to_string(),
         (_, Told::Refused(wanted)) => (*wanted).to_owned(),
     };
     // Some texts are as long as texts may be.
@@ -149,7 +151,7 @@ type Others = [(&'static str, Way); 3];
 
 /// All cases by one way.
 async fn run(name: &str, way: &Way, others: &Others, groups: Vec<Vec<Case>>) -> Vec<String> {
-    let (mut all_wrong, mut last) = (Vec::new(), BTreeMap::new());
+    let (mut all_wrong, mut unavailable, mut last) = (Vec::new(), Vec::new(), BTreeMap::new());
     for case in groups.iter().flatten() {
         let (call, request) = (case.0, of(name, &case.1));
         let by_another = others.iter().find_map(|(who, other)| Some((other, call.strip_prefix(who)?, request.clone())));
@@ -159,11 +161,12 @@ async fn run(name: &str, way: &Way, others: &Others, groups: Vec<Vec<Case>>) -> 
             None if call == "Messages/Send" => (way, call, numbered(request, &mut last)),
             None => (way, call, request),
         };
-        let deadline = Instant::now() + HEARD_WITHIN;
+        let (deadline, mut was_unavailable) = (Instant::now() + RETRY_TIMEOUT, false);
         loop {
             let answer = caller.call(call, &request).await;
-            // A busy machine may lose a leader for a moment.
-            let may_pass = HEARD_LATER.contains(&call) || answer.as_ref().is_err_and(|reason| reason == "UNAVAILABLE");
+            let is_unavailable = answer.as_ref().is_err_and(|reason| reason == "UNAVAILABLE");
+            was_unavailable |= is_unavailable;
+            let may_pass = is_unavailable || answer.is_ok() && matches!(case.2, Told::Eventually(_));
             let found = wrong(name, case, &answer);
             if found.is_none() || !may_pass || Instant::now() > deadline {
                 all_wrong.extend(found);
@@ -171,6 +174,10 @@ async fn run(name: &str, way: &Way, others: &Others, groups: Vec<Vec<Case>>) -> 
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
+        unavailable.extend(was_unavailable.then_some(call));
+    }
+    if unavailable.len() > MAX_UNAVAILABLE {
+        all_wrong.push(format!("UNAVAILABLE by {name}: {unavailable:?}"));
     }
     all_wrong
 }
@@ -227,12 +234,12 @@ async fn every_service_is_healthy(node: &grpc::Channel) {
 #[ignore = "no test: scripts/web.sh has the table written for the SDKs of other languages"]
 fn write_table() {
     let cases = [groups(true), of_ann()].concat().concat().into_iter().map(|(call, request, told)| {
-        let is_heard_later = HEARD_LATER.iter().any(|later| call.ends_with(later));
+        let is_eventual = matches!(told, Told::Eventually(_));
         let answer = match told {
-            Told::Fields(fields) => fields,
+            Told::Fields(fields) | Told::Eventually(fields) => fields,
             Told::Refused(reason) => json!(reason),
         };
-        json!({ "call": call, "request": request, "answer": answer, "isHeardLater": is_heard_later })
+        json!({ "call": call, "request": request, "answer": answer, "isEventual": is_eventual })
     });
     std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/cases.json"), Value::from_iter(cases).to_string()).unwrap();
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{
     Case,
     Told::{Fields, Refused},
-    words::group,
+    words::{eventually, group},
 };
 
 const GET: &str = "Presence/Get";
@@ -25,18 +25,18 @@ fn states() -> Vec<Case> {
     vec![
         group("presence"),
         set("AWAY"),
-        seen(GET, "AWAY"),
-        seen("bob:Presence/Get", "AWAY"),
+        eventually(seen(GET, "AWAY")),
+        eventually(seen("bob:Presence/Get", "AWAY")),
         set("OFFLINE"),
-        seen("bob:Presence/Get", "OFFLINE"),
+        eventually(seen("bob:Presence/Get", "OFFLINE")),
         // She sees herself as she is.
-        seen(GET, "ONLINE"),
+        eventually(seen(GET, "ONLINE")),
         set("ONLINE"),
-        seen("bob:Presence/Get", "ONLINE"),
+        eventually(seen("bob:Presence/Get", "ONLINE")),
         set("BUSY"),
-        seen("bob:Presence/Get", "BUSY"),
+        eventually(seen("bob:Presence/Get", "BUSY")),
         set("UNSPECIFIED"),
-        seen("bob:Presence/Get", "ONLINE"),
+        eventually(seen("bob:Presence/Get", "ONLINE")),
     ]
 }
 
@@ -49,16 +49,16 @@ fn texts() -> Vec<Case> {
     let longest = "👍".repeat(140);
     vec![
         set(json!({ "text": longest }), Fields(json!({}))),
-        seen(json!(longest)),
+        eventually(seen(json!(longest))),
         set(json!({ "text": format!("{longest}x") }), Refused("BODY_TOO_LARGE")),
         set(json!({ "text": "for ever", "forMs": "99999999999" }), Fields(json!({}))),
-        seen(json!("for ever")),
+        eventually(seen(json!("for ever"))),
         set(json!({ "text": "for a moment", "forMs": 1 }), Fields(json!({}))),
-        seen(Value::Null),
+        eventually(seen(Value::Null)),
         set(json!({ "text": "in \u{200f}שלום" }), Fields(json!({}))),
-        seen(json!("in \u{200f}שלום")),
+        eventually(seen(json!("in \u{200f}שלום"))),
         set(json!({}), Fields(json!({}))),
-        seen(Value::Null),
+        eventually(seen(Value::Null)),
     ]
 }
 
@@ -71,16 +71,19 @@ fn hidden() -> Vec<Case> {
     let nothing = || json!({ "state": "PRESENCE_STATE_OFFLINE", "text": null, "lastSeenMs": null });
     vec![
         set(json!({ "text": "here", "hidden": true })),
-        seen("bob:Presence/Get", nothing()),
-        seen(GET, json!({ "state": "PRESENCE_STATE_ONLINE", "text": "here" })),
+        eventually(seen("bob:Presence/Get", nothing())),
+        eventually(seen(GET, json!({ "state": "PRESENCE_STATE_ONLINE", "text": "here" }))),
         // It stays until it is taken back.
         set(json!({ "text": "still here" })),
-        seen(GET, json!({ "text": "still here" })),
+        eventually(seen(GET, json!({ "text": "still here" }))),
         seen("bob:Presence/Get", nothing()),
         set(json!({ "text": "seen", "hidden": false, "lastSeenHidden": true })),
-        seen("bob:Presence/Get", json!({ "state": "PRESENCE_STATE_ONLINE", "text": "seen", "lastSeenMs": null })),
+        eventually(seen(
+            "bob:Presence/Get",
+            json!({ "state": "PRESENCE_STATE_ONLINE", "text": "seen", "lastSeenMs": null }),
+        )),
         set(json!({ "lastSeenHidden": false })),
-        seen("bob:Presence/Get", json!({ "state": "PRESENCE_STATE_ONLINE", "text": null })),
+        eventually(seen("bob:Presence/Get", json!({ "state": "PRESENCE_STATE_ONLINE", "text": null }))),
     ]
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{
     Case,
     Told::{Fields, Refused},
-    words::{group, seq, shown, within},
+    words::{eventually, group, seq, shown, within},
 };
 
 pub(super) fn groups() -> Vec<Vec<Case>> {
@@ -22,7 +22,7 @@ pub(super) fn groups() -> Vec<Vec<Case>> {
         case("Messages/Send", secret(0), Refused("BAD_TIME")),
         shown("reading", 3, json!({ "vanishAfterReadMs": "600000" })),
         ("bob:Users/MoveCursors", json!({ "delivered": to(4), "read": to(3) }), Fields(json!({}))),
-        case("Messages/CountReceipts", json!({ "seqs": [4, 3] }), Fields(counts)),
+        eventually(case("Messages/CountReceipts", json!({ "seqs": [4, 3] }), Fields(counts))),
         shown("reading", 5, json!({ "relation": "RELATION_OPENED", "sender": "bob", "fromSeq": "3", "aboutSeq": "3" })),
         case("Messages/CountReceipts", json!({ "seqs": [3, 6] }), Refused("UNKNOWN_EVENT")),
         case("Messages/CountReceipts", json!({ "seqs": vec![3; 101] }), Refused("MALFORMED")),

@@ -53,3 +53,9 @@ pub(super) fn events(events: Value) -> Told {
 pub(super) fn shown(topic: &str, seq: u64, event: Value) -> Case {
     within(topic, "Messages/History", json!({ "afterSeq": seq - 1, "limit": 1 }), events(json!([event])))
 }
+
+/// The same case, for a response that depends on a change from another shard or node.
+pub(super) fn eventually((call, request, expected): Case) -> Case {
+    let Fields(fields) = expected else { panic!("a refusal is never eventual") };
+    (call, request, Told::Eventually(fields))
+}
