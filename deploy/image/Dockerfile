@@ -1,5 +1,5 @@
 # The image of Stentor, built from the project's root:
-#   docker buildx build --file deploy/image/Dockerfile --platform linux/amd64,linux/arm64 --tag stentor:0.1.0 .
+#   docker buildx build --file deploy/image/Dockerfile --platform linux/amd64,linux/arm64 --tag stentor:0.3.0 .
 FROM rust:1.90-bookworm AS build
 RUN apt-get update && \
     apt-get install --yes --no-install-recommends clang libclang-dev python3 && \

@@ -92,7 +92,7 @@ test("the packed SDK runs in Node, over TLS, and lets it exit", async ({ cluster
   const [run, cwd] = [promisify(execFile), join(cluster.dir, "project")];
   mkdirSync(cwd);
   await run("npm", ["pack", "--workspace=clients/web", `--pack-destination=${cwd}`], { cwd: ROOT });
-  await run("npm", ["install", "--prefix=.", "--prefer-offline", "--no-audit", "./stentor-client-0.1.0.tgz"], { cwd });
+  await run("npm", ["install", "--prefix=.", "--prefer-offline", "--no-audit", "./stentor-client-0.3.0.tgz"], { cwd });
   writeFileSync(join(cwd, "bot.mjs"), documented("In Node", "js"));
   const env = {
     ...process.env,

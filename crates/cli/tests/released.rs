@@ -1,83 +1,127 @@
-//! The data of released versions, opened by this one: every user reads in it what he read then, writing goes on, and the
-//! replicas agree. Must never be made again from newer data: what was released is what operators have.
+//! Opens the data and backups of released versions with this build. Users must read what they read then.
+//!
+//! The fixtures in `released/` were written by those versions and are never regenerated. `scripts/released.sh` runs the
+//! SDK programs beside them.
 
-use std::{path::Path, process::Command};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 
 use serde_json::Value;
+use stentor_transport::grpc;
 
-use crate::support::{Ended, run};
+use crate::{
+    api::ways::Way,
+    support::{processes::Processes, run},
+};
 
-const NODES: [&str; 4] = ["gateway-1", "broker-1", "broker-2", "broker-3"];
-
-struct Released {
-    folder: tempfile::TempDir,
+/// Each conversation of `cac3629` has a message that is scheduled for 2027-12-24. From then on it has one more event.
+fn scheduled_messages_are_due() -> bool {
+    SystemTime::now() > UNIX_EPOCH + Duration::from_secs(1_829_650_000)
 }
 
-impl Released {
-    /// Unpacks the folder of a version and starts its cluster with this binary.
-    fn start(version: &str) -> Self {
-        let released = Self { folder: tempfile::tempdir().unwrap() };
-        let archive = packed(&format!("{version}.tar.gz"));
-        let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(released.folder.path()).status();
-        assert!(unpacked.unwrap().success());
-        // It lay elsewhere, and its nodes' certificates were good for a year.
-        released.run(&["cluster", "up"]).well();
-        released
-    }
+fn fixture(version: &str, name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(version).join(name)
+}
 
-    fn cluster(&self) -> std::path::PathBuf {
-        self.folder.path().join("cluster")
-    }
+fn unpack(version: &str, name: &str) -> (PathBuf, tempfile::TempDir) {
+    let folder = tempfile::tempdir().unwrap();
+    let archive = fixture(version, &format!("{name}.tar.gz"));
+    assert!(Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(folder.path()).status().unwrap().success());
+    (folder.path().join(name), folder)
+}
 
-    fn run(&self, args: &[&str]) -> Ended {
-        let mut all = args.to_vec();
-        let cluster = self.cluster();
-        all.extend(["--dir", cluster.to_str().unwrap()]);
-        run(&all, b"")
+fn recorded(version: &str, name: &str) -> Vec<Value> {
+    let output = Command::new("gzip").arg("-dc").arg(fixture(version, &format!("{name}.jsonl.gz"))).output().unwrap();
+    let rows: Vec<Value> = String::from_utf8(output.stdout).unwrap().lines().map(|row| row.parse().unwrap()).collect();
+    assert!(!rows.is_empty(), "{version} has no {name}");
+    rows
+}
+
+fn start(version: &str) -> Processes {
+    let (dir, folder) = unpack(version, "cluster");
+    Processes::existing(dir, folder)
+}
+
+/// Whether `now` has everything of `then`. Later versions may add fields.
+fn contains(now: &Value, then: &Value) -> bool {
+    match (now, then) {
+        (Value::Object(_), Value::Object(then)) => then.iter().all(|(key, then)| contains(&now[key], then)),
+        (Value::Array(now), Value::Array(then)) => {
+            now.len() == then.len() && now.iter().zip(then).all(|(now, then)| contains(now, then))
+        }
+        _ => now == then,
     }
 }
 
-impl Drop for Released {
-    fn drop(&mut self) {
-        for node in NODES {
-            let _ = self.run(&["cluster", "kill", node]);
+fn assert_histories(cluster: &Processes, version: &str) {
+    let histories = recorded(version, "histories");
+    for then in &histories {
+        let (conversation, user) = (then["conversation"].as_str().unwrap(), then["user"].as_str().unwrap());
+        let now = cluster.run(&["history", conversation, "--user", user, "--json", "--linearizable"], b"");
+        assert_eq!(now.code as i64, then["exit"].as_i64().unwrap(), "{conversation} as {user}: {}", now.stderr);
+        if now.code == 0 {
+            let (mut rows, events) = (now.rows(), then["events"].as_array().unwrap());
+            if scheduled_messages_are_due() {
+                rows.retain(|row| row["body"] != "next year");
+            }
+            assert_eq!(rows.len(), events.len(), "{conversation} as {user}");
+            for (now, then) in rows.iter().zip(events) {
+                assert!(contains(now, then), "{conversation} as {user}: {now} instead of {then}");
+            }
         }
     }
 }
 
-fn packed(name: &str) -> std::path::PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name)
+async fn assert_responses(cluster: &Processes, version: &str) {
+    let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    for then in recorded(version, "responses") {
+        let (method, request) = (then["method"].as_str().unwrap(), &then["request"]);
+        let shows_head = ["/History", "/Show", "/List", "/ListScheduled"].iter().any(|name| method.ends_with(name));
+        if shows_head && scheduled_messages_are_due() {
+            continue;
+        }
+        let token = then["user"].as_str().map_or_else(|| cluster.admin_token(), |user| cluster.token(user, "phone"));
+        let now = Way::Http(channel.clone(), token).call(method, request).await;
+        let is_same = match &now {
+            Ok(now) => then["status"] == 200 && contains(now, &then["answer"]),
+            Err(reason) => then["status"] == 403 && reason == "NOT_A_PARTICIPANT",
+        };
+        assert!(is_same, "{now:?} instead of {then}");
+    }
 }
 
-/// What the users of a version read in its data.
-fn expected(version: &str) -> Vec<Value> {
-    let output = Command::new("gzip").arg("-dc").arg(packed(&format!("{version}.jsonl.gz"))).output().unwrap();
-    let rows = String::from_utf8(output.stdout).unwrap();
-    rows.lines().map(|row| serde_json::from_str(row).unwrap()).collect()
-}
-
-/// Later versions may add fields to an event; what was there must be the same.
-fn has_all_of(now: &Value, then: &Value) -> bool {
-    then.as_object().unwrap().iter().all(|(key, value)| now.get(key) == Some(value))
+fn assert_writable(cluster: &Processes, version: &str) {
+    let first = recorded(version, "histories").remove(0);
+    let (conversation, user) = (first["conversation"].as_str().unwrap(), first["user"].as_str().unwrap());
+    cluster.run(&["send", conversation, "still here", "--user", user], b"").well();
+    cluster.run(&["admin", "verify"], b"").well();
 }
 
 #[test]
-fn the_data_of_the_first_release_is_all_there() {
-    let released = Released::start("ba6ca41");
-    let all = expected("ba6ca41");
-    assert!(all.len() > 10);
-    for then in &all {
-        let (conversation, user) = (then["conversation"].as_str().unwrap(), then["user"].as_str().unwrap());
-        let now = released.run(&["history", conversation, "--user", user, "--json", "--linearizable"]);
-        assert_eq!(now.code as i64, then["exit"].as_i64().unwrap(), "{conversation} as {user}: {}", now.stderr);
-        let events = then["events"].as_array().unwrap();
-        if now.code == 0 {
-            let rows = now.rows();
-            let same = rows.len() == events.len() && rows.iter().zip(events).all(|(now, then)| has_all_of(now, then));
-            assert!(same, "{conversation} as {user}: {rows:?}");
-        }
-    }
-    let (conversation, user) = (all[0]["conversation"].as_str().unwrap(), all[0]["user"].as_str().unwrap());
-    released.run(&["send", conversation, "still here", "--user", user]).well();
-    released.run(&["admin", "verify"]).well();
+fn the_data_of_0_1_0_opens_whole() {
+    let cluster = start("ba6ca41");
+    assert_histories(&cluster, "ba6ca41");
+    assert_writable(&cluster, "ba6ca41");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_data_of_0_2_0_opens_whole() {
+    let cluster = start("cac3629");
+    assert_histories(&cluster, "cac3629");
+    assert_responses(&cluster, "cac3629").await;
+    assert_writable(&cluster, "cac3629");
+}
+
+#[test]
+fn a_backup_of_0_2_0_is_restored_whole() {
+    let (backup, _folder) = unpack("cac3629", "backup");
+    let backup = backup.to_str().unwrap();
+    run(&["admin", "backup", "verify", backup], b"").well();
+    let cluster = Processes::up(1, 2);
+    cluster.run(&["admin", "restore", backup], b"").well();
+    assert_histories(&cluster, "cac3629");
+    assert_writable(&cluster, "cac3629");
 }

@@ -1,5 +1,5 @@
-//! An upgrade from the first release, node by node, under load, with real processes of both builds: no send fails, the way
-//! back is open until the upgrade is finalized, and nothing is lost or doubled. `make upgrade-test` builds the old binary.
+//! An upgrade from each release, node by node, under load, with real processes of both builds: no send fails, the way
+//! back is open until the upgrade is finalized, and nothing is lost or doubled. `make upgrade-test` builds the old binaries.
 
 use std::{
     io::Write,
@@ -13,6 +13,7 @@ use std::{
 };
 
 use serde_json::Value;
+use stentor_engine::apply::LEVEL;
 
 use crate::support::{Ended, brokers::eventually, stentor};
 
@@ -29,8 +30,9 @@ enum Build {
 }
 
 impl Mixed {
-    fn start() -> Self {
-        let released = std::env::var_os("STENTOR_RELEASED").expect("STENTOR_RELEASED names the old binary").into();
+    fn start(commit: &str) -> Self {
+        let binaries = std::env::var_os("STENTOR_RELEASED").expect("STENTOR_RELEASED names the folder of old binaries");
+        let released = PathBuf::from(binaries).join(commit);
         let mixed = Self { folder: tempfile::tempdir().unwrap(), released };
         mixed.run(Build::Released, &["cluster", "up", "--shards", "4"]).well();
         mixed
@@ -110,32 +112,70 @@ impl Traffic {
 }
 
 #[test]
-#[ignore = "needs a binary of the first release: make upgrade-test"]
+#[ignore = "needs a released binary: make upgrade-test"]
 fn the_first_release_is_upgraded_under_load_and_can_return_until_it_is_finalized() {
-    let cluster = Mixed::start();
+    upgrade_and_roll_back(&Mixed::start("ba6ca41"), 3, |_| {});
+}
+
+#[test]
+#[ignore = "needs a released binary: make upgrade-test"]
+fn the_second_release_is_upgraded_and_serves_its_calls_in_every_mix() {
+    let cluster = Mixed::start("cac3629");
+    let old = |line: &str| cluster.run(Build::Released, &line.split(' ').collect::<Vec<_>>()).well().stdout;
+    for line in [
+        "conversation create --id tea --participant bob --participant carol",
+        "send tea hello",
+        "message react tea 4 👍 --user bob",
+        "message schedule tea later --in 24h",
+        "conversation link create tea",
+        "conversation ban tea carol",
+        "profile set --name Ann",
+        "block mallory",
+    ] {
+        old(line);
+    }
+    let reads = ["history tea", "message scheduled tea", "conversation link list tea", "conversation bans tea"];
+    let reads = [&reads[..], &["conversation explain tea bob", "profile show ann --user bob", "block"]].concat();
+    let expected: Vec<String> = reads.iter().map(|line| old(&format!("{line} --json"))).collect();
+    upgrade_and_roll_back(&cluster, 4, |cluster| {
+        for (line, expected) in reads.iter().zip(&expected) {
+            let args: Vec<_> = line.split(' ').chain(["--json"]).collect();
+            assert_eq!(&cluster.run(Build::Released, &args).well().stdout, expected, "{line}");
+            cluster.run(Build::This, &args).well();
+        }
+    });
+}
+
+/// Upgrades a cluster from `level`, rolls it back, and upgrades it for good. `check` runs after each replaced node.
+fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed)) {
+    let replace = |node, build| {
+        cluster.replace(node, build);
+        check(cluster);
+    };
     let create = ["conversation", "create", "--kind", "group", "--participant", "bob"];
     let group = cluster.run(Build::Released, &create).well().stdout.trim().to_owned();
-    let traffic = Traffic::start(&cluster, &group);
+    let traffic = Traffic::start(cluster, &group);
     // Helm begins with the gateways.
-    cluster.replace("gateway-1", Build::This);
-    cluster.replace("broker-1", Build::This);
-    cluster.replace("broker-2", Build::This);
-    assert_eq!(cluster.upgrade("hold")["active_level"], 3);
-    cluster.replace("broker-3", Build::This);
+    replace("gateway-1", Build::This);
+    replace("broker-1", Build::This);
+    replace("broker-2", Build::This);
+    assert_eq!(cluster.upgrade("hold")["active_level"], level);
+    replace("broker-3", Build::This);
     eventually("all brokers are seen to be new", || {
         let told = cluster.upgrade("status");
-        (told["waits_for"] == "it is held back until it is finalized" && told["active_level"] == 3).then_some(())
+        (told["waits_for"] == "it is held back until it is finalized" && told["active_level"] == level).then_some(())
     });
     // The way back.
-    cluster.replace("gateway-1", Build::Released);
-    cluster.replace("broker-2", Build::Released);
-    cluster.replace("broker-1", Build::Released);
+    replace("gateway-1", Build::Released);
+    replace("broker-2", Build::Released);
+    replace("broker-1", Build::Released);
     cluster.verified();
-    cluster.replace("broker-1", Build::This);
-    cluster.replace("broker-2", Build::This);
+    replace("broker-1", Build::This);
+    replace("broker-2", Build::This);
     // The other way round it works too.
-    cluster.replace("gateway-1", Build::This);
-    eventually("the level rises", || (cluster.upgrade("finalize")["active_level"] == 4).then_some(()));
+    replace("gateway-1", Build::This);
+    eventually("the level rises", || (cluster.upgrade("finalize")["active_level"] == LEVEL.0).then_some(()));
+    check(cluster);
     let sent = traffic.stop();
     assert!(sent > 100);
     cluster.verified();

@@ -40,9 +40,16 @@ impl Processes {
     /// The same in a directory of a folder.
     pub(crate) fn up_in(dir: PathBuf, folder: TempDir, gateways: u32, shards: u32) -> Self {
         let (gateways, shards) = (gateways.to_string(), shards.to_string());
-        let size = ["cluster", "up", "--brokers", "3", "--gateways", &gateways, "--shards", &shards];
-        let mut args = size.to_vec();
-        args.extend(["--dir", dir.to_str().unwrap()]);
+        Self::start(dir, folder, &["--brokers", "3", "--gateways", &gateways, "--shards", &shards])
+    }
+
+    /// Starts the cluster that is in `dir` already.
+    pub(crate) fn existing(dir: PathBuf, folder: TempDir) -> Self {
+        Self::start(dir, folder, &[])
+    }
+
+    fn start(dir: PathBuf, folder: TempDir, size: &[&str]) -> Self {
+        let args = [&["cluster", "up", "--dir", dir.to_str().unwrap()], size].concat();
         // Made before it starts, so that a start that fails is cleared away too.
         let started = run(&args, b"");
         let file = cluster_json(&dir);
