@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The public API as others see it: the proto files with protoc and buf, then the first minute of a new user with curl, with
-# Python's gRPC and with Connect in Node, and a backup to an S3 server, against a cluster of the release binary. Prints one
+# Python's gRPC and with Connect in Node, and a backup to an S3 server, against a cluster of this build. Prints one
 # `ok` or `FAILED` line for each and ends with the count of those that failed as its exit code. Python, Node and their packages
 # live in the build's cache.
 set -uo pipefail
@@ -42,10 +42,12 @@ buf() { "$tools/node_modules/.bin/buf" "$@"; }
 if ! step "tools of other languages" install_tools || [ "$failed" -gt 0 ]; then exit 1; fi
 step "proto files with protoc" with_protoc
 step "proto files with buf lint" buf lint "$proto"
-step "proto files as they were" buf breaking "$proto" --against proto/first.binpb
+for release in proto/released/*.binpb; do
+  step "proto files as they were in $(basename "$release" .binpb)" buf breaking "$proto" --against "$release"
+done
 
 dir=$(mktemp -d)
-stentor=$CARGO_TARGET_DIR/release/stentor
+stentor=$CARGO_TARGET_DIR/debug/stentor
 "$stentor" dev --shards 4 --dir "$dir" >/dev/null 2>"$dir/log" &
 cluster=$!
 trap 'kill "$cluster" 2>/dev/null; wait "$cluster"; rm -rf "$dir"' EXIT

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Checks licences, banned crates and sources of everything that is linked (deny.toml), with a cargo-deny that is built
-# once into a cache outside the clone. Must never consult the network beyond the crate registry.
+# Checks licences, banned crates and sources of everything that is linked (deny.toml), with a cargo-deny that is prebuilt, or
+# built once into a cache outside the clone. Must never consult the network beyond the crate registry.
 set -euo pipefail
 
-version=0.20.2
+version=0.19.0
 root="${XDG_CACHE_HOME:-$HOME/.cache}/stentor/tools"
+if prebuilt=$("$(dirname "${BASH_SOURCE[0]}")/prebuilt.sh" "cargo-deny=$version"); then root=$prebuilt; fi
 if [ "$("$root/bin/cargo-deny" --version 2>/dev/null)" != "cargo-deny $version" ]; then
   echo "deny.sh: building cargo-deny $version once into $root" >&2
   env -u CARGO_TARGET_DIR RUSTFLAGS= cargo install cargo-deny --version "$version" --locked --quiet --debug \

@@ -30,7 +30,10 @@ have_libclang || packages+=(libclang-dev clang)
 if [ "${1:-}" = test ]; then
   command -v curl >/dev/null || packages+=(curl ca-certificates)
   command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
+fi
+if [ "${1:-}" = test ] || [ "${1:-}" = verify ]; then
   python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
+  command -v shellcheck >/dev/null || packages+=(shellcheck)
 fi
 [ ${#packages[@]} -eq 0 ] && exit 0
 

@@ -1,35 +1,60 @@
 #!/usr/bin/env bash
-# Everything that must hold: all tests, the source's checks, the demo of the release binary on the bundled sample, its API as
-# clients in other languages see it, the pages in a browser, and the files in deploy/.
-# Ends with one line `N passed, N failed, N skipped` that sums all of it up. Must never hide a failure of an early step.
+# Everything that must hold: the source's checks, then all tests, the demo on the bundled sample, the API as clients in other
+# languages see it, the programs of released versions, the pages in a browser, and the files in deploy/.
+# Ends with the seconds of each stage and one line `N passed, N failed, N skipped`. Must never hide a failure of an early step.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 
+stages_ok=0 times=
+stage() {
+  local began=$SECONDS status
+  echo "== $1"
+  "${@:2}" 2>&1 | tee -a "$log"
+  status=${PIPESTATUS[0]}
+  times+=$(printf '%6d s  %s' $((SECONDS - began)) "$1")$'\n'
+  [ "$status" = 0 ] || stages_ok=1
+  return "$status"
+}
+
 # Without examples and benchmarks, which `verify.sh` checks.
-scripts/cargo-test.sh --no-fail-fast --lib --bins --tests 2>&1 | tee "$log"
-tests_ok=${PIPESTATUS[0]}
-scripts/cargo-test.sh --doc 2>&1 | tee -a "$log"
-docs_ok=${PIPESTATUS[0]}
+cargo_test() { scripts/cargo.sh test --no-fail-fast --tests "$@"; }
 
-checks_ok=0
-scripts/verify.sh 2>&1 | tee -a "$log" || checks_ok=1
+# Tests of documented deadlines run alone. Without root, the tests that need it count as skipped.
+tests_in_parallel() {
+  if [ "$(id -u)" = 0 ]; then
+    cargo_test -- --skip _in_time --skip _as_root
+    local status=$?
+    cargo_test --quiet -- --ignored _as_root | grep -v '^test result: ok. 0 passed\|^running 0 tests\|^$' && return "$status"
+  else
+    cargo_test -- --skip _in_time
+  fi
+}
+tests_alone() {
+  cargo_test --quiet -- --test-threads=1 _in_time | grep -v '^test result: ok. 0 passed\|^running 0 tests\|^$'
+}
 
-echo "demo on the bundled sample:"
-report=$("$CARGO_TARGET_DIR/release/stentor" dev --demo --exit --json | tail -1)
-if [[ $report == *'"ok":true'* ]]; then
-  echo "check demo ... ok" | tee -a "$log"
-else
-  echo "check demo ... FAILED" | tee -a "$log"
+demo() {
+  local report
+  report=$("$CARGO_TARGET_DIR/debug/stentor" dev --demo --exit --json | tail -1)
+  if [[ $report == *'"ok":true'* ]]; then echo "check demo ... ok"; else echo "check demo ... FAILED"; fi
+  echo "$report"
+}
+
+if stage lints scripts/verify.sh && stage build cargo_test --no-run; then
+  stage "Rust tests" tests_in_parallel
+  stage "deadline tests" tests_alone
+  stage "doc tests" scripts/cargo.sh test --doc
+  stage demo demo
+  stage "other languages" scripts/clients.sh
+  stage "released programs" scripts/released.sh
+  stage "TypeScript and browser" scripts/web.sh test
+  stage "deploy files" scripts/deploy-check.sh
 fi
-echo "$report"
 
-scripts/clients.sh 2>&1 | tee -a "$log" || checks_ok=1
-scripts/web.sh test 2>&1 | tee -a "$log" || checks_ok=1
-scripts/deploy-check.sh 2>&1 | tee -a "$log" || checks_ok=1
-
+printf '%s%6d s  in all\n' "$times" "$SECONDS"
 read -r passed failed skipped < <(awk '
   /^test result:/ {
     for (i = 2; i <= NF; i++) {
@@ -43,6 +68,6 @@ read -r passed failed skipped < <(awk '
   /^check .* skipped: / { s++ }
   END { print p + 0, f + 0, s + 0 }' "$log")
 # A program that did not compile, or died, counts nothing as failed.
-[ "$tests_ok$docs_ok$checks_ok" != 000 ] && [ "$failed" -eq 0 ] && failed=1
+[ "$stages_ok" != 0 ] && [ "$failed" -eq 0 ] && failed=1
 echo "$passed passed, $failed failed, $skipped skipped"
 [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]

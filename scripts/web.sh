@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The TypeScript SDK, the chat and the console. Brings Node where the system's is missing or too old, and the packages.
 #   build            writes web/dist
+#   sdk, node ARGS…  compiles the SDK into clients/web/dist; runs Node
 #   check, fix       format, lints and types
 #   test             compares web/dist with a new build, and runs the unit tests and the browser tests
 #   browser [ARGS…]  the browser tests alone; ARGS go to Playwright
@@ -36,8 +37,8 @@ is_committed() {
 browser() {
   . scripts/env.sh || return
   # This builds the binary too.
-  scripts/cargo-test.sh --quiet --test cli -- --ignored --exact api::cases::write_table >/dev/null || return
-  STENTOR_BIN=${STENTOR_BIN:-$CARGO_TARGET_DIR/release/stentor} STENTOR_CASES=$CARGO_TARGET_DIR/tmp/cases.json \
+  scripts/cargo.sh test --quiet --test cli -- --ignored --exact api::cases::write_table >/dev/null || return
+  STENTOR_BIN=${STENTOR_BIN:-$CARGO_TARGET_DIR/debug/stentor} STENTOR_CASES=$CARGO_TARGET_DIR/tmp/cases.json \
     env -u NO_COLOR npm run --silent test:browser -- "$@"
 }
 
@@ -49,6 +50,8 @@ step() {
 prepare
 case ${1:-} in
   build | check | fix) npm run --silent "$1" ;;
+  sdk) npm run --silent prepack --workspace clients/web ;;
+  node) timeout 120 node "${@:2}" ;;
   browser) browser "${@:2}" ;;
   figures) STENTOR_FIGURES=1 STENTOR_SCREENSHOTS=$PWD/docs/images browser "${@:2}" ;;
   test)
@@ -57,5 +60,5 @@ case ${1:-} in
     step "browser tests" browser
     exit "$failed"
     ;;
-  *) sed -n '2,7s/^# //p' scripts/web.sh >&2 && exit 2 ;;
+  *) sed -n '2,8s/^# //p' scripts/web.sh >&2 && exit 2 ;;
 esac
