@@ -67,6 +67,10 @@ fn assert_histories(cluster: &Processes, version: &str) {
             if scheduled_messages_are_due() {
                 rows.retain(|row| row["body"] != "next year");
             }
+            // A restore skips the seqs that the lost cluster may have given out after the backup.
+            if rows.len() == events.len() + 1 && rows[events.len()]["hidden"]["to"] == u32::MAX {
+                rows.pop();
+            }
             assert_eq!(rows.len(), events.len(), "{conversation} as {user}");
             for (now, then) in rows.iter().zip(events) {
                 assert!(contains(now, then), "{conversation} as {user}: {now} instead of {then}");
