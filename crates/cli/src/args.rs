@@ -1,35 +1,16 @@
 //! The command line: every verb of the public face with its options. Only shapes: nothing here may decide or do
 //! anything, and a verb that is not built must still parse, so that it can say so.
 
-mod access;
-mod admin;
-mod backup;
-pub(crate) mod bench;
-pub(crate) mod config;
-mod content;
-mod conversation;
-pub(crate) mod kubernetes;
-mod message;
-mod profile;
-mod time;
+use clap::{Args, Parser, Subcommand};
+use stentor_cli_admin::{AdminVerb, kubernetes::KubernetesVerb};
+use stentor_cli_core::args::TokenArgs;
+use stentor_cli_user::{UserVerb, canary::CanaryArgs};
+use stentor_tui::ChatArgs;
 
-use std::{path::PathBuf, time::Duration};
-
-pub(crate) use access::{AccessVerb, LinkVerb, Needed, NeededArgs, RestrictArgs};
-pub(crate) use admin::{AdminVerb, UpgradeVerb};
-pub(crate) use backup::{BackupVerb, PlaceArgs, RestoreArgs};
-use bench::BenchVerb;
-use clap::{Args, Parser, Subcommand, ValueEnum};
-use config::ConfigVerb;
-pub(crate) use content::{ContentVerb, EntityArgs, InArgs};
-pub(crate) use conversation::{ConversationVerb, HistoryShown, KeptArgs, Kind, Role};
-pub(crate) use conversation::{SpaceVerb, UpdateArgs};
-use kubernetes::KubernetesVerb;
-pub(crate) use message::MessageVerb;
-pub(crate) use message::ReadVerb;
-pub(crate) use profile::{BlockArgs, ProfileVerb};
-use stentor_transport::Address;
-use time::{duration, duration_or_none, retention};
+use crate::{
+    bench::args::BenchVerb, cluster::args::ClusterVerb, config::args::ConfigVerb, dev::DevArgs, doctor::DoctorArgs,
+    node::NodeArgs,
+};
 
 /// Stentor: ordered, durable conversations for chat.
 #[derive(Debug, Parser)]
@@ -50,25 +31,8 @@ pub(crate) enum Verb {
     Gateway(NodeArgs),
     /// Print a token for a user's device, signed with --signing-key or the development key of --dir
     Token(TokenArgs),
-    /// Create and look at conversations, add and remove participants
-    #[command(subcommand)]
-    Conversation(ConversationVerb),
-    /// Reply to messages, edit them, react to them
-    #[command(subcommand)]
-    Message(MessageVerb),
-    /// Send messages to a conversation, one a line
-    Send(SendArgs),
-    /// Follow a conversation
-    Tail(TailArgs),
-    /// Read a conversation's events
-    History(HistoryArgs),
-    /// See who is here, and set what others see
-    Presence(PresenceArgs),
-    /// See what users tell of themselves, and change one's own
-    #[command(subcommand)]
-    Profile(ProfileVerb),
-    /// Block a user, or list who is blocked
-    Block(BlockArgs),
+    #[command(flatten)]
+    User(UserVerb),
     /// Look after a cluster
     #[command(subcommand)]
     Admin(AdminVerb),
@@ -101,14 +65,7 @@ impl Verb {
             Self::Dev(args) => args.json,
             Self::Broker(_) | Self::Gateway(_) => false,
             Self::Token(args) => args.context.json,
-            Self::Conversation(verb) => verb.context().json,
-            Self::Message(verb) => verb.context().json,
-            Self::Send(args) => args.context.json,
-            Self::Tail(args) => args.context.json,
-            Self::History(args) => args.context.json,
-            Self::Presence(args) => args.context().json,
-            Self::Profile(verb) => verb.context().json,
-            Self::Block(args) => args.context.json,
+            Self::User(verb) => verb.json(),
             Self::Admin(verb) => verb.json(),
             Self::Cluster(verb) => verb.json(),
             Self::Chat(args) => args.context.json,
@@ -120,113 +77,6 @@ impl Verb {
             Self::Chaos(args) => args.json(),
         }
     }
-}
-
-/// Which cluster of processes.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct FolderArgs {
-    /// The cluster's folder
-    #[arg(long, env = "STENTOR_DIR")]
-    pub(crate) dir: PathBuf,
-    /// Print results as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
-/// What to do with a cluster of processes. The processes go on when the command has ended.
-#[derive(Debug, Subcommand)]
-pub(crate) enum ClusterVerb {
-    /// Make a cluster, or start all nodes of the one that is there; ends when all are ready
-    Up {
-        #[command(flatten)]
-        folder: FolderArgs,
-        #[command(flatten)]
-        size: SizeArgs,
-    },
-    /// Start a node; ends when it is ready
-    Start {
-        /// broker-1, gateway-1…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
-    /// Stop a node with SIGTERM and wait for its end
-    Stop {
-        /// broker-1, gateway-1…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
-    /// Stop a node with SIGKILL
-    Kill {
-        /// broker-1, gateway-1…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
-    /// Add a node and start it
-    Add {
-        /// What it does
-        #[arg(long, value_enum)]
-        role: NodeRole,
-        /// Where it stands: replicas of a shard stand in different zones, as far as there are some
-        #[arg(long)]
-        zone: Option<String>,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
-    /// Stop a node and forget it; a broker gives its replicas to others first
-    Remove {
-        /// broker-4, gateway-2…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
-    /// Which nodes run
-    Status(FolderArgs),
-    /// Stop all nodes; `up` starts them again
-    Down(FolderArgs),
-}
-
-impl ClusterVerb {
-    fn json(&self) -> bool {
-        match self {
-            Self::Up { folder, .. }
-            | Self::Start { folder, .. }
-            | Self::Stop { folder, .. }
-            | Self::Kill { folder, .. }
-            | Self::Add { folder, .. }
-            | Self::Remove { folder, .. }
-            | Self::Status(folder)
-            | Self::Down(folder) => folder.json,
-        }
-    }
-}
-
-/// How large a new cluster is; one that is there may be asked for by its own numbers.
-#[derive(Debug, Args)]
-pub(crate) struct SizeArgs {
-    /// Brokers of a new cluster [default: 3]
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=32))]
-    pub(crate) brokers: Option<u32>,
-    /// Gateways of a new cluster [default: 1]
-    #[arg(long, value_parser = clap::value_parser!(u32).range(0..=64))]
-    pub(crate) gateways: Option<u32>,
-    /// Data shards of a new cluster [default: 16]
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
-    pub(crate) shards: Option<u32>,
-    /// Where the nodes of a new cluster stand, in turn: a,b,c
-    #[arg(long, value_delimiter = ',')]
-    pub(crate) zones: Vec<String>,
-}
-
-/// What a node does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum NodeRole {
-    /// Hosts replicas
-    Broker,
-    /// Ends client connections
-    Gateway,
 }
 
 /// Whatever is given to a verb that is not built.
@@ -241,268 +91,6 @@ impl NotBuiltArgs {
     fn json(&self) -> bool {
         self.rest.iter().any(|arg| arg == "--json")
     }
-}
-
-/// Options of `dev`.
-#[derive(Debug, Args)]
-pub(crate) struct DevArgs {
-    /// Where data, keys and cluster.json live; without it a temporary folder, removed at the end
-    #[arg(long, env = "STENTOR_DIR")]
-    pub(crate) dir: Option<PathBuf>,
-    /// Replay real conversations (a file, or a folder with one conversation a file; default: the bundled sample) and
-    /// prove that every device got everything
-    #[arg(long, value_name = "PATH", num_args = 0..=1)]
-    pub(crate) demo: Option<Option<PathBuf>>,
-    /// End after the demo instead of staying
-    #[arg(long)]
-    pub(crate) exit: bool,
-    /// Print results as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
-    /// Brokers of a new cluster [default: 3]
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=7))]
-    pub(crate) brokers: Option<u32>,
-    /// How many data shards a new cluster gets [default: 16]
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
-    pub(crate) shards: Option<u32>,
-}
-
-/// Options of `broker` and `gateway`.
-#[derive(Debug, Args)]
-pub(crate) struct NodeArgs {
-    /// The node's configuration (TOML; docs/operations/configuration.md). Variables like STENTOR__NAME add to it, and are
-    /// enough without it
-    #[arg(long, value_name = "FILE")]
-    pub(crate) config: Option<PathBuf>,
-}
-
-/// Who acts, and on which cluster.
-#[derive(Debug, Clone, Default, Args)]
-pub(crate) struct ContextArgs {
-    /// The folder of a development cluster
-    #[arg(long, env = "STENTOR_DIR")]
-    pub(crate) dir: Option<PathBuf>,
-    /// Act as this user (needs a key that signs a token: --dir or --signing-key); default: the first user of cluster.json
-    #[arg(long, value_name = "USER")]
-    pub(crate) user: Option<String>,
-    /// Act as exactly this device; default: the first free cli-N
-    #[arg(long, value_name = "DEVICE")]
-    pub(crate) device: Option<String>,
-    /// Use this token
-    #[arg(long, env = "STENTOR_TOKEN", hide_env_values = true)]
-    pub(crate) token: Option<String>,
-    /// Sign tokens with this private key (PEM), whose name without extension is its key id
-    #[arg(long, value_name = "FILE", env = "STENTOR_SIGNING_KEY")]
-    pub(crate) signing_key: Option<PathBuf>,
-    /// The app whose key it is; default: the one of cluster.json
-    #[arg(long, value_name = "APP", env = "STENTOR_APP")]
-    pub(crate) app: Option<String>,
-    /// Use this gateway (for `admin` and `conversation`: this broker's API)
-    #[arg(long, value_name = "HOST:PORT")]
-    pub(crate) server: Option<Address>,
-    /// Trust this certificate authority; default: that of --dir, or those that this machine trusts
-    #[arg(long, value_name = "FILE", env = "STENTOR_CA")]
-    pub(crate) ca: Option<PathBuf>,
-    /// Print results as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
-/// Options of `token`; `--user` and `--device` are those of the context.
-#[derive(Debug, Args)]
-pub(crate) struct TokenArgs {
-    #[command(flatten)]
-    pub(crate) context: ContextArgs,
-    /// The token may call Admin; it needs neither --user nor --device
-    #[arg(long)]
-    pub(crate) admin: bool,
-    /// How long it is good for: 10m, 8h, 30d [default: 1h, and 30d with the key of --dir]
-    #[arg(long = "for", value_name = "TIME", value_parser = duration)]
-    pub(crate) lasts: Option<Duration>,
-}
-
-/// Options of `send`.
-#[derive(Debug, Args)]
-pub(crate) struct SendArgs {
-    #[command(flatten)]
-    pub(crate) context: ContextArgs,
-    /// The conversation
-    pub(crate) conversation: String,
-    /// The message
-    #[arg(required_unless_present = "stdin", conflicts_with = "stdin")]
-    pub(crate) text: Option<String>,
-    /// Send every line of the standard input, as the bytes that it is
-    #[arg(long)]
-    pub(crate) stdin: bool,
-    /// An idempotency key: a repeat gets the first result (with --stdin: ID-<line>)
-    #[arg(long, value_name = "ID")]
-    pub(crate) client_id: Option<String>,
-    /// At most so many messages a second
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) rate: Option<u32>,
-    /// At most so many unanswered messages
-    #[arg(long, value_name = "N", default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=1024))]
-    pub(crate) window: u32,
-    /// Give up after so many seconds without progress
-    #[arg(long, value_name = "S", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    pub(crate) timeout: u64,
-    /// Send as an action ("/me waves") instead of a message
-    #[arg(long)]
-    pub(crate) action: bool,
-    /// The content type; default: text/plain; charset=utf-8
-    #[arg(long, value_name = "TYPE")]
-    pub(crate) content_type: Option<String>,
-}
-
-/// Options of `chat`.
-#[derive(Debug, Args)]
-pub(crate) struct ChatArgs {
-    #[command(flatten)]
-    pub(crate) context: ContextArgs,
-}
-
-/// Options of `canary`.
-#[derive(Debug, Args)]
-pub(crate) struct CanaryArgs {
-    #[command(flatten)]
-    pub(crate) context: ContextArgs,
-    /// Between two messages: 5s, 1m
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration)]
-    pub(crate) every: Duration,
-    /// A message that has not arrived by then is a failure
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    pub(crate) within: Duration,
-    /// Where /metrics and /livez are served [default: 0.0.0.0:7490, and nowhere with --count]
-    #[arg(long, value_name = "HOST:PORT")]
-    pub(crate) listen: Option<Address>,
-    /// End after so many messages, with exit code 1 if one has failed
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) count: Option<u64>,
-}
-
-/// Options of `doctor`. A cluster is looked at when one is named.
-#[derive(Debug, Args)]
-pub(crate) struct DoctorArgs {
-    #[command(flatten)]
-    pub(crate) context: ContextArgs,
-    /// Measure the disk of this folder; default: the one of --config
-    #[arg(long, value_name = "DIR")]
-    pub(crate) data_dir: Option<PathBuf>,
-    /// Check the configuration and the certificates of this node
-    #[arg(long, value_name = "FILE")]
-    pub(crate) config: Option<PathBuf>,
-}
-
-/// Options of `tail`.
-#[derive(Debug, Args)]
-pub(crate) struct TailArgs {
-    #[command(flatten)]
-    pub(crate) context: ContextArgs,
-    /// The conversation
-    pub(crate) conversation: String,
-    /// Start after this seq; default: after the head
-    #[arg(long, value_name = "N")]
-    pub(crate) after_seq: Option<u64>,
-    /// End after so many printed events
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) count: Option<u64>,
-    /// Only this kind of events: message, action, created, participant_added…
-    #[arg(long)]
-    pub(crate) kind: Option<String>,
-    /// Fail when it has not ended after so many seconds
-    #[arg(long, value_name = "S", value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    pub(crate) timeout: Option<u64>,
-}
-
-/// Options of `history`.
-#[derive(Debug, Args)]
-pub(crate) struct HistoryArgs {
-    #[command(flatten)]
-    pub(crate) context: ContextArgs,
-    /// The conversation
-    pub(crate) conversation: String,
-    /// Only what comes after this seq
-    #[arg(long, value_name = "N")]
-    pub(crate) after_seq: Option<u64>,
-    /// Only what comes before this seq
-    #[arg(long, value_name = "N", conflicts_with = "after_seq")]
-    pub(crate) before_seq: Option<u64>,
-    /// At most so many events; without --after-seq the last ones
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) limit: Option<u64>,
-    /// Only this kind of events
-    #[arg(long)]
-    pub(crate) kind: Option<String>,
-    /// See everything that was acknowledged before this call, whatever the clocks do
-    #[arg(long)]
-    pub(crate) linearizable: bool,
-}
-
-/// Options of `presence`.
-#[derive(Debug, Args)]
-#[command(args_conflicts_with_subcommands = true)]
-pub(crate) struct PresenceArgs {
-    #[command(subcommand)]
-    pub(crate) verb: Option<PresenceVerb>,
-    #[command(flatten)]
-    context: ContextArgs,
-    /// Whose; default: everybody with whom the acting user has a direct conversation
-    #[arg(value_name = "USER")]
-    pub(crate) users: Vec<String>,
-    /// Everybody in this conversation; may be repeated
-    #[arg(long = "conversation", value_name = "ID")]
-    pub(crate) conversations: Vec<String>,
-    /// Go on, and print who changes
-    #[arg(long)]
-    pub(crate) watch: bool,
-}
-
-impl PresenceArgs {
-    /// Who asks.
-    pub(crate) fn context(&self) -> &ContextArgs {
-        match &self.verb {
-            Some(PresenceVerb::Set { context, .. }) => context,
-            None => &self.context,
-        }
-    }
-}
-
-/// What to do with one's own presence.
-#[derive(Debug, Subcommand)]
-pub(crate) enum PresenceVerb {
-    /// Set what others see of the acting user
-    Set {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// online: what his devices say; offline: others see him as offline
-        #[arg(value_enum)]
-        state: ShownState,
-        /// A line beside the name, at most 140 characters
-        #[arg(long)]
-        text: Option<String>,
-        /// State and text end after this: 90s, 30m, 8h, 2d
-        #[arg(long = "for", value_name = "TIME", value_parser = duration)]
-        lasts: Option<Duration>,
-        /// Others always see him as offline, or no longer
-        #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
-        hidden: Option<bool>,
-        /// Others do not see when he was here last, or do again
-        #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
-        last_seen_hidden: Option<bool>,
-    },
-}
-
-/// A state that can be set.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum ShownState {
-    /// What the devices say
-    Online,
-    /// Not at the moment
-    Away,
-    /// Not to be disturbed
-    Busy,
-    /// Not here, whatever the devices say
-    Offline,
 }
 
 #[cfg(test)]

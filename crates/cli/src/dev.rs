@@ -5,10 +5,38 @@ mod cluster;
 mod home;
 pub(crate) mod pages;
 
-use crate::{args::DevArgs, demo, failure::Failure, node, output::Output};
+use std::path::PathBuf;
+
+use clap::Args;
+use stentor_cli_core::{failure::Failure, output::Output, shutdown::stop_signal};
+use stentor_demo as demo;
 
 pub(crate) use cluster::DevCluster;
 pub(crate) use home::{Home, refuse_if_in_use};
+
+/// Options of `dev`.
+#[derive(Debug, Args)]
+pub(crate) struct DevArgs {
+    /// Where data, keys and cluster.json live; without it a temporary folder, removed at the end
+    #[arg(long, env = "STENTOR_DIR")]
+    pub(crate) dir: Option<PathBuf>,
+    /// Replay real conversations (a file, or a folder with one conversation a file; default: the bundled sample) and
+    /// prove that every device got everything
+    #[arg(long, value_name = "PATH", num_args = 0..=1)]
+    pub(crate) demo: Option<Option<PathBuf>>,
+    /// End after the demo instead of staying
+    #[arg(long)]
+    pub(crate) exit: bool,
+    /// Print results as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// Brokers of a new cluster [default: 3]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=7))]
+    pub(crate) brokers: Option<u32>,
+    /// How many data shards a new cluster gets [default: 16]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
+    pub(crate) shards: Option<u32>,
+}
 
 /// Runs until Ctrl-C, or with `--exit` until the demo is done.
 pub(crate) async fn run(args: DevArgs, output: Output) -> Result<(), Failure> {
@@ -36,7 +64,7 @@ async fn serve(args: &DevArgs, plan: Option<demo::Plan>, cluster: &DevCluster, o
     let (mut outcome, mut open) = (Ok(()), None);
     if let Some(plan) = plan {
         tokio::select! {
-            played = Box::pin(demo::run(cluster.file(), plan, output)) => {
+            played = demo::run(cluster.file(), plan, output) => {
                 let (report, last) = played?;
                 (outcome, open) = (report.print(output)?, last);
             }
@@ -84,34 +112,4 @@ fn introduce(cluster: &DevCluster, keeps_folder: bool, output: Output) -> Result
             .text(&format!("try: stentor conversation create --participant bob --dir {}", cluster.dir().display()))?;
     }
     output.flush()
-}
-
-/// Ctrl-C, SIGTERM, or a terminal that was closed.
-pub(crate) fn stop_signal() -> Result<impl Future<Output = ()>, Failure> {
-    use tokio::signal::unix::{SignalKind, signal};
-    let terminated = node::terminated()?;
-    let mut hangup = match ignores_hangup() {
-        true => None,
-        false => Some(signal(SignalKind::hangup()).map_err(Failure::failed)?),
-    };
-    Ok(async move {
-        let closed = async {
-            match &mut hangup {
-                Some(hangup) => hangup.recv().await,
-                None => std::future::pending().await,
-            }
-        };
-        tokio::select! {
-            () = terminated => {}
-            _ = closed => {}
-        }
-    })
-}
-
-/// Whoever was started by `nohup` goes on without a terminal: a handler would take that from him.
-fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    // Bit 0 is signal 1.
-    ignored.is_some_and(|signals| signals & 1 == 1)
 }

@@ -16,6 +16,12 @@ use std::{
 };
 
 use stentor_broker::{AppConfig, Bootstrap, BrokerConfig, KeyConfig, PeerConfig, StoreTuning};
+use stentor_cli_core::{
+    cluster_file::{ClusterFile, Node, Role, User},
+    context,
+    failure::Failure,
+    keys,
+};
 use stentor_engine::limits;
 use stentor_gateway::config::{BrokerAddress, GatewayConfig, GatewayLimits};
 use stentor_proto::ids::{BrokerId, DeviceId, UserId};
@@ -24,11 +30,7 @@ use twox_hash::XxHash3_64;
 
 use self::files::Config;
 use crate::{
-    cluster_file::{ClusterFile, Node, Role, User},
-    context,
     dev::pages,
-    failure::Failure,
-    keys,
     ports::{Ports, Wire},
 };
 

@@ -1,55 +1,29 @@
 //! The binary `stentor`: reads the command line, calls the verb, turns its end into an exit code (0 done, 1 failed,
 //! 2 misuse, 3 refused). Decides nothing about conversations itself.
 
-mod access;
-mod admin;
 mod allocator;
-mod api;
 mod args;
 mod bench;
-mod canary;
-mod chat;
 mod cluster;
-mod cluster_file;
 mod config;
-mod context;
-mod conversation;
-mod credential;
-mod demo;
 mod dev;
-mod devices;
 mod doctor;
-mod event_line;
-mod failure;
-mod history;
-mod keys;
-mod kubernetes;
+mod drill;
 mod layout;
 mod log_json;
 mod log_writer;
 mod logs;
-mod message;
 mod node;
-mod output;
-mod patience;
 mod ports;
-mod presence;
-mod profile;
 mod runtime;
-mod send;
-mod session;
-mod tail;
-mod text;
-mod view;
 
 use std::{io::IsTerminal, process::ExitCode};
 
 use clap::{Parser, error::ErrorKind};
+use stentor_cli_core::{context, failure::Failure, output::Output};
 
 use crate::{
     args::{Cli, Verb},
-    failure::Failure,
-    output::Output,
     runtime::Purpose,
 };
 
@@ -103,7 +77,7 @@ fn start(verb: Verb, output: Output) -> Result<(), Failure> {
     }
     let purpose = match &verb {
         // A worker's machine has nothing else to do.
-        Verb::Broker(_) | Verb::Gateway(_) | Verb::Bench(args::bench::BenchVerb::Worker(_)) => Purpose::Node,
+        Verb::Broker(_) | Verb::Gateway(_) | Verb::Bench(bench::args::BenchVerb::Worker(_)) => Purpose::Node,
         Verb::Bench(_) => Purpose::Load,
         _ => Purpose::Tool,
     };
@@ -118,22 +92,15 @@ async fn call(verb: Verb, output: Output) -> Result<(), Failure> {
         Verb::Broker(args) => Box::pin(node::broker(&args)).await,
         Verb::Gateway(args) => Box::pin(node::gateway(&args)).await,
         Verb::Token(args) => output.text(&context::minted(&args)?),
-        Verb::Conversation(verb) => Box::pin(conversation::run(verb, output)).await,
-        Verb::Message(verb) => Box::pin(message::run(verb, output)).await,
-        Verb::Send(args) => Box::pin(send::run(args, output)).await,
-        Verb::Tail(args) => Box::pin(tail::run(args, output)).await,
-        Verb::History(args) => Box::pin(history::run(args, output)).await,
-        Verb::Presence(args) => Box::pin(presence::run(args, output)).await,
-        Verb::Profile(verb) => Box::pin(profile::run(verb, output)).await,
-        Verb::Block(args) => Box::pin(profile::block(args, output)).await,
-        Verb::Admin(verb) => Box::pin(admin::run(verb, output)).await,
+        Verb::User(verb) => stentor_cli_user::run(verb, output).await,
+        Verb::Admin(verb) => stentor_cli_admin::run(verb, drill::run, output).await,
         Verb::Cluster(verb) => Box::pin(cluster::run(verb, output)).await,
-        Verb::Chat(args) => Box::pin(chat::run(args, output)).await,
-        Verb::Canary(args) => Box::pin(canary::run(args, output)).await,
+        Verb::Chat(args) => stentor_tui::run(args, output).await,
+        Verb::Canary(args) => stentor_cli_user::canary::run(args, output).await,
         Verb::Bench(verb) => Box::pin(bench::run(verb, output)).await,
         Verb::Config(verb) => config::run(verb, output),
         Verb::Doctor(args) => Box::pin(doctor::run(args, output)).await,
-        Verb::Kubernetes(verb) => Box::pin(kubernetes::run(verb, output)).await,
+        Verb::Kubernetes(verb) => stentor_cli_admin::kubernetes::run(verb, output).await,
         Verb::Chaos(_) => not_built("chaos"),
     }
 }

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use stentor_cli_core::output::Output;
 use stentor_engine::health::NEWS;
 use tracing::{Event, Level, Subscriber, level_filters::LevelFilter};
 use tracing_subscriber::{
@@ -21,7 +22,7 @@ use tracing_subscriber::{
     registry::LookupSpan,
 };
 
-use crate::{log_json, log_writer::Log, output::Output};
+use crate::{log_json, log_writer::Log};
 
 /// What is shown unless somebody asks for something else by its name.
 const DEFAULT: &str = "warn,openraft=error,openraft::raft::api::management=off,tokio_xmpp=off,lapin=off";

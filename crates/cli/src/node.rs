@@ -6,13 +6,33 @@ use std::{
     time::Duration,
 };
 
+use clap::{Args, ValueEnum};
 use stentor_broker::{Broker, BrokerConfig, ConfigError, ReadyError};
+use stentor_cli_core::{failure::Failure, output::Output, shutdown::terminated};
 use stentor_engine::health::NEWS;
 use stentor_gateway::GatewayConfig;
 use stentor_transport::config::{self, NodeConfig, Written};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::{args::NodeArgs, failure::Failure, logs, output::Output};
+use crate::logs;
+
+/// Options of `broker` and `gateway`.
+#[derive(Debug, Args)]
+pub(crate) struct NodeArgs {
+    /// The node's configuration (TOML; docs/operations/configuration.md). Variables like STENTOR__NAME add to it, and are
+    /// enough without it
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+}
+
+/// What a node does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum NodeRole {
+    /// Hosts replicas
+    Broker,
+    /// Ends client connections
+    Gateway,
+}
 
 /// A node's configuration, not read yet.
 pub(crate) struct Source {
@@ -109,18 +129,6 @@ pub(crate) async fn gateway(args: &NodeArgs) -> Result<(), Failure> {
 
 fn told_to_stop(name: &str) {
     tracing::info!(target: NEWS, event = "stopping", "{name} was told to stop");
-}
-
-/// Ctrl-C or SIGTERM, from now on.
-pub(crate) fn terminated() -> Result<impl Future<Output = ()>, Failure> {
-    let mut terminate = signal(SignalKind::terminate()).map_err(Failure::failed)?;
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(Failure::failed)?;
-    Ok(async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-    })
 }
 
 /// A node has no terminal to lose, and reads its certificates again by itself.

@@ -9,9 +9,8 @@ use std::{
 };
 
 use rand::Rng;
+use stentor_cli_core::failure::Failure;
 use stentor_transport::bind::{self, BindError};
-
-use crate::failure::Failure;
 
 /// Where free ports are looked for: below the range from which systems take ports for outgoing connections.
 const FREE: std::ops::Range<u16> = 18_000..32_000;

@@ -244,7 +244,9 @@ fn the_table_of_events_is_that_of_the_code() {
     {
         files(&root().join(folder).join("src"), "rs", &mut sources);
     }
-    sources.extend(["canary", "logs", "node"].map(|name| root().join(format!("crates/cli/src/{name}.rs"))));
+    sources.extend(
+        ["cli-user/src/canary.rs", "cli/src/logs.rs", "cli/src/node.rs"].map(|file| root().join("crates").join(file)),
+    );
     let mut in_code = BTreeSet::new();
     for source in sources.iter().filter(|source| !source.to_str().unwrap().ends_with("tests.rs")) {
         for event in events(&fs::read_to_string(source).unwrap()) {

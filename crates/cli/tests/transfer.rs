@@ -102,7 +102,7 @@ fn messages(export: &Ended) -> BTreeMap<String, Vec<Said>> {
 #[test]
 fn real_conversations_come_in_and_go_out_as_they_are() {
     let (cluster, folder) = (Cluster::start(), tempfile::tempdir().unwrap());
-    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("sample");
+    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../demo/sample");
     let logs: Vec<PathBuf> = fs::read_dir(&sample)
         .unwrap()
         .map(|file| file.unwrap().path())

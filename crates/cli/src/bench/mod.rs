@@ -1,6 +1,7 @@
 //! `stentor bench`: puts a cluster under load through its public faces and prints what that cost. Must never leave a
 //! cluster behind that it started, nor print a figure of a run whose counts were wrong.
 
+pub(crate) mod args;
 #[cfg(feature = "peers")]
 mod peers;
 mod print;
@@ -16,15 +17,10 @@ use stentor_bench::{
     scenario::Work,
     workers::{self, Run},
 };
+use stentor_cli_core::{failure::Failure, output::Output, session, shutdown::stop_signal};
 use stentor_proto::v1::Refusal;
 
-use crate::{
-    args::bench::{BenchVerb, CompareArgs, RunArgs},
-    dev::stop_signal,
-    failure::Failure,
-    output::Output,
-    session,
-};
+use crate::bench::args::{BenchVerb, CompareArgs, RunArgs};
 
 /// Runs one verb.
 pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> {

@@ -16,8 +16,9 @@ use stentor_bench::{
     },
     report::Machine,
 };
+use stentor_cli_core::{failure::Failure, output::Output, shutdown::stop_signal};
 
-use crate::{args::bench::PeersBenchArgs, dev::stop_signal, failure::Failure, output::Output};
+use crate::bench::args::PeersBenchArgs;
 
 /// Of `--quick`: a work with two peers takes less than a minute.
 const QUICK: (f64, f64) = (1.0, 2.0);

@@ -5,8 +5,7 @@ use stentor_bench::{
     Outcome, Report,
     report::{Change, Phase, Verdict},
 };
-
-use crate::{
+use stentor_cli_core::{
     failure::Failure,
     output::{Cell, Output},
 };

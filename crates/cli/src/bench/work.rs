@@ -14,13 +14,11 @@ use stentor_bench::{
     search::{self, Wanted},
     workers::Crew,
 };
+use stentor_demo as demo;
 
-use crate::{
-    args::bench::{
-        ConnectBenchArgs, FanoutBenchArgs, HistoryBenchArgs, IdleBenchArgs, MixedBenchArgs, PresenceBenchArgs,
-        ResumeBenchArgs, SendBenchArgs, SizeArg, Via,
-    },
-    demo,
+use crate::bench::args::{
+    ConnectBenchArgs, FanoutBenchArgs, HistoryBenchArgs, IdleBenchArgs, MixedBenchArgs, PresenceBenchArgs,
+    ResumeBenchArgs, SendBenchArgs, SizeArg, Via,
 };
 
 pub(super) fn send(args: &SendBenchArgs) -> Work {

@@ -6,15 +6,11 @@ use stentor_bench::{
     Target,
     workers::{self, Keys, Service},
 };
+use stentor_cli_core::{failure::Failure, output::Output, shutdown::stop_signal};
 use stentor_transport::bind;
 
 use super::{failure, work};
-use crate::{
-    args::bench::{KeyArgs, WorkerBenchArgs},
-    dev::stop_signal,
-    failure::Failure,
-    output::Output,
-};
+use crate::bench::args::{KeyArgs, WorkerBenchArgs};
 
 /// Serves until it is stopped.
 pub(super) async fn run(args: &WorkerBenchArgs, output: Output) -> Result<(), Failure> {

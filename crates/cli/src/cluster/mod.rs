@@ -1,6 +1,7 @@
 //! `stentor cluster`: a cluster of real processes in a folder, for development, tests and chaos. The processes outlive
 //! the command. One command at a time works on a folder; what it did stands in the folder, never only in memory.
 
+pub(crate) mod args;
 mod process;
 
 use std::{
@@ -16,15 +17,18 @@ use std::{
 use futures_util::future::join_all;
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
+use stentor_cli_core::{
+    cluster_file::{self, ClusterFile, Node, Role},
+    failure::Failure,
+    output::{Cell, Output},
+    shutdown::stop_signal,
+};
 
 use crate::{
-    admin::placement,
-    args::{ClusterVerb, NodeRole, SizeArgs},
-    cluster_file::{self, ClusterFile, Node, Role},
-    dev::{self, stop_signal},
-    failure::Failure,
+    cluster::args::{ClusterVerb, SizeArgs},
+    dev,
     layout::{self, Size},
-    output::{Cell, Output},
+    node::NodeRole,
     ports::Ports,
 };
 
@@ -56,7 +60,7 @@ pub(crate) async fn run(verb: ClusterVerb, output: Output) -> Result<(), Failure
             let role = Folder::open_to_change(&folder.dir).await?.node(&name)?.role;
             if role == Role::Broker {
                 // The folder is free meanwhile.
-                placement::leave(&folder.dir, &name, output).await?;
+                stentor_cli_admin::remove_from_folder(&folder.dir, &name, output).await?;
             }
             Folder::open_to_change(&folder.dir).await?.remove(&name, output).await
         }

@@ -11,14 +11,13 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal};
-use stentor_transport::probe;
-
-use crate::{
+use stentor_cli_core::{
     cluster_file::{Node, Role},
     failure::Failure,
-    layout,
-    runtime::WORKERS,
 };
+use stentor_transport::probe;
+
+use crate::{layout, runtime::WORKERS};
 
 const PROBE_WITHIN: Duration = Duration::from_secs(1);
 /// Between two looks at a process that starts or stops.

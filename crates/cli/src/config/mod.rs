@@ -1,10 +1,13 @@
 //! `stentor config`: what helps to write a node's configuration. Must never change a file that it was not told to make.
 
+pub(crate) mod args;
+
 use std::path::Path;
 
 use serde::Deserialize;
 use serde_json::json;
 use stentor_broker::BrokerConfig;
+use stentor_cli_core::{failure::Failure, output::Output};
 use stentor_gateway::GatewayConfig;
 use stentor_transport::{
     pki::Pki,
@@ -13,14 +16,12 @@ use stentor_transport::{
 };
 
 use crate::{
-    args::{NodeRole, config::ConfigVerb},
+    config::args::ConfigVerb,
     doctor::{
         certificates,
         finding::{Finding, State},
     },
-    failure::Failure,
-    node::Source,
-    output::Output,
+    node::{NodeRole, Source},
 };
 
 /// Every key of each kind of node.

@@ -8,13 +8,15 @@ use std::{
 
 use futures_util::future::{join_all, select_all};
 use stentor_broker::Broker;
+use stentor_cli_core::{
+    cluster_file::{ClusterFile, Role},
+    failure::Failure,
+};
 use stentor_gateway::{Gateway, GatewayConfig, GatewayLimits};
 
 use super::Home;
 use crate::{
     cluster,
-    cluster_file::{ClusterFile, Role},
-    failure::Failure,
     layout::{self, Layout, Size},
     ports::Ports,
 };

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::failure::Failure;
+use stentor_cli_core::failure::Failure;
 
 const LOCK: &str = "dev.lock";
 

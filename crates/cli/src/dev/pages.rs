@@ -3,9 +3,8 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use stentor_cli_core::{cluster_file::ClusterFile, context, failure::Failure, output::Output};
 use stentor_proto::ids::{ConversationId, DeviceId, UserId};
-
-use crate::{cluster_file::ClusterFile, context, failure::Failure, output::Output};
 
 /// Not that of a user's `token`: two sessions of one device would supersede each other.
 const DEVICE: &str = "browser";

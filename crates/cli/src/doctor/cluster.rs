@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
+use stentor_cli_core::{api::Api, args::ContextArgs, context, failure::Failure};
 use stentor_engine::health::in_short;
 use stentor_proto::{
     ids::ShardId,
@@ -14,7 +15,6 @@ use stentor_proto::{
 };
 
 use super::finding::{Finding, State};
-use crate::{admin, api::Api, args::ContextArgs, context, failure::Failure};
 
 /// Entries that a replica may be behind while its shard is busy.
 const LAG: u64 = 10_000;
@@ -36,7 +36,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
         }
     };
     let (began, start) = (now_ms(), Instant::now());
-    let cluster = match admin::ask(&api).await {
+    let cluster = match stentor_cli_admin::ask(&api).await {
         Ok(cluster) => cluster,
         Err(failure) => return vec![no_answer(&api, failure)],
     };

@@ -1,8 +1,7 @@
 //! What a look at something has shown. Must never leave somebody alone with bad news: what is not well says what to do.
 
 use serde_json::{Value, json};
-
-use crate::{failure::Failure, output::Output};
+use stentor_cli_core::{failure::Failure, output::Output};
 
 /// How something is, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,21 +9,33 @@ mod machine;
 
 use std::path::{Path, PathBuf};
 
+use clap::Args;
 use serde::Deserialize;
+use stentor_cli_core::{args::ContextArgs, failure::Failure, output::Output};
 
 use self::finding::{Finding, State};
 use crate::{
-    args::{DoctorArgs, NodeRole},
     config,
-    failure::Failure,
-    node::Source,
-    output::Output,
+    node::{NodeRole, Source},
 };
 
 /// The key that says where a broker's data lie, whatever else there is.
 #[derive(Deserialize)]
 struct Data {
     data_dir: PathBuf,
+}
+
+/// Options of `doctor`. A cluster is looked at when one is named.
+#[derive(Debug, Args)]
+pub(crate) struct DoctorArgs {
+    #[command(flatten)]
+    pub(crate) context: ContextArgs,
+    /// Measure the disk of this folder; default: the one of --config
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data_dir: Option<PathBuf>,
+    /// Check the configuration and the certificates of this node
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
 }
 
 /// Looks at this machine, at a node's configuration and at a cluster, as far as they were named.

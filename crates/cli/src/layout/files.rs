@@ -9,15 +9,15 @@ use std::{
 
 use serde::Serialize;
 use stentor_broker::BrokerConfig;
+use stentor_cli_core::{
+    cluster_file::{self, ClusterFile, Node, Role},
+    failure::Failure,
+};
 use stentor_gateway::GatewayConfig;
 use stentor_proto::ids::BrokerId;
 use stentor_transport::Address;
 
 use super::config_path;
-use crate::{
-    cluster_file::{self, ClusterFile, Node, Role},
-    failure::Failure,
-};
 
 /// One node's.
 pub(super) enum Config {

@@ -1,0 +1,201 @@
+//! The options of `stentor admin`. Only shapes: nothing here may decide or do anything.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use stentor_cli_core::args::{ContextArgs, retention};
+
+use crate::backup::args::{BackupVerb, RestoreArgs};
+
+/// What to do with an upgrade.
+#[derive(Debug, Subcommand)]
+pub enum UpgradeVerb {
+    /// What every broker supports, and what the cluster waits for
+    Status(ContextArgs),
+    /// Keep the cluster's rules, so that the release before can return; call it before the last broker is upgraded
+    Hold(ContextArgs),
+    /// Follow the newest rules that all brokers know; the release before cannot return after that
+    Finalize(ContextArgs),
+}
+
+/// What to do with a cluster.
+#[derive(Debug, Subcommand)]
+pub enum AdminVerb {
+    /// Nodes, their states and leaders, and the quorum of every shard
+    Status(ContextArgs),
+    /// Every shard's leader, term and positions
+    Shards(ContextArgs),
+    /// Which brokers hold which shard
+    Placement(ContextArgs),
+    /// Make a broker the leader of a shard
+    TransferLeader {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The shard's number
+        shard: u32,
+        /// The broker's name
+        broker: String,
+    },
+    /// Read every byte of every replica, check the checksums, and compare the replicas
+    Verify(ContextArgs),
+    /// Refuse the tokens that --user or his --device has, and end their connections; tokens issued later are good
+    #[command(mut_arg("user", |arg| arg.help("The user whose tokens are revoked")))]
+    #[command(mut_arg("device", |arg| arg.help("Only tokens of this device of his")))]
+    Revoke {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// Revoke this token, and no other
+        #[arg(long, value_name = "TOKEN", conflicts_with_all = ["user", "device"])]
+        revoked_token: Option<String>,
+    },
+    /// Show or set the age at which all events of the app are removed
+    Retention {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The age, such as 90d; 0s: events stay
+        #[arg(value_parser = retention)]
+        time: Option<std::time::Duration>,
+    },
+    /// Remove a user and all that he wrote, for good, and report what was removed
+    EraseUser {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The user
+        #[arg(value_name = "USER")]
+        erased: String,
+    },
+    /// Keep what is deleted in a conversation from now on
+    Hold {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// End the hold: what was deleted since leaves all disks
+        #[arg(long)]
+        release: bool,
+    },
+    /// Print a held conversation as it was written, with what is deleted
+    Held {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+    },
+    /// Give the cluster a new key for what its nodes gossip; the old one is refused a minute later
+    RotateGossipKey(ContextArgs),
+    /// Which rules the cluster follows, and whether it may follow newer ones
+    #[command(subcommand)]
+    Upgrade(UpgradeVerb),
+    /// Nodes, rates and moves, live
+    Top {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// End after so many looks, one a second
+        #[arg(long)]
+        count: Option<u64>,
+    },
+    /// Where a shard, a conversation or a user lives, and how far its replicas are
+    Explain {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The shard's number, or an id
+        subject: String,
+    },
+    /// Wait until replicas and leaders are spread evenly over the brokers
+    Rebalance {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// Only tell what is going to move
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Give a broker's replica of a shard to another broker
+    Move {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The shard's number
+        shard: u32,
+        /// The broker that has it
+        from: String,
+        /// The broker that gets it
+        to: String,
+    },
+    /// Give all replicas of a broker to others, and wait until it has none
+    Drain {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The broker's name
+        broker: String,
+        /// Let it have replicas again
+        #[arg(long)]
+        undo: bool,
+    },
+    /// Drain a broker, and remove it from the cluster
+    RemoveBroker {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The broker's name
+        #[arg(required_unless_present = "ordinals_from", conflicts_with = "ordinals_from")]
+        broker: Option<String>,
+        /// Remove all brokers called PREFIX-n with n from this number on, the highest first
+        #[arg(long, value_name = "N", requires = "prefix")]
+        ordinals_from: Option<u32>,
+        /// What stands before the number of these
+        #[arg(long, requires = "ordinals_from")]
+        prefix: Option<String>,
+    },
+    /// Back a cluster up, and look after its backups
+    #[command(subcommand)]
+    Backup(BackupVerb),
+    /// Bring a backup back into a cluster of any size, or one conversation beside the living one
+    Restore(RestoreArgs),
+    /// Write conversations as JSON lines: all of the app, those of --conversation, or what --user may read
+    #[command(mut_arg("user", |arg| arg.help("Only what this user may read now")))]
+    Export {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// Only this conversation; may be repeated
+        #[arg(long = "conversation", value_name = "ID")]
+        conversations: Vec<String>,
+        /// Where they go; default: the standard output
+        file: Option<PathBuf>,
+    },
+    /// Bring in conversations of an export or of chat logs, with their times and ids
+    Import {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// A file, a folder of files, or - for the standard input
+        path: PathBuf,
+    },
+}
+
+impl AdminVerb {
+    /// Whether the caller asked for JSON.
+    pub fn json(&self) -> bool {
+        match self {
+            Self::Status(context)
+            | Self::Shards(context)
+            | Self::Placement(context)
+            | Self::Verify(context)
+            | Self::RotateGossipKey(context) => context.json,
+            Self::TransferLeader { context, .. }
+            | Self::Upgrade(
+                UpgradeVerb::Status(context) | UpgradeVerb::Hold(context) | UpgradeVerb::Finalize(context),
+            ) => context.json,
+            Self::Top { context, .. }
+            | Self::Explain { context, .. }
+            | Self::Rebalance { context, .. }
+            | Self::Move { context, .. }
+            | Self::Revoke { context, .. }
+            | Self::Hold { context, .. }
+            | Self::Retention { context, .. }
+            | Self::EraseUser { context, .. }
+            | Self::Held { context, .. }
+            | Self::Drain { context, .. }
+            | Self::RemoveBroker { context, .. } => context.json,
+            Self::Backup(verb) => verb.json(),
+            Self::Restore(args) => args.context.json,
+            Self::Export { context, .. } | Self::Import { context, .. } => context.json,
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! `stentor admin explain`: where something lives, who leads there, and how far each replica is. Must never show a replica that
+//! did not answer as one that is up to date.
+
+mod message;
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use stentor_cli_core::{
+    api::Api,
+    args::ContextArgs,
+    context::{self, ApiContext},
+    failure::Failure,
+    output::Output,
+};
+use stentor_proto::{
+    ids::Slot,
+    reason::Reason,
+    v1::{
+        NodeStatus, ShardStatus, ShardsRequest, ShowRequest, admin_client::AdminClient,
+        conversations_client::ConversationsClient,
+    },
+};
+
+use super::ask;
+
+/// Prints one shard, with the conversation that was asked for if there is one.
+pub(super) async fn run(args: &ContextArgs, subject: &str, output: Output) -> Result<(), Failure> {
+    let context = context::admin(args)?;
+    let api = Api::new(&context)?;
+    let cluster = ask(&api).await?;
+    let is_id = subject.parse::<u32>().is_err();
+    let (mut head, is_known) = if is_id { head(&api, subject).await } else { (None, true) };
+    // Neither a shard nor a conversation: a user, or a message. Who cannot look for it gets the rest all the same.
+    let message = if is_known { None } else { message::find(args, subject).await.unwrap_or_default() };
+    let (asked, subject) = (subject, message.as_ref().map_or(subject, |message| &message.conversation));
+    if message.is_some() {
+        head = self::head(&api, subject).await.0;
+    }
+    let slot = match subject.parse::<u32>() {
+        Ok(_) => None,
+        Err(_) => Some(Slot::of(&context::app(args)?, subject).0),
+    };
+    let is_it = |shard: &&ShardStatus| match slot {
+        Some(slot) => (shard.first_slot..shard.end_slot).contains(&u32::from(slot)) && shard.shard > 0,
+        None => shard.shard.to_string() == subject,
+    };
+    let shard = cluster.shards.iter().find(is_it);
+    let shard = shard.ok_or_else(|| Failure::misuse(format_args!("there is no shard {subject}")))?;
+    let applied = applied(&context, &cluster.nodes, shard.shard).await;
+    let zone = |name: &str| cluster.nodes.iter().find(|node| node.name == name).map_or("", |node| &node.zone);
+    if output.json() {
+        let replica = |name: &String| json!({ "broker": name, "zone": zone(name), "applied_index": applied.get(name) });
+        return output.value(&json!({
+            "shard": shard.shard, "slot": slot, "leader": shard.leader, "term": shard.term, "quorum": shard.quorum,
+            "last_log_index": shard.last_log_index, "head": head, "settled": shard.settled,
+            "message": message.as_ref().map(message::Found::json),
+            "replicas": shard.voters.iter().chain(&shard.learners).map(replica).collect::<Vec<_>>(),
+        }));
+    }
+    if let Some(message) = &message {
+        output.text(&format!("{asked} is {message}"))?;
+    }
+    if let Some(slot) = slot {
+        let head = head.map_or(String::new(), |head| format!(", and its last event is {head}"));
+        output.text(&format!("{subject} has slot {slot} in shard {}{head}", shard.shard))?;
+    }
+    let leader = if shard.quorum { format!("{} leads", shard.leader) } else { "nobody leads".into() };
+    output
+        .text(&format!("shard {}: {leader}, term {}, log up to {}", shard.shard, shard.term, shard.last_log_index))?;
+    let mut rows = vec![["replica", "zone", "kind", "applied"].map(str::to_owned).to_vec()];
+    for (kind, names) in [("voter", &shard.voters), ("learner", &shard.learners)] {
+        rows.extend(names.iter().map(|name| {
+            let applied = applied.get(name).map_or("no answer".to_owned(), u64::to_string);
+            vec![name.clone(), zone(name).to_owned(), kind.to_owned(), applied]
+        }));
+    }
+    output.table(&rows)?;
+    if shard.settled { Ok(()) } else { output.text("its members are changing") }
+}
+
+/// The last event of a conversation, if it can be asked; and false if there is no such conversation.
+async fn head(api: &Api, conversation: &str) -> (Option<u64>, bool) {
+    let show = |channel| async move {
+        let request = ShowRequest { conversation: conversation.to_owned(), linearizable: true };
+        ConversationsClient::new(channel).show(api.request(request)).await
+    };
+    match api.call(show).await {
+        Ok(shown) => (Some(shown.head), true),
+        Err(Failure::Refused(refusal)) => (None, refusal.reason != Reason::UnknownConversation.code()),
+        Err(_) => (None, true),
+    }
+}
+
+/// How far the shard is applied on each broker that answers.
+async fn applied(context: &ApiContext, nodes: &[NodeStatus], shard: u32) -> BTreeMap<String, u64> {
+    let mut applied = BTreeMap::new();
+    for node in nodes.iter().filter(|node| node.state == "up" && !node.api.is_empty()) {
+        let Ok(addr) = node.api.parse() else { continue };
+        let Ok(there) = Api::new(&ApiContext { apis: vec![addr], ..context.clone() }) else { continue };
+        let ask = |channel| {
+            let there = &there;
+            async move { AdminClient::new(channel).shards(there.request(ShardsRequest {})).await }
+        };
+        let told = there.call(ask).await.ok();
+        let status = told.and_then(|told| told.shards.into_iter().find(|status| status.shard == shard));
+        applied.extend(status.map(|status| (node.name.clone(), status.applied_index)));
+    }
+    applied
+}

@@ -1,0 +1,66 @@
+//! A message by its client id: what became of it. Must never read more than the newest events of a bounded number of
+//! conversations.
+
+use std::fmt;
+
+use serde_json::{Value, json};
+use stentor_cli_core::{api::Api, args::ContextArgs, context, failure::Failure, text::one_line};
+use stentor_proto::v1::{
+    Event, HistoryRequest, ListRequest, conversations_client::ConversationsClient, messages_client::MessagesClient,
+};
+
+/// Conversations that are looked through, the user's own.
+const MOST_CONVERSATIONS: usize = 1_000;
+/// Events of each, the newest.
+const EVENTS: u32 = 500;
+
+/// Where it is.
+pub(super) struct Found {
+    pub(super) conversation: String,
+    event: Event,
+}
+
+impl Found {
+    pub(super) fn json(&self) -> Value {
+        let Event { seq, sender, device, time_ms, .. } = &self.event;
+        json!({ "conversation": self.conversation, "seq": seq, "sender": sender, "device": device, "time_ms": time_ms })
+    }
+}
+
+impl fmt::Display for Found {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Event { seq, sender, device, .. } = &self.event;
+        write!(f, "event {seq} of {}, sent by {}/{}", self.conversation, one_line(sender), one_line(device))
+    }
+}
+
+/// Looks for it in the conversations of the user who acts.
+pub(super) async fn find(args: &ContextArgs, client_id: &str) -> Result<Option<Found>, Failure> {
+    let api = Api::new(&context::api(args)?)?;
+    let (mut after, mut looked) = (String::new(), 0);
+    while looked < MOST_CONVERSATIONS {
+        let request = ListRequest { after, ..ListRequest::default() };
+        let list = |channel| {
+            let (api, request) = (&api, request.clone());
+            async move { ConversationsClient::new(channel).list(api.request(request)).await }
+        };
+        let page = api.call(list).await?;
+        for conversation in page.conversations.into_iter().map(|found| found.conversation) {
+            looked += 1;
+            let request = HistoryRequest { conversation: conversation.clone(), limit: EVENTS, ..Default::default() };
+            let read = |channel| {
+                let (api, request) = (&api, request.clone());
+                async move { MessagesClient::new(channel).history(api.request(request)).await }
+            };
+            let history = api.call(read).await?;
+            if let Some(event) = history.events.into_iter().rev().find(|event| event.client_id == client_id) {
+                return Ok(Some(Found { conversation, event }));
+            }
+        }
+        if page.next.is_empty() {
+            break;
+        }
+        after = page.next;
+    }
+    Ok(None)
+}

@@ -1,0 +1,46 @@
+//! Legal holds: what is deleted in a conversation is kept for those who may ask for it.
+
+use stentor_cli_core::{args::ContextArgs, context, event_line, failure::Failure, output::Output};
+use stentor_client::Event;
+use stentor_proto::{
+    ids::{ConversationId, key_crc},
+    record,
+    v1::{HoldRequest, admin_client::AdminClient, item},
+};
+
+use super::pages::Pages;
+
+/// Begins a hold, or ends it.
+pub(super) async fn hold(
+    context: &ContextArgs,
+    conversation: String,
+    release: bool,
+    output: Output,
+) -> Result<(), Failure> {
+    ConversationId::new(&conversation)?;
+    let api = super::api(context)?;
+    let request = HoldRequest { conversation, release };
+    let hold = |channel| async { AdminClient::new(channel).hold(api.request(request.clone())).await };
+    api.call(hold).await?;
+    if output.json() {
+        return output.value(&serde_json::json!({ "conversation": request.conversation, "held": !release }));
+    }
+    output.text(if release { "released" } else { "held" })
+}
+
+/// Prints a conversation as it was written, with what a hold keeps.
+pub(super) async fn held(context: &ContextArgs, conversation: String, output: Output) -> Result<(), Failure> {
+    ConversationId::new(&conversation)?;
+    let (api, app) = (super::api(context)?, context::app(context)?);
+    let crc = key_crc(app.as_bytes(), conversation.as_bytes());
+    let mut pages = Pages::held(&api, &conversation);
+    while let Some(page) = pages.next().await? {
+        for item in &page.items {
+            if let Some(item::Item::Record(event)) = &item.item {
+                let event = Event::from(record::decode(event, crc).map_err(Failure::failed)?);
+                event_line::print(output, &conversation, &event)?;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,120 @@
+//! The API of the Kubernetes cluster that this process has a pod of, with the rights of the pod's service account. Must never
+//! take silence for an answer: what may pass is tried again, and the rest is told in the API's own words.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use serde_json::Value;
+use stentor_cli_core::{failure::Failure, output::Output};
+use stentor_transport::{Address, fetch::Https};
+use tokio::time::Instant;
+
+/// A control plane that is upgraded is away for longer than a moment.
+const TRY_FOR: Duration = Duration::from_secs(60);
+const AGAIN: Duration = Duration::from_secs(1);
+
+const CONFLICT: u16 = 409;
+/// Ten times what an object may have.
+const MAX_ANSWER_BYTES: usize = 16 * 1024 * 1024;
+
+/// See the module.
+pub(super) struct Api {
+    https: Https,
+    /// Where it is.
+    server: Address,
+    account: PathBuf,
+    /// The pod's own.
+    pub(super) namespace: String,
+    output: Output,
+}
+
+impl Api {
+    /// Finds it as every pod does: by variables of its environment and the files of its service account.
+    pub(super) fn of_pod(account: &Path, output: Output) -> Result<Self, Failure> {
+        let variable = |name: &str| {
+            std::env::var(name).map_err(|_| {
+                Failure::misuse(format_args!("{name} is not set: this command runs in a pod of Kubernetes"))
+            })
+        };
+        let place = format!("{}:{}", variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
+        let server = place.parse().map_err(Failure::misuse)?;
+        let https = Https::new(Some(&account.join("ca.crt")), MAX_ANSWER_BYTES).map_err(Failure::misuse)?;
+        let namespace = read(account, "namespace")?;
+        Ok(Self { https, server, account: account.to_owned(), namespace, output })
+    }
+
+    /// An object; `None` if there is none.
+    pub(super) async fn get(&self, path: &str) -> Result<Option<Value>, Failure> {
+        match self.call(("GET", path), None).await? {
+            (404, _) => Ok(None),
+            answer => done(("GET", path), answer).map(Some),
+        }
+    }
+
+    /// Creates an object in a collection. False: there is one of that name.
+    pub(super) async fn create(&self, collection: &str, object: &Value) -> Result<bool, Failure> {
+        self.write(("POST", collection), object).await
+    }
+
+    /// Puts an object into the place of the version that it was made of. False: somebody has changed it since.
+    pub(super) async fn replace(&self, path: &str, object: &Value) -> Result<bool, Failure> {
+        self.write(("PUT", path), object).await
+    }
+
+    async fn write(&self, call: (&str, &str), object: &Value) -> Result<bool, Failure> {
+        match self.call(call, Some(object)).await? {
+            (CONFLICT, _) => Ok(false),
+            answer => done(call, answer).map(|_| true),
+        }
+    }
+
+    async fn call(&self, call: (&str, &str), object: Option<&Value>) -> Result<(u16, Value), Failure> {
+        let body = object.map(Value::to_string).unwrap_or_default();
+        let method = call.0.parse().map_err(Failure::failed)?;
+        let asked = (method, &*format!("https://{}{}", self.server, call.1));
+        let (deadline, mut is_told) = (Instant::now() + TRY_FOR, false);
+        loop {
+            // It is a new one every hour.
+            let bearer = format!("Bearer {}", read(&self.account, "token")?);
+            let headers = [("authorization", &*bearer), ("content-type", "application/json")];
+            let why = match self.https.call(asked.clone(), &headers, body.clone()).await {
+                Ok((status, said)) => {
+                    let (status, said) = (status.as_u16(), serde_json::from_slice(&said).unwrap_or_default());
+                    if status != 429 && status < 500 {
+                        return Ok((status, said));
+                    }
+                    refusal(call, status, &said)
+                }
+                Err(error) if error.is_stranger() => return Err(Failure::failed(error)),
+                Err(error) => error.to_string(),
+            };
+            if Instant::now() + AGAIN >= deadline {
+                return Err(Failure::Failed(why));
+            }
+            if !std::mem::replace(&mut is_told, true) {
+                self.output.news(&format!("trying again: {why}"));
+            }
+            tokio::time::sleep(AGAIN).await;
+        }
+    }
+}
+
+fn done(call: (&str, &str), (status, said): (u16, Value)) -> Result<Value, Failure> {
+    if (200..300).contains(&status) { Ok(said) } else { Err(Failure::Failed(refusal(call, status, &said))) }
+}
+
+fn refusal((method, path): (&str, &str), status: u16, said: &Value) -> String {
+    let why = said["message"].as_str().map(|why| format!(": {why}")).unwrap_or_default();
+    format!("the Kubernetes API answers {method} {path} with {status}{why}")
+}
+
+fn read(account: &Path, name: &str) -> Result<String, Failure> {
+    let path = account.join(name);
+    let text = std::fs::read_to_string(&path);
+    text.map(|text| text.trim().to_owned()).map_err(|error| {
+        let path = path.display();
+        Failure::misuse(format_args!("cannot read {path}: {error}. Does the pod have a service account?"))
+    })
+}

@@ -1,0 +1,83 @@
+//! The options of `stentor kubernetes`. Only shapes: nothing here may decide or do anything.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+/// What to ask the Kubernetes cluster for that this pod runs in.
+#[derive(Debug, Subcommand)]
+pub enum KubernetesVerb {
+    /// Make the Secrets that a cluster of Stentor needs, or renew them; what is good for longer stays
+    Secrets(SecretsArgs),
+    /// Write the zone of a node of Kubernetes into a file (`zone_file`); an empty one if it has none
+    Zone {
+        #[command(flatten)]
+        pod: PodArgs,
+        /// The node of Kubernetes
+        #[arg(long, value_name = "NODE", value_parser = name)]
+        node: String,
+        /// The file
+        #[arg(long, value_name = "FILE")]
+        to: PathBuf,
+    },
+}
+
+impl KubernetesVerb {
+    /// Whether the caller asked for JSON.
+    pub fn json(&self) -> bool {
+        match self {
+            Self::Secrets(SecretsArgs { pod, .. }) | Self::Zone { pod, .. } => pod.json,
+        }
+    }
+}
+
+/// Who asks.
+#[derive(Debug, Args)]
+pub struct PodArgs {
+    /// The pod's service account: a folder with token, ca.crt and namespace
+    #[arg(long, value_name = "DIR", default_value = "/var/run/secrets/kubernetes.io/serviceaccount")]
+    pub(crate) service_account: PathBuf,
+    /// Print results as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// Options of `secrets`.
+#[derive(Debug, Args)]
+pub struct SecretsArgs {
+    #[command(flatten)]
+    pub(crate) pod: PodArgs,
+    /// The Secret of the authority that signs the nodes (ca.crt, ca.key)
+    #[arg(long, value_name = "SECRET", value_parser = name, required_unless_present = "operator_key")]
+    pub(crate) authority: Option<String>,
+    /// The Secret of the brokers' certificate (ca.crt, tls.crt, tls.key)
+    #[arg(long, value_name = "SECRET", value_parser = name, requires = "authority")]
+    pub(crate) broker: Option<String>,
+    /// The Secret of the gateways' certificate (ca.crt, tls.crt, tls.key)
+    #[arg(long, value_name = "SECRET", value_parser = name, requires = "authority")]
+    pub(crate) gateway: Option<String>,
+    /// A name or an IP address by which clients reach the nodes; `*.NAME` stands for all below NAME. May be repeated
+    #[arg(long = "host", value_name = "HOST")]
+    pub(crate) hosts: Vec<String>,
+    /// The Secret of the key that signs tokens of the app `operator` (operator.key, operator.pub)
+    #[arg(long, value_name = "SECRET", value_parser = name)]
+    pub(crate) operator_key: Option<String>,
+    /// A label for new Secrets; may be repeated
+    #[arg(long = "label", value_name = "KEY=VALUE", value_parser = label)]
+    pub(crate) labels: Vec<(String, String)>,
+    /// Renew a certificate that ends within so many days
+    #[arg(long, value_name = "DAYS", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=300))]
+    pub(crate) renew_before: u32,
+}
+
+/// What Kubernetes calls a DNS subdomain: it becomes a part of a path.
+fn name(text: &str) -> Result<String, String> {
+    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    let is_name = text.len() <= 253 && text.split('.').all(|part| !part.is_empty() && part.chars().all(is_plain));
+    if is_name { Ok(text.into()) } else { Err("it has small letters, digits, `-` and `.` only".into()) }
+}
+
+fn label(text: &str) -> Result<(String, String), String> {
+    let parts = text.split_once('=').filter(|(key, _)| !key.is_empty());
+    parts.map(|(key, value)| (key.into(), value.into())).ok_or_else(|| "it is KEY=VALUE".into())
+}

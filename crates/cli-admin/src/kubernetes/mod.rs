@@ -1,0 +1,45 @@
+//! `stentor kubernetes`: what a cluster on Kubernetes needs of the API that its pods can reach. Must never change anything
+//! that was not named.
+
+mod api;
+mod args;
+mod authority;
+mod secret;
+mod secrets;
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+use stentor_cli_core::{VerbFuture, cluster_file, failure::Failure, output::Output};
+
+use self::api::Api;
+pub use self::args::KubernetesVerb;
+use crate::kubernetes::args::PodArgs;
+
+/// Where a node of Kubernetes says where it stands.
+const ZONE: &str = "topology.kubernetes.io/zone";
+
+/// Calls the verb.
+pub fn run(verb: KubernetesVerb, output: Output) -> VerbFuture<'static> {
+    Box::pin(execute(verb, output))
+}
+
+async fn execute(verb: KubernetesVerb, output: Output) -> Result<(), Failure> {
+    match verb {
+        KubernetesVerb::Secrets(args) => secrets::run(&args, output).await,
+        KubernetesVerb::Zone { pod, node, to } => zone(&pod, &node, &to, output).await,
+    }
+}
+
+async fn zone(pod: &PodArgs, node: &str, to: &Path, output: Output) -> Result<(), Failure> {
+    let found = Api::of_pod(&pod.service_account, output)?.get(&format!("/api/v1/nodes/{node}")).await?;
+    let found = found.ok_or_else(|| Failure::failed(format_args!("Kubernetes has no node {node}")))?;
+    let zone = found["metadata"]["labels"].get(ZONE).and_then(Value::as_str).unwrap_or_default();
+    cluster_file::replace(to, zone.as_bytes())
+        .map_err(|error| Failure::failed(format_args!("cannot write {}: {error}", to.display())))?;
+    match (output.json(), zone) {
+        (true, _) => output.value(&json!({ "node": node, "zone": zone })),
+        (false, "") => output.text(&format!("{node} has no label {ZONE}")),
+        (false, _) => output.text(&format!("{node} stands in {zone}")),
+    }
+}

@@ -1,0 +1,228 @@
+//! `stentor admin`: what a cluster is doing, and whether its replicas agree. Must never leave out what could not be
+//! reached.
+
+mod args;
+mod backup;
+mod erase;
+mod explain;
+mod hold;
+pub mod kubernetes;
+mod pages;
+mod placement;
+mod revoke;
+mod top;
+mod transfer;
+mod upgrade;
+mod verify;
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+use stentor_cli_core::{VerbFuture, api::Api, args::ContextArgs, context, failure::Failure, output::Output};
+use stentor_engine::health::in_short;
+use stentor_proto::{
+    ids::ShardId,
+    v1::{
+        NodeStatus, RotateGossipKeyRequest, RotateGossipKeyResponse, ShardStatus, StatusRequest, StatusResponse,
+        TransferLeaderRequest, TransferLeaderResponse, admin_client::AdminClient,
+    },
+};
+use stentor_transport::grpc::Channel;
+use tonic::{Response, Status};
+
+pub use self::{
+    args::AdminVerb,
+    backup::{Drill, RunDrill},
+    placement::remove_from_folder,
+};
+
+/// Calls the verb.
+pub fn run(verb: AdminVerb, drill: RunDrill, output: Output) -> VerbFuture<'static> {
+    Box::pin(execute(verb, drill, output))
+}
+
+async fn execute(verb: AdminVerb, drill: RunDrill, output: Output) -> Result<(), Failure> {
+    match verb {
+        AdminVerb::Status(args) => status(&ask(&api(&args)?).await?, output),
+        AdminVerb::Shards(args) => shards(&ask(&api(&args)?).await?, output),
+        AdminVerb::Placement(args) => members(&ask(&api(&args)?).await?, output),
+        AdminVerb::TransferLeader { context, shard, broker } => transfer(&context, shard, broker, output).await,
+        AdminVerb::Verify(args) => verify::run(&args, output).await,
+        AdminVerb::RotateGossipKey(args) => rotate(&args, output).await,
+        AdminVerb::Revoke { context, revoked_token } => revoke::run(context, revoked_token, output).await,
+        AdminVerb::Upgrade(verb) => upgrade::run(&verb, output).await,
+        AdminVerb::Top { context, count } => top::run(&context, count, output).await,
+        AdminVerb::Explain { context, subject } => explain::run(&context, &subject, output).await,
+        AdminVerb::Rebalance { context, dry_run } => placement::rebalance(&context, dry_run, output).await,
+        AdminVerb::Move { context, shard, from, to } => placement::move_one(&context, shard, from, to, output).await,
+        AdminVerb::Drain { context, broker, undo } => placement::drain(&context, broker, undo, output).await,
+        AdminVerb::RemoveBroker { context, broker: Some(broker), .. } => {
+            placement::remove(&context, broker, output).await
+        }
+        AdminVerb::RemoveBroker { context, ordinals_from, prefix, .. } => {
+            let (least, prefix) = (ordinals_from.unwrap_or_default(), prefix.unwrap_or_default());
+            placement::remove_from(&context, &prefix, least, output).await
+        }
+        AdminVerb::Hold { context, conversation, release } => hold::hold(&context, conversation, release, output).await,
+        AdminVerb::Retention { context, time } => erase::retention(&context, time, output).await,
+        AdminVerb::EraseUser { context, erased } => erase::user(&context, erased, output).await,
+        AdminVerb::Held { context, conversation } => hold::held(&context, conversation, output).await,
+        AdminVerb::Backup(verb) => Box::pin(backup::run(verb, drill, output)).await,
+        AdminVerb::Restore(args) => Box::pin(backup::restore(args, output)).await,
+        AdminVerb::Export { context, conversations, file } => {
+            Box::pin(transfer::export(context, conversations, file.as_deref(), output)).await
+        }
+        AdminVerb::Import { context, path } => Box::pin(transfer::import(&context, &path, output)).await,
+    }
+}
+
+/// What the cluster says of itself: whichever broker answers has asked all the others.
+pub async fn ask(api: &Api) -> Result<StatusResponse, Failure> {
+    api.call(|channel| status_of(api.clone(), channel)).await
+}
+
+async fn status_of(api: Api, channel: Channel) -> Result<Response<StatusResponse>, Status> {
+    AdminClient::new(channel).status(api.request(StatusRequest {})).await
+}
+
+fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
+    if output.json() {
+        let node = |n: &NodeStatus| {
+            json!({ "name": n.name, "role": n.role, "state": n.state, "leaders": n.leaders, "lag": n.lag, "api": n.api,
+            "zone": n.zone, "version": n.version, "connections": n.connections, "draining": n.draining })
+        };
+        let shard = |s: &ShardStatus| json!({ "shard": s.shard, "leader": s.leader, "quorum": s.quorum });
+        output.value(&json!({
+            "cluster_id": cluster.cluster_id,
+            "placement_version": cluster.placement_version,
+            "nodes": cluster.nodes.iter().map(node).collect::<Vec<_>>(),
+            "shards": cluster.shards.iter().map(shard).collect::<Vec<_>>(),
+        }))?;
+        return quorum(cluster);
+    }
+    let mut rows =
+        vec![["node", "role", "state", "zone", "leaders", "lag", "devices", "api"].map(str::to_owned).to_vec()];
+    rows.extend(cluster.nodes.iter().map(|n| {
+        let (leaders, lag, devices) = (n.leaders.to_string(), n.lag.to_string(), n.connections.to_string());
+        let numbers = match n.role.as_str() {
+            "gateway" => [String::new(), String::new(), devices],
+            _ => [leaders, lag, String::new()],
+        };
+        let state = if n.draining && n.state == "up" { "draining".to_owned() } else { n.state.clone() };
+        let named = [n.name.clone(), n.role.clone(), state, n.zone.clone()];
+        named.into_iter().chain(numbers).chain([n.api.clone()]).collect()
+    }));
+    output.table(&rows)?;
+    let without = without_quorum(cluster);
+    match without.is_empty() {
+        true => output.verdict(true, &format!("all {} shards have a quorum", cluster.shards.len()))?,
+        false => output.verdict(false, &format!("without a quorum: {}", in_short(&without)))?,
+    }
+    quorum(cluster)
+}
+
+fn without_quorum(cluster: &StatusResponse) -> BTreeSet<ShardId> {
+    cluster.shards.iter().filter(|shard| !shard.quorum).map(|shard| ShardId(shard.shard)).collect()
+}
+
+/// Fails when some shards cannot be written to.
+fn quorum(cluster: &StatusResponse) -> Result<(), Failure> {
+    let without = without_quorum(cluster);
+    if without.is_empty() {
+        return Ok(());
+    }
+    let away = cluster.nodes.iter().filter(|node| node.state != "up").map(|node| node.name.as_str());
+    let away = match away.collect::<Vec<_>>().join(", ") {
+        nobody if nobody.is_empty() => String::new(),
+        away => format!("; no answer from {away}"),
+    };
+    Err(Failure::failed(format_args!("shards without a quorum: {}{away}", in_short(&without))))
+}
+
+fn shard_value(s: &ShardStatus) -> Value {
+    json!({
+        "shard": s.shard, "leader": s.leader, "term": s.term, "last_log_index": s.last_log_index,
+        "applied_index": s.applied_index, "durable_checkpoint": s.durable_checkpoint, "quorum": s.quorum,
+        "voters": s.voters, "learners": s.learners, "initialized": s.initialized,
+    })
+}
+
+fn shards(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
+    if output.json() {
+        return cluster.shards.iter().try_for_each(|s| output.value(&shard_value(s)));
+    }
+    let names = ["shard", "leader", "term", "log", "applied", "checkpoint", "quorum"];
+    let mut rows = vec![names.map(str::to_owned).to_vec()];
+    rows.extend(cluster.shards.iter().map(|s| {
+        let numbers = [s.term, s.last_log_index, s.applied_index, s.durable_checkpoint].map(|n| n.to_string());
+        let mut row = vec![s.shard.to_string(), s.leader.clone()];
+        row.extend(numbers);
+        row.push(if s.quorum { "yes" } else { "no" }.into());
+        row
+    }));
+    output.table(&rows)
+}
+
+fn members(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
+    if output.json() {
+        let shard = |s: &ShardStatus| json!({ "shard": s.shard, "voters": s.voters, "learners": s.learners });
+        return output.value(&json!({
+            "placement_version": cluster.placement_version,
+            "shards": cluster.shards.iter().map(shard).collect::<Vec<_>>(),
+        }));
+    }
+    let mut rows = vec![["shard", "voters", "learners"].map(str::to_owned).to_vec()];
+    rows.extend(cluster.shards.iter().map(|s| vec![s.shard.to_string(), s.voters.join(" "), s.learners.join(" ")]));
+    output.table(&rows)
+}
+
+fn api(args: &ContextArgs) -> Result<Api, Failure> {
+    Api::new(&context::admin(args)?)
+}
+
+async fn transfer(args: &ContextArgs, shard: u32, broker: String, output: Output) -> Result<(), Failure> {
+    let api = api(args)?;
+    let request = TransferLeaderRequest { shard, broker };
+    let answer = api.change(|channel| transfer_leader(api.clone(), channel, request.clone())).await?;
+    if output.json() {
+        return output.value(&json!({ "shard": shard, "leader": answer.leader }));
+    }
+    output.text(&format!("shard {shard} is led by {}", answer.leader))
+}
+
+async fn rotate(args: &ContextArgs, output: Output) -> Result<(), Failure> {
+    let api = api(args)?;
+    api.change(|channel| rotate_key(api.clone(), channel)).await?;
+    if output.json() { output.value(&json!({ "rotated": true })) } else { output.text("the nodes change to a new key") }
+}
+
+async fn rotate_key(api: Api, channel: Channel) -> Result<Response<RotateGossipKeyResponse>, Status> {
+    AdminClient::new(channel).rotate_gossip_key(api.request(RotateGossipKeyRequest::default())).await
+}
+
+async fn transfer_leader(
+    api: Api,
+    channel: Channel,
+    request: TransferLeaderRequest,
+) -> Result<Response<TransferLeaderResponse>, Status> {
+    AdminClient::new(channel).transfer_leader(api.request(request)).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_status_with_lost_shards_is_a_failure_that_names_them() {
+        let shard = |shard, quorum| ShardStatus { shard, quorum, ..Default::default() };
+        let node =
+            |name: &str, state: &str| NodeStatus { name: name.into(), state: state.into(), ..Default::default() };
+        let nodes = vec![node("broker-1", "unreachable"), node("broker-2", "up")];
+        let well = StatusResponse { nodes: nodes.clone(), shards: vec![shard(0, true)], ..Default::default() };
+        assert_eq!(quorum(&well), Ok(()));
+        let shards = vec![shard(0, true), shard(1, false), shard(2, false)];
+        let lost = StatusResponse { nodes, shards, ..Default::default() };
+        let told = "shards without a quorum: 2 (1-2); no answer from broker-1";
+        assert_eq!(quorum(&lost), Err(Failure::Failed(told.into())));
+    }
+}

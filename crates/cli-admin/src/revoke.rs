@@ -1,0 +1,35 @@
+//! `stentor admin revoke`: tokens are refused before they expire.
+
+use serde_json::json;
+use stentor_cli_core::{api::Api, args::ContextArgs, event_line::moment, failure::Failure, output::Output};
+use stentor_proto::v1::{RevokeRequest, RevokeResponse, admin_client::AdminClient};
+use stentor_transport::grpc::Channel;
+use tonic::{Response, Status};
+
+use super::api;
+
+/// Revokes the tokens of the context's user, or one token. An admin of his app asks for it.
+pub(super) async fn run(mut context: ContextArgs, token: Option<String>, output: Output) -> Result<(), Failure> {
+    let (user, device) = (context.user.take(), context.device.take());
+    if user.is_none() && token.is_none() {
+        return Err(Failure::misuse(
+            "say whose tokens are revoked: --user U, --user U --device D, or --revoked-token T",
+        ));
+    }
+    let api = api(&context)?;
+    let [user, device, token] = [user, device, token].map(Option::unwrap_or_default);
+    let asked = RevokeRequest { user, device, token };
+    // Again, it changes nothing.
+    let answer = api.call(|channel| revoke(api.clone(), channel, asked.clone())).await?;
+    if output.json() {
+        return output.value(&json!({ "until_ms": answer.until_ms }));
+    }
+    output.text(&match asked.token.as_str() {
+        "" => format!("tokens that were issued until now are refused until {}", moment(answer.until_ms)),
+        _ => "the token is refused".to_owned(),
+    })
+}
+
+async fn revoke(api: Api, channel: Channel, asked: RevokeRequest) -> Result<Response<RevokeResponse>, Status> {
+    AdminClient::new(channel).revoke(api.request(asked)).await
+}

@@ -1,0 +1,45 @@
+//! `stentor admin export` and `import`: conversations as JSON lines (docs/cli.md, "Export and import"). An import restores them as
+//! backups are restored, so that each is there as a whole or not at all.
+
+mod conversation;
+mod existing;
+mod export;
+mod import;
+mod input;
+mod line;
+mod listing;
+mod logs;
+mod moment;
+mod parts;
+mod related;
+mod source;
+mod survey;
+#[cfg(test)]
+mod tests;
+
+use std::path::Path;
+
+use stentor_cli_core::{args::ContextArgs, context, failure::Failure, output::Output};
+
+/// Writes conversations into a file, or to the standard output.
+pub(super) async fn export(
+    args: ContextArgs,
+    conversations: Vec<String>,
+    file: Option<&Path>,
+    output: Output,
+) -> Result<(), Failure> {
+    export::run(args, conversations, file, output).await
+}
+
+/// Brings in what a file, a folder or the standard input has.
+pub(super) async fn import(args: &ContextArgs, path: &Path, output: Output) -> Result<(), Failure> {
+    import::run(args, path, output).await
+}
+
+/// The app whose conversations are meant.
+fn app(args: &ContextArgs) -> Result<String, Failure> {
+    if args.app.is_none() && args.dir.is_none() {
+        return Err(Failure::misuse("say whose conversations: --app A, or STENTOR_APP"));
+    }
+    context::app(args)
+}

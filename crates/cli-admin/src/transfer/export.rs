@@ -1,0 +1,284 @@
+//! `stentor admin export`: conversations as lines, for other programs, for an import, or for a user who asks for his data. Must
+//! never tell a user more than he may read.
+
+use std::{
+    collections::BTreeSet,
+    fs::{self, File},
+    io::{self, BufWriter, Write},
+    os::fd::AsFd,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use futures_util::{StreamExt, stream};
+use serde::Serialize;
+use serde_json::json;
+use stentor_backup::{BackupError, Source};
+use stentor_cli_core::{
+    api::Api,
+    args::ContextArgs,
+    context,
+    event_line::short,
+    failure::Failure,
+    listing::{all_conversations, all_participants},
+    output::{self, Output, json_line},
+};
+use stentor_proto::{
+    ids::{META_SHARD, Slot, key_crc},
+    reason::Reason,
+    record,
+    v1::{Item, Related, item},
+};
+use stentor_raft_store::snapshot::rows_of;
+use tempfile::{NamedTempFile, TempPath};
+
+use super::{
+    line::{About, EventLine, Gap, Head, Hidden, MEMBERS, Member, Members, Span, VERSION},
+    listing::{Listing, Next},
+};
+use crate::{ask, backup::cluster::Cluster, pages::Pages};
+
+/// How often a shard is tried: its leader may change.
+const ATTEMPTS: u32 = 5;
+const AGAIN: Duration = Duration::from_secs(1);
+/// Shards that are opened ahead.
+const SHARDS_AT_ONCE: usize = 4;
+
+type Rows = <Cluster as Source>::Rows;
+
+/// Writes the conversations of the context's user, or of the app; of these only those that are named, if any are.
+pub(super) async fn run(
+    mut args: ContextArgs,
+    conversations: Vec<String>,
+    file: Option<&Path>,
+    output: Output,
+) -> Result<(), Failure> {
+    let (app, wanted) = (super::app(&args)?, BTreeSet::from_iter(conversations));
+    let wanted = (!wanted.is_empty()).then_some(wanted);
+    let user = args.user.clone();
+    let mut export = Export { app: app.clone(), out: Out::open(file)?, conversations: 0, events: 0 };
+    export.out.line(&Head { stentor_export: VERSION, app, user })?;
+    if args.user.is_some() {
+        export.of_user(&Api::new(&context::api(&args)?)?, wanted).await?;
+    } else {
+        args.device = None;
+        export.of_app(&Cluster::connect(&context::admin(&args)?).await?, wanted).await?;
+    }
+    let Export { out, conversations, events, .. } = export;
+    out.close()?;
+    let told = format!("{conversations} conversations, {events} events");
+    match file {
+        Some(_) if output.json() => output.value(&json!({ "conversations": conversations, "events": events })),
+        Some(_) => output.text(&told),
+        // The lines are the result.
+        None => {
+            output.news(&told);
+            Ok(())
+        }
+    }
+}
+
+struct Export {
+    app: String,
+    out: Out,
+    conversations: u64,
+    events: u64,
+}
+
+fn unknown(missing: &str) -> Failure {
+    Failure::Refused(Reason::UnknownConversation.with(format!("there is no conversation `{missing}`")))
+}
+
+impl Export {
+    /// What the user may read now, as he would get it.
+    async fn of_user(&mut self, api: &Api, wanted: Option<BTreeSet<String>>) -> Result<(), Failure> {
+        let listed = all_conversations(api, None).await?;
+        let is_listed = |wanted: &&String| listed.iter().any(|listed| listed.conversation == **wanted);
+        if let Some(missing) = wanted.iter().flatten().find(|wanted| !is_listed(wanted)) {
+            return Err(unknown(missing));
+        }
+        for listed in listed {
+            let id = listed.conversation.clone();
+            if wanted.as_ref().is_some_and(|wanted| !wanted.contains(&id)) {
+                continue;
+            }
+            let members = all_participants(api, &id).await?.unwrap_or_default().into_iter().map(|member| Member {
+                role: short(member.role().as_str_name(), "ROLE_"),
+                stays: vec![Span { from: member.since_seq, to: None }],
+                user: member.user,
+            });
+            let (kind, mut members) = (short(listed.kind().as_str_name(), "CONVERSATION_KIND_"), members);
+            let participants = members.by_ref().take(MEMBERS).collect();
+            self.out.line(&About { id: id.clone(), kind, participants, ..About::default() })?;
+            let members: Vec<Member> = members.collect();
+            for some in members.chunks(MEMBERS) {
+                self.out.line(&Members { participants: some.to_vec() })?;
+            }
+            self.events(api, &id, u64::MAX).await?;
+        }
+        Ok(())
+    }
+
+    /// Everything. Only the rows say since when somebody takes part, so each shard with a wanted conversation is read.
+    async fn of_app(&mut self, cluster: &Cluster, wanted: Option<BTreeSet<String>>) -> Result<(), Failure> {
+        let mut shards = ask(cluster.api()).await?.shards;
+        shards.retain(|shard| shard.shard != META_SHARD.0);
+        // Wherever conversations are exported, they have the same order.
+        shards.sort_by_key(|shard| shard.first_slot);
+        let slots = wanted
+            .as_ref()
+            .map(|wanted| wanted.iter().map(|id| u32::from(Slot::of(&self.app, id).0)).collect::<Vec<_>>());
+        if let Some(slots) = slots {
+            shards.retain(|shard| slots.iter().any(|slot| (shard.first_slot..shard.end_slot).contains(slot)));
+        }
+        let mut listing = Listing::new(self.app.clone(), wanted);
+        // Each begins with a checkpoint, which takes longer than reading a small one.
+        let open = |shard: u32| async move { (shard, cluster.rows(shard, false).await) };
+        let mut opened = stream::iter(shards).map(|shard| open(shard.shard)).buffered(SHARDS_AT_ONCE);
+        while let Some((shard, rows)) = opened.next().await {
+            self.shard(cluster, (shard, rows), &mut listing).await?;
+            if listing.is_done() {
+                break;
+            }
+        }
+        let missing = listing.missing().next().map(unknown);
+        missing.map_or(Ok(()), Err)
+    }
+
+    async fn shard(
+        &mut self,
+        cluster: &Cluster,
+        (shard, mut opened): (u32, Result<Rows, BackupError>),
+        listing: &mut Listing,
+    ) -> Result<(), Failure> {
+        let mut attempt = 1;
+        loop {
+            let broken = match opened {
+                Ok(mut rows) => loop {
+                    match rows.next().await {
+                        Some(Ok(rows)) => self.rows(cluster, &rows, listing).await?,
+                        Some(Err(error)) => break error,
+                        None => {
+                            let last = listing.end();
+                            return self.all(cluster, last).await;
+                        }
+                    }
+                    if listing.is_done() {
+                        return Ok(());
+                    }
+                },
+                Err(error) => error,
+            };
+            if attempt == ATTEMPTS {
+                return Err(Failure::failed(broken));
+            }
+            attempt += 1;
+            tokio::time::sleep(AGAIN).await;
+            opened = cluster.rows(shard, false).await;
+        }
+    }
+
+    async fn rows(&mut self, cluster: &Cluster, rows: &[u8], listing: &mut Listing) -> Result<(), Failure> {
+        for row in rows_of(rows) {
+            let next = row.and_then(|(key, value)| listing.row(key, value)).map_err(Failure::failed)?;
+            self.all(cluster, next).await?;
+        }
+        Ok(())
+    }
+
+    async fn all(&mut self, cluster: &Cluster, next: Vec<Next>) -> Result<(), Failure> {
+        for next in next {
+            match next {
+                Next::Conversation(about) => self.out.line(&about)?,
+                Next::Members(members) => self.out.line(&members)?,
+                Next::Events(id, upto) => self.events(cluster.api(), &id, upto).await?,
+            }
+        }
+        Ok(())
+    }
+
+    /// The events of a conversation up to this one.
+    async fn events(&mut self, api: &Api, id: &str, upto: u64) -> Result<(), Failure> {
+        let (mut pages, key_crc) = (Pages::new(api, id, 0), key_crc(self.app.as_bytes(), id.as_bytes()));
+        self.conversations += 1;
+        while let Some(page) = pages.next().await? {
+            for item in page.items {
+                if !self.item(item, (id, key_crc), upto, &page.related)? {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes an item; whether the next one may be wanted.
+    fn item(
+        &mut self,
+        item: Item,
+        (id, key_crc): (&str, u32),
+        upto: u64,
+        related: &[Related],
+    ) -> Result<bool, Failure> {
+        match item.item {
+            Some(item::Item::Hidden(hidden)) if hidden.from <= upto => {
+                let reason = short(hidden.reason().as_str_name(), "HIDDEN_REASON_");
+                let hidden = Hidden { from: hidden.from, to: hidden.to.min(upto), reason };
+                let is_last = hidden.to == upto;
+                self.out.line(&Gap { hidden })?;
+                Ok(!is_last)
+            }
+            Some(item::Item::Record(event)) => {
+                let event = record::decode(&event, key_crc)
+                    .map_err(|bad| Failure::Refused(Reason::Damaged.with(format!("an event of `{id}`: {bad}"))))?;
+                let seq = event.header.seq;
+                if seq > upto {
+                    return Ok(false);
+                }
+                let about = related.binary_search_by_key(&seq, |related| related.seq).ok().map(|at| &related[at]);
+                self.out.line(&EventLine::of(id, &event, about))?;
+                self.events += 1;
+                Ok(seq < upto)
+            }
+            _ => Ok(false),
+        }
+    }
+}
+
+/// Where the lines go. A file has them all or is not there.
+struct Out {
+    to: BufWriter<File>,
+    /// What becomes the file in the end.
+    whole: Option<(TempPath, PathBuf)>,
+}
+
+impl Out {
+    fn open(path: Option<&Path>) -> Result<Self, Failure> {
+        let Some(path) = path else {
+            let stdout = io::stdout().as_fd().try_clone_to_owned().map_err(output::gone)?;
+            return Ok(Self { to: BufWriter::new(stdout.into()), whole: None });
+        };
+        let failed = |error: io::Error| Failure::misuse(format_args!("cannot write {}: {error}", path.display()));
+        // A pipe, or /dev/null.
+        if fs::metadata(path).is_ok_and(|there| !there.is_file()) {
+            let file = File::options().write(true).open(path).map_err(failed)?;
+            return Ok(Self { to: BufWriter::new(file), whole: None });
+        }
+        let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let (file, whole) = NamedTempFile::new_in(folder).map_err(failed)?.into_parts();
+        Ok(Self { to: BufWriter::new(file), whole: Some((whole, path)) })
+    }
+
+    fn line(&mut self, line: &impl Serialize) -> Result<(), Failure> {
+        let line = json_line(line)?;
+        self.to.write_all(line.as_bytes()).and_then(|()| self.to.write_all(b"\n")).map_err(output::gone)
+    }
+
+    /// All lines were written.
+    fn close(mut self) -> Result<(), Failure> {
+        self.to.flush().map_err(output::gone)?;
+        let Some((whole, path)) = self.whole else { return Ok(()) };
+        self.to.get_ref().sync_all().map_err(output::gone)?;
+        whole.persist(&path).map_err(|error| Failure::failed(format_args!("cannot write {}: {error}", path.display())))
+    }
+}

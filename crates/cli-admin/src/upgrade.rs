@@ -1,0 +1,60 @@
+//! `stentor admin upgrade`: which rules the cluster follows, and whether it may follow newer ones.
+
+use serde_json::{Value, json};
+use stentor_cli_core::{api::Api, failure::Failure, output::Output};
+use stentor_proto::{
+    reason::Reason,
+    v1::{UpgradeAction, UpgradeNode, UpgradeRequest, UpgradeResponse, admin_client::AdminClient},
+};
+use stentor_transport::grpc::Channel;
+use stentor_transport::status;
+use tonic::{Code, Response, Status};
+
+use super::api;
+use crate::args::UpgradeVerb;
+
+/// Calls the verb and prints what the cluster says afterwards.
+pub(super) async fn run(verb: &UpgradeVerb, output: Output) -> Result<(), Failure> {
+    let (args, action) = match verb {
+        UpgradeVerb::Status(args) => (args, UpgradeAction::Unspecified),
+        UpgradeVerb::Hold(args) => (args, UpgradeAction::Hold),
+        UpgradeVerb::Finalize(args) => (args, UpgradeAction::Finalize),
+    };
+    let api = api(args)?;
+    // Each may be asked again: the last one counts.
+    let answer = api.call(|channel| ask(api.clone(), channel, action)).await?;
+    print(&answer, output)
+}
+
+async fn ask(api: Api, channel: Channel, action: UpgradeAction) -> Result<Response<UpgradeResponse>, Status> {
+    let answer = AdminClient::new(channel).upgrade(api.request(UpgradeRequest { action: action as i32 })).await;
+    // Another broker may have been upgraded already.
+    let older = || status::from_refusal(&Reason::Unavailable.with("this broker runs the release before"));
+    answer.map_err(|status| if status.code() == Code::Unimplemented { older() } else { status })
+}
+
+fn print(upgrade: &UpgradeResponse, output: Output) -> Result<(), Failure> {
+    if output.json() {
+        return output.value(&value(upgrade));
+    }
+    let mut rows = vec![["node", "state", "level", "protocol", "held"].map(str::to_owned).to_vec()];
+    rows.extend(upgrade.nodes.iter().map(|node| {
+        let number = |n: u32| if n == 0 { "?".to_owned() } else { n.to_string() };
+        let held = if node.held { "yes" } else { "no" };
+        vec![node.name.clone(), node.state.clone(), number(node.level), number(node.protocol), held.to_owned()]
+    }));
+    output.table(&rows)?;
+    let active = upgrade.active_level;
+    output.text(&match upgrade.waits_for.as_str() {
+        "" => format!("the cluster follows level {active}, the newest"),
+        why => format!("the cluster follows level {active}, not {}: {why}", upgrade.newest_level),
+    })
+}
+
+fn value(upgrade: &UpgradeResponse) -> Value {
+    let node = |node: &UpgradeNode| json!({ "name": node.name, "state": node.state, "level": node.level, "protocol": node.protocol, "held": node.held });
+    json!({
+        "active_level": upgrade.active_level, "newest_level": upgrade.newest_level, "held": upgrade.held,
+        "waits_for": upgrade.waits_for, "nodes": upgrade.nodes.iter().map(node).collect::<Vec<_>>(),
+    })
+}

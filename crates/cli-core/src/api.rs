@@ -1,0 +1,267 @@
+//! Calls of the public gRPC API in a caller's name. Any broker may be asked first; one that cannot answer now is not the
+//! last word, so the others are tried until time runs out. Must never repeat what was refused for good, nor say that
+//! nothing happened when something may have.
+
+use std::{io, time::Duration};
+
+use rand::Rng;
+use stentor_proto::{ids::ConversationId, reason::Reason, v1::Refusal};
+use stentor_transport::status;
+use stentor_transport::{
+    grpc::{self, Channel},
+    tls::ClientTls,
+};
+use tokio::time::Instant;
+use tonic::{Code, Request, Status, metadata::AsciiMetadataValue};
+
+use crate::{context::ApiContext, credential::Credential, failure::Failure, output::Output, patience::Patience};
+
+/// How long a call is tried: an election and a bit.
+const TRY_FOR: Duration = Duration::from_secs(20);
+/// Between two rounds over all brokers.
+const ROUND_PAUSE: Duration = Duration::from_millis(200);
+
+/// Channels to all brokers, and the token that goes with every call.
+#[derive(Debug, Clone)]
+pub struct Api {
+    channels: Vec<Channel>,
+    credential: Credential,
+    bearer: AsciiMetadataValue,
+    output: Output,
+}
+
+fn bearer(credential: &Credential) -> Result<AsciiMetadataValue, Failure> {
+    let bearer = format!("Bearer {}", credential.token()?);
+    let mut bearer =
+        AsciiMetadataValue::try_from(bearer).map_err(|_| Failure::misuse("the token is not plain text"))?;
+    bearer.set_sensitive(true);
+    Ok(bearer)
+}
+
+impl Api {
+    /// Connects at the first call.
+    pub fn new(context: &ApiContext) -> Result<Self, Failure> {
+        let tls = context.ca.as_deref().map_or_else(ClientTls::system, ClientTls::public).map_err(Failure::failed)?;
+        let channels = context.apis.iter().map(|api| grpc::channel(api.clone(), &tls));
+        let channels = channels.collect::<Result<Vec<_>, _>>().map_err(Failure::failed)?;
+        if channels.is_empty() {
+            return Err(Failure::misuse("no broker has an API address"));
+        }
+        let (credential, bearer) = (context.credential.clone(), bearer(&context.credential)?);
+        Ok(Self { channels, credential, bearer, output: context.output })
+    }
+
+    /// The brokers, for calls that concern one of them.
+    pub fn channels(&self) -> &[Channel] {
+        &self.channels
+    }
+
+    /// Whether calls go on when a token has expired.
+    pub fn renews(&self) -> bool {
+        self.credential.renews()
+    }
+
+    /// A request with the caller's token.
+    pub fn request<T>(&self, message: T) -> Request<T> {
+        let mut request = Request::new(message);
+        // Some commands run for hours. What was signed once is signed again.
+        let fresh = Some(&self.credential).filter(|credential| credential.renews()).and_then(|it| bearer(it).ok());
+        request.metadata_mut().insert("authorization", fresh.unwrap_or_else(|| self.bearer.clone()));
+        request
+    }
+
+    /// Asks one broker after the other until one answers or refuses for good: for reads, and for what has a key of its
+    /// own, whose repeat gets the first answer.
+    pub async fn call<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, Failure>
+    where
+        F: Future<Output = Result<tonic::Response<T>, Status>>,
+    {
+        self.try_all(call).await.map_err(|(failure, _)| failure)
+    }
+
+    /// The same for changes without a key: a refusal after an attempt that may have been carried out may be the work of
+    /// that attempt, so that nobody can say what happened.
+    pub async fn change<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, Failure>
+    where
+        F: Future<Output = Result<tonic::Response<T>, Status>>,
+    {
+        self.try_all(call).await.map_err(|(failure, doubt)| match failure {
+            Failure::Refused(refusal) if doubt => in_doubt(&refusal),
+            failure => failure,
+        })
+    }
+
+    /// With an error: whether an attempt may have been carried out.
+    async fn try_all<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, (Failure, bool)>
+    where
+        F: Future<Output = Result<tonic::Response<T>, Status>>,
+    {
+        let (mut doubt, mut last) = (false, None::<Refusal>);
+        let (deadline, mut patience) = (Instant::now() + TRY_FOR, Patience::new(self.output));
+        loop {
+            let mut unreachable = Unreachable::default();
+            for channel in &self.channels {
+                let calling = Box::pin(tokio::time::timeout_at(deadline, call(channel.clone())));
+                let status = match patience.over(calling, || waits_for(last.as_ref())).await {
+                    Ok(Ok(response)) => return Ok(response.into_inner()),
+                    Ok(Err(status)) => status,
+                    Err(_) => {
+                        let before = last.map(|last| format!("; before that: {} ({})", last.message, last.reason));
+                        let told = format!("no answer within {TRY_FOR:?}{}", before.unwrap_or_default());
+                        return Err((Failure::failed(told), true));
+                    }
+                };
+                let refusal = refusal(&status);
+                doubt |= refusal.reason == Reason::OutcomeUnknown.code();
+                if !refusal.retryable {
+                    return Err((Failure::Refused(refusal), doubt));
+                }
+                // Who is there knows more than who is not.
+                let is_there = !unreachable.note(&status);
+                if is_there || last.is_none() {
+                    last = Some(refusal);
+                }
+                if is_there {
+                    patience.learned(|| waits_for(last.as_ref()));
+                }
+            }
+            let nobody = unreachable.count == self.channels.len() && (unreachable.strangers > 0 || patience.is_over());
+            if nobody || Instant::now() + ROUND_PAUSE >= deadline {
+                let last = last.unwrap_or_else(|| Reason::Unavailable.refusal());
+                let told = match nobody {
+                    true => Failure::failed(format_args!("no broker can be reached: {}", unreachable.why)),
+                    false => Failure::failed(format_args!("{} ({})", last.message, last.reason)),
+                };
+                return Err((if doubt { in_doubt(&last) } else { told }, doubt));
+            }
+            tokio::time::sleep(ROUND_PAUSE).await;
+        }
+    }
+}
+
+/// The brokers of one round to which there was no connection.
+#[derive(Debug, Default)]
+struct Unreachable {
+    count: usize,
+    /// Those whose certificate is of another authority: no time heals that.
+    strangers: usize,
+    why: String,
+}
+
+impl Unreachable {
+    /// Whether it is one of them.
+    fn note(&mut self, status: &Status) -> bool {
+        let Some(error) = status::no_connection(status) else { return false };
+        self.count += 1;
+        self.strangers += usize::from(error.kind() == io::ErrorKind::InvalidData);
+        let separator = if self.why.is_empty() { "" } else { "; " };
+        self.why += &format!("{separator}{error}");
+        true
+    }
+}
+
+fn waits_for(last: Option<&Refusal>) -> String {
+    match last {
+        Some(last) => format!("{} ({})", last.message, last.reason),
+        None => "a broker has the call, and has not answered yet".into(),
+    }
+}
+
+/// What is told when an attempt may have been carried out, and a later one was refused.
+fn in_doubt(last: &Refusal) -> Failure {
+    let unknown = Reason::OutcomeUnknown;
+    Failure::failed(format_args!(
+        "{} ({}); the last attempt: {} ({})",
+        unknown.text(),
+        unknown.code(),
+        last.message,
+        last.reason
+    ))
+}
+
+/// The stable reason of an error, or what its code says where it has none (a connection that broke).
+pub fn refusal(status: &Status) -> Refusal {
+    if let Some(refusal) = status::to_refusal(status) {
+        return refusal;
+    }
+    let reason = match status.code() {
+        _ if status::may_have_happened(status) => Reason::OutcomeUnknown,
+        Code::Unavailable => Reason::Unavailable,
+        Code::Unauthenticated => Reason::Unauthenticated,
+        Code::PermissionDenied => Reason::PermissionDenied,
+        Code::Unimplemented => Reason::NotBuilt,
+        Code::InvalidArgument => Reason::Malformed,
+        Code::ResourceExhausted => Reason::Overloaded,
+        _ => Reason::Internal,
+    };
+    reason.with(status.message())
+}
+
+/// A conversation's id, if it is one.
+pub fn checked(conversation: String) -> Result<String, Failure> {
+    ConversationId::new(&conversation)?;
+    Ok(conversation)
+}
+
+/// A call may be repeated at another broker; one event must come of it.
+pub fn own_key() -> String {
+    format!("cli-{:016x}", rand::rng().random::<u64>())
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::v1::{StatusRequest, admin_client::AdminClient};
+
+    use super::*;
+
+    #[test]
+    fn the_stable_reason_is_read_from_the_details() {
+        let sent = Reason::NotAParticipant.refusal();
+        assert_eq!(refusal(&status::from_refusal(&sent)), sent);
+    }
+
+    #[test]
+    fn a_broken_connection_is_worth_another_try_and_may_have_carried_the_call() {
+        let broken = refusal(&Status::unavailable("gone"));
+        assert_eq!((broken.reason.as_str(), broken.retryable), ("OUTCOME_UNKNOWN", true));
+        let none = refusal(&Status::from_error(Box::new(tonic::ConnectError("refused".into()))));
+        assert_eq!((none.reason.as_str(), none.retryable), ("UNAVAILABLE", true));
+        assert!(!refusal(&Status::unimplemented("what")).retryable);
+    }
+
+    #[tokio::test]
+    async fn a_refusal_after_an_attempt_that_may_have_been_done_says_so() {
+        let api = of(vec![nowhere(), nowhere()]);
+        let answers = || {
+            let left = std::sync::Mutex::new(vec![Reason::AlreadyParticipant, Reason::OutcomeUnknown]);
+            move |_| {
+                let reason = left.lock().unwrap().pop().unwrap();
+                async move { Err::<tonic::Response<()>, _>(status::from_refusal(&reason.refusal())) }
+            }
+        };
+        let Err(Failure::Failed(told)) = api.change(answers()).await else { panic!("it is known") };
+        assert!(told.contains("OUTCOME_UNKNOWN") && told.contains("ALREADY_PARTICIPANT"), "{told}");
+        let Err(Failure::Refused(told)) = api.call(answers()).await else { panic!("no refusal") };
+        assert_eq!(told.reason, "ALREADY_PARTICIPANT");
+    }
+
+    #[tokio::test]
+    async fn brokers_that_refuse_connections_are_given_up_soon_and_named() {
+        let api = of(vec![nowhere(), nowhere()]);
+        let asked = |channel: Channel| async { AdminClient::new(channel).status(StatusRequest {}).await };
+        let Err(Failure::Failed(told)) = api.call(asked).await else { panic!("nobody is there") };
+        assert!(told.contains("no broker can be reached: 127.0.0.1:1: "), "{told}");
+    }
+
+    fn of(channels: Vec<Channel>) -> Api {
+        let (credential, bearer) = (Credential::Token("x".into()), AsciiMetadataValue::from_static("x"));
+        Api { channels, credential, bearer, output: Output::new(true) }
+    }
+
+    fn nowhere() -> Channel {
+        let folder = tempfile::tempdir().unwrap();
+        let pki = stentor_transport::pki::Pki::create(folder.path()).unwrap();
+        grpc::channel(std::net::SocketAddr::from(([127, 0, 0, 1], 1)), &ClientTls::public(pki.ca_path()).unwrap())
+            .unwrap()
+    }
+}

@@ -1,0 +1,61 @@
+//! Options and value parsers that several commands share.
+
+mod time;
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::Args;
+use stentor_transport::Address;
+pub use time::{duration, duration_or_none, retention};
+
+/// Who acts, and on which cluster.
+#[derive(Debug, Clone, Default, Args)]
+pub struct ContextArgs {
+    /// The folder of a development cluster
+    #[arg(long, env = "STENTOR_DIR")]
+    pub dir: Option<PathBuf>,
+    /// Act as this user (needs a key that signs a token: --dir or --signing-key); default: the first user of cluster.json
+    #[arg(long, value_name = "USER")]
+    pub user: Option<String>,
+    /// Act as exactly this device; default: the first free cli-N
+    #[arg(long, value_name = "DEVICE")]
+    pub device: Option<String>,
+    /// Use this token
+    #[arg(long, env = "STENTOR_TOKEN", hide_env_values = true)]
+    pub token: Option<String>,
+    /// Sign tokens with this private key (PEM), whose name without extension is its key id
+    #[arg(long, value_name = "FILE", env = "STENTOR_SIGNING_KEY")]
+    pub signing_key: Option<PathBuf>,
+    /// The app whose key it is; default: the one of cluster.json
+    #[arg(long, value_name = "APP", env = "STENTOR_APP")]
+    pub app: Option<String>,
+    /// Use this gateway (for `admin` and `conversation`: this broker's API)
+    #[arg(long, value_name = "HOST:PORT")]
+    pub server: Option<Address>,
+    /// Trust this certificate authority; default: that of --dir, or those that this machine trusts
+    #[arg(long, value_name = "FILE", env = "STENTOR_CA")]
+    pub ca: Option<PathBuf>,
+    /// Print results as JSON
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// Options of `token`; `--user` and `--device` are those of the context.
+#[derive(Debug, Args)]
+pub struct TokenArgs {
+    #[command(flatten)]
+    /// Who acts, and on which cluster.
+    pub context: ContextArgs,
+    /// The token may call Admin; it needs neither --user nor --device
+    #[arg(long)]
+    pub admin: bool,
+    /// How long it is good for: 10m, 8h, 30d [default: 1h, and 30d with the key of --dir]
+    #[arg(long = "for", value_name = "TIME", value_parser = duration)]
+    pub lasts: Option<Duration>,
+}
+
+/// Parses `name=value`.
+pub fn field(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').ok_or("it is a name, an equals sign and a value")?;
+    Ok((name.to_owned(), value.to_owned()))
+}

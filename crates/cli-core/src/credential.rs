@@ -1,0 +1,96 @@
+//! What says who acts: a token as it was given, or a key that signs one whenever it is needed. Must never show either.
+
+use std::{
+    fmt,
+    path::Path,
+    sync::Arc,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use stentor_proto::ids::{AppId, DeviceId, UserId};
+use stentor_transport::token::{self, Claims};
+
+use crate::{cluster_file::SigningKey, failure::Failure};
+
+/// How long tokens of a development cluster are good for.
+pub(crate) const OF_DEVELOPMENT: Duration = Duration::from_secs(30 * 24 * 3600);
+/// The same for tokens of keys that count elsewhere. Whoever needs one for longer signs the next.
+pub(crate) const SHORT: Duration = Duration::from_secs(3600);
+
+/// See the module; clones are the same one.
+#[derive(Clone)]
+pub enum Credential {
+    /// As it was given.
+    Token(String),
+    /// A key, and what its tokens say.
+    Key(Arc<Signer>),
+}
+
+impl fmt::Debug for Credential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Token(_) => "a token",
+            Self::Key(_) => "a key",
+        })
+    }
+}
+
+impl Credential {
+    /// A token that is good now.
+    pub(crate) fn token(&self) -> Result<String, Failure> {
+        match self {
+            Self::Token(token) => Ok(token.clone()),
+            Self::Key(signer) => signer.sign(),
+        }
+    }
+
+    /// Whether another token follows one that has expired.
+    pub(crate) fn renews(&self) -> bool {
+        matches!(self, Self::Key(_))
+    }
+}
+
+/// A private key, and what the tokens say that it signs.
+pub struct Signer {
+    pem: String,
+    kid: String,
+    claims: Claims,
+    lifetime: Duration,
+}
+
+impl Signer {
+    /// Reads the key. Its tokens name a user of `app`, and a device unless a backend acts.
+    pub(crate) fn new(
+        key: &SigningKey,
+        (app, user, device): (&str, &UserId, Option<DeviceId>),
+        admin: bool,
+        lifetime: Duration,
+    ) -> Result<Self, Failure> {
+        let path = &key.private_key;
+        let pem = std::fs::read_to_string(path).map_err(|error| {
+            Failure::failed(format_args!("cannot read the signing key {}: {error}", path.display()))
+        })?;
+        let claims = Claims { app: AppId::new(app)?, user: user.clone(), device, admin, expires_s: 0 };
+        let signer = Self { pem, kid: key.kid.clone(), claims, lifetime };
+        // What is no key is told now, and not in the middle of the work.
+        signer.sign().map_err(|failure| match failure {
+            Failure::Failed(why) => Failure::failed(format_args!("{}: {why}", path.display())),
+            other => other,
+        })?;
+        Ok(signer)
+    }
+
+    /// A new token.
+    pub(crate) fn sign(&self) -> Result<String, Failure> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let claims = Claims { expires_s: (now + self.lifetime).as_secs(), ..self.claims.clone() };
+        token::mint(&self.pem, &self.kid, &claims).map_err(Failure::failed)
+    }
+}
+
+/// The key of a file, whose name without its extension is the key's id.
+pub(crate) fn key_of_file(file: &Path) -> Result<SigningKey, Failure> {
+    let kid = file.file_stem().and_then(|name| name.to_str());
+    let kid = kid.ok_or_else(|| Failure::misuse(format_args!("{} has no name for a key", file.display())))?;
+    Ok(SigningKey { kid: kid.to_owned(), private_key: file.to_owned() })
+}

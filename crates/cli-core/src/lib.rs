@@ -1,0 +1,21 @@
+//! What all commands of `stentor` share: who acts on which cluster, calls and sessions, output and exit codes.
+
+pub mod api;
+pub mod args;
+pub mod cluster_file;
+pub mod context;
+pub mod credential;
+mod devices;
+pub mod event_line;
+pub mod failure;
+pub mod keys;
+pub mod listing;
+pub mod output;
+pub mod patience;
+pub mod session;
+pub mod shutdown;
+pub mod text;
+
+/// A running command. The compiler generates the code of an `async fn` in the crate that polls it, so each crate boxes
+/// its commands: otherwise the binary's crate would compile all of them again after every edit.
+pub type VerbFuture<'a, T = ()> = futures_util::future::LocalBoxFuture<'a, Result<T, failure::Failure>>;

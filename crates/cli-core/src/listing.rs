@@ -1,0 +1,60 @@
+//! Reads all pages of a user's conversations, or of a conversation's participants.
+
+use stentor_proto::{
+    reason::Reason,
+    v1::{
+        self, ListParticipantsRequest, ListParticipantsResponse, ListRequest, conversations_client::ConversationsClient,
+    },
+};
+use stentor_transport::grpc::Channel;
+
+use crate::{api::Api, failure::Failure};
+
+/// Items requested per page.
+const PAGE: u32 = 500;
+
+type GrpcAnswer<T> = Result<tonic::Response<T>, tonic::Status>;
+
+/// All conversations of the user who acts, in the order of their ids; of those that are archived or not, if that is said.
+pub async fn all_conversations(api: &Api, archived: Option<bool>) -> Result<Vec<v1::Conversation>, Failure> {
+    let mut all = Vec::new();
+    let mut after = String::new();
+    loop {
+        let request = ListRequest { after, limit: PAGE, archived };
+        let page = api.call(|c| list(api.clone(), c, request.clone())).await?;
+        all.extend(page.conversations);
+        after = page.next;
+        if after.is_empty() {
+            return Ok(all);
+        }
+    }
+}
+
+/// Everybody who takes part; `None` where brokers of the first release do not know the call.
+pub async fn all_participants(api: &Api, conversation: &str) -> Result<Option<Vec<v1::Participant>>, Failure> {
+    let mut all = Vec::new();
+    let mut request = ListParticipantsRequest { conversation: conversation.into(), limit: PAGE, ..Default::default() };
+    loop {
+        let page = match api.call(|c| participants(api.clone(), c, request.clone())).await {
+            Err(Failure::Refused(refusal)) if refusal.reason == Reason::NotBuilt.code() => return Ok(None),
+            page => page?,
+        };
+        all.extend(page.participants);
+        request.after = page.next;
+        if request.after.is_empty() {
+            return Ok(Some(all));
+        }
+    }
+}
+
+async fn participants(
+    api: Api,
+    channel: Channel,
+    request: ListParticipantsRequest,
+) -> GrpcAnswer<ListParticipantsResponse> {
+    ConversationsClient::new(channel).list_participants(api.request(request)).await
+}
+
+async fn list(api: Api, channel: Channel, request: ListRequest) -> GrpcAnswer<v1::ListResponse> {
+    ConversationsClient::new(channel).list(api.request(request)).await
+}

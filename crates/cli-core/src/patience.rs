@@ -1,0 +1,85 @@
+//! What a command says when it has to wait: a person at a terminal should soon know for whom, and why.
+
+use std::{
+    pin::pin,
+    time::{Duration, Instant},
+};
+
+use crate::output::Output;
+
+/// Nobody should look at a silent command for longer.
+pub(crate) const SAY_AFTER: Duration = Duration::from_millis(2_500);
+
+/// Of one command.
+#[derive(Debug)]
+pub struct Patience {
+    output: Output,
+    began: Instant,
+    has_said: bool,
+    has_learned: bool,
+}
+
+impl Patience {
+    pub fn new(output: Output) -> Self {
+        Self { output, began: Instant::now(), has_said: false, has_learned: false }
+    }
+
+    /// Whether it has lasted long enough to say something.
+    pub(crate) fn is_over(&self) -> bool {
+        self.began.elapsed() >= SAY_AFTER
+    }
+
+    /// Somebody who is there has said why. That is told once more if others were blamed before.
+    pub(crate) fn learned(&mut self, why: impl FnOnce() -> String) {
+        if !std::mem::replace(&mut self.has_learned, true) && self.has_said {
+            self.output.news(&format!("still waiting: {}", why()));
+        }
+    }
+
+    /// Waits for something; says once, when it takes long, what `why` finds.
+    pub async fn over<T>(&mut self, what: impl Future<Output = T>, why: impl FnOnce() -> String) -> T {
+        let mut what = pin!(what);
+        if !self.has_said {
+            let left = SAY_AFTER.saturating_sub(self.began.elapsed());
+            if let Ok(done) = tokio::time::timeout(left, &mut what).await {
+                return done;
+            }
+            self.has_said = true;
+            self.output.news(&format!("still waiting: {}", why()));
+        }
+        what.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_what_takes_long_is_explained_and_only_once() {
+        let (mut patience, asked) = (Patience::new(Output::new(true)), Cell::new(0));
+        let why = || {
+            asked.set(asked.get() + 1);
+            String::new()
+        };
+        assert_eq!(patience.over(async { 1 }, why).await, 1);
+        assert!(asked.get() == 0 && !patience.is_over());
+        let Some(began) = patience.began.checked_sub(SAY_AFTER) else { return };
+        patience.began = began;
+        for _ in 0..2 {
+            // Not before somebody has asked why.
+            let later = async {
+                while asked.get() == 0 {
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                }
+                2
+            };
+            assert_eq!(patience.over(later, why).await, 2);
+        }
+        assert!(asked.get() == 1 && patience.is_over());
+        (0..2).for_each(|_| patience.learned(why));
+        assert_eq!(asked.get(), 2);
+    }
+}

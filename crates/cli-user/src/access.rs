@@ -1,0 +1,271 @@
+//! `stentor conversation`, as far as it is about who may do what and who gets in. Must never print a link's token but to who has
+//! just made it.
+
+pub(crate) mod args;
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use stentor_cli_core::{
+    api::{Api, checked, own_key},
+    event_line::{moment, permissions, short},
+    failure::Failure,
+    output::Output,
+};
+use stentor_proto::{
+    ids::UserId,
+    v1::{
+        AnswerApplicantRequest, CreateLinkRequest, ExplainRequest, JoinLink, JoinRequest, ListApplicantsRequest,
+        ListBansRequest, ListLinksRequest, Permissions, Refusal, RestrictRequest, Restriction, RevokeLinkRequest, Role,
+        SetPermissionsRequest, ShowRequest, UpdateResponse, conversations_client::ConversationsClient,
+    },
+};
+
+use crate::access::args::{AccessVerb, LinkVerb, Needed, NeededArgs, RestrictArgs};
+
+/// Entries asked for at once.
+const PAGE: u32 = 500;
+
+/// Calls the verb.
+pub(crate) async fn run(api: &Api, verb: AccessVerb, output: Output) -> Result<(), Failure> {
+    match verb {
+        AccessVerb::Permissions { conversation, needed, .. } => {
+            let change = change(&needed);
+            if change == Permissions::default() {
+                return show(api, conversation, output).await;
+            }
+            set(api, conversation, change, output).await
+        }
+        AccessVerb::Slow { conversation, time, .. } => {
+            let seconds = time.map_or(0, |time| u32::try_from(time.as_secs()).unwrap_or(u32::MAX));
+            set(api, conversation, Permissions { slow_mode_s: Some(seconds), ..Permissions::default() }, output).await
+        }
+        AccessVerb::Ban { of, lasts } => restrict(api, of, (Restriction::Ban, lasts, false), output).await,
+        AccessVerb::Unban { of } => restrict(api, of, (Restriction::Ban, None, true), output).await,
+        AccessVerb::Mute { of, lasts } => restrict(api, of, (Restriction::Mute, lasts, false), output).await,
+        AccessVerb::Unmute { of } => restrict(api, of, (Restriction::Mute, None, true), output).await,
+        AccessVerb::Bans { conversation, .. } => bans(api, checked(conversation)?, output).await,
+        AccessVerb::Link(verb) => link(api, verb, output).await,
+        AccessVerb::Join { link, .. } => join(api, link, output).await,
+        AccessVerb::Requests { conversation, .. } => requests(api, checked(conversation)?, output).await,
+        AccessVerb::Accept { of } => answer(api, of, false, output).await,
+        AccessVerb::Refuse { of } => answer(api, of, true, output).await,
+        AccessVerb::Explain { conversation, subject, .. } => explain(api, conversation, subject, output).await,
+    }
+}
+
+fn change(needed: &NeededArgs) -> Permissions {
+    let role = |needed: Option<Needed>| {
+        needed.map(|needed| match needed {
+            Needed::Default => Role::Unspecified as i32,
+            Needed::Reader => Role::Reader as i32,
+            Needed::Writer => Role::Writer as i32,
+            Needed::Admin => Role::Admin as i32,
+            Needed::Owner => Role::Owner as i32,
+        })
+    };
+    Permissions {
+        send: role(needed.send),
+        react: role(needed.react),
+        pin: role(needed.pin),
+        invite: role(needed.invite),
+        change_details: role(needed.change_details),
+        delete_messages: role(needed.delete_messages),
+        slow_mode_s: None,
+    }
+}
+
+async fn show(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
+    let request = ShowRequest { conversation: checked(conversation)?, linearizable: true };
+    let show = |channel| async { ConversationsClient::new(channel).show(api.request(request.clone())).await };
+    let shown = api.call(show).await?;
+    let told = permissions(&shown.permissions.map(|set| *set).unwrap_or_default());
+    if output.json() {
+        return output.value(&told);
+    }
+    let fields = told.as_object().cloned().unwrap_or_default();
+    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    fields.iter().try_for_each(|(name, value)| output.text(&format!("{name}: {}", text(value))))
+}
+
+async fn set(api: &Api, conversation: String, change: Permissions, output: Output) -> Result<(), Failure> {
+    let conversation = checked(conversation)?;
+    let client_id = own_key();
+    let request = SetPermissionsRequest { conversation, permissions: Some(change), expect_version: None, client_id };
+    let set = |channel| async { ConversationsClient::new(channel).set_permissions(api.request(request.clone())).await };
+    tell(output, &api.call(set).await?)
+}
+
+async fn restrict(
+    api: &Api,
+    of: RestrictArgs,
+    (restriction, lasts, lift): (Restriction, Option<Duration>, bool),
+    output: Output,
+) -> Result<(), Failure> {
+    let RestrictArgs { conversation, subject: user, .. } = of;
+    UserId::new(&user)?;
+    let (conversation, for_ms) = (checked(conversation)?, ms(lasts));
+    let (restriction, client_id) = (restriction.into(), own_key());
+    let request = RestrictRequest { conversation, user, restriction, for_ms, lift, client_id };
+    let restrict = |channel| async { ConversationsClient::new(channel).restrict(api.request(request.clone())).await };
+    tell(output, &api.call(restrict).await?)
+}
+
+fn ms(lasts: Option<Duration>) -> u64 {
+    lasts.map_or(0, |lasts| lasts.as_millis() as u64)
+}
+
+/// Which event has come of it, if any.
+fn tell(output: Output, told: &UpdateResponse) -> Result<(), Failure> {
+    let changed = told.seq > 0;
+    if output.json() {
+        return output.value(&json!({ "seq": changed.then_some(told.seq), "changed": changed }));
+    }
+    output.text(&if changed { told.seq.to_string() } else { "nothing has changed".to_owned() })
+}
+
+async fn bans(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
+    let mut request = ListBansRequest { conversation, after: String::new(), limit: PAGE };
+    loop {
+        let list = |channel| async { ConversationsClient::new(channel).list_bans(api.request(request.clone())).await };
+        let page = api.call(list).await?;
+        for ban in page.bans {
+            if output.json() {
+                let until_ms = Some(ban.until_ms).filter(|&until_ms| until_ms > 0);
+                let value = json!({ "user": ban.user, "by": ban.by, "since_ms": ban.since_ms, "until_ms": until_ms });
+                output.value(&value)?;
+            } else {
+                output.text(&format!("{}{}, by {}", ban.user, until(ban.until_ms), ban.by))?;
+            }
+        }
+        request.after = page.next;
+        if request.after.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+fn until(until_ms: u64) -> String {
+    if until_ms > 0 { format!(" until {}", moment(until_ms)) } else { String::new() }
+}
+
+async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> {
+    match verb {
+        LinkVerb::Create { conversation, lasts, uses, approval, .. } => {
+            let (conversation, max_uses) = (checked(conversation)?, uses.unwrap_or_default());
+            let request =
+                CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, ..Default::default() };
+            let create =
+                |channel| async { ConversationsClient::new(channel).create_link(api.request(request.clone())).await };
+            let made = api.change(create).await?;
+            if !output.json() {
+                return output.text(&made.token);
+            }
+            let mut value = link_value(&made.link.unwrap_or_default());
+            value["token"] = json!(made.token);
+            output.value(&value)
+        }
+        LinkVerb::List { conversation, .. } => {
+            let request = ListLinksRequest { conversation: checked(conversation)? };
+            let list =
+                |channel| async { ConversationsClient::new(channel).list_links(api.request(request.clone())).await };
+            let links = api.call(list).await?.links;
+            if output.json() {
+                return links.iter().try_for_each(|link| output.value(&link_value(link)));
+            }
+            let row = |link: &JoinLink| {
+                let uses = if link.max_uses > 0 {
+                    format!("{} of {}", link.uses, link.max_uses)
+                } else {
+                    link.uses.to_string()
+                };
+                let ends = if link.ends_ms > 0 { moment(link.ends_ms) } else { "never".into() };
+                let approval = if link.approval { "yes" } else { "no" };
+                vec![link.link.clone(), link.created_by.clone(), uses, ends, approval.to_owned()]
+            };
+            let mut rows = vec![["link", "by", "uses", "ends", "approval"].map(str::to_owned).to_vec()];
+            rows.extend(links.iter().map(row));
+            output.table(&rows)
+        }
+        LinkVerb::Revoke { conversation, link, .. } => {
+            let request = RevokeLinkRequest { conversation: checked(conversation)?, link, ..Default::default() };
+            let revoke =
+                |channel| async { ConversationsClient::new(channel).revoke_link(api.request(request.clone())).await };
+            tell(output, &api.call(revoke).await?)
+        }
+    }
+}
+
+/// A link without its token.
+fn link_value(link: &JoinLink) -> Value {
+    json!({
+        "link": link.link, "created_by": link.created_by, "created_ms": link.created_ms, "ends_ms": link.ends_ms,
+        "max_uses": link.max_uses, "uses": link.uses, "approval": link.approval,
+    })
+}
+
+async fn join(api: &Api, token: String, output: Output) -> Result<(), Failure> {
+    let request = JoinRequest { token, ..JoinRequest::default() };
+    let join = |channel| async { ConversationsClient::new(channel).join(api.request(request.clone())).await };
+    let joined = api.call(join).await?;
+    if output.json() {
+        return output.value(&json!({ "conversation": joined.conversation, "waiting": joined.waiting }));
+    }
+    let waits = if joined.waiting { ", when somebody lets you in" } else { "" };
+    output.text(&format!("{}{waits}", joined.conversation))
+}
+
+async fn requests(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
+    let mut request = ListApplicantsRequest { conversation, after: String::new(), limit: PAGE };
+    loop {
+        let list =
+            |channel| async { ConversationsClient::new(channel).list_applicants(api.request(request.clone())).await };
+        let page = api.call(list).await?;
+        for who in page.applicants {
+            if output.json() {
+                output.value(&json!({ "user": who.user, "asked_ms": who.asked_ms, "link": who.link }))?;
+            } else {
+                output.text(&format!("{} since {}, by {}", who.user, moment(who.asked_ms), who.link))?;
+            }
+        }
+        request.after = page.next;
+        if request.after.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+async fn answer(api: &Api, of: RestrictArgs, refuse: bool, output: Output) -> Result<(), Failure> {
+    let RestrictArgs { conversation, subject: user, .. } = of;
+    UserId::new(&user)?;
+    let request = AnswerApplicantRequest { conversation: checked(conversation)?, user, refuse, ..Default::default() };
+    let answer =
+        |channel| async { ConversationsClient::new(channel).answer_applicant(api.request(request.clone())).await };
+    tell(output, &api.call(answer).await?)
+}
+
+async fn explain(api: &Api, conversation: String, user: Option<String>, output: Output) -> Result<(), Failure> {
+    let request = ExplainRequest { conversation: checked(conversation)?, user: user.unwrap_or_default() };
+    let explain = |channel| async { ConversationsClient::new(channel).explain(api.request(request.clone())).await };
+    let told = api.call(explain).await?;
+    let role = |role: Role| short(role.as_str_name(), "ROLE_");
+    let entries = told.explanations.iter().map(|entry| {
+        (short(entry.permission().as_str_name(), "PERMISSION_"), role(entry.needed()), entry.refusal.as_ref())
+    });
+    if output.json() {
+        let entry = |(permission, needed, refusal): (String, String, Option<&Refusal>)| {
+            let why = refusal.map(
+                |refusal| json!({ "reason": refusal.reason, "message": refusal.message, "until_ms": refusal.until_ms }),
+            );
+            (permission, json!({ "allowed": refusal.is_none(), "needed": needed, "refusal": why }))
+        };
+        let may: serde_json::Map<String, Value> = entries.map(entry).collect();
+        return output.value(&json!({ "user": told.user, "role": role(told.role()), "may": may }));
+    }
+    let mut rows = vec![["", "allowed", "needed", "why not"].map(str::to_owned).to_vec()];
+    rows.extend(entries.map(|(permission, needed, refusal)| {
+        let allowed = if refusal.is_none() { "yes" } else { "no" };
+        vec![permission, allowed.into(), needed, refusal.map(|refusal| refusal.message.clone()).unwrap_or_default()]
+    }));
+    output.table(&rows)
+}

@@ -1,0 +1,216 @@
+//! Options of `conversation` about who may do what, and who gets in.
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand, ValueEnum};
+use stentor_cli_core::args::{ContextArgs, duration};
+
+/// What to do about it.
+#[derive(Debug, Subcommand)]
+pub enum AccessVerb {
+    /// Show or change which role is needed for what
+    Permissions {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        #[command(flatten)]
+        needed: NeededArgs,
+    },
+    /// Let everybody below admin send one message in this time
+    Slow {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// 10s, 5m, 1h; a day at most
+        #[arg(value_name = "TIME", value_parser = duration, required_unless_present = "off")]
+        time: Option<Duration>,
+        /// End slow mode
+        #[arg(long, conflicts_with = "time")]
+        off: bool,
+    },
+    /// Remove a user and do not let him in again
+    Ban {
+        #[command(flatten)]
+        of: RestrictArgs,
+        /// It ends by itself after this time: 30m, 8h, 2d
+        #[arg(long = "for", value_name = "TIME", value_parser = duration)]
+        lasts: Option<Duration>,
+    },
+    /// Lift a ban
+    Unban {
+        #[command(flatten)]
+        of: RestrictArgs,
+    },
+    /// List who is banned
+    Bans {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+    },
+    /// Let a participant only read
+    #[command(name = "silence")]
+    Mute {
+        #[command(flatten)]
+        of: RestrictArgs,
+        /// It ends by itself after this time: 30m, 8h, 2d
+        #[arg(long = "for", value_name = "TIME", value_parser = duration)]
+        lasts: Option<Duration>,
+    },
+    /// Let a participant write again
+    #[command(name = "unsilence")]
+    Unmute {
+        #[command(flatten)]
+        of: RestrictArgs,
+    },
+    /// Make, list and revoke links by which users join
+    #[command(subcommand)]
+    Link(LinkVerb),
+    /// Join by a link, or ask to be let in
+    Join {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The link's token
+        #[arg(value_name = "TOKEN", allow_hyphen_values = true)]
+        link: String,
+    },
+    /// List who has asked to join
+    Requests {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+    },
+    /// Let somebody in who has asked to join
+    Accept {
+        #[command(flatten)]
+        of: RestrictArgs,
+    },
+    /// Do not let somebody in who has asked to join
+    Refuse {
+        #[command(flatten)]
+        of: RestrictArgs,
+    },
+    /// Tell what a user may do, and why not
+    Explain {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// Whose rights; default: the acting user's
+        #[arg(value_name = "USER")]
+        subject: Option<String>,
+    },
+}
+
+/// A user of a conversation.
+#[derive(Debug, Args)]
+pub struct RestrictArgs {
+    #[command(flatten)]
+    pub(crate) context: ContextArgs,
+    /// The conversation
+    pub(crate) conversation: String,
+    /// The user
+    #[arg(value_name = "USER")]
+    pub(crate) subject: String,
+}
+
+/// The role that is needed at least; what is left out stays.
+#[derive(Debug, Args)]
+pub struct NeededArgs {
+    /// To send messages
+    #[arg(long, value_enum, value_name = "ROLE")]
+    pub(crate) send: Option<Needed>,
+    /// To react to messages
+    #[arg(long, value_enum, value_name = "ROLE")]
+    pub(crate) react: Option<Needed>,
+    /// To pin messages
+    #[arg(long, value_enum, value_name = "ROLE")]
+    pub(crate) pin: Option<Needed>,
+    /// To add users, make links and answer requests
+    #[arg(long, value_enum, value_name = "ROLE")]
+    pub(crate) invite: Option<Needed>,
+    /// To change title, description, picture and fields
+    #[arg(long, value_enum, value_name = "ROLE")]
+    pub(crate) change_details: Option<Needed>,
+    /// To delete messages of others
+    #[arg(long, value_enum, value_name = "ROLE")]
+    pub(crate) delete_messages: Option<Needed>,
+}
+
+/// What can be needed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Needed {
+    /// What holds without a setting
+    Default,
+    /// Everybody who takes part
+    Reader,
+    /// Writers, admins and owners
+    Writer,
+    /// Admins and owners
+    Admin,
+    /// Owners alone
+    Owner,
+}
+
+/// What to do with links.
+#[derive(Debug, Subcommand)]
+pub enum LinkVerb {
+    /// Make one, and print its token
+    Create {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// It ends after this time: 30m, 8h, 2d
+        #[arg(long = "for", value_name = "TIME", value_parser = duration)]
+        lasts: Option<Duration>,
+        /// So many users can join by it
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+        uses: Option<u32>,
+        /// Who uses it asks, and is let in by `accept`
+        #[arg(long)]
+        approval: bool,
+    },
+    /// List them, without their tokens
+    List {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+    },
+    /// Let nobody in by it any more
+    Revoke {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// Its name, as `link list` prints it
+        link: String,
+    },
+}
+
+impl AccessVerb {
+    /// Who asks.
+    pub(crate) fn context(&self) -> &ContextArgs {
+        match self {
+            Self::Permissions { context, .. }
+            | Self::Slow { context, .. }
+            | Self::Bans { context, .. }
+            | Self::Join { context, .. }
+            | Self::Requests { context, .. }
+            | Self::Explain { context, .. }
+            | Self::Link(
+                LinkVerb::Create { context, .. } | LinkVerb::List { context, .. } | LinkVerb::Revoke { context, .. },
+            ) => context,
+            Self::Ban { of, .. }
+            | Self::Unban { of }
+            | Self::Mute { of, .. }
+            | Self::Unmute { of }
+            | Self::Accept { of }
+            | Self::Refuse { of } => &of.context,
+        }
+    }
+}

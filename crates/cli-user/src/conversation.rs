@@ -1,0 +1,263 @@
+//! `stentor conversation`: create, add, remove, show, list, over the public gRPC API in a user's name.
+
+pub(crate) mod args;
+mod update;
+
+use std::{
+    cmp::Reverse,
+    time::{SystemTime, UNIX_EPOCH},
+};
+
+use serde_json::{Value, json};
+use stentor_cli_core::{
+    api::{Api, own_key},
+    context,
+    event_line::{details, short, span},
+    failure::Failure,
+    listing::{all_conversations, all_participants},
+    output::Output,
+    session,
+    text::one_line,
+};
+use stentor_proto::{
+    ids::{ConversationId, UserId},
+    v1::{
+        self, ConversationKind, CreateRequest, ParticipantRequest, ShowRequest,
+        conversations_client::ConversationsClient,
+    },
+};
+
+use stentor_transport::grpc::Channel;
+
+use crate::{
+    access,
+    conversation::args::{ConversationVerb, HistoryShown, Kind, Role},
+    view,
+};
+
+/// Calls the verb.
+pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Failure> {
+    let api = Api::new(&context::api(verb.context())?)?;
+    match verb {
+        ConversationVerb::Create { kind, id, participants, history, .. } => {
+            let request = create_request(kind, id, participants, history)?;
+            let answer = api.call(|c| create(api.clone(), c, request.clone())).await?;
+            if output.json() {
+                return output.value(&json!({ "conversation": answer.conversation, "seq": answer.seq }));
+            }
+            output.text(&answer.conversation)
+        }
+        ConversationVerb::Add { conversation, participant, role, .. } => {
+            let request = participant_request(&conversation, &participant, role)?;
+            let answer = api.change(|c| add(api.clone(), c, request.clone())).await?;
+            changed(output, &conversation, answer, &format!("added {participant}"))
+        }
+        ConversationVerb::Remove { conversation, participant, .. } => {
+            let request = participant_request(&conversation, &participant, None)?;
+            let answer = api.change(|c| remove(api.clone(), c, request.clone())).await?;
+            changed(output, &conversation, answer, &format!("removed {participant}"))
+        }
+        ConversationVerb::Update(args) => update::details(&api, args, output).await,
+        ConversationVerb::Space(verb) => update::space(&api, verb, output).await,
+        ConversationVerb::Invite { context, conversation, invited, lasts } => {
+            let (id, user) = (ConversationId::new(&conversation)?, UserId::new(&invited)?);
+            let session = Box::pin(session::connect(&context, 1)).await?;
+            session.client.invite(&id, &user, lasts).await.map_err(session::failure)?;
+            session.client.close().await;
+            if output.json() { output.value(&json!({ "invited": invited })) } else { output.text("invited") }
+        }
+        ConversationVerb::Show { conversation, .. } => {
+            let request = ShowRequest { conversation, linearizable: true };
+            let shown = api.call(|c| show(api.clone(), c, request.clone())).await?;
+            let users = all_participants(&api, &request.conversation).await?;
+            print_one(output, &shown, users.as_deref())
+        }
+        ConversationVerb::List { archived, .. } => list_all(&api, archived, output).await,
+        ConversationVerb::Access(verb) => access::run(&api, verb, output).await,
+        verb => view::set(&api, verb, output).await,
+    }
+}
+
+type GrpcAnswer<T> = Result<tonic::Response<T>, tonic::Status>;
+
+async fn create(api: Api, channel: Channel, request: CreateRequest) -> GrpcAnswer<v1::CreateResponse> {
+    ConversationsClient::new(channel).create(api.request(request)).await
+}
+
+async fn add(api: Api, channel: Channel, request: ParticipantRequest) -> GrpcAnswer<v1::ParticipantResponse> {
+    ConversationsClient::new(channel).add_participant(api.request(request)).await
+}
+
+async fn remove(api: Api, channel: Channel, request: ParticipantRequest) -> GrpcAnswer<v1::ParticipantResponse> {
+    ConversationsClient::new(channel).remove_participant(api.request(request)).await
+}
+
+async fn show(api: Api, channel: Channel, request: ShowRequest) -> GrpcAnswer<v1::Conversation> {
+    ConversationsClient::new(channel).show(api.request(request)).await
+}
+
+fn create_request(
+    kind: Kind,
+    id: Option<String>,
+    participants: Vec<String>,
+    history: HistoryShown,
+) -> Result<CreateRequest, Failure> {
+    if let Some(id) = &id {
+        ConversationId::new(id)?;
+    }
+    participants.iter().try_for_each(|user| UserId::new(user).map(drop))?;
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let kind = match kind {
+        Kind::Direct => ConversationKind::Direct,
+        Kind::Group => ConversationKind::Group,
+        Kind::Channel => ConversationKind::Channel,
+    };
+    Ok(CreateRequest {
+        conversation: id.unwrap_or_default(),
+        kind: kind.into(),
+        participants,
+        history_full: history == HistoryShown::Full,
+        // The call may be repeated at another broker; one conversation must come of it.
+        client_id: own_key(),
+        first_try_ms: now.as_millis() as u64,
+    })
+}
+
+fn participant_request(conversation: &str, user: &str, role: Option<Role>) -> Result<ParticipantRequest, Failure> {
+    ConversationId::new(conversation)?;
+    UserId::new(user)?;
+    let role = match role {
+        None => v1::Role::Unspecified,
+        Some(Role::Reader) => v1::Role::Reader,
+        Some(Role::Writer) => v1::Role::Writer,
+        Some(Role::Admin) => v1::Role::Admin,
+        Some(Role::Owner) => v1::Role::Owner,
+    };
+    Ok(ParticipantRequest {
+        conversation: conversation.into(),
+        user: user.into(),
+        role: role.into(),
+        ..Default::default()
+    })
+}
+
+fn changed(output: Output, conversation: &str, answer: v1::ParticipantResponse, what: &str) -> Result<(), Failure> {
+    if output.json() {
+        let value = json!({ "conversation": conversation, "seq": answer.seq, "version": answer.version });
+        return output.value(&value);
+    }
+    output.text(&format!("{what} at seq {}", answer.seq))
+}
+
+async fn list_all(api: &Api, archived: Option<bool>, output: Output) -> Result<(), Failure> {
+    let mut all = all_conversations(api, archived).await?;
+    all.sort_by_key(|conversation| Reverse(conversation.newest_ms));
+    print(output, &all, true)
+}
+
+/// Prints conversations; those of a list with what only that tells.
+fn kind(c: &v1::Conversation) -> String {
+    short(c.kind().as_str_name(), "CONVERSATION_KIND_")
+}
+
+fn role(role: v1::Role) -> String {
+    short(role.as_str_name(), "ROLE_")
+}
+
+fn value(c: &v1::Conversation) -> Value {
+    let mut value = json!({
+        "conversation": c.conversation, "kind": kind(c), "head": c.head, "version": c.version, "epoch": c.epoch,
+        "participants": c.participants, "role": role(c.role()), "since_seq": c.since_seq,
+    });
+    if let Some(set) = &c.details {
+        value["details"] = details(set);
+    }
+    if !c.mentions.is_empty() {
+        value["mentions"] = json!(c.mentions);
+    }
+    if c.space {
+        value["space"] = json!(true);
+    }
+    if !c.pinned.is_empty() {
+        value["pinned"] = json!(c.pinned);
+    }
+    if let Some(kept) = &c.view {
+        value["view"] = view::value(kept);
+    }
+    value
+}
+
+/// One conversation with those who take part, as far as they are known.
+fn print_one(output: Output, c: &v1::Conversation, users: Option<&[v1::Participant]>) -> Result<(), Failure> {
+    if output.json() {
+        let mut value = value(c);
+        if let Some(users) = users {
+            let user = |p: &v1::Participant| {
+                let v1::Participant { user, delivered, read, .. } = p;
+                let mut value = json!({ "user": user, "role": role(p.role()), "delivered": delivered, "read": read });
+                if p.muted {
+                    value["muted"] = json!(true);
+                }
+                value
+            };
+            value["users"] = users.iter().map(user).collect();
+        }
+        return output.value(&value);
+    }
+    print(output, std::slice::from_ref(c), false)?;
+    let set = c.details.clone().unwrap_or_default();
+    for (name, text) in [("title", set.title), ("description", set.description), ("picture", set.picture)] {
+        text.map_or(Ok(()), |text| output.text(&format!("  {name}: {}", one_line(&text))))?;
+    }
+    if let Some(after_ms) = set.vanish_after_ms {
+        let from = if set.vanish_from_read.is_some() { ", once they are read" } else { "" };
+        output.text(&format!("  messages vanish after {} s{from}", after_ms / 1_000))?;
+    }
+    set.retention_ms.map_or(Ok(()), |ms| output.text(&format!("  events are kept for {}", span(ms))))?;
+    set.open_to.map_or(Ok(()), |space| output.text(&format!("  open to {}", one_line(&space))))?;
+    for (id, name) in &set.conversations {
+        output.text(&format!("  has {}: {}", one_line(id), one_line(name)))?;
+    }
+    set.fields.iter().try_for_each(|(name, value)| output.text(&format!("  {name} = {}", one_line(value))))?;
+    if !c.pinned.is_empty() {
+        let pinned: Vec<String> = c.pinned.iter().map(u64::to_string).collect();
+        output.text(&format!("  pinned: {}", pinned.join(", ")))?;
+    }
+    if let Some(kept) = c.view.as_ref().and_then(view::line) {
+        output.text(&format!("  {kept}"))?;
+    }
+    let mut users = users.into_iter().flatten();
+    users.try_for_each(|p| {
+        let muted = if p.muted { ", muted" } else { "" };
+        output.text(&format!("  {} ({}{muted}), has read up to {}", p.user, role(p.role()), p.read))
+    })
+}
+
+fn print(output: Output, conversations: &[v1::Conversation], listed: bool) -> Result<(), Failure> {
+    if output.json() {
+        return conversations.iter().try_for_each(|c| {
+            let mut value = value(c);
+            if listed {
+                (value["read"], value["unread"]) = (c.read.into(), c.unread.into());
+                value["newest_ms"] = c.newest_ms.into();
+            }
+            output.value(&value)
+        });
+    }
+    let row = |c: &v1::Conversation| {
+        let mut row =
+            vec![c.conversation.clone(), kind(c), c.head.to_string(), c.participants.to_string(), role(c.role())];
+        let kept = || c.view.as_ref().and_then(view::line).unwrap_or_default();
+        row.extend(
+            listed
+                .then(|| [format!("{}{}", c.unread, if c.mentions.is_empty() { "" } else { " @" }), kept()])
+                .into_iter()
+                .flatten(),
+        );
+        row
+    };
+    let mut rows = vec![["conversation", "kind", "head", "participants", "role"].map(str::to_owned).to_vec()];
+    rows[0].extend(listed.then(|| ["unread", "kept"].map(str::to_owned)).into_iter().flatten());
+    rows.extend(conversations.iter().map(row));
+    output.table(&rows)
+}

@@ -1,0 +1,79 @@
+//! The commands that act as a user: conversations, messages, history, presence, profiles, and the canary.
+
+mod access;
+pub mod canary;
+mod conversation;
+mod history;
+mod message;
+mod presence;
+mod profile;
+mod send;
+mod tail;
+mod view;
+
+use clap::Subcommand;
+use stentor_cli_core::{VerbFuture, output::Output};
+
+use crate::{
+    conversation::args::ConversationVerb,
+    history::HistoryArgs,
+    message::args::MessageVerb,
+    presence::PresenceArgs,
+    profile::args::{BlockArgs, ProfileVerb},
+    send::SendArgs,
+    tail::TailArgs,
+};
+
+/// The user commands, in the order of `stentor --help`.
+#[derive(Debug, Subcommand)]
+pub enum UserVerb {
+    /// Create and look at conversations, add and remove participants
+    #[command(subcommand)]
+    Conversation(ConversationVerb),
+    /// Reply to messages, edit them, react to them
+    #[command(subcommand)]
+    Message(MessageVerb),
+    /// Send messages to a conversation, one a line
+    Send(SendArgs),
+    /// Follow a conversation
+    Tail(TailArgs),
+    /// Read a conversation's events
+    History(HistoryArgs),
+    /// See who is here, and set what others see
+    Presence(PresenceArgs),
+    /// See what users tell of themselves, and change one's own
+    #[command(subcommand)]
+    Profile(ProfileVerb),
+    /// Block a user, or list who is blocked
+    Block(BlockArgs),
+}
+
+impl UserVerb {
+    /// Whether the caller asked for JSON.
+    pub fn json(&self) -> bool {
+        match self {
+            Self::Conversation(verb) => verb.context().json,
+            Self::Message(verb) => verb.context().json,
+            Self::Send(args) => args.context.json,
+            Self::Tail(args) => args.context.json,
+            Self::History(args) => args.context.json,
+            Self::Presence(args) => args.context().json,
+            Self::Profile(verb) => verb.context().json,
+            Self::Block(args) => args.context.json,
+        }
+    }
+}
+
+/// Runs the command.
+pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
+    match verb {
+        UserVerb::Conversation(verb) => Box::pin(conversation::run(verb, output)),
+        UserVerb::Message(verb) => Box::pin(message::run(verb, output)),
+        UserVerb::Send(args) => Box::pin(send::run(args, output)),
+        UserVerb::Tail(args) => Box::pin(tail::run(args, output)),
+        UserVerb::History(args) => Box::pin(history::run(args, output)),
+        UserVerb::Presence(args) => Box::pin(presence::run(args, output)),
+        UserVerb::Profile(verb) => Box::pin(profile::run(verb, output)),
+        UserVerb::Block(args) => Box::pin(profile::block(args, output)),
+    }
+}

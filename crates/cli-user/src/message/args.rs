@@ -1,0 +1,190 @@
+//! Options of `message`.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+use stentor_cli_core::args::{ContextArgs, duration};
+
+use crate::message::content::args::{ContentVerb, EntityArgs, InArgs};
+
+/// What to do about an event.
+#[derive(Debug, Subcommand)]
+pub enum MessageVerb {
+    /// Answer an event
+    Reply {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// The event
+        seq: u64,
+        /// The answer
+        text: String,
+        #[command(flatten)]
+        entities: EntityArgs,
+    },
+    /// Put other words in the place of one's own
+    Edit {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// The message
+        seq: u64,
+        /// What it says from now on
+        text: String,
+        #[command(flatten)]
+        entities: EntityArgs,
+    },
+    /// React to an event
+    React {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// The event
+        seq: u64,
+        /// An emoji, or a name that clients know
+        reaction: String,
+        /// Take the reaction back
+        #[arg(long)]
+        remove: bool,
+    },
+    /// Take a message away from everybody
+    Delete {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// The message
+        seq: u64,
+    },
+    /// Pin a message
+    Pin {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// The message
+        seq: u64,
+        /// Take the pin off
+        #[arg(long)]
+        remove: bool,
+    },
+    /// Choose in a poll, instead of what was chosen before
+    Vote {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// The poll
+        seq: u64,
+        /// Its options by their numbers, from 1; none takes the vote back
+        options: Vec<u32>,
+    },
+    /// Send a message later
+    Schedule {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// The message
+        text: String,
+        /// After this time
+        #[arg(long = "in", value_name = "TIME", value_parser = duration)]
+        after: Duration,
+    },
+    /// Show what is to be sent later
+    Scheduled {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+    },
+    /// Do not send it
+    Unschedule {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// Its id, as `scheduled` shows it
+        id: u64,
+    },
+    /// Show the user's saved messages, of all conversations
+    Saved(ContextArgs),
+    /// End a poll
+    EndPoll {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The conversation
+        conversation: String,
+        /// The poll
+        seq: u64,
+    },
+    #[command(flatten)]
+    Content(ContentVerb),
+    #[command(flatten)]
+    Read(ReadVerb),
+}
+
+/// What a reader wants of messages.
+#[derive(Debug, Subcommand)]
+pub enum ReadVerb {
+    /// Show the replies to an event
+    Thread {
+        #[command(flatten)]
+        at: InArgs,
+        /// The event
+        seq: u64,
+        /// Mark them as read
+        #[arg(long)]
+        read: bool,
+    },
+    /// Count who has received and read events
+    Receipts {
+        #[command(flatten)]
+        at: InArgs,
+        /// The events
+        #[arg(required = true)]
+        seqs: Vec<u64>,
+    },
+    /// Save a message, on all devices of the user
+    Save {
+        #[command(flatten)]
+        at: InArgs,
+        /// The message
+        seq: u64,
+        /// Save it no more
+        #[arg(long)]
+        remove: bool,
+    },
+}
+
+impl ReadVerb {
+    /// Who asks, and where.
+    pub(crate) fn at(&self) -> &InArgs {
+        let (Self::Thread { at, .. } | Self::Receipts { at, .. } | Self::Save { at, .. }) = self;
+        at
+    }
+}
+
+impl MessageVerb {
+    /// Who asks.
+    pub(crate) fn context(&self) -> &ContextArgs {
+        match self {
+            Self::Reply { context, .. }
+            | Self::Edit { context, .. }
+            | Self::React { context, .. }
+            | Self::Delete { context, .. }
+            | Self::Pin { context, .. }
+            | Self::Vote { context, .. }
+            | Self::Schedule { context, .. }
+            | Self::Scheduled { context, .. }
+            | Self::Unschedule { context, .. }
+            | Self::Saved(context)
+            | Self::EndPoll { context, .. } => context,
+            Self::Content(verb) => &verb.at().context,
+            Self::Read(verb) => &verb.at().context,
+        }
+    }
+}

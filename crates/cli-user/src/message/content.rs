@@ -1,0 +1,118 @@
+//! Messages with more than plain text: entities, polls, locations, contacts, stickers and cards.
+
+pub(crate) mod args;
+
+use stentor_cli_core::{api::Api, failure::Failure, output::Output, session};
+use stentor_client::{
+    Message,
+    content::{Button, Content},
+};
+use stentor_engine::conversation::entities::is_link;
+use stentor_proto::v1::{
+    EditRequest, EntityKind, HistoryRequest, Send, TextEntity, event, messages_client::MessagesClient,
+};
+
+use super::{checked, existing, from_now, own_key, tell};
+use crate::message::content::args::{ContentVerb, EntityArgs};
+
+/// Sends it, or puts it in the place of an earlier message.
+pub(super) async fn send(api: &Api, verb: ContentVerb, output: Output) -> Result<(), Failure> {
+    let (conversation, client_id) = (checked(verb.at().conversation.clone())?, own_key());
+    if let ContentVerb::Location { update: Some(seq), latitude, longitude, name, live_for, .. } = verb {
+        let (was_named, was_live_ms) = location(api, &conversation, seq).await?;
+        let (name, live_until_ms) = (name.unwrap_or(was_named), live_for.map_or(was_live_ms, from_now));
+        let moved = Content::Location { latitude, longitude, name, live_until_ms };
+        let Message { content_type, body, .. } = moved.message().map_err(session::failure)?;
+        let request = EditRequest { conversation, seq, content_type, body, client_id, ..EditRequest::default() };
+        let edit = |channel| async { MessagesClient::new(channel).edit(api.request(request.clone())).await };
+        return tell(output, api.call(edit).await?.seq);
+    }
+    let request = Send { conversation, client_id, ..made(verb)? };
+    let send = |channel| async { MessagesClient::new(channel).send(api.request(request.clone())).await };
+    tell(output, api.call(send).await?.seq)
+}
+
+/// The name of a location that was sent, and until when it is live.
+async fn location(api: &Api, conversation: &str, seq: u64) -> Result<(String, u64), Failure> {
+    let (conversation, after_seq) = (conversation.to_owned(), Some(existing(seq)? - 1));
+    let request = HistoryRequest { conversation, after_seq, limit: 1, ..HistoryRequest::default() };
+    let read = |channel| async { MessagesClient::new(channel).history(api.request(request.clone())).await };
+    let sent = api.call(read).await?.events.pop().unwrap_or_default();
+    if let Some(event::Content::Body(body)) = &sent.content
+        && let Some(Content::Location { name, live_until_ms, .. }) = Content::read(&sent.content_type, body)
+    {
+        return Ok((name, live_until_ms));
+    }
+    Err(Failure::misuse(format_args!("event {seq} is no location")))
+}
+
+fn made(verb: ContentVerb) -> Result<Send, Failure> {
+    let reply_to = if let ContentVerb::Press { seq, .. } = verb { existing(seq)? } else { 0 };
+    let content = match verb {
+        ContentVerb::Send { text, entities: marked, vanish_after, from_read, .. } => {
+            let vanish_after_ms = vanish_after.unwrap_or_default().as_millis() as u64;
+            let entities = entities(&text, marked)?;
+            return Ok(Send { text, entities, vanish_after_ms, vanish_from_read: from_read, ..Send::default() });
+        }
+        ContentVerb::Poll { question, options, choices, lasts, .. } => {
+            Content::Poll { question, options, choices, ends_ms: lasts.map_or(0, from_now) }
+        }
+        ContentVerb::Location { latitude, longitude, name, live_for, .. } => Content::Location {
+            latitude,
+            longitude,
+            name: name.unwrap_or_default(),
+            live_until_ms: live_for.map_or(0, from_now),
+        },
+        ContentVerb::Contact { name, id, phone, email, .. } => {
+            let [user, phone, email] = [id, phone, email].map(Option::unwrap_or_default);
+            Content::Contact { name, user, phone, email }
+        }
+        ContentVerb::Sticker { picture, emoji, .. } => Content::Sticker { picture, emoji: emoji.unwrap_or_default() },
+        ContentVerb::Card { title, text, buttons, .. } => {
+            Content::Card { title, text: text.unwrap_or_default(), buttons: buttons.into_iter().map(button).collect() }
+        }
+        ContentVerb::Press { button, .. } => Content::Press { button },
+    };
+    let message = content.message().map_err(session::failure)?;
+    Ok(Send { content_type: message.content_type, body: message.body, reply_to, ..Send::default() })
+}
+
+fn button((label, value): (String, String)) -> Button {
+    match is_link(&value) {
+        true => Button { label, url: value, id: String::new() },
+        false => Button { label, id: value, url: String::new() },
+    }
+}
+
+/// The entities of a text, in its order.
+pub(super) fn entities(text: &str, marked: EntityArgs) -> Result<Vec<TextEntity>, Failure> {
+    let EntityArgs { mention, mention_all, link, code, spoiler } = marked;
+    let mut parts: Vec<_> = mention.into_iter().map(|user| (EntityKind::Mention, format!("@{user}"), user)).collect();
+    parts.extend(mention_all.then(|| (EntityKind::MentionAll, "@all".into(), String::new())));
+    parts.extend(link.into_iter().map(|(part, url)| (EntityKind::Link, part, url)));
+    parts.extend(code.into_iter().map(|part| (EntityKind::Code, part, String::new())));
+    parts.extend(spoiler.into_iter().map(|part| (EntityKind::Spoiler, part, String::new())));
+    let mut entities = Vec::new();
+    for (kind, part, value) in parts {
+        // `@bob` is rather not the start of `@bobby`.
+        let goes_on = |at: &usize| text[at + part.len()..].starts_with(char::is_alphanumeric);
+        let start = text.match_indices(&part).map(|(at, _)| at).min_by_key(goes_on);
+        let start = start.ok_or_else(|| Failure::misuse(format_args!("the text has no {part:?}")))?;
+        entities.push(TextEntity { kind: kind.into(), start: start as u32, length: part.len() as u32, value });
+    }
+    entities.sort_by_key(|entity| entity.start);
+    Ok(entities)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_are_found_by_bytes_and_as_whole_words() {
+        let bob = || EntityArgs { mention: vec!["bob".into()], ..EntityArgs::default() };
+        let found = entities("é @bobby @bob!", bob()).unwrap();
+        assert_eq!((found[0].start, found[0].length), (10, 4));
+        assert!(entities("nobody", bob()).is_err());
+    }
+}

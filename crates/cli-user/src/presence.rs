@@ -1,0 +1,223 @@
+//! `stentor presence`: who is here, and what others see of oneself.
+
+use std::{
+    collections::BTreeSet,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use clap::{Args, Subcommand, ValueEnum};
+use serde_json::json;
+use stentor_cli_core::{
+    api::{self, Api},
+    args::{ContextArgs, duration},
+    context,
+    event_line::{moment, short},
+    failure::Failure,
+    listing::all_conversations,
+    output::Output,
+};
+use stentor_proto::{
+    ids::{ConversationId, UserId},
+    reason::Reason,
+    v1::{
+        ConversationKind, GetPresenceRequest, GetPresenceResponse, PresenceState, Refusal, SetPresenceRequest,
+        SetPresenceResponse, UserPresence, presence_client::PresenceClient,
+    },
+};
+use stentor_transport::{grpc::Channel, status};
+use tonic::{Response, Status, Streaming};
+
+/// Before a stream that broke off begins again.
+const AGAIN: Duration = Duration::from_secs(1);
+
+/// Options of `presence`.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct PresenceArgs {
+    #[command(subcommand)]
+    pub(crate) verb: Option<PresenceVerb>,
+    #[command(flatten)]
+    context: ContextArgs,
+    /// Whose; default: everybody with whom the acting user has a direct conversation
+    #[arg(value_name = "USER")]
+    pub(crate) users: Vec<String>,
+    /// Everybody in this conversation; may be repeated
+    #[arg(long = "conversation", value_name = "ID")]
+    pub(crate) conversations: Vec<String>,
+    /// Go on, and print who changes
+    #[arg(long)]
+    pub(crate) watch: bool,
+}
+
+impl PresenceArgs {
+    /// Who asks.
+    pub(crate) fn context(&self) -> &ContextArgs {
+        match &self.verb {
+            Some(PresenceVerb::Set { context, .. }) => context,
+            None => &self.context,
+        }
+    }
+}
+
+/// What to do with one's own presence.
+#[derive(Debug, Subcommand)]
+pub enum PresenceVerb {
+    /// Set what others see of the acting user
+    Set {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// online: what his devices say; offline: others see him as offline
+        #[arg(value_enum)]
+        state: ShownState,
+        /// A line beside the name, at most 140 characters
+        #[arg(long)]
+        text: Option<String>,
+        /// State and text end after this: 90s, 30m, 8h, 2d
+        #[arg(long = "for", value_name = "TIME", value_parser = duration)]
+        lasts: Option<Duration>,
+        /// Others always see him as offline, or no longer
+        #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
+        hidden: Option<bool>,
+        /// Others do not see when he was here last, or do again
+        #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
+        last_seen_hidden: Option<bool>,
+    },
+}
+
+/// A state that can be set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum ShownState {
+    /// What the devices say
+    Online,
+    /// Not at the moment
+    Away,
+    /// Not to be disturbed
+    Busy,
+    /// Not here, whatever the devices say
+    Offline,
+}
+
+/// Calls the verb.
+pub(crate) async fn run(args: PresenceArgs, output: Output) -> Result<(), Failure> {
+    let api = Api::new(&context::api(args.context())?)?;
+    if let Some(PresenceVerb::Set { state, text, lasts, hidden, last_seen_hidden, .. }) = args.verb {
+        let request = SetPresenceRequest {
+            state: wanted(state).into(),
+            text: text.unwrap_or_default(),
+            for_ms: lasts.map_or(0, |lasts| lasts.as_millis() as u64),
+            hidden,
+            last_seen_hidden,
+        };
+        api.call(|channel| set(api.clone(), channel, request.clone())).await?;
+        return match output.json() {
+            true => output.value(&json!({ "state": short(wanted(state).as_str_name(), "PRESENCE_STATE_") })),
+            false => output.text("set"),
+        };
+    }
+    args.users.iter().try_for_each(|user| UserId::new(user).map(drop))?;
+    args.conversations.iter().try_for_each(|id| ConversationId::new(id).map(drop))?;
+    let mut request = GetPresenceRequest { conversations: args.conversations, users: args.users };
+    if request == GetPresenceRequest::default() {
+        request.users = partners(&api).await?;
+    }
+    if args.watch {
+        return watch(&api, &request, output).await;
+    }
+    let told = api.call(|channel| get(api.clone(), channel, request.clone())).await?;
+    if output.json() {
+        return told.users.iter().try_for_each(|user| output.value(&value(user)));
+    }
+    let mut rows = vec![["user", "state", "last seen", "text"].map(str::to_owned).to_vec()];
+    rows.extend(told.users.iter().map(|user| vec![user.user.clone(), state(user), last_seen(user), user.text.clone()]));
+    output.table(&rows)
+}
+
+fn wanted(state: ShownState) -> PresenceState {
+    match state {
+        ShownState::Online => PresenceState::Online,
+        ShownState::Away => PresenceState::Away,
+        ShownState::Busy => PresenceState::Busy,
+        ShownState::Offline => PresenceState::Offline,
+    }
+}
+
+async fn get(api: Api, channel: Channel, request: GetPresenceRequest) -> Result<Response<GetPresenceResponse>, Status> {
+    PresenceClient::new(channel).get(api.request(request)).await
+}
+
+async fn set(api: Api, channel: Channel, request: SetPresenceRequest) -> Result<Response<SetPresenceResponse>, Status> {
+    PresenceClient::new(channel).set(api.request(request)).await
+}
+
+async fn changes(
+    api: Api,
+    channel: Channel,
+    request: GetPresenceRequest,
+) -> Result<Response<Streaming<GetPresenceResponse>>, Status> {
+    PresenceClient::new(channel).watch(api.request(request)).await
+}
+
+/// Those with whom the caller has a direct conversation.
+async fn partners(api: &Api) -> Result<Vec<String>, Failure> {
+    let all = all_conversations(api, None).await?;
+    let direct = all.iter().filter(|listed| listed.kind() == ConversationKind::Direct);
+    let pairs = direct.filter_map(|listed| listed.conversation.strip_prefix("direct/")?.split_once('/'));
+    let users: BTreeSet<_> = pairs.flat_map(|(one, other)| [one.to_owned(), other.to_owned()]).collect();
+    if users.is_empty() { Err(nobody()) } else { Ok(users.into_iter().collect()) }
+}
+
+fn nobody() -> Failure {
+    Failure::misuse("say whose: USER…, or --conversation ID; you have no direct conversation")
+}
+
+async fn watch(api: &Api, request: &GetPresenceRequest, output: Output) -> Result<(), Failure> {
+    loop {
+        let mut told = api.call(|channel| changes(api.clone(), channel, request.clone())).await?;
+        loop {
+            match told.message().await {
+                Ok(Some(GetPresenceResponse { users })) => {
+                    for user in users {
+                        match output.json() {
+                            true => output.value(&value(&user))?,
+                            false => output.text(&line(&user))?,
+                        }
+                    }
+                    output.flush()?;
+                }
+                Err(status) if status::to_refusal(&status).is_some_and(|refusal| is_final(api, &refusal)) => {
+                    return Err(Failure::Refused(api::refusal(&status)));
+                }
+                _ => break,
+            }
+        }
+        output.news("the node has gone; watching again");
+        tokio::time::sleep(AGAIN).await;
+    }
+}
+
+fn is_final(api: &Api, refusal: &Refusal) -> bool {
+    let goes_on = refusal.retryable || refusal.reason == Reason::TokenExpired.code() && api.renews();
+    !goes_on
+}
+
+fn value(user: &UserPresence) -> serde_json::Value {
+    json!({ "user": user.user, "state": state(user), "text": user.text, "last_seen_ms": user.last_seen_ms })
+}
+
+fn line(user: &UserPresence) -> String {
+    let text = if user.text.is_empty() { String::new() } else { format!(" ({})", user.text) };
+    format!("{} is {}{text}", user.user, state(user))
+}
+
+fn state(user: &UserPresence) -> String {
+    short(user.state().as_str_name(), "PRESENCE_STATE_")
+}
+
+fn last_seen(user: &UserPresence) -> String {
+    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
+    match user.last_seen_ms {
+        0 => String::new(),
+        _ if user.state() != PresenceState::Offline => "now".into(),
+        seen_ms => moment(seen_ms.min(now_ms)),
+    }
+}

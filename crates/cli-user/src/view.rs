@@ -1,0 +1,79 @@
+//! How a user keeps a conversation in his own list: `stentor conversation archive` and the like.
+
+use serde_json::{Value, json};
+use stentor_cli_core::{api::Api, event_line::moment, failure::Failure, output::Output, text::one_line};
+use stentor_proto::{
+    ids::ConversationId,
+    v1::{ConversationView, SetViewRequest, users_client::UsersClient},
+};
+
+use crate::conversation::args::{ConversationVerb, KeptArgs};
+
+/// Calls a verb that changes it; others are nobody's here.
+pub(crate) async fn set(api: &Api, verb: ConversationVerb, output: Output) -> Result<(), Failure> {
+    let Some(request) = request(verb) else { return Ok(()) };
+    ConversationId::new(&request.conversation)?;
+    let set = |channel| async { UsersClient::new(channel).set_view(api.request(request.clone())).await };
+    api.call(set).await?;
+    if output.json() { output.value(&json!({ "conversation": request.conversation })) } else { output.text("set") }
+}
+
+fn request(verb: ConversationVerb) -> Option<SetViewRequest> {
+    let of = |KeptArgs { conversation, .. }| SetViewRequest { conversation, ..SetViewRequest::default() };
+    Some(match verb {
+        ConversationVerb::Archive(kept) => SetViewRequest { archived: Some(!kept.remove), ..of(kept) },
+        ConversationVerb::Unread(kept) => SetViewRequest { unread: Some(!kept.remove), ..of(kept) },
+        ConversationVerb::Favourite { of: kept, place } => {
+            SetViewRequest { favourite: Some(if kept.remove { 0 } else { place }), ..of(kept) }
+        }
+        ConversationVerb::Mute { of: kept, lasts } => {
+            let mute_for_ms = lasts.map_or(0, |lasts| lasts.as_millis() as u64);
+            SetViewRequest { muted: Some(!kept.remove), mute_for_ms, ..of(kept) }
+        }
+        ConversationVerb::Draft { conversation, text, .. } => {
+            SetViewRequest { conversation, draft: Some(text), ..SetViewRequest::default() }
+        }
+        _ => return None,
+    })
+}
+
+/// For programs.
+pub(crate) fn value(view: &ConversationView) -> Value {
+    let ConversationView { archived, favourite, muted, muted_until_ms, unread, draft, saved } = view;
+    json!({
+        "archived": archived, "favourite": favourite, "muted": muted, "muted_until_ms": muted_until_ms,
+        "marked_unread": unread, "draft": draft, "saved": saved,
+    })
+}
+
+/// For people; `None` if there is nothing to say.
+pub(crate) fn line(view: &ConversationView) -> Option<String> {
+    let mut said = Vec::new();
+    if view.favourite > 0 {
+        said.push(format!("favourite {}", view.favourite));
+    }
+    said.extend(view.archived.then(|| "archived".into()));
+    said.extend(view.muted.then(|| match view.muted_until_ms {
+        0 => "muted".into(),
+        until_ms => format!("muted until {}", moment(until_ms)),
+    }));
+    said.extend(view.unread.then(|| "marked as unread".into()));
+    if !view.draft.is_empty() {
+        said.push(format!("draft: {}", one_line(&view.draft)));
+    }
+    (!said.is_empty()).then(|| said.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_says_what_is_set_and_a_draft_steers_nothing() {
+        assert_eq!(line(&ConversationView::default()), None);
+        let view =
+            ConversationView { archived: true, muted: true, draft: "a\u{1b}[2J\nb".into(), ..Default::default() };
+        let said = line(&view).unwrap();
+        assert!(said.starts_with("archived, muted, draft: a") && !said.contains(char::is_control), "{said}");
+    }
+}

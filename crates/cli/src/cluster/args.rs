@@ -1,0 +1,105 @@
+//! Options of `stentor cluster`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use crate::node::NodeRole;
+
+/// Which cluster of processes.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct FolderArgs {
+    /// The cluster's folder
+    #[arg(long, env = "STENTOR_DIR")]
+    pub(crate) dir: PathBuf,
+    /// Print results as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// What to do with a cluster of processes. The processes go on when the command has ended.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClusterVerb {
+    /// Make a cluster, or start all nodes of the one that is there; ends when all are ready
+    Up {
+        #[command(flatten)]
+        folder: FolderArgs,
+        #[command(flatten)]
+        size: SizeArgs,
+    },
+    /// Start a node; ends when it is ready
+    Start {
+        /// broker-1, gateway-1…
+        name: String,
+        #[command(flatten)]
+        folder: FolderArgs,
+    },
+    /// Stop a node with SIGTERM and wait for its end
+    Stop {
+        /// broker-1, gateway-1…
+        name: String,
+        #[command(flatten)]
+        folder: FolderArgs,
+    },
+    /// Stop a node with SIGKILL
+    Kill {
+        /// broker-1, gateway-1…
+        name: String,
+        #[command(flatten)]
+        folder: FolderArgs,
+    },
+    /// Add a node and start it
+    Add {
+        /// What it does
+        #[arg(long, value_enum)]
+        role: NodeRole,
+        /// Where it stands: replicas of a shard stand in different zones, as far as there are some
+        #[arg(long)]
+        zone: Option<String>,
+        #[command(flatten)]
+        folder: FolderArgs,
+    },
+    /// Stop a node and forget it; a broker gives its replicas to others first
+    Remove {
+        /// broker-4, gateway-2…
+        name: String,
+        #[command(flatten)]
+        folder: FolderArgs,
+    },
+    /// Which nodes run
+    Status(FolderArgs),
+    /// Stop all nodes; `up` starts them again
+    Down(FolderArgs),
+}
+
+impl ClusterVerb {
+    pub(crate) fn json(&self) -> bool {
+        match self {
+            Self::Up { folder, .. }
+            | Self::Start { folder, .. }
+            | Self::Stop { folder, .. }
+            | Self::Kill { folder, .. }
+            | Self::Add { folder, .. }
+            | Self::Remove { folder, .. }
+            | Self::Status(folder)
+            | Self::Down(folder) => folder.json,
+        }
+    }
+}
+
+/// How large a new cluster is; one that is there may be asked for by its own numbers.
+#[derive(Debug, Args)]
+pub(crate) struct SizeArgs {
+    /// Brokers of a new cluster [default: 3]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=32))]
+    pub(crate) brokers: Option<u32>,
+    /// Gateways of a new cluster [default: 1]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(0..=64))]
+    pub(crate) gateways: Option<u32>,
+    /// Data shards of a new cluster [default: 16]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
+    pub(crate) shards: Option<u32>,
+    /// Where the nodes of a new cluster stand, in turn: a,b,c
+    #[arg(long, value_delimiter = ',')]
+    pub(crate) zones: Vec<String>,
+}

@@ -1,0 +1,63 @@
+//! The options of `stentor config`. Only shapes: nothing here may decide or do anything.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+
+use crate::node::NodeRole;
+
+/// What to do with a node's configuration.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ConfigVerb {
+    /// Tell all that is wrong with a configuration and its certificates; exit code 2 if anything is
+    Check {
+        /// The file; without it, the environment alone
+        #[arg(value_name = "FILE")]
+        file: Option<PathBuf>,
+        /// Whose it is; default: a gateway's if it has `quic_listen`
+        #[arg(long, value_enum)]
+        role: Option<NodeRole>,
+        /// Print results as JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Print a configuration with every key and its default
+    PrintDefault {
+        /// Whose
+        #[arg(value_enum)]
+        role: NodeRole,
+    },
+    /// Make or renew a node's certificate, and the authority that signs it unless there is one
+    Certificates {
+        /// Where all of them lie: ca.pem and ca.key, NAME.pem and NAME.key
+        dir: PathBuf,
+        /// The node's name
+        #[arg(long, value_parser = name)]
+        name: String,
+        /// What it may do
+        #[arg(long, value_enum)]
+        role: NodeRole,
+        /// A name or an IP address by which clients reach it; may be repeated
+        #[arg(long = "host", value_name = "HOST")]
+        hosts: Vec<String>,
+        /// Print results as JSON
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+impl ConfigVerb {
+    pub(crate) fn json(&self) -> bool {
+        match self {
+            Self::Check { json, .. } | Self::Certificates { json, .. } => *json,
+            Self::PrintDefault { .. } => false,
+        }
+    }
+}
+
+/// It becomes the name of a file and stands in a certificate.
+fn name(text: &str) -> Result<String, String> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    let is_name = !text.is_empty() && !text.starts_with('.') && text.chars().all(is_plain) && text != "ca";
+    if is_name { Ok(text.into()) } else { Err("it has letters, digits, `-`, `_` and `.` only, and is not `ca`".into()) }
+}
