@@ -14,7 +14,7 @@ use stentor_transport::{
 use tokio::time::Instant;
 use tonic::{Code, Request, Status, metadata::AsciiMetadataValue};
 
-use crate::{context::ApiContext, credential::Credential, failure::Failure, output::Output, patience::Patience};
+use crate::{context::ApiContext, credential::Credential, failure::Failure, output::Output, wait_notice::WaitNotice};
 
 /// How long a call is tried: an election and a bit.
 const TRY_FOR: Duration = Duration::from_secs(20);
@@ -97,12 +97,12 @@ impl Api {
         F: Future<Output = Result<tonic::Response<T>, Status>>,
     {
         let (mut doubt, mut last) = (false, None::<Refusal>);
-        let (deadline, mut patience) = (Instant::now() + TRY_FOR, Patience::new(self.output));
+        let (deadline, mut notice) = (Instant::now() + TRY_FOR, WaitNotice::new(self.output));
         loop {
             let mut unreachable = Unreachable::default();
             for channel in &self.channels {
                 let calling = Box::pin(tokio::time::timeout_at(deadline, call(channel.clone())));
-                let status = match patience.over(calling, || waits_for(last.as_ref())).await {
+                let status = match notice.over(calling, || waits_for(last.as_ref())).await {
                     Ok(Ok(response)) => return Ok(response.into_inner()),
                     Ok(Err(status)) => status,
                     Err(_) => {
@@ -122,10 +122,10 @@ impl Api {
                     last = Some(refusal);
                 }
                 if is_there {
-                    patience.learned(|| waits_for(last.as_ref()));
+                    notice.learned(|| waits_for(last.as_ref()));
                 }
             }
-            let nobody = unreachable.count == self.channels.len() && (unreachable.strangers > 0 || patience.is_over());
+            let nobody = unreachable.count == self.channels.len() && (unreachable.strangers > 0 || notice.is_due());
             if nobody || Instant::now() + ROUND_PAUSE >= deadline {
                 let last = last.unwrap_or_else(|| Reason::Unavailable.refusal());
                 let told = match nobody {

@@ -11,10 +11,10 @@ pub mod failure;
 pub mod keys;
 pub mod listing;
 pub mod output;
-pub mod patience;
 pub mod session;
 pub mod shutdown;
 pub mod text;
+pub mod wait_notice;
 
 /// A running command. The compiler generates the code of an `async fn` in the crate that polls it, so each crate boxes
 /// its commands: otherwise the binary's crate would compile all of them again after every edit.

@@ -17,7 +17,7 @@ use crate::{
     devices::HeldDevice,
     failure::Failure,
     output::Output,
-    patience::SAY_AFTER,
+    wait_notice::NOTICE_DELAY,
 };
 
 /// How long a machine may take to say that nobody listens at a port.
@@ -62,7 +62,7 @@ async fn patiently(builder: Builder, gateways: &[Address], output: Output) -> Re
     let builder =
         builder.on_failure(move |why| why.clone_into(&mut noted.lock().unwrap_or_else(PoisonError::into_inner)));
     let mut connecting = Box::pin(builder.connect());
-    if let Ok(connected) = tokio::time::timeout(SAY_AFTER, &mut connecting).await {
+    if let Ok(connected) = tokio::time::timeout(NOTICE_DELAY, &mut connecting).await {
         return connected.map_err(failure);
     }
     somebody_listens(gateways).await?;

@@ -13,8 +13,8 @@ use stentor_cli_core::{
     args::ContextArgs,
     failure::Failure,
     output::{Output, error_value},
-    patience::Patience,
     session,
+    wait_notice::WaitNotice,
 };
 use stentor_client::{Client, ClientError, Connection, Message, SendHandle};
 use stentor_proto::{
@@ -95,10 +95,10 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
     let (lines_in, lines) = mpsc::channel(window);
     read_lines(&args, lines_in);
     let (pending_in, pending) = mpsc::channel(window);
-    let patience = Duration::from_secs(args.timeout);
+    let timeout = Duration::from_secs(args.timeout);
     let bar = output.progress(0, "sent");
     let sending = send_lines(&session.client, &conversation, &args, lines, pending_in);
-    let printing = print_answers(&session.client, pending, patience, output, &bar);
+    let printing = print_answers(&session.client, pending, timeout, output, &bar);
     tokio::pin!(sending, printing);
     let tally = tokio::select! {
         tally = &mut printing => tally?,
@@ -109,7 +109,7 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
     if tally.unknown {
         // The outbox is lost with this process, so these lines may or may not have been applied.
         return Err(Failure::failed(format_args!(
-            "no answer for {patience:?}; what became of the lines without one is unknown"
+            "no answer for {timeout:?}; what became of the lines without one is unknown"
         )));
     }
     session.client.close().await;
@@ -192,7 +192,7 @@ fn message(args: &SendArgs, client_id: Option<ClientId>, body: Bytes) -> Message
 async fn print_answers(
     client: &Client,
     mut pending: mpsc::Receiver<Pending>,
-    patience: Duration,
+    timeout: Duration,
     output: Output,
     bar: &indicatif::ProgressBar,
 ) -> Result<Tally, Failure> {
@@ -201,8 +201,8 @@ async fn print_answers(
     while let Some(Pending { number, client_id, handle }) = pending.recv().await {
         let answer = match handle {
             Ok(handle) => {
-                let answered = tokio::time::timeout_at(Instant::now() + patience, handle);
-                let answered = Patience::new(output).over(answered, || waits_for(client)).await;
+                let answered = tokio::time::timeout_at(Instant::now() + timeout, handle);
+                let answered = WaitNotice::new(output).over(answered, || waits_for(client)).await;
                 answered.unwrap_or_else(|_| Err(unknown()))
             }
             Err(error) => Err(error),

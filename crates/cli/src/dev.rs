@@ -3,7 +3,7 @@
 
 mod cluster;
 mod home;
-pub(crate) mod pages;
+pub(crate) mod urls;
 
 use std::path::PathBuf;
 
@@ -80,7 +80,7 @@ async fn serve(args: &DevArgs, plan: Option<demo::Plan>, cluster: &DevCluster, o
     }
     output.news("running; Ctrl-C stops it");
     // Not before the demo is done: its proof would not know what a person writes.
-    pages::print(cluster.file(), cluster.file().gateways().first().copied(), open.as_ref(), output)?;
+    urls::print(cluster.file(), cluster.file().gateways().first().copied(), open.as_ref(), output)?;
     tokio::select! {
         () = stop => outcome,
         failed = cluster.failed() => Err(failed),

@@ -30,7 +30,7 @@ use twox_hash::XxHash3_64;
 
 use self::files::Config;
 use crate::{
-    dev::pages,
+    dev::urls,
     ports::{Ports, Wire},
 };
 
@@ -194,12 +194,12 @@ pub(crate) fn renew_tokens(file: &mut ClusterFile) -> Result<(), Failure> {
         let device = Some(DeviceId::new(device)?);
         *token = context::mint(&file.signing_key, &file.app, &UserId::new(user)?, device, false)?;
     }
-    note_pages(file)
+    note_urls(file)
 }
 
 /// Browsers begin at the first gateway.
-fn note_pages(file: &mut ClusterFile) -> Result<(), Failure> {
-    pages::note(file, file.gateways().first().copied())
+fn note_urls(file: &mut ClusterFile) -> Result<(), Failure> {
+    urls::note(file, file.gateways().first().copied())
 }
 
 /// Issues a node's certificate anew; its key stays.
@@ -238,7 +238,7 @@ pub(crate) fn add(
 /// Forgets a node that the cluster needs no more, with what it had.
 pub(crate) fn remove(dir: &Path, file: &mut ClusterFile, name: &str) -> Result<(), Failure> {
     file.nodes.retain(|node| node.name != name);
-    note_pages(file)?;
+    note_urls(file)?;
     // First, so that nobody starts it again with nothing.
     file.write(dir)?;
     files::list_brokers(dir, file)?;

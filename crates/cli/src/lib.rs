@@ -82,10 +82,10 @@ fn start(verb: Verb, output: Output) -> Result<(), Failure> {
         _ => Purpose::Tool,
     };
     let runtime = runtime::build(purpose).map_err(Failure::failed)?;
-    runtime.block_on(call(verb, output))
+    runtime.block_on(dispatch(verb, output))
 }
 
-async fn call(verb: Verb, output: Output) -> Result<(), Failure> {
+async fn dispatch(verb: Verb, output: Output) -> Result<(), Failure> {
     let not_built = |what: &str| Err(Failure::NotBuilt(format!("`stentor {what}`")));
     match verb {
         Verb::Dev(args) => Box::pin(dev::run(args, output)).await,

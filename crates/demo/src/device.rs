@@ -47,12 +47,12 @@ impl Shared {
 
 /// What came of one conversation to one device.
 #[derive(Debug, Default)]
-pub(super) struct Trace {
+pub(super) struct ArrivalLog {
     arrivals: Mutex<Vec<Arrival>>,
     last: AtomicU64,
 }
 
-impl Trace {
+impl ArrivalLog {
     /// The highest seq that came.
     pub(super) fn last(&self) -> Seq {
         Seq(self.last.load(Ordering::Acquire))
@@ -70,7 +70,7 @@ impl Trace {
 }
 
 enum Order {
-    Follow(ConversationId, Arc<Trace>),
+    Follow(ConversationId, Arc<ArrivalLog>),
     Leave,
     Return,
     End,
@@ -114,7 +114,7 @@ impl DeviceHandle {
             user,
             token,
             cursors: Arc::new(MemoryCursors::new()),
-            traces: HashMap::new(),
+            logs: HashMap::new(),
             orders: received,
             online: online_in,
             unanswered: unanswered.clone(),
@@ -124,9 +124,9 @@ impl DeviceHandle {
     }
 
     /// Begins to follow a conversation from its first event.
-    pub(super) fn follow(&self, conversation: ConversationId, trace: Arc<Trace>) {
+    pub(super) fn follow(&self, conversation: ConversationId, log: Arc<ArrivalLog>) {
         // A device that has failed is noticed by what it lacks.
-        let _ = self.orders.send(Order::Follow(conversation, trace));
+        let _ = self.orders.send(Order::Follow(conversation, log));
     }
 
     /// Disconnects as soon as its own sends are answered.
@@ -168,7 +168,7 @@ struct Device {
     token: String,
     /// Outlive the client: a device that comes back goes on where it was.
     cursors: Arc<MemoryCursors>,
-    traces: HashMap<ConversationId, Arc<Trace>>,
+    logs: HashMap<ConversationId, Arc<ArrivalLog>>,
     orders: mpsc::UnboundedReceiver<Order>,
     online: watch::Sender<Option<Arc<Client>>>,
     unanswered: Arc<Unanswered>,
@@ -190,7 +190,7 @@ impl Device {
             loop {
                 match self.orders.recv().await {
                     Some(Order::Return) => break,
-                    Some(Order::Follow(conversation, trace)) => drop(self.traces.insert(conversation, trace)),
+                    Some(Order::Follow(conversation, log)) => drop(self.logs.insert(conversation, log)),
                     Some(Order::Leave) => {}
                     Some(Order::End) | None => return Ok(()),
                 }
@@ -212,7 +212,7 @@ impl Device {
     async fn be_online(&mut self) -> Result<Away, Failure> {
         let client = Arc::new(self.connect().await?);
         let online_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-        for conversation in self.traces.keys() {
+        for conversation in self.logs.keys() {
             client.subscribe(conversation, From::Cursor).await.map_err(session::failure)?;
         }
         self.online.send_replace(Some(client.clone()));
@@ -230,9 +230,9 @@ impl Device {
                     }
                 },
                 order = self.orders.recv(), if leaving.is_none() => match order {
-                    Some(Order::Follow(conversation, trace)) => {
+                    Some(Order::Follow(conversation, log)) => {
                         client.subscribe(&conversation, From::Seq(Seq(0))).await.map_err(session::failure)?;
-                        self.traces.insert(conversation, trace);
+                        self.logs.insert(conversation, log);
                     }
                     Some(Order::Return) => {}
                     Some(Order::Leave) => leaving = self.stop_sending(Away::ForAWhile),
@@ -254,12 +254,12 @@ impl Device {
     fn note(&self, client: &Client, incoming: Incoming, online_ms: u64) -> Result<(), Failure> {
         match incoming {
             Incoming::Event { conversation, event } => {
-                let Some(trace) = self.traces.get(&conversation) else { return Ok(()) };
+                let Some(log) = self.logs.get(&conversation) else { return Ok(()) };
                 // What was said before this connection was made says nothing about how fast it is.
                 let live = event.stamp_ms.0 >= online_ms;
                 let at_us = if live { self.shared.now_us() } else { NOT_LIVE };
                 let fingerprint = self.fingerprint(&event);
-                trace.note(Arrival { seq: event.seq, fingerprint, at_us });
+                log.note(Arrival { seq: event.seq, fingerprint, at_us });
                 client.delivered(&conversation, event.seq);
                 self.shared.arrivals.fetch_add(1, Ordering::Relaxed);
                 self.shared.bar.inc(1);

@@ -21,7 +21,7 @@ use stentor_proto::{
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::{
-    device::{DeviceHandle, OnItsWay, Shared, Trace},
+    device::{ArrivalLog, DeviceHandle, OnItsWay, Shared},
     plan::{Conversation, Plan},
     proof::{Acknowledged, Truth, Verdict, fingerprint},
     report::Played,
@@ -36,7 +36,7 @@ const WINDOW: usize = 512;
 /// Participants named when a group is created; the others are added one by one.
 const FIRST_PARTICIPANTS: usize = 400;
 /// With nothing arriving for so long, nothing more will.
-const PATIENCE: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often it is looked whether all have everything.
 const LOOK: Duration = Duration::from_millis(20);
 
@@ -135,7 +135,7 @@ struct Sending {
 struct Scene {
     id: ConversationId,
     devices: HashMap<usize, Arc<DeviceHandle>>,
-    traces: HashMap<usize, Arc<Trace>>,
+    logs: HashMap<usize, Arc<ArrivalLog>>,
     /// Seqs of the events that setting it up made.
     setup: Vec<Seq>,
     /// The first seq that a user may see, by his index; 1 where nothing is said.
@@ -146,18 +146,13 @@ impl Stage {
     async fn conversation(self: Arc<Self>, number: usize) -> Result<(Played, ConversationId), Failure> {
         let planned = &self.plan.conversations[number];
         let devices = self.bring_up(planned).await;
-        let mut scene = Scene {
-            id: planned.id.clone(),
-            devices,
-            traces: HashMap::new(),
-            setup: Vec::new(),
-            joined: HashMap::new(),
-        };
+        let mut scene =
+            Scene { id: planned.id.clone(), devices, logs: HashMap::new(), setup: Vec::new(), joined: HashMap::new() };
         self.create(planned, &mut scene).await?;
         for (&device, handle) in &scene.devices {
-            let trace = Arc::new(Trace::default());
-            handle.follow(scene.id.clone(), trace.clone());
-            scene.traces.insert(device, trace);
+            let log = Arc::new(ArrivalLog::default());
+            handle.follow(scene.id.clone(), log.clone());
+            scene.logs.insert(device, log);
         }
         let (sending, answered) = mpsc::channel(WINDOW);
         let (sent, answers) = tokio::join!(self.send_all(planned, &scene, sending), self.collect(answered));
@@ -297,8 +292,8 @@ impl Stage {
                     }
                     Err(error) => tracing::warn!(target: "stentor::demo::play", line, "a line was not acknowledged: {error}"),
                 },
-                () = tokio::time::sleep(PATIENCE), if !open.is_empty() => {
-                    tracing::warn!(target: "stentor::demo::play", unanswered = open.len(), "no answer for {PATIENCE:?}");
+                () = tokio::time::sleep(STALL_TIMEOUT), if !open.is_empty() => {
+                    tracing::warn!(target: "stentor::demo::play", unanswered = open.len(), "no answer for {STALL_TIMEOUT:?}");
                     break;
                 }
             }
@@ -316,7 +311,7 @@ impl Stage {
         for &device in &planned.devices {
             let user = self.plan.devices[device].user;
             let first = scene.joined.get(&user).copied().unwrap_or(Seq(1));
-            let arrivals = scene.traces.get(&device).map(|trace| trace.take()).unwrap_or_default();
+            let arrivals = scene.logs.get(&device).map(|log| log.take()).unwrap_or_default();
             truth.check(first, &arrivals, &mut verdict);
         }
         verdict.add(truth.faults());
@@ -331,12 +326,12 @@ impl Stage {
     async fn wait_for(&self, head: Seq, scene: &Scene) {
         let mut seen = 0;
         let mut moved = Instant::now();
-        while scene.traces.values().any(|trace| trace.last() < head) {
+        while scene.logs.values().any(|log| log.last() < head) {
             let arrivals = self.shared.arrivals.load(Ordering::Relaxed);
             if arrivals != seen {
                 (seen, moved) = (arrivals, Instant::now());
             }
-            if moved.elapsed() > PATIENCE {
+            if moved.elapsed() > STALL_TIMEOUT {
                 return;
             }
             tokio::time::sleep(LOOK).await;

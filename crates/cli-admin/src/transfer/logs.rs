@@ -35,7 +35,7 @@ use super::{
 const UNREAD_NAMED: usize = 10;
 
 /// A line with a time, and those behind it that have none: a message can be as long.
-struct Block {
+struct Entry {
     number: u64,
     written: Option<Written>,
     said: Transcript,
@@ -47,7 +47,7 @@ fn time_of(line: &Line) -> Option<&[u8]> {
     time::time_of(line.text.strip_suffix(b"\r").unwrap_or(&line.text))
 }
 
-fn next(lines: &mut Lines) -> io::Result<Option<Block>> {
+fn next(lines: &mut Lines) -> io::Result<Option<Entry>> {
     let Some(first) = lines.next()? else { return Ok(None) };
     let written = time_of(&first).map(moment::read);
     let mut day = if written.is_none() { moment::day(&first.text) } else { None };
@@ -63,7 +63,7 @@ fn next(lines: &mut Lines) -> io::Result<Option<Block>> {
         text.push(b'\n');
         text.extend_from_slice(&line.text);
     }
-    Ok(Some(Block { number, written, said: parse::parse(&text.into()), day }))
+    Ok(Some(Entry { number, written, said: parse::parse(&text.into()), day }))
 }
 
 /// What the first reading of a log finds.
@@ -116,23 +116,23 @@ pub(super) fn convert(
 fn look(file: &Arc<Source>) -> io::Result<Found> {
     let (mut found, mut lines) = (Found::default(), Lines::new(file, Mark::default()));
     let mut calendar = Calendar::new(NaiveDate::default(), true);
-    while let Some(block) = next(&mut lines)? {
-        if let Some(written) = &block.written {
+    while let Some(entry) = next(&mut lines)? {
+        if let Some(written) = &entry.written {
             found.is_day_first = found.is_day_first.or(written.is_day_first());
             found.is_halved |= written.is_halved();
             calendar.at(written);
         }
-        if let Some(day) = block.day {
+        if let Some(day) = entry.day {
             calendar.turn_to(day);
         }
-        let unread = &block.said.unread;
-        unread.iter().for_each(|line| found.unread(block.number + line.number as u64 - 1, &line.problem));
-        found.unread.1 += block.said.skipped.unreadable - unread.len() as u64;
-        if let Some(why) = unfit(&block) {
-            found.unread(block.number, why);
+        let unread = &entry.said.unread;
+        unread.iter().for_each(|line| found.unread(entry.number + line.number as u64 - 1, &line.problem));
+        found.unread.1 += entry.said.skipped.unreadable - unread.len() as u64;
+        if let Some(why) = unfit(&entry) {
+            found.unread(entry.number, why);
             continue;
         }
-        for line in block.said.lines {
+        for line in entry.said.lines {
             if found.known.insert(line.user.clone()) {
                 found.speakers.push(line.user);
             }
@@ -143,11 +143,11 @@ fn look(file: &Arc<Source>) -> io::Result<Found> {
 }
 
 /// Why something that was said cannot be imported.
-fn unfit(block: &Block) -> Option<&'static str> {
-    if block.said.lines.iter().any(|line| line.text.len() > MAX_BODY_BYTES) {
+fn unfit(entry: &Entry) -> Option<&'static str> {
+    if entry.said.lines.iter().any(|line| line.text.len() > MAX_BODY_BYTES) {
         return Some("longer than 1 MiB");
     }
-    let is_timed = block.said.lines.is_empty() || block.written.is_some_and(|written| written.has_clock());
+    let is_timed = entry.said.lines.is_empty() || entry.written.is_some_and(|written| written.has_clock());
     if is_timed { None } else { Some("with a time that no clock shows") }
 }
 
@@ -180,13 +180,13 @@ fn write(file: &Arc<Source>, id: &str, found: &Found, mut calendar: Calendar) ->
         out.line(&EventLine::of(id, &Event { header: EventHeader { seq, version: 1, ..header }, body }, None))
     };
     let mut is_created = false;
-    while let Some(block) = next(&mut lines)? {
-        let stamp_ms = block.written.and_then(|written| calendar.at(&written));
-        if let Some(day) = block.day {
+    while let Some(entry) = next(&mut lines)? {
+        let stamp_ms = entry.written.and_then(|written| calendar.at(&written));
+        if let Some(day) = entry.day {
             calendar.turn_to(day);
         }
-        let Some(stamp_ms) = stamp_ms.filter(|_| unfit(&block).is_none()) else { continue };
-        for parse::Line { user, action, text } in block.said.lines {
+        let Some(stamp_ms) = stamp_ms.filter(|_| unfit(&entry).is_none()) else { continue };
+        for parse::Line { user, action, text } in entry.said.lines {
             let header = EventHeader { sender: user.to_string().into(), stamp_ms, ..EventHeader::default() };
             if !std::mem::replace(&mut is_created, true) {
                 let (role, conversation_kind) = (Role::Owner.into(), kind.into());

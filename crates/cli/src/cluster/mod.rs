@@ -316,7 +316,7 @@ impl Folder {
         }
     }
 
-    fn print_status(&self, output: Output, with_pages: bool) -> Result<(), Failure> {
+    fn print_status(&self, output: Output, with_urls: bool) -> Result<(), Failure> {
         let nodes: Vec<NodeStatus> = self.file.nodes.iter().map(|node| NodeStatus::of(self, node)).collect();
         if output.json() {
             return output.value(&serde_json::json!({ "cluster_id": self.file.cluster_id, "nodes": nodes }));
@@ -331,7 +331,7 @@ impl Folder {
         output.table(&rows)?;
         let gateway =
             nodes.iter().filter(|status| status.state == NodeState::Running).find_map(|status| status.node.quic);
-        if with_pages { dev::pages::print(&self.file, gateway, None, output) } else { Ok(()) }
+        if with_urls { dev::urls::print(&self.file, gateway, None, output) } else { Ok(()) }
     }
 }
 
