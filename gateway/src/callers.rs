@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use stentor_api::{Calls, Health};
 use stentor_transport::{
-    Listener, credentials::Credentials, grpc, origins::Origins, plain::Plain, quic::webtransport, websocket,
+    Listener, credentials::Credentials, grpc, origins::Origins, pages::File, plain::Plain, quic::webtransport,
+    websocket,
 };
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{StartError, admin::Admin, api::Api, core::Core, pages, session};
+use crate::{StartError, admin::Admin, api::Api, assets, core::Core, session};
 
 /// The server; dropping it cuts everything at once.
 pub(crate) struct Callers {
@@ -25,6 +26,7 @@ impl Callers {
         core: &Arc<Core>,
         listener: Listener,
         keys: &Credentials,
+        assets: &[File],
         origins: &Origins,
     ) -> Result<(Self, Health), StartError> {
         let (served, brokers) = (keys.api_server()?, keys.api_client()?);
@@ -43,7 +45,7 @@ impl Callers {
         };
         let routes = webtransport::beside(routes, keys, core.host.clone());
         let routes = origins.govern(websocket::beside(routes, origins.clone(), serve));
-        let routes = pages::beside(routes, core.config.pages, origins);
+        let routes = assets::beside(routes, assets, core.config.pages, origins);
         let plain = if core.config.development { Plain::OnLoopback } else { Plain::Refused };
         let serving = grpc::serve_browsers(listener, &served, (routes, plain), stop.clone().cancelled_owned());
         let mut server = JoinSet::new();

@@ -8,6 +8,7 @@
 
 mod admin;
 mod api;
+mod assets;
 mod callers;
 pub mod config;
 mod core;
@@ -19,7 +20,6 @@ mod inbox;
 mod link;
 mod metrics;
 mod neighbours;
-mod pages;
 mod placement;
 mod scrape;
 mod session;
@@ -38,6 +38,7 @@ use stentor_transport::{
     bind::BindError,
     credentials::Credentials,
     origins::Origins,
+    pages::File,
     probes::{Probes, serve_probes},
     quic::{QuicLimits, QuicListener, gateway_number},
     role::{Allowed, Role},
@@ -111,19 +112,20 @@ pub struct Gateway {
     callers: Callers,
 }
 
-/// Starts a gateway; it serves devices as soon as a broker told it the placement ([`Gateway::ready`]).
+/// Starts a gateway; it serves devices as soon as a broker told it the placement ([`Gateway::ready`]). Browsers
+/// get `assets`.
 ///
 /// # Errors
 /// See [`StartError`].
-pub async fn start(config: GatewayConfig) -> Result<Gateway, StartError> {
-    start_on(Host::real(), config).await
+pub async fn start(config: GatewayConfig, assets: &[File]) -> Result<Gateway, StartError> {
+    start_on(Host::real(), config, assets).await
 }
 
 /// The same on a given machine, which may be a simulated one.
 ///
 /// # Errors
 /// See [`StartError`].
-pub async fn start_on(host: Host, config: GatewayConfig) -> Result<Gateway, StartError> {
+pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Result<Gateway, StartError> {
     config.check()?;
     let brokers = Allowed { roles: &[Role::Broker], without: true };
     let keys = Credentials::load(&config.tls)?.with_public(config.public_tls.as_ref())?;
@@ -157,10 +159,10 @@ pub async fn start_on(host: Host, config: GatewayConfig) -> Result<Gateway, Star
     let tickets = quic_tls.tickets().clone();
     tasks.spawn(Neighbours::meet(gossip.clone(), metrics.clone(), Arc::downgrade(&listener), tickets));
     let traces = config.traces.as_ref().map(|traces| Traces::begin(traces, "gateway", &config.name)).transpose()?;
-    let origins = pages::origins(&config, gossip.clone())?;
+    let origins = assets::origins(&config, gossip.clone())?;
     let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces));
     scrape::begin(&core);
-    let (callers, health) = Callers::serve(&core, api, &keys, &origins)?;
+    let (callers, health) = Callers::serve(&core, api, &keys, assets, &origins)?;
     tasks.spawn(keys.follow(host));
     tasks.spawn(placement::watch(core.clone(), peer_tls));
     tasks.spawn(core.clone().tick());

@@ -363,7 +363,7 @@ impl Cluster {
             return;
         }
         let host = self.0.network.boot(Self::gateway_ip(n));
-        match stentor_gateway::start_on(host, self.gateway_config(n)).await {
+        match stentor_gateway::start_on(host, self.gateway_config(n), &[]).await {
             Ok(gateway) => {
                 if let Some(place) = self.0.gateways.lock().get_mut(n) {
                     *place = Some(gateway);

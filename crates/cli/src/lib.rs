@@ -3,6 +3,7 @@
 
 mod allocator;
 mod args;
+mod assets;
 mod bench;
 mod cluster;
 mod config;

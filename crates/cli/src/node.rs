@@ -14,7 +14,7 @@ use stentor_gateway::GatewayConfig;
 use stentor_transport::config::{self, NodeConfig, Written};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::logs;
+use crate::{assets::ASSETS, logs};
 
 /// Options of `broker` and `gateway`.
 #[derive(Debug, Args)]
@@ -120,7 +120,7 @@ pub(crate) async fn gateway(args: &NodeArgs) -> Result<(), Failure> {
     let source = Source::new(args.config.as_deref())?;
     let config = source.read::<GatewayConfig>()?.in_folder(&source.folder);
     let name = config.name.clone();
-    let gateway = Box::pin(stentor_gateway::start(config)).await.map_err(Failure::failed)?;
+    let gateway = Box::pin(stentor_gateway::start(config, ASSETS)).await.map_err(Failure::failed)?;
     terminated()?.await;
     told_to_stop(&name);
     gateway.shutdown().await;

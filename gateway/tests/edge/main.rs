@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+mod assets;
 mod calls;
 mod cursors;
 mod hello;
 mod membership;
-mod pages;
 mod rates;
 mod receipts;
 mod sends;

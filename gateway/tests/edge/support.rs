@@ -28,6 +28,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     Address,
+    pages::File,
     pki::Pki,
     tls::ClientTls,
     token::{Claims, generate_key, mint},
@@ -103,7 +104,7 @@ impl Cluster {
             limits,
         };
         change(&mut config);
-        let gateway = stentor_gateway::start(config).await.unwrap();
+        let gateway = stentor_gateway::start(config, &assets()).await.unwrap();
         gateway.ready(PATIENCE).await.unwrap();
         let tls = ClientTls::public(pki.ca_path()).unwrap();
         let quic = gateway.addresses().quic;
@@ -187,4 +188,17 @@ pub(crate) async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) 
         }
     });
     waited.await.unwrap_or_else(|_| panic!("{what} never came true"));
+}
+
+/// An empty asset for each file of `web/dist`.
+pub(crate) fn assets() -> Vec<File> {
+    let mut assets = Vec::new();
+    for folder in ["/", "/chat/", "/console/"] {
+        let built = std::fs::read_dir(format!("{}/../web/dist{folder}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+        for file in built.map(Result::unwrap).filter(|file| file.path().is_file()) {
+            let path: &str = format!("{folder}{}", file.file_name().display()).leak();
+            assets.push(File { path, bytes: b"", is_for_anybody: path == "/stentor.js" });
+        }
+    }
+    assets
 }

@@ -16,6 +16,7 @@ use stentor_gateway::{Gateway, GatewayConfig, GatewayLimits};
 
 use super::Home;
 use crate::{
+    assets::ASSETS,
     cluster,
     layout::{self, Layout, Size},
     ports::Ports,
@@ -55,7 +56,7 @@ impl DevCluster {
             // It ends with Ctrl-C; nobody waits for devices to find another gateway.
             let limits = GatewayLimits { drain_ms: 0, ..config.limits };
             let config = GatewayConfig { limits, ..config };
-            gateways.push(Box::pin(stentor_gateway::start(config)).await.map_err(Failure::failed)?);
+            gateways.push(Box::pin(stentor_gateway::start(config, ASSETS)).await.map_err(Failure::failed)?);
         }
         drop(ports);
 

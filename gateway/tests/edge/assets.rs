@@ -5,7 +5,7 @@ use tokio::{
     net::TcpStream,
 };
 
-use crate::support::Cluster;
+use crate::support::{Cluster, assets};
 
 const UPGRADE: &str = "connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\n\
     sec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
@@ -25,13 +25,10 @@ async fn ask(cluster: &Cluster, request: &str, headers: &str) -> String {
 #[tokio::test]
 async fn every_built_file_is_served_under_the_policy() {
     let cluster = Cluster::start().await;
-    for folder in ["/", "/chat/", "/console/"] {
-        let built = std::fs::read_dir(format!("{}/../web/dist{folder}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-        for file in built.map(Result::unwrap).filter(|file| file.path().is_file()) {
-            let head = ask(&cluster, &format!("GET {folder}{}", file.file_name().display()), "").await;
-            assert!(head.starts_with("200") && head.contains("policy: default-src 'none';"), "{file:?}: {head}");
-            assert!(!head.contains("octet-stream"), "{file:?}");
-        }
+    for path in assets().iter().map(|file| file.path) {
+        let head = ask(&cluster, &format!("GET {path}"), "").await;
+        assert!(head.starts_with("200") && head.contains("policy: default-src 'none';"), "{path}: {head}");
+        assert!(!head.contains("octet-stream"), "{path}");
     }
     assert!(ask(&cluster, "GET /", "").await.contains("location: /chat/"));
     assert!(ask(&cluster, "GET /chat/../../Cargo.toml", "").await.starts_with("404"));

@@ -1,0 +1,44 @@
+//! Embeds `web/dist` for gateways to serve. It is embedded in the last crate, so that an edit of the web chat
+//! recompiles only this one.
+
+use stentor_transport::pages::File;
+
+macro_rules! built {
+    ($path:literal) => {
+        File { path: $path, bytes: include_bytes!(concat!("../../../web/dist", $path)), is_for_anybody: false }
+    };
+}
+
+/// Every file of `web/dist`.
+pub(crate) static ASSETS: &[File] = &[
+    File { is_for_anybody: true, ..built!("/stentor.js") },
+    built!("/chat/index.html"),
+    built!("/chat/chat.js"),
+    built!("/chat/chat.css"),
+    built!("/chat/icon.svg"),
+    built!("/chat/worker.js"),
+    built!("/console/index.html"),
+    built!("/console/console.js"),
+    built!("/console/console.css"),
+    built!("/console/icon.svg"),
+];
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn every_built_file_is_embedded_and_only_the_sdk_is_for_other_origins() {
+        let mut built = BTreeSet::new();
+        for folder in ["/", "/chat/", "/console/"] {
+            let entries = std::fs::read_dir(format!("{}/../../web/dist{folder}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+            let files = entries.map(Result::unwrap).filter(|file| file.path().is_file());
+            built.extend(files.map(|file| format!("{folder}{}", file.file_name().display())));
+        }
+        assert_eq!(built, ASSETS.iter().map(|file| file.path.to_owned()).collect());
+        let shared: Vec<_> = ASSETS.iter().filter(|file| file.is_for_anybody).map(|file| file.path).collect();
+        assert_eq!(shared, ["/stentor.js"]);
+    }
+}

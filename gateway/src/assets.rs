@@ -1,0 +1,26 @@
+//! Serves the web assets (chat, console, SDK), and decides which origins may connect. The binary embeds the assets and
+//! hands them in, so that an edit of them does not recompile the gateway. No file is read at run time.
+
+use stentor_gossip::Gossip;
+use stentor_transport::{
+    grpc::Routes,
+    origins::Origins,
+    pages::{self, File},
+};
+
+use crate::{ConfigError, GatewayConfig, config::Pages};
+
+/// Adds the assets that the configuration enables to `routes`.
+pub(crate) fn beside(routes: Routes, assets: &[File], on: Pages, origins: &Origins) -> Routes {
+    let is_off = |path: &str| path.starts_with("/chat/") && !on.chat || path.starts_with("/console/") && !on.console;
+    let files: Vec<File> = assets.iter().filter(|file| !is_off(file.path)).copied().collect();
+    pages::beside(routes, &files, on.chat.then_some("/chat/"), origins)
+}
+
+/// The pages that may call and connect.
+pub(crate) fn origins(config: &GatewayConfig, gossip: Gossip) -> Result<Origins, ConfigError> {
+    let listed = Origins::new(&config.origins).map_err(|bad| ConfigError::Contradiction(bad.to_string()))?;
+    // Also those that are down: their pages are the ones that come here.
+    let gateways = move || gossip.nodes().into_iter().map(|node| node.card.devices).collect();
+    Ok(listed.with_loopback(config.development).with_gateways(gateways))
+}
