@@ -1,4 +1,4 @@
-//! The options of `stentor admin`. Only shapes: nothing here may decide or do anything.
+//! Options of `stentor admin`.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `stentor admin backup` and `restore`. The work is `stentor-backup`'s; here it meets a cluster, and people.
+//! `stentor admin backup` and `restore`: runs `stentor-backup` against a cluster and prints the results.
 
 pub(crate) mod args;
 pub(super) mod cluster;

@@ -1,5 +1,4 @@
-//! What removes data for good: the retention of an app, and the erasure of a user. Must never end well while a legal hold keeps
-//! something of him.
+//! `stentor admin retention` and `erase-user`. An erasure fails while a legal hold keeps any of the user's data.
 
 use std::time::Duration;
 

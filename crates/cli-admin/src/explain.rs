@@ -1,5 +1,5 @@
-//! `stentor admin explain`: where something lives, who leads there, and how far each replica is. Must never show a replica that
-//! did not answer as one that is up to date.
+//! `stentor admin explain`: the shard of a conversation or user, its leader, and each replica's progress. A replica
+//! that did not respond is never shown as up to date.
 
 mod message;
 

@@ -1,4 +1,4 @@
-//! Legal holds: what is deleted in a conversation is kept for those who may ask for it.
+//! `stentor admin hold` and `held`: legal holds, which keep a conversation's deleted content readable for admins.
 
 use stentor_cli_core::{args::ContextArgs, context, event_line, failure::Failure, output::Output};
 use stentor_client::Event;

@@ -1,5 +1,5 @@
-//! `stentor admin`: what a cluster is doing, and whether its replicas agree. Must never leave out what could not be
-//! reached.
+//! `stentor admin` and `stentor kubernetes`. This file dispatches the admin commands and prints the cluster's status,
+//! which always includes unreachable nodes.
 
 mod args;
 mod backup;

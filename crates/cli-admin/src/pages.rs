@@ -1,4 +1,4 @@
-//! The events of a conversation, page by page.
+//! Reads a conversation's history page by page.
 
 use stentor_cli_core::{api::Api, failure::Failure};
 use stentor_proto::v1::{HistoryRequest, HistoryResponse, item, messages_client::MessagesClient};

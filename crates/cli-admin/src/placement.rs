@@ -1,5 +1,5 @@
-//! `stentor admin rebalance|move|drain|remove-broker`: where replicas are to be. Each waits until the cluster has done it; who
-//! ends the command earlier does not stop that.
+//! `stentor admin rebalance`, `move`, `drain` and `remove-broker`. Each waits until the cluster has moved the replicas;
+//! interrupting the command does not cancel the moves.
 
 use std::{path::Path, time::Duration};
 

@@ -1,4 +1,4 @@
-//! `stentor admin revoke`: tokens are refused before they expire.
+//! `stentor admin revoke`: invalidates tokens before they expire.
 
 use serde_json::json;
 use stentor_cli_core::{api::Api, args::ContextArgs, event_line::moment, failure::Failure, output::Output};

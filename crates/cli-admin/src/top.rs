@@ -1,4 +1,4 @@
-//! `stentor admin top`: the cluster every second.
+//! `stentor admin top`: prints the cluster's activity every second.
 
 use std::{
     collections::BTreeMap,

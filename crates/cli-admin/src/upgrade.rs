@@ -1,4 +1,4 @@
-//! `stentor admin upgrade`: which rules the cluster follows, and whether it may follow newer ones.
+//! `stentor admin upgrade`: shows the active apply level, holds it back, or lets it rise.
 
 use serde_json::{Value, json};
 use stentor_cli_core::{api::Api, failure::Failure, output::Output};

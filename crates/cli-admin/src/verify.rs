@@ -1,5 +1,5 @@
-//! `stentor admin verify`: every broker reads every byte of its replicas and checks the checksums; here the replicas are
-//! compared. A replica that cannot be asked is a problem, never a smaller comparison.
+//! `stentor admin verify`: each broker checks the checksums of all its data, and this command compares the replicas. An
+//! unreachable replica is reported as a problem, not skipped.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,6 +1,5 @@
-//! Calls of the public gRPC API in a caller's name. Any broker may be asked first; one that cannot answer now is not the
-//! last word, so the others are tried until time runs out. Must never repeat what was refused for good, nor say that
-//! nothing happened when something may have.
+//! Calls the public gRPC API, trying all brokers in turn until a deadline. A final refusal is not retried, and an
+//! attempt with an unknown outcome is never reported as having had no effect.
 
 use std::{io, time::Duration};
 

@@ -1,5 +1,5 @@
-//! `cluster.json`: what a development cluster tells everybody who is given its folder: nodes and their addresses, the
-//! certificate authority, tokens. Replaced as a whole, so that no reader ever sees half of one.
+//! `cluster.json` of a development cluster: nodes, addresses, certificate authority and tokens. It is replaced
+//! atomically, so readers never see a partial file.
 
 use std::{
     fs, io,

@@ -1,5 +1,5 @@
-//! Who acts, and on which cluster: from the options, the environment and a development cluster's folder. Must never
-//! guess between two answers: what contradicts itself is misuse.
+//! Resolves the acting user and the cluster from options, environment and a development cluster's folder. Contradictory
+//! options are a usage error.
 
 use std::{
     path::{Path, PathBuf},

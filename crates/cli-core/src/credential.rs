@@ -1,4 +1,4 @@
-//! What says who acts: a token as it was given, or a key that signs one whenever it is needed. Must never show either.
+//! The caller's credential: a fixed token, or a key that signs tokens on demand. Neither is ever printed.
 
 use std::{
     fmt,

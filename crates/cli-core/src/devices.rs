@@ -1,5 +1,5 @@
-//! Which device this process acts as: a lock file in `D/devices/U/` makes sure that two processes here never act as the
-//! same one, and a folder beside it keeps the device's cursors and send count. Must never wait for a lock.
+//! Picks the device that this process acts as. A lock file in `D/devices/U/` keeps two local processes from using the
+//! same one; it is never waited for. A folder beside it stores the device's cursors and send count.
 
 use std::{
     fs::{self, File, TryLockError},

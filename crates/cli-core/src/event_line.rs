@@ -1,5 +1,5 @@
-//! An event, or a hidden stretch, as a line of output. Must never let what somebody wrote reach a terminal as control
-//! characters.
+//! Formats an event, or a range of hidden events, as a line of output. Control characters in user content never reach
+//! the terminal.
 
 pub mod parts;
 pub mod words;

@@ -1,5 +1,5 @@
-//! How a command can end other than well, and with which exit code: 1 failed, 2 misuse, 3 refused by the server. Must
-//! never turn "unknown" into "refused": a time-out says nothing about what the server did.
+//! Command errors and their exit codes: 1 failed, 2 misuse, 3 refused by the server. A timeout is a failure, never a
+//! refusal, because its outcome is unknown.
 
 use stentor_proto::v1::Refusal;
 

@@ -1,5 +1,5 @@
-//! The development key of a cluster's folder: made at the first start, signs tokens for any user. Must never serve in
-//! production, which refuses keys that are marked so.
+//! The signing key of a development cluster, created at its first start. It signs tokens for any user, so it is marked
+//! as a development key, which production nodes refuse.
 
 use std::{fs, path::Path};
 

@@ -1,4 +1,4 @@
-//! What all commands of `stentor` share: who acts on which cluster, calls and sessions, output and exit codes.
+//! What all `stentor` commands share: the acting user and cluster, API calls and sessions, output and exit codes.
 
 pub mod api;
 pub mod args;

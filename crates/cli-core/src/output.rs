@@ -1,5 +1,5 @@
-//! What a command prints: results on stdout, everything else on stderr. Must never mix the two, nor colour or animate what
-//! is not read by a person at a terminal, nor let a text that somebody wrote steer one; JSON is as exact as it came.
+//! Prints results to stdout and everything else to stderr. Colours and progress bars appear only on a terminal. Text is
+//! escaped so that user content cannot control the terminal; JSON is exact.
 
 use std::io::{self, IsTerminal, Write};
 

@@ -1,5 +1,5 @@
-//! A session with a gateway through the SDK, as the device that the context gives. Must keep the device's lock as long as
-//! the session lives: two processes on one device would supersede each other for ever.
+//! Connects the SDK to a gateway as the context's device. The session holds the device's lock, because two processes on
+//! one device would keep superseding each other.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},

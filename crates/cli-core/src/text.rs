@@ -1,5 +1,4 @@
-//! What others wrote, made fit for a terminal: harmless, and cut into lines by what each glyph takes. Must never let a
-//! control character through, nor split a glyph.
+//! Escapes, measures and wraps user content for a terminal. No control character passes, and no grapheme is split.
 
 use std::borrow::Cow;
 

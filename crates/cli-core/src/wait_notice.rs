@@ -1,4 +1,4 @@
-//! What a command says when it has to wait: a person at a terminal should soon know for whom, and why.
+//! Prints what a command is waiting for when it takes long.
 
 use std::{
     pin::pin,

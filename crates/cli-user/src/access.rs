@@ -1,5 +1,5 @@
-//! `stentor conversation`, as far as it is about who may do what and who gets in. Must never print a link's token but to who has
-//! just made it.
+//! The `stentor conversation` commands for permissions, bans and join links. A link's token is printed only on
+//! creation.
 
 pub(crate) mod args;
 

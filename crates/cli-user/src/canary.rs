@@ -1,5 +1,5 @@
-//! `stentor canary`: sends a message again and again and reads it back as another device, through gateways, as people's
-//! devices do. Must never end because the cluster is in trouble: that is what it is there to tell.
+//! `stentor canary`: periodically sends a message through a gateway and receives it on a second device. It reports
+//! cluster failures and keeps running.
 
 use std::{
     io::{IsTerminal, stdout},

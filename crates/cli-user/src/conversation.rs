@@ -1,4 +1,4 @@
-//! `stentor conversation`: create, add, remove, show, list, over the public gRPC API in a user's name.
+//! `stentor conversation`: creates, shows and lists conversations, and adds and removes participants.
 
 pub(crate) mod args;
 mod update;

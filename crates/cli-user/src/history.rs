@@ -1,5 +1,5 @@
-//! `stentor history`: reads events that are there, ascending. Pages are bounded by the server; a long history is read
-//! page by page and printed as it comes, unless only its end is wanted.
+//! `stentor history`: prints stored events in ascending order. Pages are printed as they arrive, unless only the last
+//! events are requested.
 
 use std::collections::VecDeque;
 

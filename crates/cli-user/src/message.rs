@@ -1,4 +1,4 @@
-//! `stentor message`: what people do about messages, over the public gRPC API in a user's name.
+//! `stentor message`: replies, reactions, edits, deletions, pins, votes and scheduled messages.
 
 pub(crate) mod args;
 pub(crate) mod content;

@@ -1,4 +1,4 @@
-//! `stentor presence`: who is here, and what others see of oneself.
+//! `stentor presence`: shows and watches users' presence, and sets the acting user's own.
 
 use std::{
     collections::BTreeSet,

@@ -1,4 +1,4 @@
-//! `stentor profile` and `stentor block`: what users tell of themselves, and with whom one does not talk.
+//! `stentor profile` and `stentor block`: user profiles and the list of blocked users.
 
 pub(crate) mod args;
 

@@ -1,5 +1,5 @@
-//! `stentor send`: one message a line, pipelined, in order. Must print every answer once and in the order of the lines,
-//! and must never call a line refused when it only stayed without an answer.
+//! `stentor send`: sends one message per line, pipelined. Each response is printed once, in line order. A line without
+//! a response is reported as unknown, not as refused.
 
 use std::{
     io::{BufRead, Read},

@@ -1,5 +1,5 @@
-//! `stentor tail`: follows a conversation. Prints every event once and in order; what the reader may not see is said,
-//! never left out silently.
+//! `stentor tail`: follows a conversation and prints each event once, in order. Hidden ranges are reported, not
+//! skipped.
 
 use std::time::Duration;
 

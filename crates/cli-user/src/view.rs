@@ -1,4 +1,4 @@
-//! How a user keeps a conversation in his own list: `stentor conversation archive` and the like.
+//! A user's own settings for a conversation: `stentor conversation archive`, `favourite`, `draft` and the like.
 
 use serde_json::{Value, json};
 use stentor_cli_core::{api::Api, event_line::moment, failure::Failure, output::Output, text::one_line};

@@ -1,5 +1,4 @@
-//! How much freed memory a process keeps for itself. Must never be asked of a process whose memory is to follow its load: a
-//! gateway's does.
+//! Makes the allocator keep freed memory. Only brokers use this: a gateway's memory should shrink with its load.
 
 /// Memory that was used once stays with the process. A broker under load lets go of a memtable or a checkpoint every second
 /// or so, and would get all of it back page by page, with a fault and 4 KiB of zeroes for each: an eighth of its CPU.

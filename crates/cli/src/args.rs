@@ -1,5 +1,5 @@
-//! The command line: every verb of the public face with its options. Only shapes: nothing here may decide or do
-//! anything, and a verb that is not built must still parse, so that it can say so.
+//! The top-level command line; each command's options are defined beside it. A command that is not built still parses,
+//! so that it can report that.
 
 use clap::{Args, Parser, Subcommand};
 use stentor_cli_admin::{AdminVerb, kubernetes::KubernetesVerb};

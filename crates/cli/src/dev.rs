@@ -1,5 +1,5 @@
-//! `stentor dev`: a whole cluster in this process, its brokers and a gateway over real sockets on loopback, with keys and
-//! users ready. For development only: its keys are made here, lie in its folder, and sign for anybody.
+//! `stentor dev`: runs brokers and a gateway in this process, on loopback sockets, with keys and users prepared. For
+//! development only: its signing key is stored in its folder and signs for any user.
 
 mod cluster;
 mod home;

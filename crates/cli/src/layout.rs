@@ -1,6 +1,5 @@
-//! Where everything of a development cluster lies and listens: ports, configurations, `cluster.json`. For `dev`, whose
-//! nodes share a process, and for `cluster`, whose nodes are processes. Must never move a node to other ports while one of
-//! the others runs: it has them in its configuration.
+//! Ports, configurations and `cluster.json` of a development cluster, for `dev` and `cluster`. A node keeps its ports
+//! while any other node runs, because they are in that node's configuration.
 //!
 //! ```text
 //! D/cluster.json   D/pki   D/keys   D/config/<node>.toml   D/logs/<node>.log   D/<broker> (data)   D/orders.json

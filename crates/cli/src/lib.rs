@@ -1,5 +1,6 @@
-//! The binary `stentor`: reads the command line, calls the verb, turns its end into an exit code (0 done, 1 failed,
-//! 2 misuse, 3 refused). Decides nothing about conversations itself.
+//! The `stentor` binary: parses the command line, runs the command and maps its result to an exit code (0 done, 1
+//! failed, 2 misuse, 3 refused). This crate is recompiled after every edit, so new commands belong in `cli-user` or
+//! `cli-admin` unless they start a broker or gateway.
 
 mod allocator;
 mod args;

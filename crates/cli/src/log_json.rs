@@ -1,5 +1,4 @@
-//! The log for programs: one JSON object a line, with the event's stable name. Must never let a text that it quotes look
-//! like a line or a field of its own.
+//! The JSON log format: one object per line, with the event's stable name. Quoted text cannot forge a line or field.
 
 use std::fmt::{self, Write};
 

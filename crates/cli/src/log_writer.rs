@@ -1,4 +1,4 @@
-//! This process's log, on stderr. Must never let a text that it quotes steer a terminal, or look like a line of its own.
+//! Writes the log to stderr, escaped so that quoted text can neither control a terminal nor forge a line.
 
 use std::io::{self, Write};
 

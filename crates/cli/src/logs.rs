@@ -1,5 +1,5 @@
-//! What a process logs, on stderr: warnings, and of a node what somebody who is woken at night has to know. Must never
-//! flood: what is said again and again is said now and then, with a count.
+//! Sets up logging: warnings, and for nodes the events that operators need. Repeated warnings are rate-limited and
+//! counted.
 
 use std::{
     collections::HashMap,

@@ -1,4 +1,4 @@
-//! `stentor broker` and `stentor gateway`: one node by its configuration, until SIGTERM. Never changes the file.
+//! `stentor broker` and `stentor gateway`: runs one node until SIGTERM. The configuration file is only read.
 
 use std::{
     future::pending,

@@ -1,5 +1,5 @@
-//! Ports for a development cluster: the well-known ones, those it had last time, or free ones. Must never hand out a
-//! port that another process, or another node of this cluster, has.
+//! Picks ports for a development cluster: the defaults, those of its last run, or free ones. It skips ports that
+//! another process or node uses.
 
 use std::{
     collections::HashSet,

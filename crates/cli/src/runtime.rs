@@ -1,5 +1,5 @@
-//! The runtime that a process of ours runs on: how many threads, and in which order they take what is ready. Must never
-//! let a task that was just woken go first: what writes to a socket would find one frame where a moment later there are ten.
+//! Builds the Tokio runtime. A task that was just woken goes to the back of the queue, so that socket writers find
+//! several frames to batch instead of one.
 
 use std::{io, num::NonZeroUsize, thread::available_parallelism};
 

@@ -1,5 +1,5 @@
-//! One device of the demo: a real client that follows its conversations, notes everything that arrives, and goes away and
-//! comes back when it is told to. Must note every arrival as it came, whatever it thinks of it.
+//! One device of the demo: a real client that follows its conversations, and disconnects and reconnects on request. It
+//! records every arrival unfiltered.
 
 use std::{
     collections::HashMap,

@@ -1,5 +1,5 @@
-//! The cluster's ready users as guests of the demo: a person who opens the chat as one of them finds its conversations
-//! there. Must never change a name that somebody has chosen.
+//! Gives profile names to the cluster's prepared users, who are guests in the demo's conversations. An existing name is
+//! kept.
 
 use stentor_cli_core::{
     api::Api, cluster_file::ClusterFile, context::ApiContext, credential::Credential, failure::Failure, output::Output,

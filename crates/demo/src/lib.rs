@@ -1,5 +1,5 @@
-//! The demo: replays real conversations as many users on many devices, each a real client over the network, and then
-//! proves what every device got. Must never count anything as delivered that a device did not report itself.
+//! The demo: replays real conversations with many users and devices over the network, then verifies what each device
+//! received. Only events that a device reported itself count as delivered.
 
 mod device;
 mod guests;

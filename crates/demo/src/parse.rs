@@ -1,6 +1,5 @@
-//! Reads a transcript: `[HH:MM] <name> text`, `[HH:MM]  * name action`, `=== system line`, and the same as other programs
-//! write it: `name: text`, or a tab behind the name. Files are bytes, not text: what was said must never be re-encoded,
-//! only cut out.
+//! Parses chat logs: `[HH:MM] <name> text`, `[HH:MM]  * name action`, `=== system line`, and variants such as `name:
+//! text` or a tab after the name. Message bytes are sliced from the file, never re-encoded.
 
 use stentor_api::clean_user;
 use stentor_proto::{Bytes, ids::UserId};

@@ -1,5 +1,5 @@
-//! Turns transcripts into a plan: which users on which devices take part in which conversation, who sends which line
-//! from where, and which devices are away for which stretch. Deterministic: the same files give the same plan.
+//! Turns transcripts into a deterministic plan: users, devices and participants, the device that sends each line, and
+//! when devices are offline.
 
 use std::{
     collections::{BTreeSet, HashMap},

@@ -1,5 +1,5 @@
-//! Plays a plan: brings devices up as their conversations begin, sends every line in the file's order, waits until all
-//! devices have everything or nothing moves any more, and holds what came against what was acknowledged.
+//! Runs a plan: connects devices, sends the lines in file order, waits until all are delivered or progress stalls, and
+//! compares arrivals with acknowledgements.
 
 use std::{
     collections::HashMap,

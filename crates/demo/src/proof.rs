@@ -1,5 +1,5 @@
-//! The proof: what every device saw, held against what was acknowledged to the senders. Pure: it must never trust the
-//! SDK's own checks, and it counts every fault instead of stopping at the first.
+//! Compares what each device received with what was acknowledged to senders. It does no I/O, does not rely on the SDK's
+//! own checks, and counts all faults instead of stopping at the first.
 
 use std::ops::RangeInclusive;
 

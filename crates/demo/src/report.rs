@@ -1,5 +1,5 @@
-//! What the demo found, as it is printed. Must never be `ok` unless everything was sent, acknowledged, and delivered to
-//! every device once, in order and unchanged.
+//! The demo's report. It is `ok` only if every line was sent, acknowledged, and delivered to every device once, in
+//! order and unchanged.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Files as programs save them: what stands before and behind a transcript's text, and in which encoding it is.
+//! Strips the byte-order mark of a chat log file and converts UTF-16 to UTF-8.
 
 use stentor_proto::Bytes;
 

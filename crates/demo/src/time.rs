@@ -1,5 +1,5 @@
-//! The time at the beginning of a line, as chat programs write it: where it ends, and whether it has a date. What it says is
-//! read by whoever needs it.
+//! Finds the timestamp at the start of a chat log line: where it ends and whether it has a date. Callers parse its
+//! value.
 
 /// Words of a date before its time: `Mon 2 Jan 2006`.
 const DATE_WORDS: usize = 4;

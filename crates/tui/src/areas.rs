@@ -1,5 +1,4 @@
-//! Where everything stands on a screen of any size. Must never give a part more than there is: what finds no room is
-//! left out, the least needed first.
+//! Lays out a screen of any size. Parts that do not fit are dropped, the least important first.
 
 use ratatui::layout::Rect;
 

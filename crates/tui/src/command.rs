@@ -1,4 +1,4 @@
-//! What a user does about a message, as he types it: `/react 7 👍`. Must never send a mistyped command as a message.
+//! Parses slash commands such as `/react 7 👍`. A mistyped command is never sent as a message.
 
 use stentor_client::{Client, ClientError, ConversationId, Message, Seq, View, content::Content};
 

@@ -1,5 +1,4 @@
-//! The text that is being written: several lines, a cursor between glyphs. Must never split a glyph, nor grow beyond
-//! what can be sent.
+//! The multi-line input field. The cursor moves by graphemes, and the text is limited to the size of a message.
 
 use stentor_engine::limits;
 use unicode_segmentation::UnicodeSegmentation;

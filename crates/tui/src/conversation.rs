@@ -1,5 +1,5 @@
-//! One conversation as the chat has it: a dense window of its rows, what the user has read, messages on their way.
-//! Must never show a gap in the window, nor say that something was delivered or read that was not here.
+//! The state of one conversation: a window of rows without gaps, the read position and pending messages. Only events
+//! that arrived here are reported as delivered or read.
 
 mod changes;
 

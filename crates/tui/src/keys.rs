@@ -1,4 +1,4 @@
-//! What keys do. Must never act on a key that only began to be pressed together with others: releases are ignored.
+//! Key bindings. Key releases are ignored.
 
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use stentor_client::{ConversationId, UserId};

@@ -1,5 +1,5 @@
-//! `stentor chat`: conversations in a terminal. The model decides (`update`), the view draws, the work talks to the
-//! server; here they meet. Must never leave a terminal in a state that its user did not have before.
+//! `stentor chat`: the terminal client. `update` changes the model, `view` draws it, and `work` talks to the server.
+//! The terminal's state is always restored.
 //!
 //! ```text
 //! terminal ─ keys ─▶ ┌───────────────┐ ─ effects ─▶ work ─▶ SDK

@@ -1,5 +1,4 @@
-//! A conversation as lines: which block of lines each row takes at a given width. Must never depend on anything but the
-//! conversation and the width, so that scrolling and drawing see the same lines.
+//! Renders rows as lines. The result depends only on conversation and width, so scrolling and drawing agree.
 
 use std::collections::VecDeque;
 

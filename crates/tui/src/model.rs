@@ -1,5 +1,4 @@
-//! All that the chat knows, and what can happen to it. Must never do IO nor look at a clock: time comes with what
-//! happens, and what is to be done goes out as effects.
+//! The chat's state, inputs and effects. The model does no I/O and reads no clock: time arrives with the inputs.
 
 use std::collections::{BTreeSet, HashMap};
 

@@ -1,4 +1,4 @@
-//! Who is here, and who is typing. Must never say of anybody what was not told lately.
+//! Presence and typing indicators, shown only while the information is recent.
 
 use std::collections::{BTreeSet, HashMap};
 

@@ -1,5 +1,5 @@
-//! An event, a hidden stretch or a message of one's own on its way, as it is shown. Must never claim that a body is text
-//! when it is not, nor keep the frame alive that brought it.
+//! One displayed row: an event, a hidden range or a pending message. A binary body is never shown as text, and a row
+//! holds no reference to its network frame.
 
 use std::borrow::Cow;
 

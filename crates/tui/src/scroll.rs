@@ -1,5 +1,4 @@
-//! Which lines of a conversation are in view. Must never lose the place: whatever comes before or after it, the line at
-//! the top stays there until somebody moves.
+//! The scroll position. The top line stays in place when rows are added before or after it.
 
 use ratatui::text::Line;
 

@@ -1,5 +1,4 @@
-//! The terminal while the chat has it. Must always give it back as it was: at the end, when a signal ends the program,
-//! and when it panics.
+//! Sets up the terminal, and restores it on exit, on a signal and on a panic.
 
 use std::{
     io::{self, Stdout},

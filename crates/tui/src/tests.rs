@@ -1,4 +1,4 @@
-//! The model and the view together: what a user does, what the server says, and what is then on the screen.
+//! Tests of model and view together: user input and server events in, screen contents out.
 
 mod changes;
 mod model;

@@ -1,4 +1,4 @@
-//! What happens, and what follows from it. Must never wait or do IO; what is to be done is returned, in order.
+//! Applies an input to the model and returns the effects in order. It never blocks or does I/O.
 
 use std::cmp::Reverse;
 

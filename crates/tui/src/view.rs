@@ -1,4 +1,4 @@
-//! Draws what the model says. Must never change anything, and must draw on a screen of any size, also of none.
+//! Draws the model without changing it, on a screen of any size including zero.
 
 use std::time::Duration;
 

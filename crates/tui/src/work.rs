@@ -1,5 +1,4 @@
-//! Carries out the model's effects with the SDK. Must keep the order of sends; everything else that waits for the
-//! server does so in a task of its own, few at a time.
+//! Runs the model's effects with the SDK. Sends keep their order; other requests run in tasks, a few at a time.
 
 use std::sync::Arc;
 

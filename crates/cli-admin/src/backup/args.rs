@@ -1,4 +1,4 @@
-//! The options of `stentor admin backup` and `restore`. Only shapes: nothing here may decide or do anything.
+//! Options of `stentor admin backup` and `restore`.
 
 use clap::{Args, Subcommand};
 use stentor_cli_core::args::ContextArgs;

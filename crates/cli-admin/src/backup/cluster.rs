@@ -1,4 +1,4 @@
-//! A living cluster as backups see it: rows come from the shards' leaders, and go to whichever broker answers.
+//! A running cluster as a backup source and target. Rows are read from shard leaders and restored through any broker.
 
 use std::{collections::BTreeMap, pin::Pin};
 

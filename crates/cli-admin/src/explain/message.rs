@@ -1,5 +1,4 @@
-//! A message by its client id: what became of it. Must never read more than the newest events of a bounded number of
-//! conversations.
+//! Finds a message by its client id, in the newest events of a bounded number of conversations.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! The API of the Kubernetes cluster that this process has a pod of, with the rights of the pod's service account. Must never
-//! take silence for an answer: what may pass is tried again, and the rest is told in the API's own words.
+//! A client for the Kubernetes API that uses the pod's service account. It retries transient errors, reports others
+//! with the API's message, and never treats a missing response as a result.
 
 use std::{
     path::{Path, PathBuf},

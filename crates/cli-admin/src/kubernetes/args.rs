@@ -1,4 +1,4 @@
-//! The options of `stentor kubernetes`. Only shapes: nothing here may decide or do anything.
+//! Options of `stentor kubernetes`.
 
 use std::path::PathBuf;
 

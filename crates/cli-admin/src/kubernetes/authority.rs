@@ -1,5 +1,5 @@
-//! The authority of a cluster in a Secret, and the certificates that it signs. Must never sign with a key that a node may not
-//! trust yet: a successor is announced first, and takes over when every node has heard of it.
+//! The cluster's certificate authority, stored in a Secret. A successor is published first, and signs only once every
+//! node trusts it.
 
 use std::time::Duration;
 

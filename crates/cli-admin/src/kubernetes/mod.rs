@@ -1,5 +1,4 @@
-//! `stentor kubernetes`: what a cluster on Kubernetes needs of the API that its pods can reach. Must never change anything
-//! that was not named.
+//! `stentor kubernetes`: prepares a cluster from one of its pods. It changes only the objects named in its options.
 
 mod api;
 mod args;

@@ -1,4 +1,4 @@
-//! A Secret of Kubernetes: texts by their names. Must keep whatever else its object has.
+//! Reads and writes the entries of a Kubernetes Secret, preserving the rest of the object.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Map, Value, json};

@@ -1,5 +1,5 @@
-//! `stentor kubernetes secrets`: an authority, a certificate for each kind of node, and a key for the operator. Several may
-//! run at the same time, and find what the first one has made.
+//! `stentor kubernetes secrets`: creates the authority, a certificate per node role, and the operator's key. Concurrent
+//! runs are safe: later ones use what the first created.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,5 +1,5 @@
-//! A conversation as the lines of a file tell it, one after the other. Must never pass a line that the cluster would refuse,
-//! nor an event that leaves a gap: what is half good is not imported at all.
+//! Validates the lines of one conversation in order. A line that the cluster would refuse, or a gap in the events,
+//! rejects the whole conversation.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! A conversation of a file beside the one that is there. Must never call two the same that differ in a single byte.
+//! Compares a conversation in a file with the one in the cluster, byte for byte.
 
 use std::collections::VecDeque;
 

@@ -1,5 +1,5 @@
-//! `stentor admin export`: conversations as lines, for other programs, for an import, or for a user who asks for his data. Must
-//! never tell a user more than he may read.
+//! `stentor admin export`: writes conversations as JSON lines. An export for a user contains only what that user may
+//! read.
 
 use std::{
     collections::BTreeSet,

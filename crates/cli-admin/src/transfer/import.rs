@@ -1,4 +1,4 @@
-//! `stentor admin import`: conversations of a file, each whole or not at all. Must never change one that is there.
+//! `stentor admin import`: imports each conversation of a file atomically. Existing conversations are never changed.
 
 use std::{io, path::Path, sync::Arc};
 

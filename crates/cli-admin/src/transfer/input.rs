@@ -1,4 +1,4 @@
-//! What an import is given: exports, chat logs, a folder with either, or the standard input.
+//! Opens the input of an import: an export, a chat log, a folder of either, or standard input.
 
 use std::{
     fs, io,

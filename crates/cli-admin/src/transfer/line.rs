@@ -1,4 +1,4 @@
-//! The lines of an export. Must never lose what the header of an event says: whoever reads its line gets the same event again.
+//! The line format of an export. It is lossless: parsing an event's line gives the same event header again.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The conversations of an app, from the rows of its shards. Must never tell one twice, also when a shard is read again.
+//! Lists an app's conversations from the rows of its shards, each once, even when a shard has to be read again.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Chat logs, as `stentor dev --demo` reads them, become lines of an export. Must never change a byte of what was said.
+//! Converts chat logs (the formats of `stentor dev --demo`) into export lines. Message bytes stay unchanged.
 
 use std::{
     collections::HashSet,

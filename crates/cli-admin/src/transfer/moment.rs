@@ -1,5 +1,4 @@
-//! When something was written, by what a chat log says of it: often a clock alone. Must never give two readings of one file
-//! different times.
+//! Derives timestamps from chat logs, which often give only a time of day. Reading a file twice gives the same times.
 
 use chrono::{Datelike, Days, FixedOffset, Local, Month, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone};
 

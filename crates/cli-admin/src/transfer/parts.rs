@@ -1,5 +1,4 @@
-//! Cuts a conversation into the parts in which it is restored. Must never make one that is too long for a command, nor put its
-//! head before anything else.
+//! Splits a conversation into restore parts. Each part fits into one command, and the head row comes last.
 
 use bytes::Bytes;
 use stentor_backup::{PART_BYTES, Part};

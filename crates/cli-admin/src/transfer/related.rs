@@ -1,5 +1,5 @@
-//! What later events of a conversation say of earlier ones, counted anew. Must never hold more of it than fits: what does not is
-//! counted when the conversation is read again.
+//! Recomputes what later events say about earlier ones, in bounded memory. What does not fit is computed in another
+//! pass over the conversation.
 
 use std::collections::BTreeMap;
 

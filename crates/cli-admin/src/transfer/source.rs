@@ -1,4 +1,4 @@
-//! A file that is read line by line, as often as it takes. Must never hold more of it than one line, however long that is.
+//! A file that can be read line by line several times. Only one line is in memory, however long it is.
 
 use std::{
     fs::{self, File},

@@ -1,5 +1,5 @@
-//! Reads a conversation of a file: first whether it can be imported, and then the parts in which it goes. Must never hold more of
-//! it than a few parts, nor give one before all of its lines are known to be good.
+//! Reads a conversation in two passes: the first validates all lines, the second yields the restore parts. Only a few
+//! parts are in memory at a time.
 
 use std::{collections::VecDeque, io, sync::Arc};
 

@@ -1,4 +1,4 @@
-//! A conversation goes out as lines and comes back, without a cluster: the engine alone says what it is then.
+//! Round trips of export and import against the engine, without a cluster.
 
 use std::io::{Seek, Write};
 

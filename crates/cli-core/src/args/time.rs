@@ -1,4 +1,4 @@
-//! Lengths of time as options have them: `30m`.
+//! Parses durations in options, such as `30m`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Parts of an event as JSON has them, the same in `history` and in an export. Must never lose a field on the way back.
+//! The JSON form of details and text entities, shared by `history` and exports. The conversion is lossless.
 
 use std::collections::BTreeMap;
 

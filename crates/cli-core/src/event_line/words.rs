@@ -1,4 +1,4 @@
-//! Polls, locations and the like in words, and what later events say of a message. Whoever shows them makes them harmless.
+//! Describes polls, locations, edits, reactions and the like in text. The caller escapes the result for display.
 
 use stentor_client::{
     Event,

@@ -1,4 +1,4 @@
-//! Options of `conversation` about who may do what, and who gets in.
+//! Options of the `stentor conversation` commands for permissions, bans and join links.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Options of `conversation`.
+//! Options of `stentor conversation`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Changes of a conversation's details, those that make it a space or a part of one included.
+//! `stentor conversation update` and `space`: both change a conversation's details.
 
 use std::time::Duration;
 

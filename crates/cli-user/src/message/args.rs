@@ -1,4 +1,4 @@
-//! Options of `message`.
+//! Options of `stentor message`.
 
 use std::time::Duration;
 

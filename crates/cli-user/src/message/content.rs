@@ -1,4 +1,4 @@
-//! Messages with more than plain text: entities, polls, locations, contacts, stickers and cards.
+//! Sends rich messages: text entities, polls, locations, contacts, stickers and cards.
 
 pub(crate) mod args;
 

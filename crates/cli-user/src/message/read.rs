@@ -1,4 +1,4 @@
-//! What a reader wants of messages: a thread, receipts, those that he has saved.
+//! The `stentor message` commands that read: threads, receipts and saved messages.
 
 use serde_json::json;
 use stentor_cli_core::{

@@ -1,4 +1,4 @@
-//! Options of `profile` and `block`.
+//! Options of `stentor profile` and `stentor block`.
 
 use clap::{Args, Subcommand};
 use stentor_cli_core::args::{ContextArgs, field};

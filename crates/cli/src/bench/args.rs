@@ -1,4 +1,4 @@
-//! The options of `stentor bench`. Only shapes: nothing here may decide or do anything.
+//! Options of `stentor bench`.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,5 @@
-//! `stentor bench`: puts a cluster under load through its public faces and prints what that cost. Must never leave a
-//! cluster behind that it started, nor print a figure of a run whose counts were wrong.
+//! `stentor bench`: loads a cluster through its public interfaces and prints the cost. It stops any cluster that it
+//! started, and prints no figures for a run with wrong counts.
 
 pub(crate) mod args;
 #[cfg(feature = "peers")]

@@ -1,5 +1,4 @@
-//! `stentor bench peers`: other servers beside ours, in turn, in one run. Must never pass for complete when a row has
-//! no figures.
+//! `stentor bench peers`: measures other servers and Stentor in turn. A row without figures makes the run incomplete.
 
 use std::{
     sync::{Mutex, PoisonError},

@@ -1,5 +1,4 @@
-//! A report for people, or as one JSON line. Must never round a figure to something that it is not: what is not known
-//! is a dash.
+//! Prints a benchmark report as text or as one JSON line. An unknown figure is a dash, never a zero.
 
 use stentor_bench::{
     Outcome, Report,

@@ -1,5 +1,4 @@
-//! The scenarios as they were asked for: from options to works, and from a crew that has prepared one to the phases of a
-//! report. Must never give a setting another meaning than the option's help says.
+//! Turns benchmark options into workloads, and runs a prepared workload to produce the phases of a report.
 
 use std::time::Duration;
 

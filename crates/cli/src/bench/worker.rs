@@ -1,5 +1,4 @@
-//! `stentor bench worker`: waits for coordinators with keys of the cluster, and makes load for one at a time. Must never
-//! listen without keys.
+//! `stentor bench worker`: generates load for one coordinator at a time. It listens only with the cluster's keys.
 
 use serde_json::json;
 use stentor_bench::{

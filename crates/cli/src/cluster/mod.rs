@@ -1,5 +1,5 @@
-//! `stentor cluster`: a cluster of real processes in a folder, for development, tests and chaos. The processes outlive
-//! the command. One command at a time works on a folder; what it did stands in the folder, never only in memory.
+//! `stentor cluster`: manages a cluster of real processes in a folder, for development and tests. The processes outlive
+//! the command. Only one command works on a folder at a time, and all state is stored there.
 
 pub(crate) mod args;
 mod process;

@@ -1,5 +1,5 @@
-//! The processes of a cluster: started so that they outlive the command, signalled by pid, waited for by their probes.
-//! Must never signal a process that is not the node it was started as: pids are used again.
+//! Starts, signals and awaits the processes of a cluster. Pids are reused, so a process is signalled only after
+//! checking that it is the expected node.
 
 use std::{
     fs::{self, File},

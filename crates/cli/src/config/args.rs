@@ -1,4 +1,4 @@
-//! The options of `stentor config`. Only shapes: nothing here may decide or do anything.
+//! Options of `stentor config`.
 
 use std::path::PathBuf;
 

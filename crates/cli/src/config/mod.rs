@@ -1,4 +1,5 @@
-//! `stentor config`: what helps to write a node's configuration. Must never change a file that it was not told to make.
+//! `stentor config`: checks configurations, prints defaults and issues certificates. It writes only the requested
+//! files.
 
 pub(crate) mod args;
 

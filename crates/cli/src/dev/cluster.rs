@@ -1,5 +1,4 @@
-//! Starts and stops the nodes of `stentor dev`. They share one process but nothing else: every byte between them goes
-//! over sockets, as between machines.
+//! Starts and stops the nodes of `stentor dev`. They share a process, but communicate only through sockets.
 
 use std::{
     path::{Path, PathBuf},

@@ -1,5 +1,4 @@
-//! The folder of a development cluster: locked while it runs, removed afterwards if nobody asked for it. Must never be
-//! shared by two clusters.
+//! The folder of a development cluster. It is locked while the cluster runs, and removed afterwards if it is temporary.
 
 use std::{
     fs::{self, File, TryLockError},

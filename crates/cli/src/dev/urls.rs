@@ -1,5 +1,4 @@
-//! The addresses at which a browser is in the chat or the console of a development cluster. Must never put a token
-//! anywhere but behind the `#`, which browsers send to nobody.
+//! The chat and console URLs of a development cluster. Tokens go only into the fragment, which browsers do not send.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 

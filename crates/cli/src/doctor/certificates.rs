@@ -1,4 +1,4 @@
-//! A node's certificates: whether it can start with them, whether others will take it for what it is, and for how long.
+//! Checks a node's certificates: whether they load, whether peers will accept them, and when they expire.
 
 use std::{
     path::Path,

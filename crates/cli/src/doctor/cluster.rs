@@ -1,5 +1,4 @@
-//! A cluster as one of its brokers sees it: who is there, which shards can be written to, who is behind, and whose clock is
-//! wrong.
+//! Checks a cluster through one broker: reachable nodes, writable shards, replication lag and clock skew.
 
 use std::{
     collections::BTreeSet,

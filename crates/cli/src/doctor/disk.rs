@@ -1,4 +1,4 @@
-//! What a disk is worth to a broker: how long a sync takes, how much is free, and whether the page cache can be left out.
+//! Checks a broker's disk: fsync latency, free space and support for direct I/O.
 
 use std::{
     io::{self, Write},

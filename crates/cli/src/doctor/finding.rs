@@ -1,4 +1,4 @@
-//! What a look at something has shown. Must never leave somebody alone with bad news: what is not well says what to do.
+//! The result of one check. Each warning and problem comes with a remedy.
 
 use serde_json::{Value, json};
 use stentor_cli_core::{failure::Failure, output::Output};

@@ -1,4 +1,4 @@
-//! What the kernel gives a node: files, buffers, and a clock.
+//! Checks the kernel's settings: file limit, socket buffers and clock.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! `stentor doctor`: whether a machine and a cluster are as they should be, and what to do where they are not. Must never
-//! change anything that it looks at.
+//! `stentor doctor`: checks a machine and a cluster and suggests remedies. It changes nothing that it checks.
 
 pub(crate) mod certificates;
 mod cluster;

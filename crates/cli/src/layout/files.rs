@@ -1,5 +1,5 @@
-//! The configurations of a cluster's processes. Written once, they are the user's own: must never change anything in them
-//! but which nodes there are, and where.
+//! The configuration files of a cluster's processes. Users may edit them, so later commands update only the list of
+//! nodes and their addresses.
 
 use std::{
     fs, io,

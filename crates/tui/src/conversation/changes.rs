@@ -1,4 +1,4 @@
-//! What later events and time do to rows. Counts come from the server, which has them all. Must never show again what was deleted.
+//! Applies later events and expiry to rows. Counts come from the server, and deleted content never reappears.
 
 use stentor_client::About;
 

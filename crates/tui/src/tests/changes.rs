@@ -1,4 +1,4 @@
-//! What is done about earlier messages: typed as commands, and shown when their events come.
+//! Tests of the commands and events that change earlier messages.
 
 use stentor_proto::{
     record,

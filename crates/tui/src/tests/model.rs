@@ -1,4 +1,4 @@
-//! What follows from what happens.
+//! Tests of the model's state changes and effects.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What is on the screen, at sizes from nothing to far too much.
+//! Tests of rendering, at screen sizes from zero to very large.
 
 use std::time::Duration;
 

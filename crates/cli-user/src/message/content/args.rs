@@ -1,4 +1,4 @@
-//! Options of the verbs of `message` that send something.
+//! Options of the `stentor message` commands that send rich messages.
 
 use std::time::Duration;
 
