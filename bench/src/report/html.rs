@@ -106,14 +106,14 @@ fn workers(page: &mut String, report: &Report) {
             escape(&worker.address),
             machine.cpus,
             escape(&machine.cpu),
-            short(machine.load_before)
+            number(machine.load_before)
         );
     }
     page.push_str("</table>");
 }
 
 fn cell(page: &mut String, value: Option<f64>) {
-    let _ = write!(page, "<td>{}", value.map_or_else(|| "–".into(), short));
+    let _ = write!(page, "<td>{}", value.map_or_else(|| "–".into(), number));
 }
 
 fn section(page: &mut String, phase: &Phase) {
@@ -126,7 +126,7 @@ fn section(page: &mut String, phase: &Phase) {
     if !phase.median.figures.is_empty() {
         page.push_str("<table><tr><th>figure<th>median");
         for (name, value) in &phase.median.figures {
-            let _ = write!(page, "<tr><td>{}<td>{}", escape(name), short(*value));
+            let _ = write!(page, "<tr><td>{}<td>{}", escape(name), number(*value));
         }
         page.push_str("</table>");
     }
@@ -179,7 +179,7 @@ fn repeats(page: &mut String, runs: &[Outcome], median: f64) {
             COLOURS[0],
             x + step / 2.0,
             bottom + 16.0,
-            short(run.rate_per_s)
+            number(run.rate_per_s)
         );
     }
     let line = y(median);
@@ -215,7 +215,7 @@ fn curves(page: &mut String, phases: &[Phase]) {
             "<path d='M{LEFT} {at:.1}H{right}' stroke='#8884'/><text x='{:.1}' y='{:.1}' text-anchor=end>{} ms</text>",
             LEFT - 6.0,
             at + 4.0,
-            short(ms)
+            number(ms)
         );
     }
     for (n, phase) in phases.iter().enumerate().filter(|(_, phase)| !phase.median.curve.is_empty()) {
@@ -250,8 +250,8 @@ fn open(page: &mut String, height: f64) {
     let _ = write!(page, "<svg viewBox='0 0 {WIDTH} {height}' width='{WIDTH}' height='{height}' role=img>");
 }
 
-/// Three digits that count.
-fn short(value: f64) -> String {
+/// Three significant digits, without an exponent.
+pub fn number(value: f64) -> String {
     match value.abs() {
         0.0 => "0".into(),
         v if v >= 100.0 => format!("{value:.0}"),

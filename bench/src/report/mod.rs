@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use compare::{Change, SEARCHED, Verdict, compare};
-pub use html::page;
+pub use html::{number, page};
 pub use machine::Machine;
 pub use median::{median, median_of};
 

@@ -3,12 +3,10 @@
 pub(crate) mod args;
 pub(super) mod cluster;
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use serde_json::json;
 use stentor_backup::{BackupError, Differences, Manifest, Place, Restored, Subject, Wanted};
 use stentor_cli_core::{
-    VerbFuture, args::ContextArgs, cluster_file::ClusterFile, context, failure::Failure, output::Output,
+    VerbFuture, args::ContextArgs, cluster_file::ClusterFile, context, failure::Failure, output::Output, unix_time,
 };
 use stentor_transport::tls;
 
@@ -49,7 +47,7 @@ fn failed(error: BackupError) -> Failure {
 async fn create(args: &ContextArgs, url: &str, keep: Option<u32>, output: Output) -> Result<(), Failure> {
     let place = open(url)?;
     let cluster = Cluster::connect(&context::admin(args)?).await?;
-    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
+    let now_ms = unix_time().as_millis() as u64;
     let line = output.spinner();
     line.set_message("reading all conversations and users");
     let created = stentor_backup::create(&place, &cluster, cluster.about().await?, now_ms).await;

@@ -17,24 +17,9 @@ mod survey;
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use stentor_cli_core::{args::ContextArgs, context, failure::Failure};
 
-use stentor_cli_core::{args::ContextArgs, context, failure::Failure, output::Output};
-
-/// Writes conversations into a file, or to the standard output.
-pub(super) async fn export(
-    args: ContextArgs,
-    conversations: Vec<String>,
-    file: Option<&Path>,
-    output: Output,
-) -> Result<(), Failure> {
-    export::run(args, conversations, file, output).await
-}
-
-/// Brings in what a file, a folder or the standard input has.
-pub(super) async fn import(args: &ContextArgs, path: &Path, output: Output) -> Result<(), Failure> {
-    import::run(args, path, output).await
-}
+pub(crate) use self::{export::run as export, import::run as import};
 
 /// The app whose conversations are meant.
 fn app(args: &ContextArgs) -> Result<String, Failure> {

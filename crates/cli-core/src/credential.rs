@@ -1,16 +1,11 @@
 //! The caller's credential: a fixed token, or a key that signs tokens on demand. Neither is ever printed.
 
-use std::{
-    fmt,
-    path::Path,
-    sync::Arc,
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::{fmt, path::Path, sync::Arc, time::Duration};
 
 use stentor_proto::ids::{AppId, DeviceId, UserId};
 use stentor_transport::token::{self, Claims};
 
-use crate::{cluster_file::SigningKey, failure::Failure};
+use crate::{cluster_file::SigningKey, failure::Failure, unix_time};
 
 /// How long tokens of a development cluster are good for.
 pub(crate) const OF_DEVELOPMENT: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -82,7 +77,7 @@ impl Signer {
 
     /// A new token.
     pub(crate) fn sign(&self) -> Result<String, Failure> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = unix_time();
         let claims = Claims { expires_s: (now + self.lifetime).as_secs(), ..self.claims.clone() };
         token::mint(&self.pem, &self.kid, &claims).map_err(Failure::failed)
     }

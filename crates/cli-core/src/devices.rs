@@ -2,14 +2,13 @@
 //! same one; it is never waited for. A folder beside it stores the device's cursors and send count.
 
 use std::{
-    fs::{self, File, TryLockError},
-    io::{Read, Write},
+    fs::{self, File},
     path::{Path, PathBuf},
 };
 
 use stentor_proto::ids::DeviceId;
 
-use crate::failure::Failure;
+use crate::{failure::Failure, lock_file};
 
 /// More devices than anybody runs at once; ends the search in a folder that cannot be locked.
 const MOST: u32 = 10_000;
@@ -49,21 +48,13 @@ pub(crate) fn hold(dir: &Path, user: &str, device: Option<&str>) -> Result<HeldD
 /// The inner error is the holder's pid, as far as it can be read.
 fn try_hold(folder: &Path, device: &DeviceId) -> Result<Result<HeldDevice, String>, Failure> {
     let name = folder_name(device.as_str());
-    let path = folder.join(format!("{name}.lock"));
-    let failed = |error: std::io::Error| Failure::failed(format_args!("cannot lock {}: {error}", path.display()));
-    let mut lock = File::options().read(true).write(true).create(true).truncate(false).open(&path).map_err(failed)?;
-    match lock.try_lock() {
-        Ok(()) => {}
-        Err(TryLockError::WouldBlock) => {
-            let mut pid = String::new();
-            let _ = lock.read_to_string(&mut pid);
-            return Ok(Err(if pid.is_empty() { "unknown".into() } else { pid }));
-        }
-        Err(TryLockError::Error(error)) => return Err(failed(error)),
-    }
-    lock.set_len(0).and_then(|()| write!(lock, "{}", std::process::id())).map_err(failed)?;
+    let lock = match lock_file::try_lock(&folder.join(format!("{name}.lock")))? {
+        Ok(lock) => lock,
+        Err(pid) => return Ok(Err(pid)),
+    };
     let own = folder.join(name);
-    fs::create_dir_all(&own).map_err(failed)?;
+    fs::create_dir_all(&own)
+        .map_err(|error| Failure::failed(format_args!("cannot create {}: {error}", own.display())))?;
     Ok(Ok(HeldDevice { device: device.clone(), folder: own, _lock: lock }))
 }
 

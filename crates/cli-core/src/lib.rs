@@ -10,6 +10,7 @@ pub mod event_line;
 pub mod failure;
 pub mod keys;
 pub mod listing;
+pub mod lock_file;
 pub mod output;
 pub mod session;
 pub mod shutdown;
@@ -19,3 +20,8 @@ pub mod wait_notice;
 /// A running command. The compiler generates the code of an `async fn` in the crate that polls it, so each crate boxes
 /// its commands: otherwise the binary's crate would compile all of them again after every edit.
 pub type VerbFuture<'a, T = ()> = futures_util::future::LocalBoxFuture<'a, Result<T, failure::Failure>>;
+
+/// The time since the Unix epoch.
+pub fn unix_time() -> std::time::Duration {
+    std::time::UNIX_EPOCH.elapsed().unwrap_or_default()
+}

@@ -37,7 +37,7 @@ pub async fn connect(args: &ContextArgs, window: usize) -> Result<Connected, Fai
     let mut builder = match credential {
         Credential::Token(token) => builder.token(token),
         Credential::Key(signer) => builder.token_source(move || {
-            let signed = signer.sign().map_err(|failure| failure.refusal().unwrap_or_default().message);
+            let signed = signer.sign().map_err(|failure| failure.message());
             async move { signed }
         }),
     };

@@ -17,11 +17,14 @@ use stentor_proto::{
     v1::{
         AnswerApplicantRequest, CreateLinkRequest, ExplainRequest, JoinLink, JoinRequest, ListApplicantsRequest,
         ListBansRequest, ListLinksRequest, Permissions, Refusal, RestrictRequest, Restriction, RevokeLinkRequest, Role,
-        SetPermissionsRequest, ShowRequest, UpdateResponse, conversations_client::ConversationsClient,
+        SetPermissionsRequest, ShowRequest, conversations_client::ConversationsClient,
     },
 };
 
-use crate::access::args::{AccessVerb, LinkVerb, Needed, NeededArgs, RestrictArgs};
+use crate::{
+    access::args::{AccessVerb, LinkVerb, Needed, NeededArgs, RestrictArgs},
+    message::tell,
+};
 
 /// Entries asked for at once.
 const PAGE: u32 = 500;
@@ -93,7 +96,7 @@ async fn set(api: &Api, conversation: String, change: Permissions, output: Outpu
     let client_id = own_key();
     let request = SetPermissionsRequest { conversation, permissions: Some(change), expect_version: None, client_id };
     let set = |channel| async { ConversationsClient::new(channel).set_permissions(api.request(request.clone())).await };
-    tell(output, &api.call(set).await?)
+    tell(output, api.call(set).await?.seq)
 }
 
 async fn restrict(
@@ -108,20 +111,11 @@ async fn restrict(
     let (restriction, client_id) = (restriction.into(), own_key());
     let request = RestrictRequest { conversation, user, restriction, for_ms, lift, client_id };
     let restrict = |channel| async { ConversationsClient::new(channel).restrict(api.request(request.clone())).await };
-    tell(output, &api.call(restrict).await?)
+    tell(output, api.call(restrict).await?.seq)
 }
 
 fn ms(lasts: Option<Duration>) -> u64 {
     lasts.map_or(0, |lasts| lasts.as_millis() as u64)
-}
-
-/// Which event has come of it, if any.
-fn tell(output: Output, told: &UpdateResponse) -> Result<(), Failure> {
-    let changed = told.seq > 0;
-    if output.json() {
-        return output.value(&json!({ "seq": changed.then_some(told.seq), "changed": changed }));
-    }
-    output.text(&if changed { told.seq.to_string() } else { "nothing has changed".to_owned() })
 }
 
 async fn bans(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
@@ -191,7 +185,7 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
             let request = RevokeLinkRequest { conversation: checked(conversation)?, link, ..Default::default() };
             let revoke =
                 |channel| async { ConversationsClient::new(channel).revoke_link(api.request(request.clone())).await };
-            tell(output, &api.call(revoke).await?)
+            tell(output, api.call(revoke).await?.seq)
         }
     }
 }
@@ -241,7 +235,7 @@ async fn answer(api: &Api, of: RestrictArgs, refuse: bool, output: Output) -> Re
     let request = AnswerApplicantRequest { conversation: checked(conversation)?, user, refuse, ..Default::default() };
     let answer =
         |channel| async { ConversationsClient::new(channel).answer_applicant(api.request(request.clone())).await };
-    tell(output, &api.call(answer).await?)
+    tell(output, api.call(answer).await?.seq)
 }
 
 async fn explain(api: &Api, conversation: String, user: Option<String>, output: Output) -> Result<(), Failure> {

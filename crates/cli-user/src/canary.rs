@@ -5,7 +5,7 @@ use std::{
     io::{IsTerminal, stdout},
     pin::pin,
     sync::Arc,
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::Duration,
 };
 
 use clap::Args;
@@ -21,7 +21,7 @@ use stentor_cli_core::{
     context::{self, OwnDevices},
     failure::Failure,
     output::Output,
-    shutdown,
+    shutdown, unix_time,
 };
 use stentor_client::{Client, ClientError, Create, From, Incoming, MemoryCursors, Message};
 use stentor_engine::health::NEWS;
@@ -295,7 +295,7 @@ impl Metrics {
             Ok(trip) => {
                 self.ack.observe(trip.ack);
                 self.delivery.observe(trip.delivery);
-                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+                let now = unix_time();
                 self.last_delivery.set(now.as_secs() as i64);
                 "delivered"
             }

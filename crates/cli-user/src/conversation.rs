@@ -3,10 +3,7 @@
 pub(crate) mod args;
 mod update;
 
-use std::{
-    cmp::Reverse,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::cmp::Reverse;
 
 use serde_json::{Value, json};
 use stentor_cli_core::{
@@ -18,6 +15,7 @@ use stentor_cli_core::{
     output::Output,
     session,
     text::one_line,
+    unix_time,
 };
 use stentor_proto::{
     ids::{ConversationId, UserId},
@@ -106,7 +104,7 @@ fn create_request(
         ConversationId::new(id)?;
     }
     participants.iter().try_for_each(|user| UserId::new(user).map(drop))?;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let now = unix_time();
     let kind = match kind {
         Kind::Direct => ConversationKind::Direct,
         Kind::Group => ConversationKind::Group,

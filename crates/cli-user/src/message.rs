@@ -4,7 +4,7 @@ pub(crate) mod args;
 pub(crate) mod content;
 mod read;
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde_json::json;
 use stentor_cli_core::{
@@ -14,6 +14,7 @@ use stentor_cli_core::{
     failure::Failure,
     output::Output,
     text::one_line,
+    unix_time,
 };
 use stentor_proto::{
     ids::ConversationId,
@@ -152,11 +153,11 @@ async fn scheduled(api: &Api, conversation: &str) -> Result<Vec<ScheduledMessage
 
 /// The time in ms that it is after this one.
 fn from_now(after: Duration) -> u64 {
-    (SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default() + after).as_millis() as u64
+    (unix_time() + after).as_millis() as u64
 }
 
 /// Which event has come of it, if any.
-fn tell(output: Output, seq: u64) -> Result<(), Failure> {
+pub(crate) fn tell(output: Output, seq: u64) -> Result<(), Failure> {
     let changed = seq > 0;
     if output.json() {
         return output.value(&json!({ "seq": changed.then_some(seq), "changed": changed }));

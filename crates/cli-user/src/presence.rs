@@ -1,9 +1,6 @@
 //! `stentor presence`: shows and watches users' presence, and sets the acting user's own.
 
-use std::{
-    collections::BTreeSet,
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
@@ -15,6 +12,7 @@ use stentor_cli_core::{
     failure::Failure,
     listing::all_conversations,
     output::Output,
+    unix_time,
 };
 use stentor_proto::{
     ids::{ConversationId, UserId},
@@ -214,7 +212,7 @@ fn state(user: &UserPresence) -> String {
 }
 
 fn last_seen(user: &UserPresence) -> String {
-    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
+    let now_ms = unix_time().as_millis() as u64;
     match user.last_seen_ms {
         0 => String::new(),
         _ if user.state() != PresenceState::Offline => "now".into(),

@@ -7,10 +7,10 @@ use std::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
-    time::{Instant, SystemTime, UNIX_EPOCH},
+    time::Instant,
 };
 
-use stentor_cli_core::{failure::Failure, session};
+use stentor_cli_core::{failure::Failure, session, unix_time};
 use stentor_client::{Client, ClientTls, Event, From, Incoming, MemoryCursors};
 use stentor_proto::{
     ids::{ConversationId, Seq},
@@ -211,7 +211,7 @@ impl Device {
 
     async fn be_online(&mut self) -> Result<Away, Failure> {
         let client = Arc::new(self.connect().await?);
-        let online_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
+        let online_ms = unix_time().as_millis() as u64;
         for conversation in self.logs.keys() {
             client.subscribe(conversation, From::Cursor).await.map_err(session::failure)?;
         }

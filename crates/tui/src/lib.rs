@@ -25,17 +25,14 @@ mod work;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    io::IsTerminal,
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::{io::IsTerminal, time::Duration};
 
 use chrono::{Local, Offset, TimeZone};
 use clap::Args;
 use crossterm::event::{Event, EventStream};
 use futures_util::StreamExt;
 use stentor_cli_core::{
-    VerbFuture, args::ContextArgs, failure::Failure, output::Output, session, shutdown::stop_signal, text,
+    VerbFuture, args::ContextArgs, failure::Failure, output::Output, session, shutdown::stop_signal, text, unix_time,
 };
 use stentor_client::{Client, Connection};
 use tokio::sync::mpsc;
@@ -174,7 +171,7 @@ fn gone(error: std::io::Error) -> Failure {
 }
 
 fn now_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
+    unix_time().as_millis() as u64
 }
 
 /// This machine's time zone.

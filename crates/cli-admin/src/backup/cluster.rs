@@ -120,7 +120,7 @@ impl Source for Cluster {
     type Rows = Pin<Box<dyn Stream<Item = Result<Bytes, BackupError>> + Send>>;
 
     async fn rows(&self, shard: u32, users: bool) -> Result<Self::Rows, BackupError> {
-        let told = |failure: Failure| broken(failure.refusal().map_or_else(String::new, |refusal| refusal.message));
+        let told = |failure: Failure| broken(failure.message());
         let status = ask(&self.api).await.map_err(told)?;
         let leader = status.shards.iter().find(|known| known.shard == shard).map_or("", |known| &known.leader);
         let channel = self.brokers.get(leader).ok_or_else(|| broken(format!("shard {shard} has no leader")))?;

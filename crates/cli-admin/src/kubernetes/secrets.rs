@@ -1,10 +1,8 @@
 //! `stentor kubernetes secrets`: creates the authority, a certificate per node role, and the operator's key. Concurrent
 //! runs are safe: later ones use what the first created.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use serde_json::json;
-use stentor_cli_core::{event_line::moment, failure::Failure, output::Output};
+use stentor_cli_core::{event_line::moment, failure::Failure, output::Output, unix_time};
 use stentor_transport::{examine::Certificates, role::Role, token};
 
 use super::{
@@ -17,7 +15,7 @@ use crate::kubernetes::args::SecretsArgs;
 /// Makes or renews what was named.
 pub(super) async fn run(args: &SecretsArgs, output: Output) -> Result<(), Failure> {
     let api = Api::of_pod(&args.pod.service_account, output)?;
-    let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let now_s = unix_time().as_secs();
     let clock = Clock { now_s, before_s: u64::from(args.renew_before) * 24 * 3600 };
     let new = |name: &str, kind: &str| Secret::new(name, kind, &args.labels);
 

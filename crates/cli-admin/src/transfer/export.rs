@@ -47,7 +47,7 @@ const SHARDS_AT_ONCE: usize = 4;
 type Rows = <Cluster as Source>::Rows;
 
 /// Writes the conversations of the context's user, or of the app; of these only those that are named, if any are.
-pub(super) async fn run(
+pub(crate) async fn run(
     mut args: ContextArgs,
     conversations: Vec<String>,
     file: Option<&Path>,

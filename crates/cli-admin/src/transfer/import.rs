@@ -30,7 +30,7 @@ const BATCH: usize = 256;
 const EXPECTED: &str = "a line with the `id`, `kind` and `participants` of a conversation comes before its events";
 
 /// Imports a file, or all files of a folder.
-pub(super) async fn run(args: &ContextArgs, path: &Path, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(args: &ContextArgs, path: &Path, output: Output) -> Result<(), Failure> {
     let app = AppId::new(super::app(args)?)?;
     let files = input::files(path)?;
     let cluster = Cluster::connect(&context::admin(args)?).await?;

@@ -2,7 +2,7 @@
 
 use stentor_bench::{
     Outcome, Report,
-    report::{Change, Phase, Verdict},
+    report::{Change, Phase, Verdict, number},
 };
 use stentor_cli_core::{
     failure::Failure,
@@ -123,16 +123,4 @@ fn details(phase: &Phase, output: Output) -> Result<(), Failure> {
         output.text(&format!("the first error: {error}"))?;
     }
     Ok(())
-}
-
-/// Three digits that count, without exponent.
-fn number(value: f64) -> String {
-    match value.abs() {
-        0.0 => "0".to_owned(),
-        v if v >= 100.0 => format!("{value:.0}"),
-        v if v >= 10.0 => format!("{value:.1}"),
-        v if v >= 1.0 => format!("{value:.2}"),
-        v if v >= 0.01 => format!("{value:.3}"),
-        _ => format!("{value:.5}"),
-    }
 }

@@ -1,12 +1,11 @@
 //! The folder of a development cluster. It is locked while the cluster runs, and removed afterwards if it is temporary.
 
 use std::{
-    fs::{self, File, TryLockError},
-    io::{Read, Write},
+    fs::{self, File},
     path::{Path, PathBuf},
 };
 
-use stentor_cli_core::failure::Failure;
+use stentor_cli_core::{failure::Failure, lock_file::try_lock};
 
 const LOCK: &str = "dev.lock";
 
@@ -52,20 +51,8 @@ pub(crate) fn refuse_if_in_use(dir: &Path) -> Result<(), Failure> {
 }
 
 fn lock(dir: &Path) -> Result<File, Failure> {
-    let path = dir.join(LOCK);
-    let failed = |error: std::io::Error| Failure::failed(format_args!("cannot lock {}: {error}", path.display()));
-    let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path).map_err(failed)?;
-    match file.try_lock() {
-        Ok(()) => {}
-        Err(TryLockError::WouldBlock) => {
-            let mut pid = String::new();
-            let _ = file.read_to_string(&mut pid);
-            return Err(Failure::misuse(format_args!("{} is in use by process {pid}", dir.display())));
-        }
-        Err(TryLockError::Error(error)) => return Err(failed(error)),
-    }
-    file.set_len(0).and_then(|()| write!(file, "{}", std::process::id())).map_err(failed)?;
-    Ok(file)
+    try_lock(&dir.join(LOCK))?
+        .map_err(|pid| Failure::misuse(format_args!("{} is in use by process {pid}", dir.display())))
 }
 
 #[cfg(test)]

@@ -1,10 +1,8 @@
 //! Checks a node's certificates: whether they load, whether peers will accept them, and when they expire.
 
-use std::{
-    path::Path,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::path::Path;
 
+use stentor_cli_core::unix_time;
 use stentor_transport::{
     examine::Certificates,
     role::Role,
@@ -22,7 +20,7 @@ const RENEW: &str = "renew it; nodes read it again by themselves. `stentor confi
 
 /// Looks at the files of `[tls]` and `[public_tls]`.
 pub(crate) fn of_node(tls: &TlsFiles, public: Option<&PublicFiles>, own: Role) -> Vec<Finding> {
-    let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let now_s = unix_time().as_secs();
     let node_certificate = Certificates::read(&tls.cert);
     let authority = Certificates::read(&tls.ca).map(|all| match &node_certificate {
         Ok(node) => all.signer_of(node, now_s),
@@ -135,7 +133,7 @@ mod tests {
         let public = PublicFiles { cert: broker.cert.clone(), key: "absent.key".into() };
         assert_eq!(of_node(&broker, Some(&public), Role::Broker)[2].state, State::Problem);
 
-        let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+        let now_s = unix_time().as_secs();
         let state = |days: u64| end("c", &broker.cert, Certificates::read(&broker.cert), now_s + days * DAY_S).state;
         assert_eq!([state(0), state(355), state(366)], [State::Ok, State::Warning, State::Problem]);
     }

@@ -2,10 +2,10 @@
 
 use std::{
     collections::BTreeSet,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant},
 };
 
-use stentor_cli_core::{api::Api, args::ContextArgs, context, failure::Failure};
+use stentor_cli_core::{api::Api, args::ContextArgs, context, failure::Failure, unix_time};
 use stentor_engine::health::in_short;
 use stentor_proto::{
     ids::ShardId,
@@ -46,7 +46,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
 }
 
 fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64
+    unix_time().as_millis() as i64
 }
 
 fn no_answer(api: &Api, failure: Failure) -> Finding {
