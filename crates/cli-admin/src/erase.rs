@@ -6,16 +6,16 @@ use serde_json::json;
 use stentor_cli_core::{args::ContextArgs, event_line::span, failure::Failure, output::Output, text::one_line};
 use stentor_proto::{
     ids::UserId,
+    method::admin,
     reason::Reason,
-    v1::{EraseUserRequest, EraseUserResponse, RetentionRequest, admin_client::AdminClient},
+    v1::{EraseUserRequest, EraseUserResponse, RetentionRequest},
 };
 
 /// Sets the app's retention if one is given, and prints it.
 pub(super) async fn retention(context: &ContextArgs, time: Option<Duration>, output: Output) -> Result<(), Failure> {
     let (api, request) =
         (super::api(context)?, RetentionRequest { retention_ms: time.map(|time| time.as_millis() as u64) });
-    let ask = |channel| async { AdminClient::new(channel).retention(api.request(request)).await };
-    match api.call(ask).await?.retention_ms {
+    match api.call::<admin::Retention>(request).await?.retention_ms {
         ms if output.json() => output.value(&json!({ "retention_ms": ms })),
         0 => output.text("events are kept for good"),
         ms => output.text(&format!("events are kept for {}", span(ms))),
@@ -28,8 +28,7 @@ pub(super) async fn user(context: &ContextArgs, user: String, output: Output) ->
     let (api, mut report) = (super::api(context)?, EraseUserResponse::default());
     let mut request = EraseUserRequest { user, ..EraseUserRequest::default() };
     loop {
-        let erase = |channel| async { AdminClient::new(channel).erase_user(api.request(request.clone())).await };
-        let part = api.call(erase).await?;
+        let part = api.call::<admin::EraseUser>(request.clone()).await?;
         request.after = part.next.clone();
         report.add(part);
         if request.after.is_empty() {

@@ -15,11 +15,9 @@ use stentor_cli_core::{
 };
 use stentor_proto::{
     ids::Slot,
+    method::{admin, conversations},
     reason::Reason,
-    v1::{
-        NodeStatus, ShardStatus, ShardsRequest, ShowRequest, admin_client::AdminClient,
-        conversations_client::ConversationsClient,
-    },
+    v1::{NodeStatus, ShardStatus, ShardsRequest, ShowRequest},
 };
 
 use super::ask;
@@ -81,11 +79,8 @@ pub(super) async fn run(args: &ContextArgs, subject: &str, output: Output) -> Re
 
 /// The last event of a conversation, if it can be asked; and false if there is no such conversation.
 async fn head(api: &Api, conversation: &str) -> (Option<u64>, bool) {
-    let show = |channel| async move {
-        let request = ShowRequest { conversation: conversation.to_owned(), linearizable: true };
-        ConversationsClient::new(channel).show(api.request(request)).await
-    };
-    match api.call(show).await {
+    let request = ShowRequest { conversation: conversation.to_owned(), linearizable: true };
+    match api.call::<conversations::Show>(request).await {
         Ok(shown) => (Some(shown.head), true),
         Err(Failure::Refused(refusal)) => (None, refusal.reason != Reason::UnknownConversation.code()),
         Err(_) => (None, true),
@@ -98,11 +93,7 @@ async fn applied(context: &ApiContext, nodes: &[NodeStatus], shard: u32) -> BTre
     for node in nodes.iter().filter(|node| node.state == "up" && !node.api.is_empty()) {
         let Ok(addr) = node.api.parse() else { continue };
         let Ok(there) = Api::new(&ApiContext { apis: vec![addr], ..context.clone() }) else { continue };
-        let ask = |channel| {
-            let there = &there;
-            async move { AdminClient::new(channel).shards(there.request(ShardsRequest {})).await }
-        };
-        let told = there.call(ask).await.ok();
+        let told = there.call::<admin::Shards>(ShardsRequest {}).await.ok();
         let status = told.and_then(|told| told.shards.into_iter().find(|status| status.shard == shard));
         applied.extend(status.map(|status| (node.name.clone(), status.applied_index)));
     }

@@ -4,8 +4,9 @@ use stentor_cli_core::{args::ContextArgs, context, event_line, failure::Failure,
 use stentor_client::Event;
 use stentor_proto::{
     ids::{ConversationId, key_crc},
+    method::admin,
     record,
-    v1::{HoldRequest, admin_client::AdminClient, item},
+    v1::{HoldRequest, item},
 };
 
 use super::pages::Pages;
@@ -20,8 +21,7 @@ pub(super) async fn hold(
     ConversationId::new(&conversation)?;
     let api = super::api(context)?;
     let request = HoldRequest { conversation, release };
-    let hold = |channel| async { AdminClient::new(channel).hold(api.request(request.clone())).await };
-    api.call(hold).await?;
+    api.call::<admin::Hold>(request.clone()).await?;
     if output.json() {
         return output.value(&serde_json::json!({ "conversation": request.conversation, "held": !release }));
     }

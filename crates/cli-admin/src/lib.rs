@@ -22,13 +22,9 @@ use stentor_cli_core::{VerbFuture, api::Api, args::ContextArgs, context, failure
 use stentor_engine::health::in_short;
 use stentor_proto::{
     ids::ShardId,
-    v1::{
-        NodeStatus, RotateGossipKeyRequest, RotateGossipKeyResponse, ShardStatus, StatusRequest, StatusResponse,
-        TransferLeaderRequest, TransferLeaderResponse, admin_client::AdminClient,
-    },
+    method::admin,
+    v1::{NodeStatus, RotateGossipKeyRequest, ShardStatus, StatusRequest, StatusResponse, TransferLeaderRequest},
 };
-use stentor_transport::grpc::Channel;
-use tonic::{Response, Status};
 
 pub use self::{
     args::AdminVerb,
@@ -78,11 +74,7 @@ async fn execute(verb: AdminVerb, drill: RunDrill, output: Output) -> Result<(),
 
 /// What the cluster says of itself: whichever broker answers has asked all the others.
 pub async fn ask(api: &Api) -> Result<StatusResponse, Failure> {
-    api.call(|channel| status_of(api.clone(), channel)).await
-}
-
-async fn status_of(api: Api, channel: Channel) -> Result<Response<StatusResponse>, Status> {
-    AdminClient::new(channel).status(api.request(StatusRequest {})).await
+    api.call::<admin::Status>(StatusRequest {}).await
 }
 
 fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
@@ -181,9 +173,7 @@ fn api(args: &ContextArgs) -> Result<Api, Failure> {
 }
 
 async fn transfer(args: &ContextArgs, shard: u32, broker: String, output: Output) -> Result<(), Failure> {
-    let api = api(args)?;
-    let request = TransferLeaderRequest { shard, broker };
-    let answer = api.change(|channel| transfer_leader(api.clone(), channel, request.clone())).await?;
+    let answer = api(args)?.call::<admin::TransferLeader>(TransferLeaderRequest { shard, broker }).await?;
     if output.json() {
         return output.value(&json!({ "shard": shard, "leader": answer.leader }));
     }
@@ -191,21 +181,8 @@ async fn transfer(args: &ContextArgs, shard: u32, broker: String, output: Output
 }
 
 async fn rotate(args: &ContextArgs, output: Output) -> Result<(), Failure> {
-    let api = api(args)?;
-    api.change(|channel| rotate_key(api.clone(), channel)).await?;
+    api(args)?.call::<admin::RotateGossipKey>(RotateGossipKeyRequest::default()).await?;
     if output.json() { output.value(&json!({ "rotated": true })) } else { output.text("the nodes change to a new key") }
-}
-
-async fn rotate_key(api: Api, channel: Channel) -> Result<Response<RotateGossipKeyResponse>, Status> {
-    AdminClient::new(channel).rotate_gossip_key(api.request(RotateGossipKeyRequest::default())).await
-}
-
-async fn transfer_leader(
-    api: Api,
-    channel: Channel,
-    request: TransferLeaderRequest,
-) -> Result<Response<TransferLeaderResponse>, Status> {
-    AdminClient::new(channel).transfer_leader(api.request(request)).await
 }
 
 #[cfg(test)]

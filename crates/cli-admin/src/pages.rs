@@ -1,7 +1,10 @@
 //! Reads a conversation's history page by page.
 
 use stentor_cli_core::{api::Api, failure::Failure};
-use stentor_proto::v1::{HistoryRequest, HistoryResponse, item, messages_client::MessagesClient};
+use stentor_proto::{
+    method::messages,
+    v1::{HistoryRequest, HistoryResponse, item},
+};
 
 /// Reads on from some event as whoever the token is for.
 pub(crate) struct Pages<'a> {
@@ -32,8 +35,7 @@ impl<'a> Pages<'a> {
         let (conversation, after_seq) = (self.conversation.to_owned(), Some(self.after));
         let of = HistoryRequest { conversation, after_seq, ..HistoryRequest::default() };
         let request = HistoryRequest { held: self.held, with_deleted: true, ..of };
-        let read = |channel| async { MessagesClient::new(channel).history(self.api.request(request.clone())).await };
-        let page = Box::pin(self.api.call(read)).await?;
+        let page = Box::pin(self.api.call::<messages::History>(request)).await?;
         for item in &page.items {
             self.after = if let Some(item::Item::Hidden(hidden)) = item.item { hidden.to } else { self.after + 1 };
         }

@@ -8,10 +8,11 @@ use stentor_cli_core::{
     api::Api, args::ContextArgs, cluster_file::ClusterFile, context, failure::Failure, output::Output,
 };
 use stentor_proto::{
+    method::admin,
     reason::Reason,
     v1::{
         BrokerAction, ChangeBrokerRequest, ChangeBrokerResponse, Move, MoveReplicaRequest, RebalanceRequest,
-        RebalanceResponse, admin_client::AdminClient,
+        RebalanceResponse,
     },
 };
 
@@ -48,9 +49,7 @@ fn left(told: &RebalanceResponse) -> usize {
 }
 
 async fn ask(api: &Api, dry_run: bool) -> Result<RebalanceResponse, Failure> {
-    let ask =
-        |channel| async move { AdminClient::new(channel).rebalance(api.request(RebalanceRequest { dry_run })).await };
-    api.call(ask).await
+    api.call::<admin::Rebalance>(RebalanceRequest { dry_run }).await
 }
 
 fn print(told: &RebalanceResponse, output: Output) -> Result<(), Failure> {
@@ -83,12 +82,8 @@ pub(super) async fn move_one(
 ) -> Result<(), Failure> {
     let api = &api(args)?;
     let request = MoveReplicaRequest { shard, from, to };
-    let ask = |channel| {
-        let request = request.clone();
-        async move { AdminClient::new(channel).move_replica(api.request(request)).await }
-    };
-    api.change(ask).await?;
-    while self::ask(api, true).await?.under_way.contains(&shard) {
+    api.call::<admin::MoveReplica>(request.clone()).await?;
+    while ask(api, true).await?.under_way.contains(&shard) {
         tokio::time::sleep(AGAIN).await;
     }
     let MoveReplicaRequest { from, to, .. } = request;
@@ -162,12 +157,7 @@ async fn remove_through(api: &Api, broker: &str, output: Output) -> Result<Chang
 }
 
 async fn change(api: &Api, broker: &str, action: BrokerAction) -> Result<ChangeBrokerResponse, Failure> {
-    let ask = |channel| async move {
-        let request = ChangeBrokerRequest { broker: broker.to_owned(), action: action as i32 };
-        AdminClient::new(channel).change_broker(api.request(request)).await
-    };
-    // Each may be asked again: it says what is to be.
-    api.call(ask).await
+    api.call::<admin::ChangeBroker>(ChangeBrokerRequest { broker: broker.to_owned(), action: action as i32 }).await
 }
 
 async fn wait(

@@ -2,9 +2,7 @@
 
 use serde_json::json;
 use stentor_cli_core::{api::Api, args::ContextArgs, event_line::moment, failure::Failure, output::Output};
-use stentor_proto::v1::{RevokeRequest, RevokeResponse, admin_client::AdminClient};
-use stentor_transport::grpc::Channel;
-use tonic::{Response, Status};
+use stentor_proto::{method::admin, v1::RevokeRequest};
 
 use super::api;
 
@@ -19,8 +17,7 @@ pub(super) async fn run(mut context: ContextArgs, token: Option<String>, output:
     let api = api(&context)?;
     let [user, device, token] = [user, device, token].map(Option::unwrap_or_default);
     let asked = RevokeRequest { user, device, token };
-    // Again, it changes nothing.
-    let answer = api.call(|channel| revoke(api.clone(), channel, asked.clone())).await?;
+    let answer = api.call::<admin::Revoke>(asked.clone()).await?;
     if output.json() {
         return output.value(&json!({ "until_ms": answer.until_ms }));
     }
@@ -28,8 +25,4 @@ pub(super) async fn run(mut context: ContextArgs, token: Option<String>, output:
         "" => format!("tokens that were issued until now are refused until {}", moment(answer.until_ms)),
         _ => "the token is refused".to_owned(),
     })
-}
-
-async fn revoke(api: Api, channel: Channel, asked: RevokeRequest) -> Result<Response<RevokeResponse>, Status> {
-    AdminClient::new(channel).revoke(api.request(asked)).await
 }

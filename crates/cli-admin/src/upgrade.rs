@@ -3,8 +3,9 @@
 use serde_json::{Value, json};
 use stentor_cli_core::{api::Api, failure::Failure, output::Output};
 use stentor_proto::{
+    method::{Method, admin},
     reason::Reason,
-    v1::{UpgradeAction, UpgradeNode, UpgradeRequest, UpgradeResponse, admin_client::AdminClient},
+    v1::{UpgradeAction, UpgradeNode, UpgradeRequest, UpgradeResponse},
 };
 use stentor_transport::grpc::Channel;
 use stentor_transport::status;
@@ -21,13 +22,12 @@ pub(super) async fn run(verb: &UpgradeVerb, output: Output) -> Result<(), Failur
         UpgradeVerb::Finalize(args) => (args, UpgradeAction::Finalize),
     };
     let api = api(args)?;
-    // Each may be asked again: the last one counts.
-    let answer = api.call(|channel| ask(api.clone(), channel, action)).await?;
+    let answer = api.retry(admin::Upgrade::RETRY, |channel| ask(&api, channel, action)).await?;
     print(&answer, output)
 }
 
-async fn ask(api: Api, channel: Channel, action: UpgradeAction) -> Result<Response<UpgradeResponse>, Status> {
-    let answer = AdminClient::new(channel).upgrade(api.request(UpgradeRequest { action: action as i32 })).await;
+async fn ask(api: &Api, channel: Channel, action: UpgradeAction) -> Result<Response<UpgradeResponse>, Status> {
+    let answer = api.attempt::<admin::Upgrade>(channel, UpgradeRequest { action: action as i32 }).await;
     // Another broker may have been upgraded already.
     let older = || status::from_refusal(&Reason::Unavailable.with("this broker runs the release before"));
     answer.map_err(|status| if status.code() == Code::Unimplemented { older() } else { status })

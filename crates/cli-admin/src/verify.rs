@@ -15,9 +15,9 @@ use stentor_cli_core::{
     failure::Failure,
     output::Output,
 };
-use stentor_proto::v1::{
-    self, ReplicaReport, ShardPosition, StatusResponse, VerifyLocalRequest, VerifyLocalResponse,
-    admin_client::AdminClient,
+use stentor_proto::{
+    method::admin,
+    v1::{self, ReplicaReport, ShardPosition, StatusResponse, VerifyLocalRequest, VerifyLocalResponse},
 };
 use stentor_transport::grpc::Channel;
 use tokio::time::Instant;
@@ -120,8 +120,8 @@ fn positions(cluster: &StatusResponse) -> Vec<ShardPosition> {
 
 /// `None` for a broker that cannot be asked: its replicas will be missing from the reports.
 async fn ask(api: &Api, channel: Channel, at: Vec<ShardPosition>, wait: Duration) -> Option<VerifyLocalResponse> {
-    let request = api.request(VerifyLocalRequest { at, wait_ms: wait.as_millis() as u32 });
-    match tokio::time::timeout(READ_WITHIN, AdminClient::new(channel).verify_local(request)).await {
+    let request = VerifyLocalRequest { at, wait_ms: wait.as_millis() as u32 };
+    match tokio::time::timeout(READ_WITHIN, api.attempt::<admin::VerifyLocal>(channel, request)).await {
         Ok(Ok(answer)) => Some(answer.into_inner()),
         Ok(Err(status)) => {
             tracing::warn!(target: "stentor::admin::verify", reason = api::refusal(&status).reason, "a broker could not verify: {}", status.message());

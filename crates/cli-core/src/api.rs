@@ -1,19 +1,28 @@
-//! Calls the public gRPC API, trying all brokers in turn until a deadline. A final refusal is not retried, and an
-//! attempt with an unknown outcome is never reported as having had no effect.
+//! Calls the public gRPC API, trying all brokers in turn until a deadline. A final refusal is not retried, and a call
+//! whose outcome is unknown is repeated only if the method's retry class allows it.
 
 use std::{io, time::Duration};
 
-use rand::Rng;
-use stentor_proto::{ids::ConversationId, reason::Reason, v1::Refusal};
+use stentor_proto::{
+    ids::ConversationId,
+    method::{Method, Retry},
+    reason::Reason,
+    v1::Refusal,
+};
 use stentor_transport::status;
 use stentor_transport::{
     grpc::{self, Channel},
     tls::ClientTls,
 };
 use tokio::time::Instant;
-use tonic::{Code, Request, Status, metadata::AsciiMetadataValue};
+use tonic::{
+    Code, Request, Response, Status, client::Grpc, codegen::http::uri::PathAndQuery, metadata::AsciiMetadataValue,
+};
+use tonic_prost::ProstCodec;
 
-use crate::{context::ApiContext, credential::Credential, failure::Failure, output::Output, wait_notice::WaitNotice};
+use crate::{
+    context::ApiContext, credential::Credential, failure::Failure, output::Output, unix_time, wait_notice::WaitNotice,
+};
 
 /// How long a call is tried: an election and a bit.
 const TRY_FOR: Duration = Duration::from_secs(20);
@@ -69,31 +78,29 @@ impl Api {
         request
     }
 
-    /// Asks one broker after the other until one answers or refuses for good: for reads, and for what has a key of its
-    /// own, whose repeat gets the first answer.
-    pub async fn call<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, Failure>
-    where
-        F: Future<Output = Result<tonic::Response<T>, Status>>,
-    {
-        self.try_all(call).await.map_err(|(failure, _)| failure)
+    /// Calls a unary method, and retries as its retry class allows. All attempts carry the same idempotency key.
+    pub async fn call<M: Method>(&self, mut request: M::Request) -> Result<M::Response, Failure> {
+        let new_key = || format!("cli-{:016x}", rand::random::<u64>());
+        M::fill_key(&mut request, new_key, unix_time().as_millis() as u64);
+        self.retry(M::RETRY, |channel| self.attempt::<M>(channel, request.clone())).await
     }
 
-    /// The same for changes without a key: a refusal after an attempt that may have been carried out may be the work of
-    /// that attempt, so that nobody can say what happened.
-    pub async fn change<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, Failure>
-    where
-        F: Future<Output = Result<tonic::Response<T>, Status>>,
-    {
-        self.try_all(call).await.map_err(|(failure, doubt)| match failure {
-            Failure::Refused(refusal) if doubt => in_doubt(&refusal),
-            failure => failure,
-        })
+    /// Calls a unary method once, on one broker.
+    pub async fn attempt<M: Method>(
+        &self,
+        channel: Channel,
+        request: M::Request,
+    ) -> Result<Response<M::Response>, Status> {
+        let mut grpc = Grpc::new(channel);
+        grpc.ready().await.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
+        grpc.unary(self.request(request), PathAndQuery::from_static(M::PATH), ProstCodec::default()).await
     }
 
-    /// With an error: whether an attempt may have been carried out.
-    async fn try_all<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, (Failure, bool)>
+    /// Tries one broker after the other until one responds or refuses for good. After an attempt with an unknown
+    /// outcome, it goes on only if `class` allows a repeat. Streaming calls use this directly.
+    pub async fn retry<T, F>(&self, class: Retry, call: impl Fn(Channel) -> F) -> Result<T, Failure>
     where
-        F: Future<Output = Result<tonic::Response<T>, Status>>,
+        F: Future<Output = Result<Response<T>, Status>>,
     {
         let (mut doubt, mut last) = (false, None::<Refusal>);
         let (deadline, mut notice) = (Instant::now() + TRY_FOR, WaitNotice::new(self.output));
@@ -107,13 +114,16 @@ impl Api {
                     Err(_) => {
                         let before = last.map(|last| format!("; before that: {} ({})", last.message, last.reason));
                         let told = format!("no answer within {TRY_FOR:?}{}", before.unwrap_or_default());
-                        return Err((Failure::failed(told), true));
+                        return Err(Failure::failed(told));
                     }
                 };
                 let refusal = refusal(&status);
                 doubt |= refusal.reason == Reason::OutcomeUnknown.code();
+                if doubt && class == Retry::Unspecified {
+                    return Err(in_doubt(&refusal));
+                }
                 if !refusal.retryable {
-                    return Err((Failure::Refused(refusal), doubt));
+                    return Err(Failure::Refused(refusal));
                 }
                 // Who is there knows more than who is not.
                 let is_there = !unreachable.note(&status);
@@ -131,7 +141,7 @@ impl Api {
                     true => Failure::failed(format_args!("no broker can be reached: {}", unreachable.why)),
                     false => Failure::failed(format_args!("{} ({})", last.message, last.reason)),
                 };
-                return Err((if doubt { in_doubt(&last) } else { told }, doubt));
+                return Err(if doubt { in_doubt(&last) } else { told });
             }
             tokio::time::sleep(ROUND_PAUSE).await;
         }
@@ -166,7 +176,7 @@ fn waits_for(last: Option<&Refusal>) -> String {
     }
 }
 
-/// What is told when an attempt may have been carried out, and a later one was refused.
+/// The failure of a call that may have taken effect.
 fn in_doubt(last: &Refusal) -> Failure {
     let unknown = Reason::OutcomeUnknown;
     Failure::failed(format_args!(
@@ -202,14 +212,9 @@ pub fn checked(conversation: String) -> Result<String, Failure> {
     Ok(conversation)
 }
 
-/// A call may be repeated at another broker; one event must come of it.
-pub fn own_key() -> String {
-    format!("cli-{:016x}", rand::rng().random::<u64>())
-}
-
 #[cfg(test)]
 mod tests {
-    use stentor_proto::v1::{StatusRequest, admin_client::AdminClient};
+    use stentor_proto::{method::admin, v1::StatusRequest};
 
     use super::*;
 
@@ -229,26 +234,28 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_refusal_after_an_attempt_that_may_have_been_done_says_so() {
-        let api = of(vec![nowhere(), nowhere()]);
+    async fn only_a_repeatable_call_goes_on_after_an_unknown_outcome() {
+        let api = of(vec![nowhere(), nowhere(), nowhere()]);
         let answers = || {
-            let left = std::sync::Mutex::new(vec![Reason::AlreadyParticipant, Reason::OutcomeUnknown]);
+            let left =
+                std::sync::Mutex::new(vec![Reason::AlreadyParticipant, Reason::OutcomeUnknown, Reason::Unavailable]);
             move |_| {
                 let reason = left.lock().unwrap().pop().unwrap();
-                async move { Err::<tonic::Response<()>, _>(status::from_refusal(&reason.refusal())) }
+                async move { Err::<Response<()>, _>(status::from_refusal(&reason.refusal())) }
             }
         };
-        let Err(Failure::Failed(told)) = api.change(answers()).await else { panic!("it is known") };
-        assert!(told.contains("OUTCOME_UNKNOWN") && told.contains("ALREADY_PARTICIPANT"), "{told}");
-        let Err(Failure::Refused(told)) = api.call(answers()).await else { panic!("no refusal") };
+        let Err(Failure::Failed(told)) = api.retry(Retry::Unspecified, answers()).await else { panic!("it is known") };
+        assert!(told.contains("OUTCOME_UNKNOWN") && !told.contains("ALREADY_PARTICIPANT"), "{told}");
+        let Err(Failure::Refused(told)) = api.retry(Retry::Keyed, answers()).await else { panic!("no refusal") };
         assert_eq!(told.reason, "ALREADY_PARTICIPANT");
     }
 
     #[tokio::test]
     async fn brokers_that_refuse_connections_are_given_up_soon_and_named() {
         let api = of(vec![nowhere(), nowhere()]);
-        let asked = |channel: Channel| async { AdminClient::new(channel).status(StatusRequest {}).await };
-        let Err(Failure::Failed(told)) = api.call(asked).await else { panic!("nobody is there") };
+        let Err(Failure::Failed(told)) = api.call::<admin::Status>(StatusRequest {}).await else {
+            panic!("nobody is there")
+        };
         assert!(told.contains("no broker can be reached: 127.0.0.1:1: "), "{told}");
     }
 

@@ -1,19 +1,15 @@
 //! Reads all pages of a user's conversations, or of a conversation's participants.
 
 use stentor_proto::{
+    method::conversations,
     reason::Reason,
-    v1::{
-        self, ListParticipantsRequest, ListParticipantsResponse, ListRequest, conversations_client::ConversationsClient,
-    },
+    v1::{self, ListParticipantsRequest, ListRequest},
 };
-use stentor_transport::grpc::Channel;
 
 use crate::{api::Api, failure::Failure};
 
 /// Items requested per page.
 const PAGE: u32 = 500;
-
-type GrpcAnswer<T> = Result<tonic::Response<T>, tonic::Status>;
 
 /// All conversations of the user who acts, in the order of their ids; of those that are archived or not, if that is said.
 pub async fn all_conversations(api: &Api, archived: Option<bool>) -> Result<Vec<v1::Conversation>, Failure> {
@@ -21,7 +17,7 @@ pub async fn all_conversations(api: &Api, archived: Option<bool>) -> Result<Vec<
     let mut after = String::new();
     loop {
         let request = ListRequest { after, limit: PAGE, archived };
-        let page = api.call(|c| list(api.clone(), c, request.clone())).await?;
+        let page = api.call::<conversations::List>(request).await?;
         all.extend(page.conversations);
         after = page.next;
         if after.is_empty() {
@@ -35,7 +31,7 @@ pub async fn all_participants(api: &Api, conversation: &str) -> Result<Option<Ve
     let mut all = Vec::new();
     let mut request = ListParticipantsRequest { conversation: conversation.into(), limit: PAGE, ..Default::default() };
     loop {
-        let page = match api.call(|c| participants(api.clone(), c, request.clone())).await {
+        let page = match api.call::<conversations::ListParticipants>(request.clone()).await {
             Err(Failure::Refused(refusal)) if refusal.reason == Reason::NotBuilt.code() => return Ok(None),
             page => page?,
         };
@@ -45,16 +41,4 @@ pub async fn all_participants(api: &Api, conversation: &str) -> Result<Option<Ve
             return Ok(Some(all));
         }
     }
-}
-
-async fn participants(
-    api: Api,
-    channel: Channel,
-    request: ListParticipantsRequest,
-) -> GrpcAnswer<ListParticipantsResponse> {
-    ConversationsClient::new(channel).list_participants(api.request(request)).await
-}
-
-async fn list(api: Api, channel: Channel, request: ListRequest) -> GrpcAnswer<v1::ListResponse> {
-    ConversationsClient::new(channel).list(api.request(request)).await
 }

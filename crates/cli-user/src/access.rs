@@ -7,17 +7,18 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use stentor_cli_core::{
-    api::{Api, checked, own_key},
+    api::{Api, checked},
     event_line::{moment, permissions, short},
     failure::Failure,
     output::Output,
 };
 use stentor_proto::{
     ids::UserId,
+    method::conversations,
     v1::{
         AnswerApplicantRequest, CreateLinkRequest, ExplainRequest, JoinLink, JoinRequest, ListApplicantsRequest,
         ListBansRequest, ListLinksRequest, Permissions, Refusal, RestrictRequest, Restriction, RevokeLinkRequest, Role,
-        SetPermissionsRequest, ShowRequest, conversations_client::ConversationsClient,
+        SetPermissionsRequest, ShowRequest,
     },
 };
 
@@ -80,8 +81,7 @@ fn change(needed: &NeededArgs) -> Permissions {
 
 async fn show(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
     let request = ShowRequest { conversation: checked(conversation)?, linearizable: true };
-    let show = |channel| async { ConversationsClient::new(channel).show(api.request(request.clone())).await };
-    let shown = api.call(show).await?;
+    let shown = api.call::<conversations::Show>(request).await?;
     let told = permissions(&shown.permissions.map(|set| *set).unwrap_or_default());
     if output.json() {
         return output.value(&told);
@@ -93,10 +93,8 @@ async fn show(api: &Api, conversation: String, output: Output) -> Result<(), Fai
 
 async fn set(api: &Api, conversation: String, change: Permissions, output: Output) -> Result<(), Failure> {
     let conversation = checked(conversation)?;
-    let client_id = own_key();
-    let request = SetPermissionsRequest { conversation, permissions: Some(change), expect_version: None, client_id };
-    let set = |channel| async { ConversationsClient::new(channel).set_permissions(api.request(request.clone())).await };
-    tell(output, api.call(set).await?.seq)
+    let request = SetPermissionsRequest { conversation, permissions: Some(change), ..Default::default() };
+    tell(output, api.call::<conversations::SetPermissions>(request).await?.seq)
 }
 
 async fn restrict(
@@ -108,10 +106,9 @@ async fn restrict(
     let RestrictArgs { conversation, subject: user, .. } = of;
     UserId::new(&user)?;
     let (conversation, for_ms) = (checked(conversation)?, ms(lasts));
-    let (restriction, client_id) = (restriction.into(), own_key());
-    let request = RestrictRequest { conversation, user, restriction, for_ms, lift, client_id };
-    let restrict = |channel| async { ConversationsClient::new(channel).restrict(api.request(request.clone())).await };
-    tell(output, api.call(restrict).await?.seq)
+    let restriction = restriction as i32;
+    let request = RestrictRequest { conversation, user, restriction, for_ms, lift, ..Default::default() };
+    tell(output, api.call::<conversations::Restrict>(request).await?.seq)
 }
 
 fn ms(lasts: Option<Duration>) -> u64 {
@@ -121,8 +118,7 @@ fn ms(lasts: Option<Duration>) -> u64 {
 async fn bans(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
     let mut request = ListBansRequest { conversation, after: String::new(), limit: PAGE };
     loop {
-        let list = |channel| async { ConversationsClient::new(channel).list_bans(api.request(request.clone())).await };
-        let page = api.call(list).await?;
+        let page = api.call::<conversations::ListBans>(request.clone()).await?;
         for ban in page.bans {
             if output.json() {
                 let until_ms = Some(ban.until_ms).filter(|&until_ms| until_ms > 0);
@@ -149,9 +145,7 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
             let (conversation, max_uses) = (checked(conversation)?, uses.unwrap_or_default());
             let request =
                 CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, ..Default::default() };
-            let create =
-                |channel| async { ConversationsClient::new(channel).create_link(api.request(request.clone())).await };
-            let made = api.change(create).await?;
+            let made = api.call::<conversations::CreateLink>(request).await?;
             if !output.json() {
                 return output.text(&made.token);
             }
@@ -161,9 +155,7 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
         }
         LinkVerb::List { conversation, .. } => {
             let request = ListLinksRequest { conversation: checked(conversation)? };
-            let list =
-                |channel| async { ConversationsClient::new(channel).list_links(api.request(request.clone())).await };
-            let links = api.call(list).await?.links;
+            let links = api.call::<conversations::ListLinks>(request).await?.links;
             if output.json() {
                 return links.iter().try_for_each(|link| output.value(&link_value(link)));
             }
@@ -183,9 +175,7 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
         }
         LinkVerb::Revoke { conversation, link, .. } => {
             let request = RevokeLinkRequest { conversation: checked(conversation)?, link, ..Default::default() };
-            let revoke =
-                |channel| async { ConversationsClient::new(channel).revoke_link(api.request(request.clone())).await };
-            tell(output, api.call(revoke).await?.seq)
+            tell(output, api.call::<conversations::RevokeLink>(request).await?.seq)
         }
     }
 }
@@ -200,8 +190,7 @@ fn link_value(link: &JoinLink) -> Value {
 
 async fn join(api: &Api, token: String, output: Output) -> Result<(), Failure> {
     let request = JoinRequest { token, ..JoinRequest::default() };
-    let join = |channel| async { ConversationsClient::new(channel).join(api.request(request.clone())).await };
-    let joined = api.call(join).await?;
+    let joined = api.call::<conversations::Join>(request).await?;
     if output.json() {
         return output.value(&json!({ "conversation": joined.conversation, "waiting": joined.waiting }));
     }
@@ -212,9 +201,7 @@ async fn join(api: &Api, token: String, output: Output) -> Result<(), Failure> {
 async fn requests(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
     let mut request = ListApplicantsRequest { conversation, after: String::new(), limit: PAGE };
     loop {
-        let list =
-            |channel| async { ConversationsClient::new(channel).list_applicants(api.request(request.clone())).await };
-        let page = api.call(list).await?;
+        let page = api.call::<conversations::ListApplicants>(request.clone()).await?;
         for who in page.applicants {
             if output.json() {
                 output.value(&json!({ "user": who.user, "asked_ms": who.asked_ms, "link": who.link }))?;
@@ -233,15 +220,12 @@ async fn answer(api: &Api, of: RestrictArgs, refuse: bool, output: Output) -> Re
     let RestrictArgs { conversation, subject: user, .. } = of;
     UserId::new(&user)?;
     let request = AnswerApplicantRequest { conversation: checked(conversation)?, user, refuse, ..Default::default() };
-    let answer =
-        |channel| async { ConversationsClient::new(channel).answer_applicant(api.request(request.clone())).await };
-    tell(output, api.call(answer).await?.seq)
+    tell(output, api.call::<conversations::AnswerApplicant>(request).await?.seq)
 }
 
 async fn explain(api: &Api, conversation: String, user: Option<String>, output: Output) -> Result<(), Failure> {
     let request = ExplainRequest { conversation: checked(conversation)?, user: user.unwrap_or_default() };
-    let explain = |channel| async { ConversationsClient::new(channel).explain(api.request(request.clone())).await };
-    let told = api.call(explain).await?;
+    let told = api.call::<conversations::Explain>(request).await?;
     let role = |role: Role| short(role.as_str_name(), "ROLE_");
     let entries = told.explanations.iter().map(|entry| {
         (short(entry.permission().as_str_name(), "PERMISSION_"), role(entry.needed()), entry.refusal.as_ref())

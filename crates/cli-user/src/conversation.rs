@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 
 use serde_json::{Value, json};
 use stentor_cli_core::{
-    api::{Api, own_key},
+    api::Api,
     context,
     event_line::{details, short, span},
     failure::Failure,
@@ -15,17 +15,12 @@ use stentor_cli_core::{
     output::Output,
     session,
     text::one_line,
-    unix_time,
 };
 use stentor_proto::{
     ids::{ConversationId, UserId},
-    v1::{
-        self, ConversationKind, CreateRequest, ParticipantRequest, ShowRequest,
-        conversations_client::ConversationsClient,
-    },
+    method::conversations,
+    v1::{self, ConversationKind, CreateRequest, ParticipantRequest, ShowRequest},
 };
-
-use stentor_transport::grpc::Channel;
 
 use crate::{
     access,
@@ -39,7 +34,7 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
     match verb {
         ConversationVerb::Create { kind, id, participants, history, .. } => {
             let request = create_request(kind, id, participants, history)?;
-            let answer = api.call(|c| create(api.clone(), c, request.clone())).await?;
+            let answer = api.call::<conversations::Create>(request).await?;
             if output.json() {
                 return output.value(&json!({ "conversation": answer.conversation, "seq": answer.seq }));
             }
@@ -47,12 +42,12 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
         }
         ConversationVerb::Add { conversation, participant, role, .. } => {
             let request = participant_request(&conversation, &participant, role)?;
-            let answer = api.change(|c| add(api.clone(), c, request.clone())).await?;
+            let answer = api.call::<conversations::AddParticipant>(request).await?;
             changed(output, &conversation, answer, &format!("added {participant}"))
         }
         ConversationVerb::Remove { conversation, participant, .. } => {
             let request = participant_request(&conversation, &participant, None)?;
-            let answer = api.change(|c| remove(api.clone(), c, request.clone())).await?;
+            let answer = api.call::<conversations::RemoveParticipant>(request).await?;
             changed(output, &conversation, answer, &format!("removed {participant}"))
         }
         ConversationVerb::Update(args) => update::details(&api, args, output).await,
@@ -66,7 +61,7 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
         }
         ConversationVerb::Show { conversation, .. } => {
             let request = ShowRequest { conversation, linearizable: true };
-            let shown = api.call(|c| show(api.clone(), c, request.clone())).await?;
+            let shown = api.call::<conversations::Show>(request.clone()).await?;
             let users = all_participants(&api, &request.conversation).await?;
             print_one(output, &shown, users.as_deref())
         }
@@ -74,24 +69,6 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
         ConversationVerb::Access(verb) => access::run(&api, verb, output).await,
         verb => view::set(&api, verb, output).await,
     }
-}
-
-type GrpcAnswer<T> = Result<tonic::Response<T>, tonic::Status>;
-
-async fn create(api: Api, channel: Channel, request: CreateRequest) -> GrpcAnswer<v1::CreateResponse> {
-    ConversationsClient::new(channel).create(api.request(request)).await
-}
-
-async fn add(api: Api, channel: Channel, request: ParticipantRequest) -> GrpcAnswer<v1::ParticipantResponse> {
-    ConversationsClient::new(channel).add_participant(api.request(request)).await
-}
-
-async fn remove(api: Api, channel: Channel, request: ParticipantRequest) -> GrpcAnswer<v1::ParticipantResponse> {
-    ConversationsClient::new(channel).remove_participant(api.request(request)).await
-}
-
-async fn show(api: Api, channel: Channel, request: ShowRequest) -> GrpcAnswer<v1::Conversation> {
-    ConversationsClient::new(channel).show(api.request(request)).await
 }
 
 fn create_request(
@@ -104,7 +81,6 @@ fn create_request(
         ConversationId::new(id)?;
     }
     participants.iter().try_for_each(|user| UserId::new(user).map(drop))?;
-    let now = unix_time();
     let kind = match kind {
         Kind::Direct => ConversationKind::Direct,
         Kind::Group => ConversationKind::Group,
@@ -115,9 +91,7 @@ fn create_request(
         kind: kind.into(),
         participants,
         history_full: history == HistoryShown::Full,
-        // The call may be repeated at another broker; one conversation must come of it.
-        client_id: own_key(),
-        first_try_ms: now.as_millis() as u64,
+        ..Default::default()
     })
 }
 

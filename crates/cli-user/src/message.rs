@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use stentor_cli_core::{
-    api::{Api, checked, own_key},
+    api::{Api, checked},
     context,
     event_line::moment,
     failure::Failure,
@@ -18,9 +18,10 @@ use stentor_cli_core::{
 };
 use stentor_proto::{
     ids::ConversationId,
+    method::messages,
     v1::{
         DeleteRequest, EditRequest, EndPollRequest, ListScheduledRequest, PinRequest, ReactRequest, ScheduleRequest,
-        ScheduledMessage, Send, UnscheduleRequest, VoteRequest, messages_client::MessagesClient,
+        ScheduledMessage, Send, UnscheduleRequest, VoteRequest,
     },
 };
 
@@ -32,41 +33,34 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
     match verb {
         MessageVerb::Reply { conversation, seq, text, entities, .. } => {
             ConversationId::new(&conversation)?;
-            let (client_id, entities) = (own_key(), content::entities(&text, entities)?);
-            let send = Send { entities, conversation, reply_to: existing(seq)?, text, client_id, ..Send::default() };
-            let reply = |channel| async { MessagesClient::new(channel).send(api.request(send.clone())).await };
-            let sent = api.call(reply).await?;
+            let entities = content::entities(&text, entities)?;
+            let send = Send { entities, conversation, reply_to: existing(seq)?, text, ..Send::default() };
+            let sent = api.call::<messages::Send>(send).await?;
             if output.json() {
                 return output.value(&json!({ "seq": sent.seq, "stamp_ms": sent.stamp_ms, "reply_to": seq }));
             }
             output.text(&sent.seq.to_string())
         }
         MessageVerb::React { conversation, seq, reaction, remove, .. } => {
-            ConversationId::new(&conversation)?;
-            let (seq, client_id) = (existing(seq)?, own_key());
-            let request = ReactRequest { conversation, seq, reaction, remove, client_id };
-            let react = |channel| async { MessagesClient::new(channel).react(api.request(request.clone())).await };
-            tell(output, api.call(react).await?.seq)
+            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+            let request = ReactRequest { conversation, seq, reaction, remove, ..Default::default() };
+            tell(output, api.call::<messages::React>(request).await?.seq)
         }
         MessageVerb::Edit { conversation, seq, text, entities, .. } => {
             let entities = content::entities(&text, entities)?;
-            ConversationId::new(&conversation)?;
-            let (seq, client_id) = (existing(seq)?, own_key());
-            let request = EditRequest { conversation, seq, text, client_id, entities, ..EditRequest::default() };
-            let edit = |channel| async { MessagesClient::new(channel).edit(api.request(request.clone())).await };
-            tell(output, api.call(edit).await?.seq)
+            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+            let request = EditRequest { conversation, seq, text, entities, ..EditRequest::default() };
+            tell(output, api.call::<messages::Edit>(request).await?.seq)
         }
         MessageVerb::Delete { conversation, seq, .. } => {
-            let (conversation, client_id) = (checked(conversation)?, own_key());
-            let request = DeleteRequest { conversation, seq: existing(seq)?, client_id };
-            let delete = |channel| async { MessagesClient::new(channel).delete(api.request(request.clone())).await };
-            tell(output, api.call(delete).await?.seq)
+            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+            let request = DeleteRequest { conversation, seq, ..Default::default() };
+            tell(output, api.call::<messages::Delete>(request).await?.seq)
         }
         MessageVerb::Pin { conversation, seq, remove, .. } => {
-            let (conversation, client_id) = (checked(conversation)?, own_key());
-            let request = PinRequest { conversation, seq: existing(seq)?, remove, client_id };
-            let pin = |channel| async { MessagesClient::new(channel).pin(api.request(request.clone())).await };
-            tell(output, api.call(pin).await?.seq)
+            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+            let request = PinRequest { conversation, seq, remove, ..Default::default() };
+            tell(output, api.call::<messages::Pin>(request).await?.seq)
         }
         MessageVerb::Schedule { .. } | MessageVerb::Scheduled { .. } | MessageVerb::Unschedule { .. } => {
             later(&api, verb, output).await
@@ -83,16 +77,14 @@ async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
         MessageVerb::Vote { conversation, seq, options, .. } => {
             let from_zero = |option: u32| option.checked_sub(1).ok_or_else(|| Failure::misuse("options count from 1"));
             let choices = options.into_iter().map(from_zero).collect::<Result<_, _>>()?;
-            let (conversation, client_id) = (checked(conversation)?, own_key());
-            let request = VoteRequest { conversation, seq: existing(seq)?, choices, client_id };
-            let vote = |channel| async { MessagesClient::new(channel).vote(api.request(request.clone())).await };
-            tell(output, api.call(vote).await?.seq)
+            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+            let request = VoteRequest { conversation, seq, choices, ..Default::default() };
+            tell(output, api.call::<messages::Vote>(request).await?.seq)
         }
         MessageVerb::EndPoll { conversation, seq, .. } => {
-            let (conversation, client_id) = (checked(conversation)?, own_key());
-            let request = EndPollRequest { conversation, seq: existing(seq)?, client_id };
-            let end = |channel| async { MessagesClient::new(channel).end_poll(api.request(request.clone())).await };
-            tell(output, api.call(end).await?.seq)
+            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+            let request = EndPollRequest { conversation, seq, ..Default::default() };
+            tell(output, api.call::<messages::EndPoll>(request).await?.seq)
         }
         _ => Ok(()),
     }
@@ -103,9 +95,7 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
         MessageVerb::Schedule { conversation, text, after, .. } => {
             let message = Some(Send { conversation: checked(conversation)?, text, ..Send::default() });
             let request = ScheduleRequest { message, at_ms: from_now(after), ..Default::default() };
-            let schedule =
-                |channel| async { MessagesClient::new(channel).schedule(api.request(request.clone())).await };
-            let id = api.change(schedule).await?.id;
+            let id = api.call::<messages::Schedule>(request.clone()).await?.id;
             if output.json() {
                 return output.value(&json!({ "id": id, "at_ms": request.at_ms }));
             }
@@ -128,9 +118,7 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
             let waiting = scheduled(api, &conversation).await?;
             let at_ms = waiting.iter().find(|message| message.id == id).map_or(1, |message| message.at_ms);
             let request = UnscheduleRequest { conversation, at_ms, id, ..Default::default() };
-            let take_back =
-                |channel| async { MessagesClient::new(channel).unschedule(api.request(request.clone())).await };
-            api.change(take_back).await?;
+            api.call::<messages::Unschedule>(request).await?;
             if output.json() { output.value(&json!({ "id": id })) } else { output.text("it is not sent") }
         }
         _ => Ok(()),
@@ -141,8 +129,7 @@ async fn scheduled(api: &Api, conversation: &str) -> Result<Vec<ScheduledMessage
     let (mut messages, mut after) = (Vec::new(), String::new());
     loop {
         let request = ListScheduledRequest { conversation: conversation.to_owned(), after };
-        let list = |channel| async { MessagesClient::new(channel).list_scheduled(api.request(request.clone())).await };
-        let told = api.call(list).await?;
+        let told = api.call::<messages::ListScheduled>(request).await?;
         messages.extend(told.messages);
         if told.next.is_empty() {
             return Ok(messages);

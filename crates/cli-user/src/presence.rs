@@ -16,10 +16,11 @@ use stentor_cli_core::{
 };
 use stentor_proto::{
     ids::{ConversationId, UserId},
+    method::{Retry, presence},
     reason::Reason,
     v1::{
         ConversationKind, GetPresenceRequest, GetPresenceResponse, PresenceState, Refusal, SetPresenceRequest,
-        SetPresenceResponse, UserPresence, presence_client::PresenceClient,
+        UserPresence, presence_client::PresenceClient,
     },
 };
 use stentor_transport::{grpc::Channel, status};
@@ -106,7 +107,7 @@ pub(crate) async fn run(args: PresenceArgs, output: Output) -> Result<(), Failur
             hidden,
             last_seen_hidden,
         };
-        api.call(|channel| set(api.clone(), channel, request.clone())).await?;
+        api.call::<presence::Set>(request).await?;
         return match output.json() {
             true => output.value(&json!({ "state": short(wanted(state).as_str_name(), "PRESENCE_STATE_") })),
             false => output.text("set"),
@@ -121,7 +122,7 @@ pub(crate) async fn run(args: PresenceArgs, output: Output) -> Result<(), Failur
     if args.watch {
         return watch(&api, &request, output).await;
     }
-    let told = api.call(|channel| get(api.clone(), channel, request.clone())).await?;
+    let told = api.call::<presence::Get>(request).await?;
     if output.json() {
         return told.users.iter().try_for_each(|user| output.value(&value(user)));
     }
@@ -137,14 +138,6 @@ fn wanted(state: ShownState) -> PresenceState {
         ShownState::Busy => PresenceState::Busy,
         ShownState::Offline => PresenceState::Offline,
     }
-}
-
-async fn get(api: Api, channel: Channel, request: GetPresenceRequest) -> Result<Response<GetPresenceResponse>, Status> {
-    PresenceClient::new(channel).get(api.request(request)).await
-}
-
-async fn set(api: Api, channel: Channel, request: SetPresenceRequest) -> Result<Response<SetPresenceResponse>, Status> {
-    PresenceClient::new(channel).set(api.request(request)).await
 }
 
 async fn changes(
@@ -170,7 +163,7 @@ fn nobody() -> Failure {
 
 async fn watch(api: &Api, request: &GetPresenceRequest, output: Output) -> Result<(), Failure> {
     loop {
-        let mut told = api.call(|channel| changes(api.clone(), channel, request.clone())).await?;
+        let mut told = api.retry(Retry::Read, |channel| changes(api.clone(), channel, request.clone())).await?;
         loop {
             match told.message().await {
                 Ok(Some(GetPresenceResponse { users })) => {

@@ -6,10 +6,8 @@ use serde_json::{Value, json};
 use stentor_cli_core::{api::Api, context, failure::Failure, output::Output, text::one_line};
 use stentor_proto::{
     ids::UserId,
-    v1::{
-        BlockRequest, GetProfilesRequest, ListBlockedRequest, Profile, UpdateProfileRequest, UserProfile,
-        users_client::UsersClient,
-    },
+    method::users,
+    v1::{BlockRequest, GetProfilesRequest, ListBlockedRequest, Profile, UpdateProfileRequest, UserProfile},
 };
 
 use crate::profile::args::{BlockArgs, ProfileVerb};
@@ -22,9 +20,7 @@ pub(crate) async fn run(verb: ProfileVerb, output: Output) -> Result<(), Failure
         ProfileVerb::Set { name, picture, fields, of, .. } => {
             let profile = Some(Profile { name, picture, fields: fields.into_iter().collect() });
             let request = UpdateProfileRequest { user: of.unwrap_or_default(), profile };
-            let update =
-                |channel| async { UsersClient::new(channel).update_profile(api.request(request.clone())).await };
-            api.call(update).await?;
+            api.call::<users::UpdateProfile>(request).await?;
             if output.json() { output.value(&json!({ "updated": true })) } else { output.text("updated") }
         }
     }
@@ -34,8 +30,7 @@ async fn show(api: &Api, users: Vec<String>, output: Output) -> Result<(), Failu
     users.iter().try_for_each(|user| UserId::new(user).map(drop))?;
     let mut request = GetProfilesRequest { users };
     loop {
-        let get = |channel| async { UsersClient::new(channel).get_profiles(api.request(request.clone())).await };
-        let told = api.call(get).await?;
+        let told = api.call::<users::GetProfiles>(request.clone()).await?;
         told.profiles.iter().try_for_each(|profile| print(profile, output))?;
         if told.left.is_empty() {
             return Ok(());
@@ -73,8 +68,7 @@ pub(crate) async fn block(args: BlockArgs, output: Output) -> Result<(), Failure
     let Some(user) = args.other else { return list(&api, output).await };
     UserId::new(&user)?;
     let request = BlockRequest { user, remove: args.remove };
-    let block = |channel| async { UsersClient::new(channel).block(api.request(request.clone())).await };
-    api.call(block).await?;
+    api.call::<users::Block>(request.clone()).await?;
     if output.json() {
         return output.value(&json!({ "user": request.user, "blocked": !request.remove }));
     }
@@ -84,8 +78,7 @@ pub(crate) async fn block(args: BlockArgs, output: Output) -> Result<(), Failure
 async fn list(api: &Api, output: Output) -> Result<(), Failure> {
     let mut request = ListBlockedRequest::default();
     loop {
-        let list = |channel| async { UsersClient::new(channel).list_blocked(api.request(request.clone())).await };
-        let page = api.call(list).await?;
+        let page = api.call::<users::ListBlocked>(request.clone()).await?;
         for user in page.users {
             if output.json() { output.value(&json!({ "user": user })) } else { output.text(&one_line(&user)) }?;
         }

@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 use stentor_cli_core::{api::Api, event_line::moment, failure::Failure, output::Output, text::one_line};
 use stentor_proto::{
     ids::ConversationId,
-    v1::{ConversationView, SetViewRequest, users_client::UsersClient},
+    method::users,
+    v1::{ConversationView, SetViewRequest},
 };
 
 use crate::conversation::args::{ConversationVerb, KeptArgs};
@@ -13,8 +14,7 @@ use crate::conversation::args::{ConversationVerb, KeptArgs};
 pub(crate) async fn set(api: &Api, verb: ConversationVerb, output: Output) -> Result<(), Failure> {
     let Some(request) = request(verb) else { return Ok(()) };
     ConversationId::new(&request.conversation)?;
-    let set = |channel| async { UsersClient::new(channel).set_view(api.request(request.clone())).await };
-    api.call(set).await?;
+    api.call::<users::SetView>(request.clone()).await?;
     if output.json() { output.value(&json!({ "conversation": request.conversation })) } else { output.text("set") }
 }
 

@@ -4,7 +4,10 @@
 use stentor_cli_core::{
     api::Api, cluster_file::ClusterFile, context::ApiContext, credential::Credential, failure::Failure, output::Output,
 };
-use stentor_proto::v1::{GetProfilesRequest, Profile, UpdateProfileRequest, users_client::UsersClient};
+use stentor_proto::{
+    method::users,
+    v1::{GetProfilesRequest, Profile, UpdateProfileRequest},
+};
 
 /// Gives those a name who have none.
 pub(super) async fn name(cluster: &ClusterFile, output: Output) -> Result<(), Failure> {
@@ -12,18 +15,15 @@ pub(super) async fn name(cluster: &ClusterFile, output: Output) -> Result<(), Fa
         let apis = cluster.apis().into_iter().map(Into::into).collect();
         let credential = Credential::Token(guest.token.clone());
         let api = Api::new(&ApiContext { apis, ca: Some(cluster.ca.clone()), credential, output })?;
-        let get = |channel| async {
-            UsersClient::new(channel).get_profiles(api.request(GetProfilesRequest::default())).await
-        };
-        if api.call(get).await?.profiles.into_iter().any(|told| told.profile.is_some_and(|it| it.name.is_some())) {
+        let own = api.call::<users::GetProfiles>(GetProfilesRequest::default()).await?;
+        if own.profiles.into_iter().any(|told| told.profile.is_some_and(|it| it.name.is_some())) {
             continue;
         }
         let mut letters = guest.user.chars();
         let name = letters.next().map(|first| first.to_uppercase().chain(letters).collect());
         let request =
             UpdateProfileRequest { user: String::new(), profile: Some(Profile { name, ..Profile::default() }) };
-        let update = |channel| async { UsersClient::new(channel).update_profile(api.request(request.clone())).await };
-        api.call(update).await?;
+        api.call::<users::UpdateProfile>(request).await?;
     }
     Ok(())
 }

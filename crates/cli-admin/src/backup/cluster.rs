@@ -12,6 +12,7 @@ use stentor_cli_core::{
 };
 use stentor_proto::{
     ids::META_SHARD,
+    method::admin,
     v1::{
         self, BackupRow, ListAppsRequest, NoteBackupRequest, PutAppRequest, ReadShardRequest, RestorePart,
         RestoreRequest, SigningKey, StatusResponse, admin_client::AdminClient,
@@ -67,8 +68,7 @@ impl Cluster {
     }
 
     async fn apps(&self) -> Result<Vec<v1::App>, Failure> {
-        let ask = |channel| async { AdminClient::new(channel).list_apps(self.api.request(ListAppsRequest {})).await };
-        Ok(self.api.call(ask).await?.apps)
+        Ok(self.api.call::<admin::ListApps>(ListAppsRequest {}).await?.apps)
     }
 
     /// Creates the apps that the cluster lacks.
@@ -86,8 +86,7 @@ impl Cluster {
             };
             let app = Some(v1::App { app: app.clone(), keys: keys.iter().cloned().map(key).collect() });
             let request = PutAppRequest { app };
-            let put = |channel| async { AdminClient::new(channel).put_app(self.api.request(request.clone())).await };
-            self.api.change(put).await?;
+            self.api.call::<admin::PutApp>(request).await?;
         }
         Ok(())
     }
@@ -96,15 +95,13 @@ impl Cluster {
     /// nothing.
     pub(crate) async fn restore(&self, parts: Vec<Part>) -> Result<Vec<bool>, Failure> {
         let request = RestoreRequest { parts: parts.into_iter().map(told).collect() };
-        let put = |channel| async { AdminClient::new(channel).restore(self.api.request(request.clone())).await };
-        Ok(self.api.call(put).await?.taken)
+        Ok(self.api.call::<admin::Restore>(request).await?.taken)
     }
 
     /// Tells the cluster of a complete backup.
     pub(super) async fn note(&self, begun_ms: u64) -> Result<(), Failure> {
         let request = NoteBackupRequest { begun_ms };
-        let note = |channel| async { AdminClient::new(channel).note_backup(self.api.request(request)).await };
-        self.api.call(note).await.map(drop)
+        self.api.call::<admin::NoteBackup>(request).await.map(drop)
     }
 }
 

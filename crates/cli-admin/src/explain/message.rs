@@ -4,8 +4,9 @@ use std::fmt;
 
 use serde_json::{Value, json};
 use stentor_cli_core::{api::Api, args::ContextArgs, context, failure::Failure, text::one_line};
-use stentor_proto::v1::{
-    Event, HistoryRequest, ListRequest, conversations_client::ConversationsClient, messages_client::MessagesClient,
+use stentor_proto::{
+    method::{conversations, messages},
+    v1::{Event, HistoryRequest, ListRequest},
 };
 
 /// Conversations that are looked through, the user's own.
@@ -38,20 +39,11 @@ pub(super) async fn find(args: &ContextArgs, client_id: &str) -> Result<Option<F
     let api = Api::new(&context::api(args)?)?;
     let (mut after, mut looked) = (String::new(), 0);
     while looked < MOST_CONVERSATIONS {
-        let request = ListRequest { after, ..ListRequest::default() };
-        let list = |channel| {
-            let (api, request) = (&api, request.clone());
-            async move { ConversationsClient::new(channel).list(api.request(request)).await }
-        };
-        let page = api.call(list).await?;
+        let page = api.call::<conversations::List>(ListRequest { after, ..ListRequest::default() }).await?;
         for conversation in page.conversations.into_iter().map(|found| found.conversation) {
             looked += 1;
             let request = HistoryRequest { conversation: conversation.clone(), limit: EVENTS, ..Default::default() };
-            let read = |channel| {
-                let (api, request) = (&api, request.clone());
-                async move { MessagesClient::new(channel).history(api.request(request)).await }
-            };
-            let history = api.call(read).await?;
+            let history = api.call::<messages::History>(request).await?;
             if let Some(event) = history.events.into_iter().rev().find(|event| event.client_id == client_id) {
                 return Ok(Some(Found { conversation, event }));
             }

@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use serde_json::json;
 use stentor_cli_core::{
-    api::{Api, checked, own_key},
+    api::{Api, checked},
     failure::Failure,
     output::Output,
     text::one_line,
 };
-use stentor_proto::v1::{
-    Details, JoinRequest, ParticipantResponse, ShowRequest, UpdateRequest, UpdateResponse,
-    conversations_client::ConversationsClient,
+use stentor_proto::{
+    method::conversations,
+    v1::{Details, JoinRequest, ParticipantResponse, ShowRequest, UpdateRequest, UpdateResponse},
 };
 
-use super::{changed, show};
+use super::changed;
 use crate::conversation::args::{SpaceVerb, UpdateArgs};
 
 async fn update(
@@ -24,9 +24,8 @@ async fn update(
     expect_version: Option<u64>,
 ) -> Result<ParticipantResponse, Failure> {
     let (conversation, details) = (checked(conversation.into())?, Some(details));
-    let request = UpdateRequest { conversation, details, expect_version, client_id: own_key() };
-    let update = |channel| async { ConversationsClient::new(channel).update(api.request(request.clone())).await };
-    let UpdateResponse { seq, version, repeat } = api.call(update).await?;
+    let request = UpdateRequest { conversation, details, expect_version, ..Default::default() };
+    let UpdateResponse { seq, version, repeat } = api.call::<conversations::Update>(request).await?;
     Ok(ParticipantResponse { seq, version, repeat })
 }
 
@@ -62,7 +61,7 @@ pub(super) async fn space(api: &Api, verb: SpaceVerb, output: Output) -> Result<
         }
         SpaceVerb::Remove(_) => {
             let request = ShowRequest { conversation: id.clone(), linearizable: true };
-            match api.call(|channel| show(api.clone(), channel, request.clone())).await {
+            match api.call::<conversations::Show>(request).await {
                 Ok(shown) if shown.details.as_ref().is_some_and(|details| details.open_to() == space) => {
                     update(api, &id, open_to(""), None).await?;
                 }
@@ -76,8 +75,7 @@ pub(super) async fn space(api: &Api, verb: SpaceVerb, output: Output) -> Result<
         }
         SpaceVerb::Join(_) => {
             let request = JoinRequest { conversation: id.clone(), space, ..Default::default() };
-            let join = |channel| async { ConversationsClient::new(channel).join(api.request(request.clone())).await };
-            let seq = api.call(join).await?.seq;
+            let seq = api.call::<conversations::Join>(request).await?.seq;
             if output.json() { output.value(&json!({ "conversation": id, "seq": seq })) } else { output.text(&id) }
         }
     }

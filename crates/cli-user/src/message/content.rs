@@ -8,36 +8,34 @@ use stentor_client::{
     content::{Button, Content},
 };
 use stentor_engine::conversation::entities::is_link;
-use stentor_proto::v1::{
-    EditRequest, EntityKind, HistoryRequest, Send, TextEntity, event, messages_client::MessagesClient,
+use stentor_proto::{
+    method::messages,
+    v1::{EditRequest, EntityKind, HistoryRequest, Send, TextEntity, event},
 };
 
-use super::{checked, existing, from_now, own_key, tell};
+use super::{checked, existing, from_now, tell};
 use crate::message::content::args::{ContentVerb, EntityArgs};
 
 /// Sends it, or puts it in the place of an earlier message.
 pub(super) async fn send(api: &Api, verb: ContentVerb, output: Output) -> Result<(), Failure> {
-    let (conversation, client_id) = (checked(verb.at().conversation.clone())?, own_key());
+    let conversation = checked(verb.at().conversation.clone())?;
     if let ContentVerb::Location { update: Some(seq), latitude, longitude, name, live_for, .. } = verb {
         let (was_named, was_live_ms) = location(api, &conversation, seq).await?;
         let (name, live_until_ms) = (name.unwrap_or(was_named), live_for.map_or(was_live_ms, from_now));
         let moved = Content::Location { latitude, longitude, name, live_until_ms };
         let Message { content_type, body, .. } = moved.message().map_err(session::failure)?;
-        let request = EditRequest { conversation, seq, content_type, body, client_id, ..EditRequest::default() };
-        let edit = |channel| async { MessagesClient::new(channel).edit(api.request(request.clone())).await };
-        return tell(output, api.call(edit).await?.seq);
+        let request = EditRequest { conversation, seq, content_type, body, ..EditRequest::default() };
+        return tell(output, api.call::<messages::Edit>(request).await?.seq);
     }
-    let request = Send { conversation, client_id, ..made(verb)? };
-    let send = |channel| async { MessagesClient::new(channel).send(api.request(request.clone())).await };
-    tell(output, api.call(send).await?.seq)
+    let request = Send { conversation, ..made(verb)? };
+    tell(output, api.call::<messages::Send>(request).await?.seq)
 }
 
 /// The name of a location that was sent, and until when it is live.
 async fn location(api: &Api, conversation: &str, seq: u64) -> Result<(String, u64), Failure> {
     let (conversation, after_seq) = (conversation.to_owned(), Some(existing(seq)? - 1));
     let request = HistoryRequest { conversation, after_seq, limit: 1, ..HistoryRequest::default() };
-    let read = |channel| async { MessagesClient::new(channel).history(api.request(request.clone())).await };
-    let sent = api.call(read).await?.events.pop().unwrap_or_default();
+    let sent = api.call::<messages::History>(request).await?.events.pop().unwrap_or_default();
     if let Some(event::Content::Body(body)) = &sent.content
         && let Some(Content::Location { name, live_until_ms, .. }) = Content::read(&sent.content_type, body)
     {
