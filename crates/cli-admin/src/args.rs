@@ -168,34 +168,3 @@ pub enum AdminVerb {
         path: PathBuf,
     },
 }
-
-impl AdminVerb {
-    /// Whether the caller asked for JSON.
-    pub fn json(&self) -> bool {
-        match self {
-            Self::Status(context)
-            | Self::Shards(context)
-            | Self::Placement(context)
-            | Self::Verify(context)
-            | Self::RotateGossipKey(context) => context.json,
-            Self::TransferLeader { context, .. }
-            | Self::Upgrade(
-                UpgradeVerb::Status(context) | UpgradeVerb::Hold(context) | UpgradeVerb::Finalize(context),
-            ) => context.json,
-            Self::Top { context, .. }
-            | Self::Explain { context, .. }
-            | Self::Rebalance { context, .. }
-            | Self::Move { context, .. }
-            | Self::Revoke { context, .. }
-            | Self::Hold { context, .. }
-            | Self::Retention { context, .. }
-            | Self::EraseUser { context, .. }
-            | Self::Held { context, .. }
-            | Self::Drain { context, .. }
-            | Self::RemoveBroker { context, .. } => context.json,
-            Self::Backup(verb) => verb.json(),
-            Self::Restore(args) => args.context.json,
-            Self::Export { context, .. } | Self::Import { context, .. } => context.json,
-        }
-    }
-}

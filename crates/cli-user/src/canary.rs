@@ -50,8 +50,7 @@ const LISTEN: &str = "0.0.0.0:7490";
 #[derive(Debug, Args)]
 pub struct CanaryArgs {
     #[command(flatten)]
-    /// Who acts, and on which cluster.
-    pub context: ContextArgs,
+    context: ContextArgs,
     /// Between two messages: 5s, 1m
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration)]
     pub(crate) every: Duration,

@@ -48,22 +48,6 @@ pub enum UserVerb {
     Block(BlockArgs),
 }
 
-impl UserVerb {
-    /// Whether the caller asked for JSON.
-    pub fn json(&self) -> bool {
-        match self {
-            Self::Conversation(verb) => verb.context().json,
-            Self::Message(verb) => verb.context().json,
-            Self::Send(args) => args.context.json,
-            Self::Tail(args) => args.context.json,
-            Self::History(args) => args.context.json,
-            Self::Presence(args) => args.context().json,
-            Self::Profile(verb) => verb.context().json,
-            Self::Block(args) => args.context.json,
-        }
-    }
-}
-
 /// Runs the command.
 pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
     match verb {

@@ -1,7 +1,9 @@
 //! The top-level command line; each command's options are defined beside it. A command that is not built still parses,
 //! so that it can report that.
 
-use clap::{Args, Parser, Subcommand};
+use std::ffi::OsString;
+
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use stentor_cli_admin::{AdminVerb, kubernetes::KubernetesVerb};
 use stentor_cli_core::args::TokenArgs;
 use stentor_cli_user::{UserVerb, canary::CanaryArgs};
@@ -58,24 +60,20 @@ pub(crate) enum Verb {
     Chaos(NotBuiltArgs),
 }
 
-impl Verb {
-    /// Whether the caller asked for JSON, so that errors come as JSON too.
-    pub(crate) fn json(&self) -> bool {
-        match self {
-            Self::Dev(args) => args.json,
-            Self::Broker(_) | Self::Gateway(_) => false,
-            Self::Token(args) => args.context.json,
-            Self::User(verb) => verb.json(),
-            Self::Admin(verb) => verb.json(),
-            Self::Cluster(verb) => verb.json(),
-            Self::Chat(args) => args.context.json,
-            Self::Canary(args) => args.context.json,
-            Self::Bench(verb) => verb.json(),
-            Self::Config(verb) => verb.json(),
-            Self::Doctor(args) => args.context.json,
-            Self::Kubernetes(verb) => verb.json(),
-            Self::Chaos(args) => args.json(),
+impl Cli {
+    /// Parses a command line. The flag says whether the command was given `--json`, so that errors are JSON too.
+    pub(crate) fn read(line: impl IntoIterator<Item = OsString>) -> Result<(Verb, bool), clap::Error> {
+        let matches = Self::command().try_get_matches_from(line)?;
+        let mut command = &matches;
+        while let Some((_, subcommand)) = command.subcommand() {
+            command = subcommand;
         }
+        let verb = Self::from_arg_matches(&matches)?.verb;
+        let json = match &verb {
+            Verb::Chaos(args) => args.rest.iter().any(|arg| arg == "--json"),
+            _ => matches!(command.try_get_one("json"), Ok(Some(&true))),
+        };
+        Ok((verb, json))
     }
 }
 
@@ -87,16 +85,8 @@ pub(crate) struct NotBuiltArgs {
     pub(crate) rest: Vec<String>,
 }
 
-impl NotBuiltArgs {
-    fn json(&self) -> bool {
-        self.rest.iter().any(|arg| arg == "--json")
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
 
     fn parse(line: &str) -> Result<Cli, clap::Error> {
@@ -195,6 +185,24 @@ mod tests {
         ] {
             assert!(parse(line).is_ok(), "{line}: {}", parse(line).err().unwrap());
         }
+    }
+
+    #[test]
+    fn json_is_found_at_any_depth() {
+        let json = |line: &str| Cli::read(format!("stentor {line}").split(' ').map(OsString::from)).unwrap().1;
+        for line in [
+            "dev",
+            "send c text",
+            "presence set busy",
+            "admin backup list d",
+            "bench send",
+            "config check f",
+            "cluster status --dir d",
+            "chaos",
+        ] {
+            assert_eq!((json(line), json(&format!("{line} --json"))), (false, true), "{line}");
+        }
+        assert!(!json("gateway") && !json("send c -- --json"));
     }
 
     #[test]

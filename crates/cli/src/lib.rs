@@ -21,7 +21,7 @@ mod runtime;
 
 use std::{io::IsTerminal, process::ExitCode};
 
-use clap::{Parser, error::ErrorKind};
+use clap::error::ErrorKind;
 use stentor_cli_core::{context, failure::Failure, output::Output};
 
 use crate::{
@@ -31,13 +31,13 @@ use crate::{
 
 /// Runs the command in the arguments of this process.
 pub fn main() -> ExitCode {
-    let cli = match Cli::try_parse() {
-        Ok(cli) => cli,
+    let (verb, json) = match Cli::read(std::env::args_os()) {
+        Ok(read) => read,
         Err(error) => return misuse(&error),
     };
     // What reads a node's log reads its last words too.
-    let output = Output::new(cli.verb.json() || runs_on(&cli.verb) && logs::are_json());
-    let ended = start(cli.verb, output);
+    let output = Output::new(json || runs_on(&verb) && logs::are_json());
+    let ended = start(verb, output);
     let Err(failure) = ended else { return ExitCode::SUCCESS };
     output.failure(&failure);
     ExitCode::from(failure.exit_code())

@@ -58,8 +58,7 @@ const WINDOW: usize = 256;
 #[derive(Debug, Args)]
 pub struct ChatArgs {
     #[command(flatten)]
-    /// Who acts, and on which cluster.
-    pub context: ContextArgs,
+    context: ContextArgs,
 }
 
 /// Chats until the user leaves.

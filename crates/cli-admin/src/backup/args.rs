@@ -9,8 +9,8 @@ pub struct PlaceArgs {
     /// A folder, or s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX
     pub(crate) url: String,
     /// Print results as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[arg(id = "json", long = "json")]
+    _json: bool,
 }
 
 /// What to do with backups.
@@ -82,15 +82,4 @@ pub struct RestoreArgs {
     /// The conversation's app; default: --app, or the one of cluster.json
     #[arg(long, value_name = "APP", requires = "conversation")]
     pub(crate) conversation_app: Option<String>,
-}
-
-impl BackupVerb {
-    pub(crate) fn json(&self) -> bool {
-        match self {
-            Self::Create { context, .. } => context.json,
-            Self::List(place) | Self::Verify { place, .. } | Self::Drill { place, .. } | Self::Erase { place, .. } => {
-                place.json
-            }
-        }
-    }
 }

@@ -22,15 +22,6 @@ pub enum KubernetesVerb {
     },
 }
 
-impl KubernetesVerb {
-    /// Whether the caller asked for JSON.
-    pub fn json(&self) -> bool {
-        match self {
-            Self::Secrets(SecretsArgs { pod, .. }) | Self::Zone { pod, .. } => pod.json,
-        }
-    }
-}
-
 /// Who asks.
 #[derive(Debug, Args)]
 pub struct PodArgs {
@@ -38,8 +29,8 @@ pub struct PodArgs {
     #[arg(long, value_name = "DIR", default_value = "/var/run/secrets/kubernetes.io/serviceaccount")]
     pub(crate) service_account: PathBuf,
     /// Print results as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[arg(id = "json", long = "json")]
+    _json: bool,
 }
 
 /// Options of `secrets`.

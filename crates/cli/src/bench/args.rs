@@ -34,24 +34,6 @@ pub(crate) enum BenchVerb {
     Compare(CompareArgs),
 }
 
-impl BenchVerb {
-    pub(crate) fn json(&self) -> bool {
-        match self {
-            Self::Send(args) => args.run.json,
-            Self::Fanout(args) | Self::Cursors(args) => args.run.json,
-            Self::Connect(args) => args.run.json,
-            Self::Idle(args) => args.run.json,
-            Self::Peers(args) => args.json,
-            Self::Resume(args) => args.run.json,
-            Self::History(args) => args.run.json,
-            Self::Mixed(args) => args.run.json,
-            Self::Presence(args) => args.run.json,
-            Self::Worker(args) => args.json,
-            Self::Compare(args) => args.json,
-        }
-    }
-}
-
 /// Where and how long.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RunArgs {
@@ -85,8 +67,8 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub(crate) repeats: u32,
     /// Print the report as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[arg(id = "json", long = "json")]
+    _json: bool,
     /// Write the report as a page with plots
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
@@ -116,8 +98,8 @@ pub(crate) struct WorkerBenchArgs {
     #[command(flatten)]
     pub(crate) keys: KeyArgs,
     /// Print where it listens as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[arg(id = "json", long = "json")]
+    _json: bool,
 }
 
 /// Options of `bench peers`. `make peers` installs the servers; each is started and stopped here, on free ports.
@@ -140,8 +122,8 @@ pub(crate) struct PeersBenchArgs {
     #[arg(long)]
     pub(crate) list: bool,
     /// Print the table as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[arg(id = "json", long = "json")]
+    _json: bool,
 }
 
 /// Options of `bench send`.
@@ -335,8 +317,8 @@ pub(crate) struct CompareArgs {
     #[arg(value_name = "B.json")]
     pub(crate) after: PathBuf,
     /// Print results as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[arg(id = "json", long = "json")]
+    _json: bool,
 }
 
 /// Options of `bench idle`.

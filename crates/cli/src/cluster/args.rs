@@ -13,8 +13,8 @@ pub(crate) struct FolderArgs {
     #[arg(long, env = "STENTOR_DIR")]
     pub(crate) dir: PathBuf,
     /// Print results as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[arg(id = "json", long = "json")]
+    _json: bool,
 }
 
 /// What to do with a cluster of processes. The processes go on when the command has ended.
@@ -70,21 +70,6 @@ pub(crate) enum ClusterVerb {
     Status(FolderArgs),
     /// Stop all nodes; `up` starts them again
     Down(FolderArgs),
-}
-
-impl ClusterVerb {
-    pub(crate) fn json(&self) -> bool {
-        match self {
-            Self::Up { folder, .. }
-            | Self::Start { folder, .. }
-            | Self::Stop { folder, .. }
-            | Self::Kill { folder, .. }
-            | Self::Add { folder, .. }
-            | Self::Remove { folder, .. }
-            | Self::Status(folder)
-            | Self::Down(folder) => folder.json,
-        }
-    }
 }
 
 /// How large a new cluster is; one that is there may be asked for by its own numbers.

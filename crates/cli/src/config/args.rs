@@ -18,8 +18,8 @@ pub(crate) enum ConfigVerb {
         #[arg(long, value_enum)]
         role: Option<NodeRole>,
         /// Print results as JSON
-        #[arg(long)]
-        json: bool,
+        #[arg(id = "json", long = "json")]
+        _json: bool,
     },
     /// Print a configuration with every key and its default
     PrintDefault {
@@ -41,18 +41,9 @@ pub(crate) enum ConfigVerb {
         #[arg(long = "host", value_name = "HOST")]
         hosts: Vec<String>,
         /// Print results as JSON
-        #[arg(long)]
-        json: bool,
+        #[arg(id = "json", long = "json")]
+        _json: bool,
     },
-}
-
-impl ConfigVerb {
-    pub(crate) fn json(&self) -> bool {
-        match self {
-            Self::Check { json, .. } | Self::Certificates { json, .. } => *json,
-            Self::PrintDefault { .. } => false,
-        }
-    }
 }
 
 /// It becomes the name of a file and stands in a certificate.
