@@ -20,6 +20,7 @@ pub enum UpgradeVerb {
 
 /// What to do with a cluster.
 #[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "flattened options have no help text of their own")]
 pub enum AdminVerb {
     /// Nodes, their states and leaders, and the quorum of every shard
     Status(ContextArgs),

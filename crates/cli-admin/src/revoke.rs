@@ -1,7 +1,7 @@
 //! `stentor admin revoke`: invalidates tokens before they expire.
 
 use serde_json::json;
-use stentor_cli_core::{api::Api, args::ContextArgs, event_line::moment, failure::Failure, output::Output};
+use stentor_cli_core::{args::ContextArgs, event_line::moment, failure::Failure, output::Output};
 use stentor_proto::{method::admin, v1::RevokeRequest};
 
 use super::api;

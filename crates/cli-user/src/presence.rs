@@ -60,7 +60,7 @@ impl PresenceArgs {
 
 /// What to do with one's own presence.
 #[derive(Debug, Subcommand)]
-pub enum PresenceVerb {
+pub(crate) enum PresenceVerb {
     /// Set what others see of the acting user
     Set {
         #[command(flatten)]
@@ -85,7 +85,7 @@ pub enum PresenceVerb {
 
 /// A state that can be set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum ShownState {
+pub(crate) enum ShownState {
     /// What the devices say
     Online,
     /// Not at the moment

@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 
 /// What to ask the Kubernetes cluster for that this pod runs in.
 #[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "flattened options have no help text of their own")]
 pub enum KubernetesVerb {
     /// Make the Secrets that a cluster of Stentor needs, or renew them; what is good for longer stays
     Secrets(SecretsArgs),

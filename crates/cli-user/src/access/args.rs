@@ -142,7 +142,7 @@ pub struct NeededArgs {
 
 /// What can be needed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Needed {
+pub(crate) enum Needed {
     /// What holds without a setting
     Default,
     /// Everybody who takes part
