@@ -237,7 +237,7 @@ fn serve(
     let api_calls = Api::new(node.clone());
     let admin = AdminServer::new(api_calls.clone());
     let (api_routes, health) =
-        stentor_api::routes(stentor_api::Calls::new(api_calls), |routes| routes.add_service(admin))
+        stentor_api::routes(stentor_api::Handlers::new(api_calls), |routes| routes.add_service(admin))
             .map_err(|error| StartError::Serve(error.to_string()))?;
     let lines = peer::lines(node, gateway::lines(node, Lines::default()));
     let peers = grpc::serve_with(peer, peer_tls, (peer_routes, lines), node.stop.clone().cancelled_owned());

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use stentor_api::{Calls, Health};
+use stentor_api::{Handlers, Health};
 use stentor_transport::{
     Listener, credentials::Credentials, grpc, origins::Origins, pages::File, plain::Plain, quic::webtransport,
     websocket,
@@ -31,8 +31,8 @@ impl Callers {
     ) -> Result<(Self, Health), StartError> {
         let (served, brokers) = (keys.api_server()?, keys.api_client()?);
         let admin = Admin::new(core.clone(), brokers);
-        let calls = Calls::new(Api::new(core.clone()));
-        let (routes, health) = stentor_api::routes(calls, |routes| routes.add_service(admin))?;
+        let handlers = Handlers::new(Api::new(core.clone()));
+        let (routes, health) = stentor_api::routes(handlers, |routes| routes.add_service(admin))?;
         let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
         let sockets = cut.clone().drop_guard();
         let devices = core.clone();

@@ -4,19 +4,19 @@
 
 #![forbid(unsafe_code)]
 
-mod calls;
 mod cluster;
 mod event;
 mod grpc;
+mod handlers;
 mod names;
 mod poll;
 mod receipts;
 mod routes;
 
-pub use calls::{Calls, PresenceChanges};
 pub use cluster::{Cluster, Subscription, until_disowned};
 pub use event::{named, of_page};
 pub use grpc::{Answers, Api, caller, while_good};
+pub use handlers::{Handlers, PresenceChanges};
 pub use names::{check_new_user, clean_user};
 pub use receipts::{Receipts, tell_receipts};
 pub use routes::{BadServices, Health, routes};

@@ -21,7 +21,7 @@ use tonic_health::{
     server::HealthReporter,
 };
 
-use crate::{Api, Calls, Cluster};
+use crate::{Api, Cluster, Handlers};
 
 /// Calls for whoever has nothing but an HTTP client.
 const PAGES: &[(&str, &str)] = &[("/gateways", "/stentor.v1.Gateways/Locate")];
@@ -66,7 +66,7 @@ pub enum BadServices {
 /// # Errors
 /// See [`BadServices`].
 pub fn routes<C: Cluster>(
-    calls: Calls<C>,
+    handlers: Handlers<C>,
     beside: impl FnOnce(Routes) -> Routes,
 ) -> Result<(Routes, Health), BadServices> {
     let (reporter, health) = tonic_health::server::health_reporter();
@@ -75,7 +75,7 @@ pub fn routes<C: Cluster>(
         let builder = tonic_reflection::server::Builder::configure();
         sets.iter().fold(builder, |builder, &set| builder.register_encoded_file_descriptor_set(set))
     };
-    let api = Api::new(calls);
+    let api = Api::new(handlers);
     let routes = Routes::new(ConversationsServer::new(api.clone()))
         .add_service(MessagesServer::new(api.clone()))
         .add_service(PresenceServer::new(api.clone()))

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use stentor_api::Calls;
+use stentor_api::Handlers;
 use stentor_engine::{
     command,
     effect::Outcome,
@@ -88,7 +88,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     };
     let (who, admin) = (Who { app: caller.app.clone(), user: caller.user.clone(), device }, caller.admin);
     core.may_open(&who).map_err(Reason::refusal)?;
-    Calls::new(Api::new(core.clone())).check_new_users(&who.app, &[who.user.as_str()]).await?;
+    Handlers::new(Api::new(core.clone())).check_new_users(&who.app, &[who.user.as_str()]).await?;
     let (session_no, status) = open(core, &who, &greeting).await?;
     let inbox = Arc::new(Inbox::of(caller));
     core.enter(&who, session_no, &inbox).map_err(Reason::refusal)?;

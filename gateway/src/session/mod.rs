@@ -2,13 +2,13 @@
 //! Decisions are the engine's (`session::server`, `delivery`); here they are carried out. Must never hold more for a
 //! device than its queue's bound, nor let one device wait for another.
 
-mod calls;
 mod cursors;
 mod greeting;
 mod list;
 mod outgoing;
 mod presence;
 mod rates;
+mod requests;
 mod sends;
 mod signals;
 mod streams;
@@ -44,10 +44,10 @@ use crate::{
     sessions::SessionPlace,
     shard::Ticket,
 };
-use calls::Waiting;
 use outgoing::Outgoing;
 use presence::{Here, Watched};
 use rates::Rates;
+use requests::Waiting;
 use signals::Rights;
 use streams::Streams;
 

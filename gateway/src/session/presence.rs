@@ -2,7 +2,7 @@
 //! while much waits to be written is told later.
 
 use futures_util::StreamExt;
-use stentor_api::{Calls, PresenceChanges};
+use stentor_api::{Handlers, PresenceChanges};
 use stentor_engine::{
     gossip::{Device, device_hash},
     limits,
@@ -106,7 +106,7 @@ impl Session {
             self.watched = Watched::default();
             return self.respond(id, response::Result::Presence(GetPresenceResponse::default()));
         }
-        let changes = Calls::new(Api::new(self.core.clone())).watch_presence(&self.claims(), request);
+        let changes = Handlers::new(Api::new(self.core.clone())).watch_presence(&self.claims(), request);
         let before = self.watched.0.replace(Box::new(Watch { changes, asked: Some(id) }));
         // One that was not answered yet tells of nobody any more.
         if let Some(asked) = before.and_then(|watch| watch.asked) {

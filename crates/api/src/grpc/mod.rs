@@ -30,7 +30,7 @@ use stentor_proto::{
 use stentor_transport::{connect::ReadsJson, status::from_refusal, token::Caller};
 use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 
-use crate::{Calls, Cluster, event};
+use crate::{Cluster, Handlers, event};
 
 /// Gateways that one answer names.
 const GATEWAYS: usize = 8;
@@ -41,18 +41,18 @@ pub type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + std::marker
 /// The services over a cluster; cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Api<C> {
-    calls: Calls<C>,
+    handlers: Handlers<C>,
 }
 
 impl<C: Cluster> Api<C> {
     /// Services of these calls.
-    pub fn new(calls: Calls<C>) -> Self {
-        Self { calls }
+    pub fn new(handlers: Handlers<C>) -> Self {
+        Self { handlers }
     }
 
     /// The caller and what he wants.
     fn open<T>(&self, request: Request<T>) -> Result<(Caller, T), Status> {
-        Ok((caller(self.calls.cluster(), request.metadata())?, request.into_inner()))
+        Ok((caller(self.handlers.cluster(), request.metadata())?, request.into_inner()))
     }
 
     async fn change(
@@ -61,7 +61,7 @@ impl<C: Cluster> Api<C> {
         change: Change,
     ) -> Result<Response<ParticipantResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.change(&claims, request, change).await)
+        told(self.handlers.change(&claims, request, change).await)
     }
 }
 
@@ -116,7 +116,7 @@ async fn begun<T: std::marker::Send + 'static>(
 impl<C: Cluster> Conversations for Api<C> {
     async fn create(&self, request: Request<CreateRequest>) -> Result<Response<CreateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.create(&claims, request).await)
+        told(self.handlers.create(&claims, request).await)
     }
 
     async fn add_participant(
@@ -139,17 +139,17 @@ impl<C: Cluster> Conversations for Api<C> {
 
     async fn show(&self, request: Request<ShowRequest>) -> Result<Response<Conversation>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.show(&claims, request).await)
+        told(self.handlers.show(&claims, request).await)
     }
 
     async fn list(&self, request: Request<ListRequest>) -> Result<Response<ListResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.list(&claims, request, usize::MAX).await)
+        told(self.handlers.list(&claims, request, usize::MAX).await)
     }
 
     async fn update(&self, request: Request<UpdateRequest>) -> Result<Response<UpdateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.update(&claims, request).await)
+        told(self.handlers.update(&claims, request).await)
     }
 
     async fn list_participants(
@@ -157,7 +157,7 @@ impl<C: Cluster> Conversations for Api<C> {
         request: Request<ListParticipantsRequest>,
     ) -> Result<Response<ListParticipantsResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.list_participants(&claims, request).await)
+        told(self.handlers.list_participants(&claims, request).await)
     }
 
     async fn set_permissions(
@@ -165,37 +165,37 @@ impl<C: Cluster> Conversations for Api<C> {
         request: Request<SetPermissionsRequest>,
     ) -> Result<Response<UpdateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.set_permissions(&claims, request).await)
+        told(self.handlers.set_permissions(&claims, request).await)
     }
 
     async fn restrict(&self, request: Request<RestrictRequest>) -> Result<Response<UpdateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.restrict(&claims, request).await)
+        told(self.handlers.restrict(&claims, request).await)
     }
 
     async fn list_bans(&self, request: Request<ListBansRequest>) -> Result<Response<ListBansResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.list_bans(&claims, request).await)
+        told(self.handlers.list_bans(&claims, request).await)
     }
 
     async fn create_link(&self, request: Request<CreateLinkRequest>) -> Result<Response<CreateLinkResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.create_link(&claims, request).await)
+        told(self.handlers.create_link(&claims, request).await)
     }
 
     async fn list_links(&self, request: Request<ListLinksRequest>) -> Result<Response<ListLinksResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.list_links(&claims, request).await)
+        told(self.handlers.list_links(&claims, request).await)
     }
 
     async fn revoke_link(&self, request: Request<RevokeLinkRequest>) -> Result<Response<UpdateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.revoke_link(&claims, request).await)
+        told(self.handlers.revoke_link(&claims, request).await)
     }
 
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.join(&claims, request).await)
+        told(self.handlers.join(&claims, request).await)
     }
 
     async fn list_applicants(
@@ -203,7 +203,7 @@ impl<C: Cluster> Conversations for Api<C> {
         request: Request<ListApplicantsRequest>,
     ) -> Result<Response<ListApplicantsResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.list_applicants(&claims, request).await)
+        told(self.handlers.list_applicants(&claims, request).await)
     }
 
     async fn answer_applicant(
@@ -211,12 +211,12 @@ impl<C: Cluster> Conversations for Api<C> {
         request: Request<AnswerApplicantRequest>,
     ) -> Result<Response<UpdateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.answer_applicant(&claims, request).await)
+        told(self.handlers.answer_applicant(&claims, request).await)
     }
 
     async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.explain(&claims, request).await)
+        told(self.handlers.explain(&claims, request).await)
     }
 }
 
@@ -224,55 +224,55 @@ impl<C: Cluster> Conversations for Api<C> {
 impl<C: Cluster> Messages for Api<C> {
     async fn send(&self, request: Request<Send>) -> Result<Response<Sent>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.send(&claims, request).await)
+        told(self.handlers.send(&claims, request).await)
     }
 
     type SendStreamStream = Answers<SendAnswer>;
 
     async fn send_stream(&self, request: Request<Streaming<Send>>) -> Result<Response<Self::SendStreamStream>, Status> {
         let (caller, sends) = self.open(request)?;
-        let answers = send_stream::answers(self.calls.clone(), caller.claims.clone(), sends);
-        Ok(Response::new(while_good(self.calls.cluster(), caller, answers)))
+        let answers = send_stream::answers(self.handlers.clone(), caller.claims.clone(), sends);
+        Ok(Response::new(while_good(self.handlers.cluster(), caller, answers)))
     }
 
     async fn edit(&self, request: Request<EditRequest>) -> Result<Response<RelateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.edit(&claims, request).await)
+        told(self.handlers.edit(&claims, request).await)
     }
 
     async fn delete(&self, request: Request<DeleteRequest>) -> Result<Response<RelateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.delete(&claims, request).await)
+        told(self.handlers.delete(&claims, request).await)
     }
 
     async fn pin(&self, request: Request<PinRequest>) -> Result<Response<RelateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.pin(&claims, request).await)
+        told(self.handlers.pin(&claims, request).await)
     }
 
     async fn vote(&self, request: Request<VoteRequest>) -> Result<Response<RelateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.vote(&claims, request).await)
+        told(self.handlers.vote(&claims, request).await)
     }
 
     async fn end_poll(&self, request: Request<EndPollRequest>) -> Result<Response<RelateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.end_poll(&claims, request).await)
+        told(self.handlers.end_poll(&claims, request).await)
     }
 
     async fn schedule(&self, request: Request<ScheduleRequest>) -> Result<Response<ScheduleResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.schedule(&claims, request).await)
+        told(self.handlers.schedule(&claims, request).await)
     }
 
     async fn unschedule(&self, request: Request<UnscheduleRequest>) -> Result<Response<UnscheduleResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.unschedule(&claims, request).await)
+        told(self.handlers.unschedule(&claims, request).await)
     }
 
     async fn read_thread(&self, request: Request<ReadThreadRequest>) -> Result<Response<ReadThreadResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.read_thread(&claims, request).await)
+        told(self.handlers.read_thread(&claims, request).await)
     }
 
     async fn count_receipts(
@@ -280,7 +280,7 @@ impl<C: Cluster> Messages for Api<C> {
         request: Request<CountReceiptsRequest>,
     ) -> Result<Response<CountReceiptsResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.count_receipts(&claims, request).await)
+        told(self.handlers.count_receipts(&claims, request).await)
     }
 
     async fn list_scheduled(
@@ -288,19 +288,19 @@ impl<C: Cluster> Messages for Api<C> {
         request: Request<ListScheduledRequest>,
     ) -> Result<Response<ListScheduledResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.list_scheduled(&claims, request).await)
+        told(self.handlers.list_scheduled(&claims, request).await)
     }
 
     async fn react(&self, request: Request<ReactRequest>) -> Result<Response<RelateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.react(&claims, request).await)
+        told(self.handlers.react(&claims, request).await)
     }
 
     async fn history(&self, request: Request<HistoryRequest>) -> Result<Response<HistoryResponse>, Status> {
         let reads_json = request.extensions().get::<ReadsJson>().is_some();
         let (claims, request) = self.open(request)?;
         let conversation = request.conversation.clone();
-        let mut page = match self.calls.history(&claims, request, limits::PAGE_BYTES).await {
+        let mut page = match self.handlers.history(&claims, request, limits::PAGE_BYTES).await {
             Ok(page) => page,
             Err(refusal) => return Err(from_refusal(&refusal)),
         };
@@ -316,14 +316,14 @@ impl<C: Cluster> Messages for Api<C> {
 
     async fn get_send_state(&self, request: Request<SendStateRequest>) -> Result<Response<SendStateResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.send_state(&claims, request).await)
+        told(self.handlers.send_state(&claims, request).await)
     }
 
     type SubscribeStream = Answers<SubscribeResponse>;
 
     async fn subscribe(&self, request: Request<SubscribeRequest>) -> Result<Response<Self::SubscribeStream>, Status> {
         let (caller, request) = self.open(request)?;
-        begun(self.calls.cluster().subscribe(&caller, &request).map_err(|refusal| from_refusal(&refusal))?).await
+        begun(self.handlers.cluster().subscribe(&caller, &request).map_err(|refusal| from_refusal(&refusal))?).await
     }
 }
 
@@ -331,20 +331,20 @@ impl<C: Cluster> Messages for Api<C> {
 impl<C: Cluster> Presence for Api<C> {
     async fn get(&self, request: Request<GetPresenceRequest>) -> Result<Response<GetPresenceResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.presence(&claims, request).await)
+        told(self.handlers.presence(&claims, request).await)
     }
 
     async fn set(&self, request: Request<SetPresenceRequest>) -> Result<Response<SetPresenceResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.set_presence(&claims, request).await)
+        told(self.handlers.set_presence(&claims, request).await)
     }
 
     type WatchStream = Answers<GetPresenceResponse>;
 
     async fn watch(&self, request: Request<GetPresenceRequest>) -> Result<Response<Self::WatchStream>, Status> {
         let (caller, request) = self.open(request)?;
-        let changes = begun(self.calls.watch_presence(&caller, request)).await?.into_inner();
-        Ok(Response::new(while_good(self.calls.cluster(), caller, changes)))
+        let changes = begun(self.handlers.watch_presence(&caller, request)).await?.into_inner();
+        Ok(Response::new(while_good(self.handlers.cluster(), caller, changes)))
     }
 }
 
@@ -352,7 +352,7 @@ impl<C: Cluster> Presence for Api<C> {
 impl<C: Cluster> Gateways for Api<C> {
     /// Without a token: a device needs it before it has anything else.
     async fn locate(&self, request: Request<LocateRequest>) -> Result<Response<LocateResponse>, Status> {
-        let found = self.calls.cluster().gossip().locate(&request.into_inner().zone, GATEWAYS, true);
+        let found = self.handlers.cluster().gossip().locate(&request.into_inner().zone, GATEWAYS, true);
         let gateways = found.into_iter().map(|card| Gateway { address: card.devices, zone: card.zone });
         Ok(Response::new(LocateResponse { gateways: gateways.collect() }))
     }
@@ -362,7 +362,7 @@ impl<C: Cluster> Gateways for Api<C> {
 impl<C: Cluster> Users for Api<C> {
     async fn move_cursors(&self, request: Request<MoveCursors>) -> Result<Response<CursorsMoved>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.move_cursors(&claims, request).await)
+        told(self.handlers.move_cursors(&claims, request).await)
     }
 
     async fn list_devices(
@@ -370,7 +370,7 @@ impl<C: Cluster> Users for Api<C> {
         request: Request<ListDevicesRequest>,
     ) -> Result<Response<ListDevicesResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.list_devices(&claims, request).await)
+        told(self.handlers.list_devices(&claims, request).await)
     }
 
     async fn remove_device(
@@ -378,7 +378,7 @@ impl<C: Cluster> Users for Api<C> {
         request: Request<RemoveDeviceRequest>,
     ) -> Result<Response<RemoveDeviceResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.remove_device(&claims, request).await)
+        told(self.handlers.remove_device(&claims, request).await)
     }
 
     async fn update_profile(
@@ -386,7 +386,7 @@ impl<C: Cluster> Users for Api<C> {
         request: Request<UpdateProfileRequest>,
     ) -> Result<Response<UpdateProfileResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.update_profile(&claims, request).await)
+        told(self.handlers.update_profile(&claims, request).await)
     }
 
     async fn get_profiles(
@@ -394,17 +394,17 @@ impl<C: Cluster> Users for Api<C> {
         request: Request<GetProfilesRequest>,
     ) -> Result<Response<GetProfilesResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.profiles(&claims, request, limits::PAGE_BYTES).await)
+        told(self.handlers.profiles(&claims, request, limits::PAGE_BYTES).await)
     }
 
     async fn set_view(&self, request: Request<SetViewRequest>) -> Result<Response<SetViewResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.set_view(&claims, request).await)
+        told(self.handlers.set_view(&claims, request).await)
     }
 
     async fn block(&self, request: Request<BlockRequest>) -> Result<Response<BlockResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.block(&claims, request).await)
+        told(self.handlers.block(&claims, request).await)
     }
 
     async fn list_blocked(
@@ -412,7 +412,7 @@ impl<C: Cluster> Users for Api<C> {
         request: Request<ListBlockedRequest>,
     ) -> Result<Response<ListBlockedResponse>, Status> {
         let (claims, request) = self.open(request)?;
-        told(self.calls.list_blocked(&claims, request).await)
+        told(self.handlers.list_blocked(&claims, request).await)
     }
 }
 

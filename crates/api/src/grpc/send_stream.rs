@@ -13,7 +13,7 @@ use stentor_transport::token::Claims;
 use tonic::{Status, Streaming};
 
 use super::Answers;
-use crate::{Calls, Cluster};
+use crate::{Cluster, Handlers};
 
 /// Sends that are taken from a stream at a time.
 const SENDS_AT_ONCE: usize = 2 * limits::RUN_SENDS;
@@ -25,15 +25,19 @@ const CONVERSATIONS_AT_ONCE: usize = 64;
 
 /// The answers to a caller's sends, in their order. An error ends the stream; what of the sends that were taken with it
 /// has no answer then may have been accepted.
-pub(super) fn answers<C: Cluster>(calls: Calls<C>, claims: Claims, sends: Streaming<Send>) -> Answers<SendAnswer> {
-    let state = (calls, claims, sends, None);
-    let batches = stream::unfold(state, async |(calls, claims, mut sends, ended): (_, _, _, Option<Status>)| {
+pub(super) fn answers<C: Cluster>(
+    handlers: Handlers<C>,
+    claims: Claims,
+    sends: Streaming<Send>,
+) -> Answers<SendAnswer> {
+    let state = (handlers, claims, sends, None);
+    let batches = stream::unfold(state, async |(handlers, claims, mut sends, ended): (_, _, _, Option<Status>)| {
         if let Some(status) = ended {
-            return (!is_end(&status)).then(|| (vec![Err(status)], (calls, claims, sends, Some(end()))));
+            return (!is_end(&status)).then(|| (vec![Err(status)], (handlers, claims, sends, Some(end()))));
         }
         let (taken, ended) = take(&mut sends).await;
-        let answers = answer_all(&calls, &claims, taken).await.into_iter().map(Ok).collect();
-        Some((answers, (calls, claims, sends, ended)))
+        let answers = answer_all(&handlers, &claims, taken).await.into_iter().map(Ok).collect();
+        Some((answers, (handlers, claims, sends, ended)))
     });
     Box::pin(batches.flat_map(stream::iter))
 }
@@ -70,7 +74,7 @@ fn content_bytes(send: &Send) -> usize {
 }
 
 /// Answers in the order of the sends.
-async fn answer_all<C: Cluster>(calls: &Calls<C>, claims: &Claims, sends: Vec<Send>) -> Vec<SendAnswer> {
+async fn answer_all<C: Cluster>(handlers: &Handlers<C>, claims: &Claims, sends: Vec<Send>) -> Vec<SendAnswer> {
     let count = sends.len();
     let mut by_conversation: BTreeMap<String, Vec<(usize, Send)>> = BTreeMap::new();
     for (place, send) in sends.into_iter().enumerate() {
@@ -79,7 +83,7 @@ async fn answer_all<C: Cluster>(calls: &Calls<C>, claims: &Claims, sends: Vec<Se
             None => drop(by_conversation.insert(send.conversation.clone(), vec![(place, send)])),
         }
     }
-    let all = by_conversation.into_iter().map(|(id, sends)| of_conversation(calls, claims, id, sends));
+    let all = by_conversation.into_iter().map(|(id, sends)| of_conversation(handlers, claims, id, sends));
     let mut answers = vec![SendAnswer::default(); count];
     let mut all = stream::iter(all).buffer_unordered(CONVERSATIONS_AT_ONCE);
     while let Some(placed) = all.next().await {
@@ -94,7 +98,7 @@ async fn answer_all<C: Cluster>(calls: &Calls<C>, claims: &Claims, sends: Vec<Se
 
 /// The sends of one conversation, one after the other, what may go together as one.
 async fn of_conversation<C: Cluster>(
-    calls: &Calls<C>,
+    handlers: &Handlers<C>,
     claims: &Claims,
     id: String,
     sends: Vec<(usize, Send)>,
@@ -104,13 +108,13 @@ async fn of_conversation<C: Cluster>(
         let (run, rest) = sends.split_at(run_length(claims, sends));
         sends = rest;
         let results = match run {
-            [(_, send)] => vec![calls.send(claims, send.clone()).await],
+            [(_, send)] => vec![handlers.send(claims, send.clone()).await],
             run => {
-                let outcomes = calls.send_run(claims, &id, run.iter().map(|(_, send)| send.clone()).collect()).await;
+                let outcomes = handlers.send_run(claims, &id, run.iter().map(|(_, send)| send.clone()).collect()).await;
                 of_run(&id, run, outcomes)
             }
         };
-        let results = results.into_iter().map(|result| result.map_err(|refusal| calls.with_limit(refusal)));
+        let results = results.into_iter().map(|result| result.map_err(|refusal| handlers.with_limit(refusal)));
         answers.extend(run.iter().zip(results).map(|((place, send), result)| (*place, answer(send, result))));
     }
     answers

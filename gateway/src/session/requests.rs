@@ -4,7 +4,7 @@
 use std::{future::pending, pin::Pin};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use stentor_api::Calls;
+use stentor_api::Handlers;
 use stentor_engine::{limits, session::frames};
 use stentor_proto::v1::{self, response};
 use stentor_transport::token::Claims;
@@ -51,7 +51,7 @@ impl Session {
         if let Some(v1::request::Call::WatchPresence(watched)) = call {
             return self.watch_presence(id, watched);
         }
-        let calls = Calls::new(Api::new(self.core.clone()));
+        let calls = Handlers::new(Api::new(self.core.clone()));
         // What stands around the shortest events in a frame is a tenth of them.
         let max_bytes = (self.core.config.limits.max_frame_bytes - limits::FRAME_OVERHEAD_BYTES) / 10 * 9;
         let claims = self.claims();

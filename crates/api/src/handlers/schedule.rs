@@ -13,10 +13,10 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use twox_hash::XxHash3_64;
 
-use super::{Calls, actor, client_key, conversation_id};
+use super::{Handlers, actor, client_key, conversation_id};
 use crate::Cluster;
 
-impl<C: Cluster> Calls<C> {
+impl<C: Cluster> Handlers<C> {
     /// Sends a message later.
     pub async fn schedule(&self, claims: &Claims, request: ScheduleRequest) -> Result<ScheduleResponse, Refusal> {
         let send = request.message.unwrap_or_default();

@@ -19,13 +19,13 @@ use stentor_proto::{
 };
 use stentor_transport::{Host, token::Claims};
 
-use super::{Calls, actor, client_key, conversation_id, fresh_id, user_id, views::fitting};
+use super::{Handlers, actor, client_key, conversation_id, fresh_id, user_id, views::fitting};
 use crate::Cluster;
 
 /// Descriptions that one list asks for at a time.
 const SHOWS_AT_ONCE: usize = 16;
 
-impl<C: Cluster> Calls<C> {
+impl<C: Cluster> Handlers<C> {
     /// Creates a conversation.
     pub async fn create(&self, claims: &Claims, request: CreateRequest) -> Result<CreateResponse, Refusal> {
         let host = self.cluster.host();
@@ -177,7 +177,7 @@ impl<C: Cluster> Calls<C> {
     }
 }
 
-impl<C: Cluster> Calls<C> {
+impl<C: Cluster> Handlers<C> {
     /// A page of a conversation's participants.
     pub async fn list_participants(
         &self,

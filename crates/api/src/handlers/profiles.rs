@@ -16,7 +16,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Calls, user_id, users::on_behalf};
+use super::{Handlers, user_id, users::on_behalf};
 use crate::Cluster;
 
 /// Users of one call.
@@ -24,7 +24,7 @@ const MOST_USERS: usize = 100;
 /// Shards that are asked at a time.
 const AT_ONCE: usize = 16;
 
-impl<C: Cluster> Calls<C> {
+impl<C: Cluster> Handlers<C> {
     /// Changes the caller's profile, or for an admin anybody's.
     pub async fn update_profile(
         &self,

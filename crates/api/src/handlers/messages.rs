@@ -15,10 +15,10 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
-use super::{Calls, actor, client_key, conversation_id};
+use super::{Handlers, actor, client_key, conversation_id};
 use crate::Cluster;
 
-impl<C: Cluster> Calls<C> {
+impl<C: Cluster> Handlers<C> {
     /// Sends one message.
     pub async fn send(&self, claims: &Claims, send: Send) -> Result<Sent, Refusal> {
         self.send_one(claims, send).await.map_err(|refusal| self.with_limit(refusal))

@@ -15,7 +15,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Calls, conversation_id};
+use super::{Handlers, conversation_id};
 use crate::Cluster;
 
 /// The caller's list follows a new conversation a moment later: so long it is waited for, in ms, before each attempt.
@@ -23,7 +23,7 @@ const NOT_LISTED_MS: [u64; 6] = [0, 20, 50, 100, 200, 400];
 /// What stands around a conversation in a list.
 const AROUND_BYTES: usize = 8;
 
-impl<C: Cluster> Calls<C> {
+impl<C: Cluster> Handlers<C> {
     /// Changes how the caller keeps a conversation.
     pub async fn set_view(&self, claims: &Claims, request: SetViewRequest) -> Result<SetViewResponse, Refusal> {
         let SetViewRequest { conversation, archived, favourite, muted, mute_for_ms, unread, draft, save, unsave } =

@@ -27,11 +27,11 @@ use crate::Cluster;
 
 /// The calls over a cluster; cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Calls<C> {
+pub struct Handlers<C> {
     cluster: C,
 }
 
-impl<C: Cluster> Calls<C> {
+impl<C: Cluster> Handlers<C> {
     /// The calls that a node serves.
     pub fn new(cluster: C) -> Self {
         Self { cluster }

@@ -24,10 +24,10 @@ use stentor_proto::{
 };
 use stentor_transport::{join_token, token::Claims};
 
-use super::{Calls, actor, bad_id, client_key, conversation_id, fresh_id, user_id};
+use super::{Handlers, actor, bad_id, client_key, conversation_id, fresh_id, user_id};
 use crate::Cluster;
 
-impl<C: Cluster> Calls<C> {
+impl<C: Cluster> Handlers<C> {
     /// Changes which role is needed for what, and slow mode.
     pub async fn set_permissions(
         &self,

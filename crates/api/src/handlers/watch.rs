@@ -17,7 +17,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::{Instant, sleep_until};
 
-use super::Calls;
+use super::Handlers;
 use crate::Cluster;
 
 /// What is told at a time, and how long nothing more is told after it.
@@ -30,7 +30,7 @@ const LOOK_AGAIN: Duration = Duration::from_secs(60);
 pub type PresenceChanges = Pin<Box<dyn Stream<Item = Result<GetPresenceResponse, Refusal>> + Send>>;
 
 struct Watching<C> {
-    calls: Calls<C>,
+    handlers: Handlers<C>,
     claims: Claims,
     request: GetPresenceRequest,
     watch: Watch,
@@ -44,12 +44,12 @@ struct Watching<C> {
     tell_at: Instant,
 }
 
-impl<C: Cluster> Calls<C> {
+impl<C: Cluster> Handlers<C> {
     /// Begins to tell of changes.
     pub fn watch_presence(&self, claims: &Claims, request: GetPresenceRequest) -> PresenceChanges {
         let now = Instant::now();
         let watching = Watching {
-            calls: self.clone(),
+            handlers: self.clone(),
             claims: claims.clone(),
             request,
             watch: self.cluster.gossip().watch(),
@@ -95,7 +95,7 @@ impl<C: Cluster> Watching<C> {
 
     /// Until somebody has changed, or may have.
     async fn wait(&mut self) -> Result<(), Refusal> {
-        let now_ms = self.calls.cluster.host().wall_ms();
+        let now_ms = self.handlers.cluster.host().wall_ms();
         let end = self
             .ends_ms
             .values()
@@ -108,7 +108,7 @@ impl<C: Cluster> Watching<C> {
         };
         let own = |key: &str| UserId::new(key.split_once('/')?.1).ok();
         self.waiting.extend(changed.iter().filter_map(|key| own(key)));
-        let now_ms = self.calls.cluster.host().wall_ms();
+        let now_ms = self.handlers.cluster.host().wall_ms();
         let ended: Vec<String> =
             self.ends_ms.iter().filter(|(_, end)| **end <= now_ms).map(|(user, _)| user.clone()).collect();
         for user in ended {
@@ -124,7 +124,7 @@ impl<C: Cluster> Watching<C> {
     /// Finds out whom the request is about now.
     async fn look(&mut self) -> Result<(), Refusal> {
         self.look_at = Instant::now() + LOOK_AGAIN;
-        let users = match self.calls.visible(&self.claims, &self.request).await {
+        let users = match self.handlers.visible(&self.claims, &self.request).await {
             Ok(users) => users,
             // For now it stays as it was, unless it has not begun.
             Err(refusal) if refusal.retryable && !self.users.is_empty() => return Ok(()),
@@ -141,7 +141,7 @@ impl<C: Cluster> Watching<C> {
     /// Those of these users who appear otherwise than they were told.
     async fn tell(&mut self, users: BTreeSet<UserId>) -> Result<Vec<UserPresence>, Refusal> {
         let users = users.into_iter().filter(|user| self.users.contains(user)).collect::<Vec<_>>();
-        let shown = match self.calls.look_at(&self.claims, users.iter().cloned()).await {
+        let shown = match self.handlers.look_at(&self.claims, users.iter().cloned()).await {
             Ok(shown) => shown,
             Err(refusal) if refusal.retryable && !self.told.is_empty() => {
                 self.waiting.extend(users);
