@@ -178,7 +178,7 @@ fn begin(
     tasks.spawn(gateway::beats(node.clone()));
     tasks.spawn(eviction::run(node.clone()));
     tasks.spawn(user_blocks::run(node.clone()));
-    tasks.spawn(stentor_api::tell_receipts(Api::new(node.clone())));
+    tasks.spawn(stentor_api::tell_receipts(Arc::new(Api::new(node.clone()))));
     introduce(&node, addresses);
     Ok(Broker { node, addresses, tasks, servers })
 }
@@ -236,9 +236,8 @@ fn serve(
         .add_service(InterceptedService::new(of_all, admit(&[Role::Broker, Role::Gateway])));
     let api_calls = Api::new(node.clone());
     let admin = AdminServer::new(api_calls.clone());
-    let (api_routes, health) =
-        stentor_api::routes(stentor_api::Handlers::new(api_calls), |routes| routes.add_service(admin))
-            .map_err(|error| StartError::Serve(error.to_string()))?;
+    let (api_routes, health) = stentor_api::routes(api_calls.handlers(), |routes| routes.add_service(admin))
+        .map_err(|error| StartError::Serve(error.to_string()))?;
     let lines = peer::lines(node, gateway::lines(node, Lines::default()));
     let peers = grpc::serve_with(peer, peer_tls, (peer_routes, lines), node.stop.clone().cancelled_owned());
     run(node, servers, "peer port", peers);

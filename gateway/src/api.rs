@@ -22,67 +22,56 @@ use crate::{
     session::subscription,
 };
 
-/// See the module; cheap to clone.
-#[derive(Clone)]
-pub(crate) struct Api {
-    core: Arc<Core>,
-}
-
-impl Api {
-    pub(crate) fn new(core: Arc<Core>) -> Self {
-        Self { core }
-    }
-
-    async fn ask(&self, shard: u32, frame: Frame) -> Result<Reply, Refusal> {
-        answer_to(|ticket| self.core.ask(ShardId(shard), frame, ticket)).await
-    }
+async fn ask(core: &Core, shard: u32, frame: Frame) -> Result<Reply, Refusal> {
+    answer_to(|ticket| core.ask(ShardId(shard), frame, ticket)).await
 }
 
 fn unexpected<T>() -> Result<T, Refusal> {
     Err(Reason::Internal.refusal())
 }
 
-impl Cluster for Api {
+#[tonic::async_trait]
+impl Cluster for Core {
     fn host(&self) -> &Host {
-        &self.core.host
+        &self.host
     }
 
     fn gossip(&self) -> &Gossip {
-        &self.core.gossip
+        &self.gossip
     }
 
     fn receipts(&self) -> &Receipts {
-        &self.core.receipts
+        &self.receipts
     }
 
     fn caller(&self, token: &str) -> Result<Caller, Refusal> {
-        if !self.core.knows_placement() {
+        if !self.knows_placement() {
             return Err(Reason::Unavailable.refusal());
         }
-        let caller = self.core.keys().verify(token, self.core.wall_ms() / 1_000)?;
-        self.core.may_call(&caller.app, &caller.user).map_err(Reason::refusal)?;
+        let caller = self.keys().verify(token, self.wall_ms() / 1_000)?;
+        self.may_call(&caller.app, &caller.user).map_err(Reason::refusal)?;
         Ok(caller)
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {
-        let judge = |caller: &Caller, now_s| self.core.keys().check(caller, now_s);
-        until_disowned(self.core.watch_keys(), (self.host(), caller), judge).await
+        let judge = |caller: &Caller, now_s| self.keys().check(caller, now_s);
+        until_disowned(self.watch_keys(), (self.host(), caller), judge).await
     }
 
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason> {
-        self.core.shard_of(app, id)
+        Core::shard_of(self, app, id)
     }
 
     fn level(&self) -> ApplyLevel {
-        self.core.level()
+        Core::level(self)
     }
 
     fn max_body_bytes(&self) -> usize {
-        self.core.config.limits.max_body_bytes
+        self.config.limits.max_body_bytes
     }
 
     async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal> {
-        match answer_to(|ticket| self.core.propose(&mut vec![(shard, command, ticket)])).await? {
+        match answer_to(|ticket| Core::propose(self, &mut vec![(shard, command, ticket)])).await? {
             Reply::Outcome(outcome) => Ok(vec![outcome]),
             Reply::Outcomes(spans) => {
                 Outcome::from_spans(&Outcomes { spans }).ok_or_else(|| Reason::OutcomeUnknown.refusal())
@@ -92,25 +81,25 @@ impl Cluster for Api {
     }
 
     fn sent(&self, app: &AppId, conversation: &str, seqs: RangeInclusive<u64>, since: Instant) {
-        self.core.traces.iter().for_each(|traces| traces.sent(app.as_str(), conversation, seqs.clone(), since));
+        self.traces.iter().for_each(|traces| traces.sent(app.as_str(), conversation, seqs.clone(), since));
     }
 
     async fn read(&self, read: Read) -> Result<HistoryResponse, Refusal> {
-        match self.ask(read.shard, Frame::Read(read)).await? {
+        match ask(self, read.shard, Frame::Read(read)).await? {
             Reply::Page(page) => Ok(page),
             _ => unexpected(),
         }
     }
 
     async fn heads(&self, heads: Heads) -> Result<Vec<ConversationState>, Refusal> {
-        match self.ask(heads.shard, Frame::Heads(heads)).await? {
+        match ask(self, heads.shard, Frame::Heads(heads)).await? {
             Reply::Heads(states) => Ok(states),
             _ => unexpected(),
         }
     }
 
     async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal> {
-        match self.ask(lookup.shard, Frame::Lookup(lookup)).await? {
+        match ask(self, lookup.shard, Frame::Lookup(lookup)).await? {
             Reply::Conversations(state) => Ok(lookup_done::Result::Conversations(state)),
             Reply::Show(shown) => Ok(lookup_done::Result::Show(*shown)),
             Reply::Participants(page) => Ok(lookup_done::Result::Participants(page)),
@@ -125,7 +114,7 @@ impl Cluster for Api {
         }
     }
 
-    fn subscribe(&self, caller: &Caller, request: &SubscribeRequest) -> Result<Subscription, Refusal> {
-        Ok(Box::pin(subscription::subscribe(&self.core, caller, request)?))
+    fn subscribe(self: Arc<Self>, caller: &Caller, request: &SubscribeRequest) -> Result<Subscription, Refusal> {
+        Ok(Box::pin(subscription::subscribe(&self, caller, request)?))
     }
 }

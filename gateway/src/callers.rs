@@ -11,7 +11,7 @@ use stentor_transport::{
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{StartError, admin::Admin, api::Api, assets, core::Core, session};
+use crate::{StartError, admin::Admin, assets, core::Core, session};
 
 /// The server; dropping it cuts everything at once.
 pub(crate) struct Callers {
@@ -31,7 +31,7 @@ impl Callers {
     ) -> Result<(Self, Health), StartError> {
         let (served, brokers) = (keys.api_server()?, keys.api_client()?);
         let admin = Admin::new(core.clone(), brokers);
-        let handlers = Handlers::new(Api::new(core.clone()));
+        let handlers = Handlers::new(core.clone());
         let (routes, health) = stentor_api::routes(handlers, |routes| routes.add_service(admin))?;
         let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
         let sockets = cut.clone().drop_guard();

@@ -166,7 +166,7 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     tasks.spawn(keys.follow(host));
     tasks.spawn(placement::watch(core.clone(), peer_tls));
     tasks.spawn(core.clone().tick());
-    tasks.spawn(stentor_api::tell_receipts(api::Api::new(core.clone())));
+    tasks.spawn(stentor_api::tell_receipts(core.clone()));
     tasks.spawn(health::run(core.clone()));
     tasks.spawn(accept(core.clone(), listener.clone(), Arc::new(origins)));
     tasks.spawn(announce(core.clone(), probes.clone(), health));

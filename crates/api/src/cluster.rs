@@ -1,6 +1,6 @@
 //! What calls need of the node that serves them.
 
-use std::{ops::RangeInclusive, pin::Pin, time::Duration};
+use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::Stream;
 use stentor_engine::{effect::Outcome, limits};
@@ -23,8 +23,9 @@ use crate::Receipts;
 /// Events as they happen. It ends with the refusal that ended it.
 pub type Subscription = Pin<Box<dyn Stream<Item = Result<SubscribeResponse, Refusal>> + Send>>;
 
-/// A cluster as one of its nodes reaches it; cheap to clone. Whoever implements it finds the shards' leaders.
-pub trait Cluster: Clone + Send + Sync + 'static {
+/// A cluster as one of its nodes reaches it. The implementation finds the shards' leaders.
+#[tonic::async_trait]
+pub trait Cluster: Send + Sync + 'static {
     /// The machine: its clock and its randomness.
     fn host(&self) -> &Host;
 
@@ -38,7 +39,7 @@ pub trait Cluster: Clone + Send + Sync + 'static {
     fn caller(&self, token: &str) -> Result<Caller, Refusal>;
 
     /// Waits until a caller's token is good no longer: it has expired, or was revoked.
-    fn disowned(&self, caller: &Caller) -> impl Future<Output = Refusal> + Send;
+    async fn disowned(&self, caller: &Caller) -> Refusal;
 
     /// The shard of a conversation or a user.
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason>;
@@ -51,22 +52,22 @@ pub trait Cluster: Clone + Send + Sync + 'static {
 
     /// Proposes a command and waits for its outcomes. It may be proposed more than once, so it needs a number or a key, or
     /// must change nothing the second time. Refusals of `apply` are outcomes here.
-    fn propose(&self, shard: ShardId, command: Bytes) -> impl Future<Output = Result<Vec<Outcome>, Refusal>> + Send;
+    async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal>;
 
     /// These events of a conversation were sent by a call that began then, and are acknowledged now.
     fn sent(&self, _app: &AppId, _conversation: &str, _seqs: RangeInclusive<u64>, _since: Instant) {}
 
     /// A page of a conversation.
-    fn read(&self, read: Read) -> impl Future<Output = Result<HistoryResponse, Refusal>> + Send;
+    async fn read(&self, read: Read) -> Result<HistoryResponse, Refusal>;
 
     /// Where conversations stand for somebody.
-    fn heads(&self, heads: Heads) -> impl Future<Output = Result<Vec<ConversationState>, Refusal>> + Send;
+    async fn heads(&self, heads: Heads) -> Result<Vec<ConversationState>, Refusal>;
 
     /// Something of a user's shard, or one conversation's description.
-    fn lookup(&self, lookup: Lookup) -> impl Future<Output = Result<lookup_done::Result, Refusal>> + Send;
+    async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal>;
 
     /// Begins a stream of events.
-    fn subscribe(&self, caller: &Caller, request: &SubscribeRequest) -> Result<Subscription, Refusal>;
+    fn subscribe(self: Arc<Self>, caller: &Caller, request: &SubscribeRequest) -> Result<Subscription, Refusal>;
 }
 
 /// See [`Cluster::disowned`]: judges with each change of what tokens are judged by, and looks at the clock.

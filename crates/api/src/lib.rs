@@ -12,10 +12,11 @@ mod names;
 mod poll;
 mod receipts;
 mod routes;
+mod table;
 
 pub use cluster::{Cluster, Subscription, until_disowned};
 pub use event::{named, of_page};
-pub use grpc::{Answers, Api, caller, while_good};
+pub use grpc::{Answers, caller, while_good};
 pub use handlers::{Handlers, PresenceChanges};
 pub use names::{check_new_user, clean_user};
 pub use receipts::{Receipts, tell_receipts};

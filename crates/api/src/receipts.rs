@@ -1,7 +1,7 @@
 //! Tells conversations how far their participants have come, as soon as their cursors have moved. Must never hold up whoever
 //! moves cursors.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
@@ -84,14 +84,14 @@ impl Receipts {
 }
 
 /// Tells what waits at this node, until it is dropped.
-pub async fn tell_receipts<C: Cluster>(cluster: C) {
+pub async fn tell_receipts(cluster: Arc<dyn Cluster>) {
     let receipts = cluster.receipts();
     let mut under_way = FuturesUnordered::new();
     loop {
         while under_way.len() < limits::RECEIPTS_IN_FLIGHT
             && let Some((of, positions)) = receipts.next()
         {
-            under_way.push(tell(&cluster, of, positions));
+            under_way.push(tell(&*cluster, of, positions));
         }
         let due = receipts.due().filter(|_| under_way.len() < limits::RECEIPTS_IN_FLIGHT);
         tokio::select! {
@@ -102,7 +102,7 @@ pub async fn tell_receipts<C: Cluster>(cluster: C) {
     }
 }
 
-async fn tell(cluster: &impl Cluster, of: Key, positions: Vec<Position>) {
+async fn tell(cluster: &dyn Cluster, of: Key, positions: Vec<Position>) {
     let (app, conversation) = &of;
     let command = receive(app, conversation, positions.clone());
     // Brokers of an earlier release would not know it.

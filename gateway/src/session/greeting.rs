@@ -26,7 +26,6 @@ use tokio::time::timeout;
 
 use super::{HELLO_TIMEOUT, Outgoing, Rates, Session, Streams, bad_frame, next_use_ms, unexpected};
 use crate::{
-    api::Api,
     core::{Core, Who},
     inbox::{Inbox, Reply, answer_to},
 };
@@ -88,7 +87,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     };
     let (who, admin) = (Who { app: caller.app.clone(), user: caller.user.clone(), device }, caller.admin);
     core.may_open(&who).map_err(Reason::refusal)?;
-    Handlers::new(Api::new(core.clone())).check_new_users(&who.app, &[who.user.as_str()]).await?;
+    Handlers::new(core.clone()).check_new_users(&who.app, &[who.user.as_str()]).await?;
     let (session_no, status) = open(core, &who, &greeting).await?;
     let inbox = Arc::new(Inbox::of(caller));
     core.enter(&who, session_no, &inbox).map_err(Reason::refusal)?;

@@ -15,7 +15,6 @@ use stentor_proto::{
 };
 
 use super::Session;
-use crate::api::Api;
 
 /// Others, as this device watches them; nearly all sessions do not.
 #[derive(Default)]
@@ -106,7 +105,7 @@ impl Session {
             self.watched = Watched::default();
             return self.respond(id, response::Result::Presence(GetPresenceResponse::default()));
         }
-        let changes = Handlers::new(Api::new(self.core.clone())).watch_presence(&self.claims(), request);
+        let changes = Handlers::new(self.core.clone()).watch_presence(&self.claims(), request);
         let before = self.watched.0.replace(Box::new(Watch { changes, asked: Some(id) }));
         // One that was not answered yet tells of nobody any more.
         if let Some(asked) = before.and_then(|watch| watch.asked) {

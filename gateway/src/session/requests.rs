@@ -1,16 +1,20 @@
-//! Calls on a connection (`Request`), answered with the same id by what answers them everywhere. Must never leave a call
-//! without an answer.
+//! Serves a session's `Request` frames through the API's method table. Every request gets one `Response` with its id.
 
 use std::{future::pending, pin::Pin};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use stentor_api::Handlers;
 use stentor_engine::{limits, session::frames};
-use stentor_proto::v1::{self, response};
+use stentor_proto::{
+    reason::Reason,
+    v1::{self, response},
+};
 use stentor_transport::token::Claims;
 
 use super::Session;
-use crate::api::Api;
+
+/// Upper bound of what a frame adds to an encoded response: prefix, id, tag and length.
+const RESPONSE_OVERHEAD_BYTES: usize = 32;
 
 /// A call under way; ends with its id and its answer.
 type UnderWay = Pin<Box<dyn Future<Output = (u64, response::Result)> + Send>>;
@@ -51,11 +55,11 @@ impl Session {
         if let Some(v1::request::Call::WatchPresence(watched)) = call {
             return self.watch_presence(id, watched);
         }
-        let calls = Handlers::new(Api::new(self.core.clone()));
+        let handlers = Handlers::new(self.core.clone());
         // What stands around the shortest events in a frame is a tenth of them.
         let max_bytes = (self.core.config.limits.max_frame_bytes - limits::FRAME_OVERHEAD_BYTES) / 10 * 9;
         let claims = self.claims();
-        self.calls.push(Box::pin(async move { (id, calls.request(&claims, call, max_bytes).await) }));
+        self.calls.push(Box::pin(async move { (id, handlers.request(&claims, call, max_bytes).await) }));
     }
 
     pub(super) fn claims(&self) -> Claims {
@@ -68,8 +72,17 @@ impl Session {
         }
     }
 
-    pub(super) fn respond(&mut self, id: u64, result: response::Result) {
+    pub(super) fn respond(&mut self, id: u64, mut result: response::Result) {
         self.server.call_answered();
+        // An encoded response cannot be shortened.
+        let max_bytes = self.frame_bytes.saturating_sub(RESPONSE_OVERHEAD_BYTES);
+        if let response::Result::Rpc(bytes) = &result
+            && bytes.len() > max_bytes
+        {
+            let problem =
+                format!("the response has {} bytes, and a frame holds {max_bytes}: ask for less", bytes.len());
+            result = response::Result::Refusal(Reason::FrameTooLarge.with(problem));
+        }
         let mut answer = v1::Response { id, result: Some(result) };
         frames::fit(&mut answer, self.frame_bytes);
         self.out.push(answer);

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use stentor_api::{Handlers, caller, while_good};
+use stentor_api::{caller, while_good};
 use stentor_engine::rules::ROOM;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
@@ -89,20 +89,20 @@ impl Admin for Api {
 
     async fn hold(&self, request: Request<HoldRequest>) -> Result<Response<HoldResponse>, Status> {
         let admin = self.admin(&request)?;
-        let held = Handlers::new(self.clone()).hold(&admin, request.into_inner()).await;
+        let held = self.handlers().hold(&admin, request.into_inner()).await;
         held.map(Response::new).map_err(refused)
     }
 
     async fn retention(&self, request: Request<RetentionRequest>) -> Result<Response<RetentionResponse>, Status> {
         let admin = self.admin(&request)?;
-        Handlers::new(self.clone()).check_level(ROOM).map_err(refused)?;
+        self.handlers().check_level(ROOM).map_err(refused)?;
         let retention_ms = apps::retention(&self.node, &admin.app, request.get_ref().retention_ms).await;
         Ok(Response::new(RetentionResponse { retention_ms: retention_ms.map_err(refused)? }))
     }
 
     async fn erase_user(&self, request: Request<EraseUserRequest>) -> Result<Response<EraseUserResponse>, Status> {
         let admin = self.admin(&request)?;
-        Handlers::new(self.clone()).check_level(ROOM).map_err(refused)?;
+        self.handlers().check_level(ROOM).map_err(refused)?;
         erase::user(&self.node, &admin, request.into_inner()).await.map(Response::new).map_err(refused)
     }
 
@@ -288,7 +288,7 @@ impl Admin for Api {
         // A large shard may take longer than a token lasts. Only a revocation ends it.
         caller.claims.expires_s = u64::MAX;
         let rows = backup::read(&self.node, request.get_ref()).await.map_err(refused)?;
-        Ok(Response::new(while_good(self, caller, rows)))
+        Ok(Response::new(while_good(&self.handlers(), caller, rows)))
     }
 
     async fn restore(&self, request: Request<RestoreRequest>) -> Result<Response<RestoreResponse>, Status> {

@@ -2,7 +2,7 @@
 //! never show a replica that did not answer as one that has an event.
 
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
-use stentor_api::{Cluster, Handlers};
+use stentor_api::Cluster;
 use stentor_engine::{gossip::device_hash, rules::ROOM};
 use stentor_proto::{
     ids::{BadId, BrokerId, ConversationId, META_SHARD, ShardId, Slot, UserId},
@@ -47,7 +47,7 @@ pub(super) async fn find(
     admin: &Claims,
     asked: FindConversationsRequest,
 ) -> Result<FindConversationsResponse, Refusal> {
-    let calls = &Handlers::new(api.clone());
+    let calls = &api.handlers();
     calls.check_level(ROOM)?;
     let view = api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let limit = if asked.limit == 0 { PAGE } else { asked.limit.min(PAGE) };
@@ -121,7 +121,7 @@ async fn head_at(api: &Api, broker: BrokerId, mut metadata: MetadataMap, id: &Co
 /// Devices as the user's shard knows them, with their connections as gateways gossip them.
 pub(super) async fn user(api: &Api, admin: &Claims, asked: InspectUserRequest) -> Result<InspectUserResponse, Refusal> {
     let him = &Claims { user: UserId::new(&asked.user).map_err(bad_id)?, ..admin.clone() };
-    let calls = Handlers::new(api.clone());
+    let calls = api.handlers();
     calls.check_level(ROOM)?;
     let shard = api.shard_of(&him.app, &asked.user).map_err(Reason::refusal)?;
     let page = lookup::What::Conversations(ListRequest { after: asked.after, limit: PAGE, archived: None });

@@ -12,7 +12,7 @@ mod status;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use stentor_api::{Cluster, Receipts, Subscription, caller, until_disowned};
+use stentor_api::{Cluster, Handlers, Receipts, Subscription, caller, until_disowned};
 use stentor_engine::{effect::Outcome, limits};
 use stentor_gossip::Gossip;
 use stentor_proto::{
@@ -53,6 +53,10 @@ impl Api {
         Self { node }
     }
 
+    pub(crate) fn handlers(&self) -> Handlers {
+        Handlers::new(Arc::new(self.clone()))
+    }
+
     /// Lets those through who show an admin's token.
     fn admin<T>(&self, request: &Request<T>) -> Result<Claims, Status> {
         let claims = caller(self, request.metadata())?.claims;
@@ -60,6 +64,7 @@ impl Api {
     }
 }
 
+#[tonic::async_trait]
 impl Cluster for Api {
     fn host(&self) -> &Host {
         &self.node.host
@@ -118,7 +123,7 @@ impl Cluster for Api {
     }
 
     /// Streams end where devices' connections do.
-    fn subscribe(&self, _: &Caller, _: &SubscribeRequest) -> Result<Subscription, Refusal> {
+    fn subscribe(self: Arc<Self>, _: &Caller, _: &SubscribeRequest) -> Result<Subscription, Refusal> {
         Err(Reason::NotBuilt.with("a broker has no live events: ask a gateway"))
     }
 }

@@ -13,7 +13,7 @@ use stentor_transport::token::Claims;
 use tonic::{Status, Streaming};
 
 use super::Answers;
-use crate::{Cluster, Handlers};
+use crate::Handlers;
 
 /// Sends that are taken from a stream at a time.
 const SENDS_AT_ONCE: usize = 2 * limits::RUN_SENDS;
@@ -25,11 +25,7 @@ const CONVERSATIONS_AT_ONCE: usize = 64;
 
 /// The answers to a caller's sends, in their order. An error ends the stream; what of the sends that were taken with it
 /// has no answer then may have been accepted.
-pub(super) fn answers<C: Cluster>(
-    handlers: Handlers<C>,
-    claims: Claims,
-    sends: Streaming<Send>,
-) -> Answers<SendAnswer> {
+pub(super) fn answers(handlers: Handlers, claims: Claims, sends: Streaming<Send>) -> Answers<SendAnswer> {
     let state = (handlers, claims, sends, None);
     let batches = stream::unfold(state, async |(handlers, claims, mut sends, ended): (_, _, _, Option<Status>)| {
         if let Some(status) = ended {
@@ -74,7 +70,7 @@ fn content_bytes(send: &Send) -> usize {
 }
 
 /// Answers in the order of the sends.
-async fn answer_all<C: Cluster>(handlers: &Handlers<C>, claims: &Claims, sends: Vec<Send>) -> Vec<SendAnswer> {
+async fn answer_all(handlers: &Handlers, claims: &Claims, sends: Vec<Send>) -> Vec<SendAnswer> {
     let count = sends.len();
     let mut by_conversation: BTreeMap<String, Vec<(usize, Send)>> = BTreeMap::new();
     for (place, send) in sends.into_iter().enumerate() {
@@ -97,8 +93,8 @@ async fn answer_all<C: Cluster>(handlers: &Handlers<C>, claims: &Claims, sends: 
 }
 
 /// The sends of one conversation, one after the other, what may go together as one.
-async fn of_conversation<C: Cluster>(
-    handlers: &Handlers<C>,
+async fn of_conversation(
+    handlers: &Handlers,
     claims: &Claims,
     id: String,
     sends: Vec<(usize, Send)>,

@@ -20,12 +20,11 @@ use stentor_proto::{
 use stentor_transport::{Host, token::Claims};
 
 use super::{Handlers, actor, client_key, conversation_id, fresh_id, user_id, views::fitting};
-use crate::Cluster;
 
 /// Descriptions that one list asks for at a time.
 const SHOWS_AT_ONCE: usize = 16;
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Creates a conversation.
     pub async fn create(&self, claims: &Claims, request: CreateRequest) -> Result<CreateResponse, Refusal> {
         let host = self.cluster.host();
@@ -175,9 +174,7 @@ impl<C: Cluster> Handlers<C> {
         }
         Ok(fitting(ListResponse { conversations, next: state.next }, max_bytes))
     }
-}
 
-impl<C: Cluster> Handlers<C> {
     /// A page of a conversation's participants.
     pub async fn list_participants(
         &self,

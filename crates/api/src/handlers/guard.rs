@@ -25,9 +25,8 @@ use stentor_proto::{
 use stentor_transport::{join_token, token::Claims};
 
 use super::{Handlers, actor, bad_id, client_key, conversation_id, fresh_id, user_id};
-use crate::Cluster;
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Changes which role is needed for what, and slow mode.
     pub async fn set_permissions(
         &self,

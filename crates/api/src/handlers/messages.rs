@@ -16,9 +16,8 @@ use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
 use super::{Handlers, actor, client_key, conversation_id};
-use crate::Cluster;
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Sends one message.
     pub async fn send(&self, claims: &Claims, send: Send) -> Result<Sent, Refusal> {
         self.send_one(claims, send).await.map_err(|refusal| self.with_limit(refusal))

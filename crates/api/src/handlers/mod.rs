@@ -13,82 +13,39 @@ mod watch;
 
 pub use watch::PresenceChanges;
 
+use std::sync::Arc;
+
 use stentor_engine::{command, effect::Outcome};
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, BadId, ConversationId, ShardId, UserId},
-    internal::{Actor, ClientKey, Command, Heads, Lookup, change_participant::Change, lookup, lookup_done},
+    internal::{Actor, ClientKey, Command, Heads, Lookup, lookup, lookup_done},
     reason::Reason,
-    v1::{ConversationState, Refusal, request, response},
+    v1::{ConversationState, Gateway, LocateRequest, LocateResponse, Refusal},
 };
 use stentor_transport::{Host, token::Claims};
 
 use crate::Cluster;
 
-/// The calls over a cluster; cheap to clone.
-#[derive(Debug, Clone)]
-pub struct Handlers<C> {
-    cluster: C,
+/// Gateways in one `LocateResponse`.
+const MAX_GATEWAYS: usize = 8;
+
+/// The implementations of all methods; cheap to clone.
+#[derive(Clone)]
+pub struct Handlers {
+    pub(crate) cluster: Arc<dyn Cluster>,
 }
 
-impl<C: Cluster> Handlers<C> {
-    /// The calls that a node serves.
-    pub fn new(cluster: C) -> Self {
+impl Handlers {
+    /// The handlers of a node.
+    pub fn new(cluster: Arc<dyn Cluster>) -> Self {
         Self { cluster }
     }
 
-    /// The cluster.
-    pub fn cluster(&self) -> &C {
-        &self.cluster
-    }
-
-    /// A device's call on its connection, whose answer has at most so many bytes of events.
-    pub async fn request(&self, claims: &Claims, call: Option<request::Call>, max_bytes: usize) -> response::Result {
-        use request::Call as C;
-        use response::Result as R;
-        let answer = match call {
-            Some(C::History(asked)) => self.history(claims, asked, max_bytes).await.map(R::History),
-            Some(C::Create(asked)) => self.create(claims, asked).await.map(R::Create),
-            Some(C::Add(asked)) => self.change(claims, asked, Change::Add).await.map(R::Participant),
-            Some(C::Remove(asked)) => self.change(claims, asked, Change::Remove).await.map(R::Participant),
-            Some(C::ChangeRole(asked)) => self.change(claims, asked, Change::Role).await.map(R::Participant),
-            Some(C::Show(asked)) => self.show(claims, asked).await.map(R::Show),
-            Some(C::List(asked)) => self.list(claims, asked, max_bytes).await.map(R::List),
-            Some(C::SendState(asked)) => self.send_state(claims, asked).await.map(R::SendState),
-            Some(C::GetPresence(asked)) => self.presence(claims, asked).await.map(R::Presence),
-            Some(C::SetPresence(asked)) => self.set_presence(claims, asked).await.map(R::PresenceSet),
-            Some(C::React(asked)) => self.react(claims, asked).await.map(R::Related),
-            Some(C::Edit(asked)) => self.edit(claims, asked).await.map(R::Related),
-            Some(C::Delete(asked)) => self.delete(claims, asked).await.map(R::Related),
-            Some(C::Pin(asked)) => self.pin(claims, asked).await.map(R::Related),
-            Some(C::Vote(asked)) => self.vote(claims, asked).await.map(R::Related),
-            Some(C::EndPoll(asked)) => self.end_poll(claims, asked).await.map(R::Related),
-            Some(C::Update(asked)) => self.update(claims, asked).await.map(R::Updated),
-            Some(C::Schedule(asked)) => self.schedule(claims, asked).await.map(R::Scheduled),
-            Some(C::Unschedule(asked)) => self.unschedule(claims, asked).await.map(R::Unscheduled),
-            Some(C::Scheduled(asked)) => self.list_scheduled(claims, asked).await.map(R::ScheduledMessages),
-            Some(C::Participants(asked)) => self.list_participants(claims, asked).await.map(R::Participants),
-            Some(C::UpdateProfile(asked)) => self.update_profile(claims, asked).await.map(R::ProfileUpdated),
-            Some(C::GetProfiles(asked)) => self.profiles(claims, asked, max_bytes).await.map(R::Profiles),
-            Some(C::SetView(asked)) => self.set_view(claims, asked).await.map(R::ViewSet),
-            Some(C::Block(asked)) => self.block(claims, asked).await.map(R::BlockSet),
-            Some(C::ListBlocked(asked)) => self.list_blocked(claims, asked).await.map(R::Blocked),
-            Some(C::SetPermissions(asked)) => self.set_permissions(claims, asked).await.map(R::Updated),
-            Some(C::Restrict(asked)) => self.restrict(claims, asked).await.map(R::Updated),
-            Some(C::ListBans(asked)) => self.list_bans(claims, asked).await.map(R::Bans),
-            Some(C::CreateLink(asked)) => self.create_link(claims, asked).await.map(R::Link),
-            Some(C::ListLinks(asked)) => self.list_links(claims, asked).await.map(R::Links),
-            Some(C::RevokeLink(asked)) => self.revoke_link(claims, asked).await.map(R::Updated),
-            Some(C::Join(asked)) => self.join(claims, asked).await.map(R::Joined),
-            Some(C::ListApplicants(asked)) => self.list_applicants(claims, asked).await.map(R::Applicants),
-            Some(C::AnswerApplicant(asked)) => self.answer_applicant(claims, asked).await.map(R::Updated),
-            Some(C::Explain(asked)) => self.explain(claims, asked).await.map(R::Explained),
-            Some(C::ReadThread(asked)) => self.read_thread(claims, asked).await.map(R::ThreadRead),
-            Some(C::CountReceipts(asked)) => self.count_receipts(claims, asked).await.map(R::Receipts),
-            // It lasts as long as the connection, which answers it.
-            Some(C::WatchPresence(_) | C::Rpc(_)) | None => Err(Reason::Malformed.refusal()),
-        };
-        answer.unwrap_or_else(R::Refusal)
+    /// The gateways that a device should try, the best first.
+    pub(crate) fn locate(&self, request: &LocateRequest) -> LocateResponse {
+        let found = self.cluster.gossip().locate(&request.zone, MAX_GATEWAYS, true).into_iter();
+        LocateResponse { gateways: found.map(|card| Gateway { address: card.devices, zone: card.zone }).collect() }
     }
 
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Refusal> {

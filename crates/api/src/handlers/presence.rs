@@ -17,7 +17,6 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use super::{Handlers, conversation_id, user_id};
-use crate::Cluster;
 
 /// Users of one call: more than any screen shows.
 pub(crate) const MOST_USERS: usize = 500;
@@ -31,7 +30,7 @@ const AT_ONCE: usize = 16;
 /// A user as he is shown, and until when that holds by itself.
 pub(crate) type Shown = (UserPresence, Option<u64>);
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Tells who is here.
     pub async fn presence(&self, claims: &Claims, request: GetPresenceRequest) -> Result<GetPresenceResponse, Refusal> {
         let users = self.visible(claims, &request).await?;

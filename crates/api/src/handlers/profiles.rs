@@ -17,14 +17,13 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use super::{Handlers, user_id, users::on_behalf};
-use crate::Cluster;
 
 /// Users of one call.
 const MOST_USERS: usize = 100;
 /// Shards that are asked at a time.
 const AT_ONCE: usize = 16;
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Changes the caller's profile, or for an admin anybody's.
     pub async fn update_profile(
         &self,

@@ -16,7 +16,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use super::{Handlers, actor, client_key, conversation_id};
-use crate::{Cluster, poll};
+use crate::poll;
 
 /// What an event says that decides about what is done later.
 #[derive(Default)]
@@ -27,7 +27,7 @@ pub(super) struct Earlier {
     poll: Option<PollRules>,
 }
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Adds a reaction, or takes it back.
     pub async fn react(&self, claims: &Claims, request: ReactRequest) -> Result<RelateResponse, Refusal> {
         let relation = if request.remove { Relation::ReactionRemoved } else { Relation::ReactionAdded };

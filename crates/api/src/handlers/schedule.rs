@@ -14,9 +14,8 @@ use stentor_transport::token::Claims;
 use twox_hash::XxHash3_64;
 
 use super::{Handlers, actor, client_key, conversation_id};
-use crate::Cluster;
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Sends a message later.
     pub async fn schedule(&self, claims: &Claims, request: ScheduleRequest) -> Result<ScheduleResponse, Refusal> {
         let send = request.message.unwrap_or_default();

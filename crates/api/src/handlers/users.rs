@@ -15,7 +15,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use super::{Handlers, bad_id, user_id};
-use crate::{Cluster, check_new_user};
+use crate::check_new_user;
 
 /// The device of callers whose token names none. Backends keep their place in conversations with it.
 const API_DEVICE: &str = "api";
@@ -27,7 +27,7 @@ const FENCE_TRIES: usize = 3;
 /// A cursor that is to be moved, and whether it is the device's.
 type Move = (ConversationId, Seq, bool);
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Moves cursors as far as the caller may see; the others are told as refused.
     pub async fn move_cursors(&self, claims: &Claims, moves: MoveCursors) -> Result<CursorsMoved, Refusal> {
         let delivered = moves.delivered.into_iter().map(|cursor| (cursor, true));

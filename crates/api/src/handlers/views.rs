@@ -16,14 +16,13 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use super::{Handlers, conversation_id};
-use crate::Cluster;
 
 /// The caller's list follows a new conversation a moment later: so long it is waited for, in ms, before each attempt.
 const NOT_LISTED_MS: [u64; 6] = [0, 20, 50, 100, 200, 400];
 /// What stands around a conversation in a list.
 const AROUND_BYTES: usize = 8;
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Changes how the caller keeps a conversation.
     pub async fn set_view(&self, claims: &Claims, request: SetViewRequest) -> Result<SetViewResponse, Refusal> {
         let SetViewRequest { conversation, archived, favourite, muted, mute_for_ms, unread, draft, save, unsave } =

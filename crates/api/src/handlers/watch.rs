@@ -18,7 +18,6 @@ use stentor_transport::token::Claims;
 use tokio::time::{Instant, sleep_until};
 
 use super::Handlers;
-use crate::Cluster;
 
 /// What is told at a time, and how long nothing more is told after it.
 const USERS_AT_ONCE: usize = 50;
@@ -29,8 +28,8 @@ const LOOK_AGAIN: Duration = Duration::from_secs(60);
 /// Everybody at first, then who has changed. It ends with the refusal that ended it.
 pub type PresenceChanges = Pin<Box<dyn Stream<Item = Result<GetPresenceResponse, Refusal>> + Send>>;
 
-struct Watching<C> {
-    handlers: Handlers<C>,
+struct Watching {
+    handlers: Handlers,
     claims: Claims,
     request: GetPresenceRequest,
     watch: Watch,
@@ -44,7 +43,7 @@ struct Watching<C> {
     tell_at: Instant,
 }
 
-impl<C: Cluster> Handlers<C> {
+impl Handlers {
     /// Begins to tell of changes.
     pub fn watch_presence(&self, claims: &Claims, request: GetPresenceRequest) -> PresenceChanges {
         let now = Instant::now();
@@ -60,7 +59,7 @@ impl<C: Cluster> Handlers<C> {
             look_at: now,
             tell_at: now,
         };
-        Box::pin(stream::unfold(Some((watching, true)), async |state: Option<(Watching<C>, bool)>| {
+        Box::pin(stream::unfold(Some((watching, true)), async |state: Option<(Watching, bool)>| {
             let (mut watching, is_first) = state?;
             let told = if is_first { watching.all().await } else { watching.next().await };
             let goes_on = told.is_ok();
@@ -69,7 +68,7 @@ impl<C: Cluster> Handlers<C> {
     }
 }
 
-impl<C: Cluster> Watching<C> {
+impl Watching {
     async fn all(&mut self) -> Result<GetPresenceResponse, Refusal> {
         self.look().await?;
         self.waiting.clear();

@@ -1,0 +1,144 @@
+//! The method table: maps the path of each unary method to its handler, for frames, gRPC and JSON alike.
+
+use std::future::ready;
+
+use futures_util::future::BoxFuture;
+use stentor_engine::limits;
+use stentor_proto::{
+    Bytes, Message,
+    internal::change_participant::Change,
+    method::{self, Method, conversations, gateways, messages, presence, users},
+    reason::Reason,
+    v1::{HistoryRequest, HistoryResponse, Refusal, request::Call, response},
+};
+use stentor_transport::token::Claims;
+
+use crate::{Handlers, event};
+
+/// The transport by which a request came.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Via {
+    /// A device's connection, on which a response holds at most this many bytes.
+    Frame(usize),
+    Grpc,
+    Json,
+}
+
+impl Via {
+    fn max_bytes_or(self, default: usize) -> usize {
+        if let Self::Frame(max_bytes) = self { max_bytes } else { default }
+    }
+}
+
+type Responding<'a> = BoxFuture<'a, Result<response::Result, Refusal>>;
+
+/// Serves one method. An encoded request (`Call::Rpc`) gets an encoded response.
+pub(crate) type Handler = for<'a> fn(&'a Handlers, &'a Claims, Call, Via) -> Responding<'a>;
+
+/// The handler of a method.
+pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
+    macro_rules! table {
+        (|$h:ident, $claims:ident, $request:ident, $via:ident| $($method:ty => $handle:expr,)*) => {
+            match path {
+                $(<$method>::PATH => |$h, $claims, call, $via| {
+                    let _ = ($claims, $via);
+                    serve::<$method, _>(call, move |$request| $handle)
+                },)*
+                _ => return Err(Reason::NotBuilt.with(format!("there is no method {path:.100}"))),
+            }
+        };
+    }
+    let handler: Handler = table! { |h, claims, request, via|
+        conversations::Create => h.create(claims, request),
+        conversations::AddParticipant => h.change(claims, request, Change::Add),
+        conversations::RemoveParticipant => h.change(claims, request, Change::Remove),
+        conversations::ChangeRole => h.change(claims, request, Change::Role),
+        conversations::Show => h.show(claims, request),
+        conversations::List => h.list(claims, request, via.max_bytes_or(usize::MAX)),
+        conversations::Update => h.update(claims, request),
+        conversations::SetPermissions => h.set_permissions(claims, request),
+        conversations::Restrict => h.restrict(claims, request),
+        conversations::CreateLink => h.create_link(claims, request),
+        conversations::RevokeLink => h.revoke_link(claims, request),
+        conversations::Join => h.join(claims, request),
+        conversations::AnswerApplicant => h.answer_applicant(claims, request),
+        conversations::ListParticipants => h.list_participants(claims, request),
+        conversations::ListBans => h.list_bans(claims, request),
+        conversations::ListLinks => h.list_links(claims, request),
+        conversations::ListApplicants => h.list_applicants(claims, request),
+        conversations::Explain => h.explain(claims, request),
+        messages::ListScheduled => h.list_scheduled(claims, request),
+        users::ListBlocked => h.list_blocked(claims, request),
+        messages::Send => h.send(claims, request),
+        messages::React => h.react(claims, request),
+        messages::Edit => h.edit(claims, request),
+        messages::Delete => h.delete(claims, request),
+        messages::Pin => h.pin(claims, request),
+        messages::Vote => h.vote(claims, request),
+        messages::EndPoll => h.end_poll(claims, request),
+        messages::Schedule => h.schedule(claims, request),
+        messages::Unschedule => h.unschedule(claims, request),
+        messages::History => history(h, claims, request, via),
+        messages::ReadThread => h.read_thread(claims, request),
+        messages::CountReceipts => h.count_receipts(claims, request),
+        messages::GetSendState => h.send_state(claims, request),
+        users::MoveCursors => h.move_cursors(claims, request),
+        users::ListDevices => h.list_devices(claims, request),
+        users::RemoveDevice => h.remove_device(claims, request),
+        users::UpdateProfile => h.update_profile(claims, request),
+        users::GetProfiles => h.profiles(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
+        users::SetView => h.set_view(claims, request),
+        users::Block => h.block(claims, request),
+        presence::Get => h.presence(claims, request),
+        presence::Set => h.set_presence(claims, request),
+        gateways::Locate => ready(Ok(h.locate(&request))),
+    };
+    Ok(handler)
+}
+
+impl Handlers {
+    /// Serves a `Request` frame. The response holds at most `max_bytes` of events or list entries.
+    pub async fn request(&self, claims: &Claims, call: Option<Call>, max_bytes: usize) -> response::Result {
+        let served = async {
+            // The session itself serves `watch_presence`, which has no path.
+            let path = call.as_ref().and_then(method::path_of).ok_or_else(|| Reason::Malformed.refusal())?;
+            handler(path)?(self, claims, call.ok_or_else(|| Reason::Malformed.refusal())?, Via::Frame(max_bytes)).await
+        };
+        served.await.unwrap_or_else(response::Result::Refusal)
+    }
+}
+
+/// Takes the request out of a call, and gives the handler's response the same form.
+fn serve<'a, M: Method, F>(call: Call, handle: impl FnOnce(M::Request) -> F + Send + 'a) -> Responding<'a>
+where
+    F: Future<Output = Result<M::Response, Refusal>> + Send + 'a,
+{
+    let (is_encoded, request) = match call {
+        Call::Rpc(rpc) => (true, decode(rpc.request)),
+        call => (false, M::from_call(call).ok_or_else(|| Reason::Internal.refusal())),
+    };
+    Box::pin(async move {
+        let response = handle(request?).await?;
+        Ok(if is_encoded { response::Result::Rpc(response.encode_to_vec().into()) } else { M::into_result(response) })
+    })
+}
+
+fn decode<T: Message + Default>(request: Bytes) -> Result<T, Refusal> {
+    T::decode(request).map_err(|error| Reason::Malformed.with(error.to_string()))
+}
+
+/// Devices decode event records themselves. Other callers also get the events with named fields.
+async fn history(h: &Handlers, claims: &Claims, request: HistoryRequest, via: Via) -> Result<HistoryResponse, Refusal> {
+    if let Via::Frame(max_bytes) = via {
+        return h.history(claims, request, max_bytes).await;
+    }
+    let conversation = request.conversation.clone();
+    let mut page = h.history(claims, request, limits::PAGE_BYTES).await?;
+    page.events = event::of_page(claims.app.as_str(), &conversation, &page)?;
+    if via == Via::Json {
+        // In JSON, these would only repeat `events` in base64.
+        page.items.clear();
+        page.related.clear();
+    }
+    Ok(page)
+}
