@@ -100,16 +100,7 @@ impl Cluster for Core {
 
     async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal> {
         match ask(self, lookup.shard, Frame::Lookup(lookup)).await? {
-            Reply::Conversations(state) => Ok(lookup_done::Result::Conversations(state)),
-            Reply::Show(shown) => Ok(lookup_done::Result::Show(*shown)),
-            Reply::Participants(page) => Ok(lookup_done::Result::Participants(page)),
-            Reply::Devices(devices) => Ok(lookup_done::Result::Devices(devices)),
-            Reply::Presence(last) => Ok(lookup_done::Result::Presence(last)),
-            Reply::Access(told) => Ok(lookup_done::Result::Access(told)),
-            Reply::Scheduled(messages) => Ok(lookup_done::Result::Scheduled(messages)),
-            Reply::Receipts(counts) => Ok(lookup_done::Result::Receipts(counts)),
-            Reply::Profiles(profiles) => Ok(lookup_done::Result::Profiles(profiles)),
-            Reply::Blocked(page) => Ok(lookup_done::Result::Blocked(page)),
+            Reply::Lookup(found) => Ok(found),
             _ => unexpected(),
         }
     }

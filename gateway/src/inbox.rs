@@ -86,16 +86,8 @@ pub(crate) enum Reply {
     Outcomes(Vec<internal::OutcomeSpan>),
     Page(v1::HistoryResponse),
     Heads(Vec<v1::ConversationState>),
-    Conversations(internal::UserState),
-    Show(Box<v1::Conversation>),
-    Participants(v1::ListParticipantsResponse),
-    Devices(v1::ListDevicesResponse),
-    Presence(internal::LastPresenceDone),
-    Access(internal::AccessTold),
-    Scheduled(v1::ListScheduledResponse),
-    Receipts(v1::CountReceiptsResponse),
-    Profiles(v1::GetProfilesResponse),
-    Blocked(v1::ListBlockedResponse),
+    /// Neither `NotLeader` nor `Refusal`.
+    Lookup(internal::lookup_done::Result),
 }
 
 /// An answer for the session.

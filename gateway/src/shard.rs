@@ -258,20 +258,9 @@ impl Shard {
             }
             Some(F::Lookup(done)) => {
                 let result = done.result.map(|result| match result {
-                    lookup_done::Result::Conversations(list) => Ok(Reply::Conversations(list)),
-                    lookup_done::Result::Show(show) => Ok(Reply::Show(Box::new(show))),
-                    lookup_done::Result::Participants(page) => Ok(Reply::Participants(page)),
-                    lookup_done::Result::Devices(devices) => Ok(Reply::Devices(devices)),
-                    lookup_done::Result::Presence(last) => Ok(Reply::Presence(last)),
-                    lookup_done::Result::Access(told) => Ok(Reply::Access(told)),
-                    lookup_done::Result::Scheduled(messages) => Ok(Reply::Scheduled(messages)),
-                    lookup_done::Result::Receipts(counts) => Ok(Reply::Receipts(counts)),
-                    // Only brokers ask for them.
-                    lookup_done::Result::Traces(_) => Err(No::Refused(Reason::Internal.refusal())),
-                    lookup_done::Result::Profiles(profiles) => Ok(Reply::Profiles(profiles)),
-                    lookup_done::Result::Blocked(page) => Ok(Reply::Blocked(page)),
                     lookup_done::Result::NotLeader(not_leader) => Err(No::Leader(not_leader)),
                     lookup_done::Result::Refusal(refusal) => Err(No::Refused(refusal)),
+                    found => Ok(Reply::Lookup(found)),
                 });
                 self.queried(from, done.id, result, around);
             }

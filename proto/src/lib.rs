@@ -11,6 +11,7 @@ pub mod ids;
 pub mod method;
 pub mod reason;
 pub mod record;
+pub mod released_lookups;
 pub mod text;
 
 /// The generated code, nested as its packages are, since it refers to itself that way.

@@ -16,10 +16,7 @@ use stentor_proto::{
 
 use super::Node;
 use crate::{
-    query::{
-        dispatch::{self, Found},
-        reader::NotRead,
-    },
+    query::{dispatch, reader::NotRead},
     replica::{batcher::not_leader, replicas::Replicas, shard::HostedShard},
 };
 
@@ -117,17 +114,7 @@ async fn look(node: &Node, lookup: Lookup) -> LookupDone {
     };
     let version = node.meta.view().map_or(0, |view| view.version());
     let result = match found {
-        Ok(Found::Conversations(state)) => lookup_done::Result::Conversations(state),
-        Ok(Found::Show(show)) => lookup_done::Result::Show(*show),
-        Ok(Found::Participants(page)) => lookup_done::Result::Participants(page),
-        Ok(Found::Devices(devices)) => lookup_done::Result::Devices(devices),
-        Ok(Found::Presence(last)) => lookup_done::Result::Presence(last),
-        Ok(Found::Access(told)) => lookup_done::Result::Access(told),
-        Ok(Found::Scheduled(messages)) => lookup_done::Result::Scheduled(messages),
-        Ok(Found::Receipts(counts)) => lookup_done::Result::Receipts(counts),
-        Ok(Found::Traces(traces)) => lookup_done::Result::Traces(traces),
-        Ok(Found::Profiles(profiles)) => lookup_done::Result::Profiles(profiles),
-        Ok(Found::Blocked(page)) => lookup_done::Result::Blocked(page),
+        Ok(found) => found,
         Err(NotRead::NotLeader { leader, retry_here }) => {
             lookup_done::Result::NotLeader(not_leader(leader, retry_here, version))
         }

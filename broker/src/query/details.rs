@@ -1,13 +1,48 @@
 //! What people have set in a conversation, as its description tells it.
 
 use stentor_engine::{access::View, key::Entity, rows::Row};
-use stentor_proto::{ids::Seq, v1::Conversation};
+use stentor_proto::{
+    ids::Seq,
+    reason::Reason,
+    v1::{Conversation, ShowRequest},
+};
 
-use super::reader::NotRead;
+use super::{Context, Query, access::Member, permissions, reader::NotRead, unread};
 use crate::replica::shard::HostedShard;
 
-/// Adds it. A list, which has many, gets what one line shows.
-pub(crate) async fn add(
+impl Query for ShowRequest {
+    type Response = Conversation;
+    type Access = Member;
+
+    fn target(&self) -> &str {
+        &self.conversation
+    }
+
+    fn is_linearizable(&self) -> bool {
+        self.linearizable
+    }
+
+    async fn run(
+        &self,
+        Context { hosted, lookup, now }: Context<'_>,
+        Member { entity, view }: Member,
+    ) -> Result<Self::Response, NotRead> {
+        // The gateway derives the other conditions for writing from the description.
+        if lookup.writes && !lookup.admin && view.is_blocked() {
+            return Err(Reason::PermissionDenied.into());
+        }
+        let (of, mut shown) = ((&entity, &view), view.show(&self.conversation)?);
+        add_details(hosted, of, lookup.read.is_some(), &mut shown).await?;
+        match lookup.read {
+            Some(read) => unread::add(hosted, of, (&lookup.user, Seq(read)), &mut shown).await?,
+            None => permissions::add(hosted, of, now, &mut shown).await?,
+        }
+        Ok(shown)
+    }
+}
+
+/// An entry of a list gets only the details that fit on one line.
+async fn add_details(
     hosted: &HostedShard,
     (entity, view): (&Entity, &View),
     in_list: bool,

@@ -3,18 +3,16 @@
 use stentor_engine::{access::View, conversation::receive, effect::Outcome, key::Entity, limits, rows::Row, user};
 use stentor_proto::{
     ids::{ApplyLevel, ConversationId, DeviceId, Seq, SessionNo, StampMs, UserId},
-    internal::{AccessTold, Command, Heads, LastPresenceDone, Lookup, Read, Traces, UserState, lookup},
+    internal::{Command, Heads, Lookup, Read, lookup::What, lookup_done::Result as Done},
     reason::Reason,
-    v1::{
-        Conversation, ConversationState, CountReceiptsResponse, GetProfilesResponse, HistoryRequest, HistoryResponse,
-        ListBlockedResponse, ListDevicesResponse, ListParticipantsResponse, ListScheduledResponse, ReceivedPosition,
-    },
+    released_lookups,
+    v1::{ConversationState, HistoryRequest, HistoryResponse, ReceivedPosition},
 };
 
 use super::{
-    deleted, details, directory, lists, participants, permissions,
+    Context, deleted,
     reader::{NotRead, Reader, bad_id, conversation_of, may_answer, participant_of},
-    receipts, related, scheduled, threads, unread, user_data,
+    related, run, run_public, threads,
 };
 use crate::replica::shard::HostedShard;
 
@@ -128,78 +126,22 @@ fn head_state(
     Ok(state)
 }
 
-/// The answer to a lookup.
-pub(crate) enum Found {
-    /// One page of a user's list, or of the shard's.
-    Conversations(UserState),
-    /// One conversation.
-    Show(Box<Conversation>),
-    /// Who is in it.
-    Participants(ListParticipantsResponse),
-    /// What waits to be sent.
-    Scheduled(ListScheduledResponse),
-    /// A user's.
-    Devices(ListDevicesResponse),
-    /// When he was here last.
-    Presence(LastPresenceDone),
-    /// What users tell of themselves.
-    Profiles(GetProfilesResponse),
-    /// Whom one blocks.
-    Blocked(ListBlockedResponse),
-    /// Who may do what in a conversation.
-    Access(AccessTold),
-    /// How many have received and read events.
-    Receipts(CountReceiptsResponse),
-    /// What is left of a user who is being erased.
-    Traces(Box<Traces>),
-}
-
-/// Reads of a user's shard, or one conversation's description, at this time by the wall clock.
-pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, now: StampMs) -> Result<Found, NotRead> {
+/// Runs the query in a lookup. `now` is the wall clock.
+pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, now: StampMs) -> Result<Done, NotRead> {
     UserId::check(lookup.user.as_bytes()).map_err(bad_id)?;
-    match lookup.what.as_ref().ok_or(Reason::Malformed)? {
-        lookup::What::Show(show) => {
-            ConversationId::check(show.conversation.as_bytes()).map_err(bad_id)?;
-            may_answer(hosted, show.linearizable).await?;
-            let reader = Reader::open(hosted, &lookup.app, &show.conversation, &lookup.user, lookup.admin).await?;
-            // Who may do what else the gateway tells by the description.
-            if lookup.writes && !lookup.admin && reader.view.is_blocked() {
-                return Err(Reason::PermissionDenied.into());
-            }
-            let mut shown = reader.view.show(&show.conversation)?;
-            details::add(hosted, (&reader.entity, &reader.view), lookup.read.is_some(), &mut shown).await?;
-            match lookup.read {
-                Some(read) => {
-                    unread::add(hosted, (&reader.entity, &reader.view), (&lookup.user, Seq(read)), &mut shown).await?;
-                }
-                None => permissions::add(hosted, (&reader.entity, &reader.view), now, &mut shown).await?,
-            }
-            Ok(Found::Show(shown.into()))
+    let context = Context { hosted, lookup, now };
+    Ok(match lookup.what.as_ref().ok_or(Reason::Malformed)? {
+        // Nodes use these themselves, so they have typed fields.
+        What::Show(query) => Done::Show(run(context, query).await?.into()),
+        What::Conversations(query) => Done::Conversations(run(context, query).await?),
+        What::Directory(query) => Done::Conversations(run(context, query).await?),
+        What::Presence(query) => Done::Presence(run(context, query).await?),
+        What::Traces(query) => Done::Traces(Box::pin(run(context, query)).await?.into()),
+        what => {
+            let (path, request, done) = released_lookups::query(what).ok_or(Reason::Malformed)?;
+            done(run_public(context, path, request.clone()).await?)
         }
-        lookup::What::Conversations(list) => {
-            lists::conversations(hosted, lookup, list, now.0).await.map(Found::Conversations)
-        }
-        lookup::What::Participants(request) => {
-            participants::participants(hosted, lookup, request, now).await.map(Found::Participants)
-        }
-        lookup::What::Scheduled(request) => {
-            ConversationId::check(request.conversation.as_bytes()).map_err(bad_id)?;
-            scheduled::messages(hosted, lookup, request).await.map(Found::Scheduled)
-        }
-        lookup::What::Receipts(request) => receipts::count(hosted, lookup, request).await.map(Found::Receipts),
-        lookup::What::Traces(place) => {
-            Box::pin(user_data::find(hosted, lookup, place)).await.map(|it| Found::Traces(it.into()))
-        }
-        lookup::What::Directory(asked) => directory::find(hosted, lookup, asked).await.map(Found::Conversations),
-        lookup::What::Devices(_) => participants::devices(hosted, lookup).await.map(Found::Devices),
-        lookup::What::Presence(_) => participants::last_presence(hosted, lookup).await.map(Found::Presence),
-        lookup::What::Profiles(request) => lists::profiles(hosted, lookup, request).await.map(Found::Profiles),
-        lookup::What::Blocked(list) => lists::blocked(hosted, lookup, list).await.map(Found::Blocked),
-        lookup::What::Access(asked) => {
-            may_answer(hosted, false).await?;
-            permissions::tell(hosted, lookup, asked, now).await.map(Found::Access)
-        }
-    }
+    })
 }
 
 /// The session that a command would open, if that goes on: its device has connected again, and nothing is to be written.

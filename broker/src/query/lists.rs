@@ -18,8 +18,10 @@ use stentor_proto::{
 };
 
 use super::{
+    Context, Query,
+    access::Caller,
     paging::{self, limit, sub},
-    reader::{NotRead, bad_id, may_answer, user_head},
+    reader::{NotRead, bad_id, user_head},
 };
 use crate::replica::shard::HostedShard;
 
@@ -28,40 +30,42 @@ const SCANS: usize = 32;
 /// Users of one question for profiles: those of one call.
 const PROFILES: usize = 100;
 
-/// One page of a user's list, at this time by the wall clock.
-pub(crate) async fn conversations(
-    hosted: &HostedShard,
-    lookup: &Lookup,
-    list: &ListRequest,
-    now_ms: u64,
-) -> Result<UserState, NotRead> {
-    may_answer(hosted, false).await?;
-    let user = Entity::user(&lookup.app, &lookup.user);
-    // Before the list: whatever changes while that is read has a higher seq.
-    let head = user_head(hosted, &user).await?.0;
-    let (listed, next) = page(hosted, &user, lookup, list).await?;
-    let device = DeviceId::check(lookup.device.as_bytes()).ok();
-    let mut keys: Vec<_> = device.map(|device| user::device_key(&user, device)).into_iter().collect();
-    for (conversation, row) in &listed {
-        keys.push(user::read_key(&user, conversation));
-        keys.extend(device.map(|device| user.delivered(device, conversation)));
-        keys.extend(row.view.as_ref().filter(|view| view.draft).map(|_| user::draft_key(&user, conversation)));
+/// Returns the list as the user's shard has it. The API adds each conversation's description.
+impl Query for ListRequest {
+    type Response = UserState;
+    type Access = Caller;
+
+    async fn run(
+        &self,
+        Context { hosted, lookup, now }: Context<'_>,
+        Caller(user): Caller,
+    ) -> Result<Self::Response, NotRead> {
+        // Before the list: whatever changes while that is read has a higher seq.
+        let head = user_head(hosted, &user).await?.0;
+        let (listed, next) = page(hosted, &user, lookup, self).await?;
+        let device = DeviceId::check(lookup.device.as_bytes()).ok();
+        let mut keys: Vec<_> = device.map(|device| user::device_key(&user, device)).into_iter().collect();
+        for (conversation, row) in &listed {
+            keys.push(user::read_key(&user, conversation));
+            keys.extend(device.map(|device| user.delivered(device, conversation)));
+            keys.extend(row.view.as_ref().filter(|view| view.draft).map(|_| user::draft_key(&user, conversation)));
+        }
+        let mut rows: VecDeque<Option<Row>> = hosted.reader.rows(keys).await?.into();
+        let mut next_row = || rows.pop_front().flatten();
+        let session_no = device.map(|_| match next_row() {
+            Some(Row::Device(row)) => row.session_no,
+            _ => 0,
+        });
+        let state = |(conversation, row): (String, UserConversationRow)| UserConversationState {
+            conversation,
+            read: cursor(next_row()),
+            delivered: device.map_or(0, |_| cursor(next_row())),
+            removed: row.removed,
+            seq: row.seq,
+            view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), now.0)),
+        };
+        Ok(UserState { conversations: listed.into_iter().map(state).collect(), next, head, session_no })
     }
-    let mut rows: VecDeque<Option<Row>> = hosted.reader.rows(keys).await?.into();
-    let mut next_row = || rows.pop_front().flatten();
-    let session_no = device.map(|_| match next_row() {
-        Some(Row::Device(row)) => row.session_no,
-        _ => 0,
-    });
-    let state = |(conversation, row): (String, UserConversationRow)| UserConversationState {
-        conversation,
-        read: cursor(next_row()),
-        delivered: device.map_or(0, |_| cursor(next_row())),
-        removed: row.removed,
-        seq: row.seq,
-        view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), now_ms)),
-    };
-    Ok(UserState { conversations: listed.into_iter().map(state).collect(), next, head, session_no })
 }
 
 fn cursor(row: Option<Row>) -> u64 {
@@ -119,49 +123,51 @@ async fn page(
     Ok((found, next))
 }
 
-/// Whom a user blocks, a page at a time.
-pub(crate) async fn blocked(
-    hosted: &HostedShard,
-    lookup: &Lookup,
-    list: &ListBlockedRequest,
-) -> Result<ListBlockedResponse, NotRead> {
-    may_answer(hosted, false).await?;
-    let user = Entity::user(&lookup.app, &lookup.user);
-    let is_blocked = |row: &Row| matches!(row, Row::Blocked(row) if !row.lifted);
-    if !lookup.only.is_empty() {
-        UserId::check(lookup.only.as_bytes()).map_err(bad_id)?;
-        let row = hosted.reader.row(&user::blocked_key(&user, &lookup.only)).await?;
-        let users = row.filter(is_blocked).map(|_| lookup.only.clone()).into_iter().collect();
-        return Ok(ListBlockedResponse { users, next: String::new() });
+impl Query for ListBlockedRequest {
+    type Response = ListBlockedResponse;
+    type Access = Caller;
+
+    async fn run(
+        &self,
+        Context { hosted, lookup, .. }: Context<'_>,
+        Caller(user): Caller,
+    ) -> Result<Self::Response, NotRead> {
+        let is_blocked = |row: &Row| matches!(row, Row::Blocked(row) if !row.lifted);
+        if !lookup.only.is_empty() {
+            UserId::check(lookup.only.as_bytes()).map_err(bad_id)?;
+            let row = hosted.reader.row(&user::blocked_key(&user, &lookup.only)).await?;
+            let users = row.filter(is_blocked).map(|_| lookup.only.clone()).into_iter().collect();
+            return Ok(ListBlockedResponse { users, next: String::new() });
+        }
+        let (rows, next) = paging::page(hosted, (&user, Kind::Blocked), &self.after, self.limit).await?;
+        let users = rows.into_iter().filter(|(_, row)| is_blocked(row)).map(|(user, _)| user);
+        Ok(ListBlockedResponse { users: users.collect(), next })
     }
-    let (rows, next) = paging::page(hosted, (&user, Kind::Blocked), &list.after, list.limit).await?;
-    let users = rows.into_iter().filter(|(_, row)| is_blocked(row)).map(|(user, _)| user);
-    Ok(ListBlockedResponse { users: users.collect(), next })
 }
 
-/// What users tell of themselves, as far as a page has room for it.
-pub(crate) async fn profiles(
-    hosted: &HostedShard,
-    lookup: &Lookup,
-    request: &GetProfilesRequest,
-) -> Result<GetProfilesResponse, NotRead> {
-    if request.users.len() > PROFILES {
-        return Err(Reason::TooManyParticipants.into());
-    }
-    request.users.iter().try_for_each(|user| UserId::check(user.as_bytes()).map(drop)).map_err(bad_id)?;
-    may_answer(hosted, false).await?;
-    let key = |user: &String| user::profile_key(&Entity::user(&lookup.app, user));
-    let rows = hosted.reader.rows(request.users.iter().map(key).collect()).await?;
-    let (mut told, mut bytes) = (GetProfilesResponse::default(), 0);
-    for (user, row) in request.users.iter().cloned().zip(rows) {
-        let profile = if let Some(Row::Profile(row)) = row { row.profile } else { None };
-        let profile = UserProfile { user, profile };
-        bytes += profile.encoded_len();
-        if bytes > limits::PAGE_BYTES && !told.profiles.is_empty() {
-            told.left.push(profile.user);
-        } else {
-            told.profiles.push(profile);
+/// Every user of an app may read its profiles. The API has grouped the users by shard.
+impl Query for GetProfilesRequest {
+    type Response = GetProfilesResponse;
+    type Access = Caller;
+
+    async fn run(&self, Context { hosted, lookup, .. }: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
+        if self.users.len() > PROFILES {
+            return Err(Reason::TooManyParticipants.into());
         }
+        self.users.iter().try_for_each(|user| UserId::check(user.as_bytes()).map(drop)).map_err(bad_id)?;
+        let key = |user: &String| user::profile_key(&Entity::user(&lookup.app, user));
+        let rows = hosted.reader.rows(self.users.iter().map(key).collect()).await?;
+        let (mut told, mut bytes) = (GetProfilesResponse::default(), 0);
+        for (user, row) in self.users.iter().cloned().zip(rows) {
+            let profile = if let Some(Row::Profile(row)) = row { row.profile } else { None };
+            let profile = UserProfile { user, profile };
+            bytes += profile.encoded_len();
+            if bytes > limits::PAGE_BYTES && !told.profiles.is_empty() {
+                told.left.push(profile.user);
+            } else {
+                told.profiles.push(profile);
+            }
+        }
+        Ok(told)
     }
-    Ok(told)
 }

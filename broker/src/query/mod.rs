@@ -1,7 +1,13 @@
 //! Reads that a shard's leader answers from its replica.
+//!
+//! A read is one `impl Query` and, if it is a method of the public API, one line in `public_queries!` below. [`run`]
+//! checks the leader's lease and the caller's access first, so a query cannot forget either. History pages and stream
+//! heads, which are on the delivery path, have their own frames (`dispatch.rs`).
 
+mod access;
 mod deleted;
 mod details;
+mod devices;
 mod directory;
 pub(crate) mod dispatch;
 mod lists;
@@ -15,3 +21,83 @@ mod scheduled;
 mod threads;
 mod unread;
 mod user_data;
+
+use stentor_proto::{
+    Bytes, Message,
+    ids::StampMs,
+    internal::Lookup,
+    method::{Method, conversations, messages, users},
+    reason::Reason,
+};
+
+use self::{access::Access, reader::NotRead};
+use crate::replica::shard::HostedShard;
+
+macro_rules! public_queries {
+    ($($method:ty,)*) => {
+        /// Answers the encoded request of a public method.
+        async fn run_public(context: Context<'_>, path: &str, request: Bytes) -> Result<Bytes, NotRead> {
+            match path {
+                $(<$method>::PATH => {
+                    let query = <$method as Method>::Request::decode(request).map_err(|_| Reason::Malformed)?;
+                    let response: <$method as Method>::Response = Box::pin(run(context, &query)).await?;
+                    Ok(response.encode_to_vec().into())
+                })*
+                _ => Err(NotRead::Refused(Reason::NotBuilt.with(format!("this broker has no query {path:.100}")))),
+            }
+        }
+    };
+}
+
+public_queries! {
+    conversations::Explain,
+    conversations::ListApplicants,
+    conversations::ListBans,
+    conversations::ListLinks,
+    conversations::ListParticipants,
+    messages::CountReceipts,
+    messages::ListScheduled,
+    users::GetProfiles,
+    users::ListBlocked,
+    users::ListDevices,
+}
+
+/// What a query runs on.
+#[derive(Clone, Copy)]
+struct Context<'a> {
+    hosted: &'a HostedShard,
+    /// Names the caller: app, user and device.
+    lookup: &'a Lookup,
+    /// The wall clock.
+    now: StampMs,
+}
+
+/// A read of one shard, implemented on its request message.
+trait Query: Sync {
+    type Response;
+    /// Who may ask. [`Query::run`] gets what the check has read.
+    type Access: Access;
+
+    /// The conversation that the query reads. Queries of a user's rows have none.
+    fn target(&self) -> &str {
+        ""
+    }
+
+    /// Whether a quorum must confirm the leader, instead of its lease.
+    fn is_linearizable(&self) -> bool {
+        false
+    }
+
+    /// Reads the response. Its size and the number of rows that it reads need a bound.
+    fn run(
+        &self,
+        context: Context<'_>,
+        access: Self::Access,
+    ) -> impl Future<Output = Result<Self::Response, NotRead>> + Send;
+}
+
+async fn run<Q: Query>(context: Context<'_>, query: &Q) -> Result<Q::Response, NotRead> {
+    reader::may_answer(context.hosted, query.is_linearizable()).await?;
+    let access = Q::Access::check(context, query.target()).await?;
+    query.run(context, access).await
+}

@@ -129,11 +129,6 @@ impl<'a> Reader<'a> {
         Ok(Reader { hosted, entity, view, held: false })
     }
 
-    /// Whether he may read it now.
-    pub(crate) fn may_read(&self) -> Result<(), Reason> {
-        self.view.may_read()
-    }
-
     /// See [`stentor_raft_store::ShardReader::events`].
     async fn events(&self, from: Seq, to: Seq, max_bytes: usize) -> Result<Vec<Bytes>, ReadError> {
         let reader = &self.hosted.reader;

@@ -2,50 +2,51 @@
 
 use stentor_engine::{conversation::tally, key::Kind, rows::Row};
 use stentor_proto::{
-    ids::{ConversationId, Seq},
-    internal::Lookup,
+    ids::Seq,
     reason::Reason,
     v1::{CountReceiptsRequest, CountReceiptsResponse, ReceiptCount},
 };
 
-use super::reader::{NotRead, Reader, bad_id, may_answer};
-use crate::replica::shard::HostedShard;
+use super::{Context, Query, access::Member, reader::NotRead};
 
 /// Participants of one scan.
 const ROWS: usize = 1_024;
 
-/// The counts of some events.
-pub(crate) async fn count(
-    hosted: &HostedShard,
-    lookup: &Lookup,
-    request: &CountReceiptsRequest,
-) -> Result<CountReceiptsResponse, NotRead> {
-    ConversationId::check(request.conversation.as_bytes()).map_err(bad_id)?;
-    may_answer(hosted, false).await?;
-    let Reader { entity, view, .. } =
-        Reader::open(hosted, &lookup.app, &request.conversation, &lookup.user, lookup.admin).await?;
-    view.may_read()?;
-    if !request.seqs.iter().all(|&seq| view.sees(Seq(seq))) {
-        return Err(Reason::UnknownEvent.into());
+impl Query for CountReceiptsRequest {
+    type Response = CountReceiptsResponse;
+    type Access = Member;
+
+    fn target(&self) -> &str {
+        &self.conversation
     }
-    let mut counts: Vec<_> = request.seqs.iter().map(|&seq| ReceiptCount { seq, delivered: 0, read: 0 }).collect();
-    if view.is_channel() {
-        if let Some(Row::Tally(row)) = hosted.reader.row(&entity.tally()).await? {
-            counts.iter_mut().for_each(|count| *count = tally::count(&row, count.seq));
+
+    async fn run(
+        &self,
+        Context { hosted, .. }: Context<'_>,
+        Member { entity, view }: Member,
+    ) -> Result<Self::Response, NotRead> {
+        if !self.seqs.iter().all(|&seq| view.sees(Seq(seq))) {
+            return Err(Reason::UnknownEvent.into());
         }
-        return Ok(CountReceiptsResponse { counts });
-    }
-    let (of, mut after) = (entity.key(Kind::Participant, &[]), None);
-    loop {
-        let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
-        let is_last = rows.len() < ROWS;
-        for (key, row) in rows {
-            let Row::Participant(row) = row else { return Err(Reason::Internal.into()) };
-            counts.iter_mut().for_each(|count| tally::add(count, &row));
-            after = Some(key);
-        }
-        if is_last {
+        let mut counts: Vec<_> = self.seqs.iter().map(|&seq| ReceiptCount { seq, delivered: 0, read: 0 }).collect();
+        if view.is_channel() {
+            if let Some(Row::Tally(row)) = hosted.reader.row(&entity.tally()).await? {
+                counts.iter_mut().for_each(|count| *count = tally::count(&row, count.seq));
+            }
             return Ok(CountReceiptsResponse { counts });
+        }
+        let (of, mut after) = (entity.key(Kind::Participant, &[]), None);
+        loop {
+            let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
+            let is_last = rows.len() < ROWS;
+            for (key, row) in rows {
+                let Row::Participant(row) = row else { return Err(Reason::Internal.into()) };
+                counts.iter_mut().for_each(|count| tally::add(count, &row));
+                after = Some(key);
+            }
+            if is_last {
+                return Ok(CountReceiptsResponse { counts });
+            }
         }
     }
 }

@@ -1,73 +1,76 @@
 //! What a user has written to be sent later.
 
 use stentor_engine::{
-    key::{Entity, Kind, Parts},
+    key::{Kind, Parts},
     rows::{MOST, Row},
 };
 use stentor_proto::{
     Message,
-    internal::Lookup,
     reason::Reason,
     v1::{ListScheduledRequest, ListScheduledResponse, ScheduledMessage},
 };
 
-use super::reader::{NotRead, Reader, may_answer};
-use crate::replica::shard::HostedShard;
+use super::{Context, Query, access::Member, reader::NotRead};
 
 /// Rows of one scan.
 const ROWS: usize = 16;
 /// Bytes of messages after which an answer ends: one message more fits any frame.
 const BYTES: usize = 48 * 1024;
 
-/// The user's own, the next one first.
-pub(crate) async fn messages(
-    hosted: &HostedShard,
-    lookup: &Lookup,
-    request: &ListScheduledRequest,
-) -> Result<ListScheduledResponse, NotRead> {
-    may_answer(hosted, false).await?;
-    Reader::open(hosted, &lookup.app, &request.conversation, &lookup.user, lookup.admin).await?.may_read()?;
-    let entity = Entity::conversation(&lookup.app, &request.conversation);
-    let (of, mut bytes) = (entity.key(Kind::Due, &[]), 0);
-    let mut after = place(&request.after)?.map(|(at_ms, id)| entity.due(at_ms, id));
-    let mut messages = Vec::new();
-    loop {
-        let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
-        let is_last = rows.len() < ROWS;
-        for (key, row) in rows {
-            if bytes >= BYTES {
-                let last = messages.last().map(|last: &ScheduledMessage| (last.at_ms, last.id));
-                let next = last.map(|(at_ms, id)| format!("{}.{id}", if at_ms == 0 { MOST } else { at_ms }));
-                return Ok(ListScheduledResponse { messages, next: next.unwrap_or_default() });
+impl Query for ListScheduledRequest {
+    type Response = ListScheduledResponse;
+    type Access = Member;
+
+    fn target(&self) -> &str {
+        &self.conversation
+    }
+
+    async fn run(
+        &self,
+        Context { hosted, lookup, .. }: Context<'_>,
+        Member { entity, .. }: Member,
+    ) -> Result<Self::Response, NotRead> {
+        let (of, mut bytes) = (entity.key(Kind::Due, &[]), 0);
+        let mut after = place(&self.after)?.map(|(at_ms, id)| entity.due(at_ms, id));
+        let mut messages = Vec::new();
+        loop {
+            let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
+            let is_last = rows.len() < ROWS;
+            for (key, row) in rows {
+                if bytes >= BYTES {
+                    let last = messages.last().map(|last: &ScheduledMessage| (last.at_ms, last.id));
+                    let next = last.map(|(at_ms, id)| format!("{}.{id}", if at_ms == 0 { MOST } else { at_ms }));
+                    return Ok(ListScheduledResponse { messages, next: next.unwrap_or_default() });
+                }
+                let number = |range| {
+                    let parts = Parts::of(key.as_bytes())?;
+                    Some(u64::from_be_bytes(parts.sub.get::<std::ops::Range<usize>>(range)?.try_into().ok()?))
+                };
+                let (Some(at_ms), Some(id), Row::Due(row)) = (number(0..8), number(8..16), row) else {
+                    return Err(Reason::Internal.into());
+                };
+                let is_own = row.actor.as_ref().is_some_and(|actor| actor.user == lookup.user);
+                if let Some(item) = row.item.filter(|_| is_own) {
+                    bytes += item.encoded_len();
+                    let refusal = Reason::from_number(row.refused).map(|reason| reason.code().to_owned());
+                    messages.push(ScheduledMessage {
+                        id,
+                        at_ms: if at_ms == MOST { 0 } else { at_ms },
+                        kind: item.kind,
+                        content_type: String::from_utf8_lossy(&item.content_type).into_owned(),
+                        body: item.body,
+                        reply_to: item.reply_to,
+                        entities: item.entities,
+                        vanish_after_ms: item.vanish_after_ms,
+                        vanish_from_read: item.vanish_from_read,
+                        refusal: refusal.unwrap_or_default(),
+                    });
+                }
+                after = Some(key);
             }
-            let number = |range| {
-                let parts = Parts::of(key.as_bytes())?;
-                Some(u64::from_be_bytes(parts.sub.get::<std::ops::Range<usize>>(range)?.try_into().ok()?))
-            };
-            let (Some(at_ms), Some(id), Row::Due(row)) = (number(0..8), number(8..16), row) else {
-                return Err(Reason::Internal.into());
-            };
-            let is_own = row.actor.as_ref().is_some_and(|actor| actor.user == lookup.user);
-            if let Some(item) = row.item.filter(|_| is_own) {
-                bytes += item.encoded_len();
-                let refusal = Reason::from_number(row.refused).map(|reason| reason.code().to_owned());
-                messages.push(ScheduledMessage {
-                    id,
-                    at_ms: if at_ms == MOST { 0 } else { at_ms },
-                    kind: item.kind,
-                    content_type: String::from_utf8_lossy(&item.content_type).into_owned(),
-                    body: item.body,
-                    reply_to: item.reply_to,
-                    entities: item.entities,
-                    vanish_after_ms: item.vanish_after_ms,
-                    vanish_from_read: item.vanish_from_read,
-                    refusal: refusal.unwrap_or_default(),
-                });
+            if is_last {
+                return Ok(ListScheduledResponse { messages, next: String::new() });
             }
-            after = Some(key);
-        }
-        if is_last {
-            return Ok(ListScheduledResponse { messages, next: String::new() });
         }
     }
 }

@@ -13,15 +13,17 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes,
     ids::{AppId, ConversationId, Seq, UserId, key_crc},
-    internal::{
-        ErasurePlace, ForgetEvents, ForgetParticipant, ForgetRows, Lookup, Traces, erasure_place::Stage, forget::Step,
-    },
+    internal::{ErasurePlace, ForgetEvents, ForgetParticipant, ForgetRows, Traces, erasure_place::Stage, forget::Step},
     reason::Reason,
     record,
     v1::{EraseUserResponse, EventKind},
 };
 
-use super::reader::{NotRead, Reader, bad_id, may_answer};
+use super::{
+    Context, Query,
+    access::Caller,
+    reader::{NotRead, Reader, bad_id},
+};
 use crate::replica::shard::HostedShard;
 
 /// Conversations that one search looks into.
@@ -37,16 +39,20 @@ struct Search<'a> {
     user: UserId,
 }
 
-/// What there is of the lookup's user at this place.
-pub(crate) async fn find(hosted: &HostedShard, lookup: &Lookup, place: &ErasurePlace) -> Result<Traces, NotRead> {
-    let (app, user) = (AppId::new(&lookup.app).map_err(bad_id)?, UserId::new(&lookup.user).map_err(bad_id)?);
-    let (search, id) = (Search { hosted, app, user }, ConversationId::new(&place.conversation).map_err(bad_id));
-    may_answer(hosted, false).await?;
-    match place.stage() {
-        Stage::Search => search.conversation(id.ok()).await,
-        Stage::Events => search.events(&id?, Seq(place.seq)).await,
-        Stage::Rows => search.rows(&id?, place).await,
-        Stage::User => search.own_rows(place).await,
+/// Only brokers send it, in the name of the user who is being erased.
+impl Query for ErasurePlace {
+    type Response = Traces;
+    type Access = Caller;
+
+    async fn run(&self, Context { hosted, lookup, .. }: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
+        let (app, user) = (AppId::new(&lookup.app).map_err(bad_id)?, UserId::new(&lookup.user).map_err(bad_id)?);
+        let (search, id) = (Search { hosted, app, user }, ConversationId::new(&self.conversation).map_err(bad_id));
+        match self.stage() {
+            Stage::Search => search.conversation(id.ok()).await,
+            Stage::Events => search.events(&id?, Seq(self.seq)).await,
+            Stage::Rows => search.rows(&id?, self).await,
+            Stage::User => search.own_rows(self).await,
+        }
     }
 }
 

@@ -1,19 +1,24 @@
 //! The method table: maps the path of each unary method to its handler, for frames, gRPC and JSON alike.
+//!
+//! A `RETRY_READ` method without a line here is a query: it is forwarded to a broker (`broker/src/query`).
 
 use std::future::ready;
 
 use futures_util::future::BoxFuture;
 use stentor_engine::limits;
 use stentor_proto::{
-    Bytes, Message,
+    Message,
     internal::change_participant::Change,
-    method::{self, Method, conversations, gateways, messages, presence, users},
+    method::{self, Method, Retry, Visitor, conversations, gateways, messages, presence, users},
     reason::Reason,
     v1::{HistoryRequest, HistoryResponse, Refusal, request::Call, response},
 };
 use stentor_transport::token::Claims;
 
-use crate::{Handlers, event};
+use crate::{
+    Handlers, event,
+    handlers::query::{decode_request, decode_response},
+};
 
 /// The transport by which a request came.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -44,7 +49,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
                     let _ = ($claims, $via);
                     serve::<$method, _>(call, move |$request| $handle)
                 },)*
-                _ => return Err(Reason::NotBuilt.with(format!("there is no method {path:.100}"))),
+                _ => return query_handler(path),
             }
         };
     }
@@ -62,13 +67,6 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         conversations::RevokeLink => h.revoke_link(claims, request),
         conversations::Join => h.join(claims, request),
         conversations::AnswerApplicant => h.answer_applicant(claims, request),
-        conversations::ListParticipants => h.list_participants(claims, request),
-        conversations::ListBans => h.list_bans(claims, request),
-        conversations::ListLinks => h.list_links(claims, request),
-        conversations::ListApplicants => h.list_applicants(claims, request),
-        conversations::Explain => h.explain(claims, request),
-        messages::ListScheduled => h.list_scheduled(claims, request),
-        users::ListBlocked => h.list_blocked(claims, request),
         messages::Send => h.send(claims, request),
         messages::React => h.react(claims, request),
         messages::Edit => h.edit(claims, request),
@@ -114,7 +112,7 @@ where
     F: Future<Output = Result<M::Response, Refusal>> + Send + 'a,
 {
     let (is_encoded, request) = match call {
-        Call::Rpc(rpc) => (true, decode(rpc.request)),
+        Call::Rpc(rpc) => (true, decode_request(rpc.request)),
         call => (false, M::from_call(call).ok_or_else(|| Reason::Internal.refusal())),
     };
     Box::pin(async move {
@@ -123,8 +121,28 @@ where
     })
 }
 
-fn decode<T: Message + Default>(request: Bytes) -> Result<T, Refusal> {
-    T::decode(request).map_err(|error| Reason::Malformed.with(error.to_string()))
+/// The handler of a read without a line in the table.
+fn query_handler(path: &str) -> Result<Handler, Refusal> {
+    struct Find<'a>(&'a str, Option<Handler>);
+    impl Visitor for Find<'_> {
+        fn visit<M: Method>(&mut self) {
+            if const { matches!(M::RETRY, Retry::Read) } && M::PATH == self.0 {
+                self.1 = Some(forward::<M>);
+            }
+        }
+    }
+    let mut find = Find(path, None);
+    method::visit_all(&mut find);
+    find.1.ok_or_else(|| Reason::NotBuilt.with(format!("there is no method {path:.100}")))
+}
+
+fn forward<'a, M: Method>(h: &'a Handlers, claims: &'a Claims, call: Call, _: Via) -> Responding<'a> {
+    match call {
+        Call::Rpc(rpc) => Box::pin(async move { h.forward::<M>(claims, rpc.request).await.map(response::Result::Rpc) }),
+        call => serve::<M, _>(call, move |request| async move {
+            decode_response(h.forward::<M>(claims, request.encode_to_vec().into()).await?)
+        }),
+    }
 }
 
 /// Devices decode event records themselves. Other callers also get the events with named fields.

@@ -7,7 +7,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::ShardId,
-    internal::{self, gateway_frame::Frame, lookup},
+    internal::{self, gateway_frame::Frame, lookup, lookup_done::Result::Conversations},
     reason::Reason,
     v1::{self, Refusal},
 };
@@ -101,8 +101,8 @@ impl Session {
         let now_ms = self.core.now_ms();
         match result {
             // The device takes what waits for it first: nothing that changed is left out, and no more is held.
-            Ok(Reply::Conversations(state)) if !self.has_room_for(&state) => self.streams.list.failed(now_ms),
-            Ok(Reply::Conversations(state)) => {
+            Ok(Reply::Lookup(Conversations(state))) if !self.has_room_for(&state) => self.streams.list.failed(now_ms),
+            Ok(Reply::Lookup(Conversations(state))) => {
                 if let Some(reason) = self.is_over(state.session_no) {
                     return self.fatal(reason.refusal());
                 }

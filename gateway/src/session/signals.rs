@@ -5,7 +5,7 @@ use stentor_engine::{limits, rights};
 use stentor_proto::{
     Bytes,
     ids::ConversationId,
-    internal::{Lookup, gateway_frame::Frame, lookup},
+    internal::{Lookup, gateway_frame::Frame, lookup, lookup_done},
     v1::{self, Refusal},
 };
 
@@ -66,7 +66,7 @@ impl Session {
     /// The conversation's shard has said what the user is there.
     pub(super) fn signal_answered(&mut self, signal: v1::Signal, result: Result<Reply, Refusal>) {
         self.rights.asking = false;
-        let writes = matches!(&result, Ok(Reply::Show(shown)) if rights::writes(shown));
+        let writes = matches!(&result, Ok(Reply::Lookup(lookup_done::Result::Show(shown))) if rights::writes(shown));
         let (place, id) = (self.reads(&signal.conversation), ConversationId::new(&signal.conversation));
         match (place, id) {
             (Some(place), Ok(id)) if writes => {

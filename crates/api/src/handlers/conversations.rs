@@ -12,9 +12,8 @@ use stentor_proto::{
     },
     reason::Reason,
     v1::{
-        Conversation, ConversationKind, CreateRequest, CreateResponse, HoldRequest, HoldResponse,
-        ListParticipantsRequest, ListParticipantsResponse, ListRequest, ListResponse, ParticipantRequest,
-        ParticipantResponse, Refusal, ShowRequest, UpdateRequest, UpdateResponse,
+        Conversation, ConversationKind, CreateRequest, CreateResponse, HoldRequest, HoldResponse, ListRequest,
+        ListResponse, ParticipantRequest, ParticipantResponse, Refusal, ShowRequest, UpdateRequest, UpdateResponse,
     },
 };
 use stentor_transport::{Host, token::Claims};
@@ -135,7 +134,7 @@ impl Handlers {
         let question = self.question(claims, conversation.as_str(), lookup::What::Show(request))?;
         let max_body_bytes = self.cluster.max_body_bytes() as u32;
         match self.cluster.lookup(Lookup { read, ..question }).await? {
-            lookup_done::Result::Show(shown) => Ok(Conversation { max_body_bytes, ..shown }),
+            lookup_done::Result::Show(shown) => Ok(Conversation { max_body_bytes, ..*shown }),
             _ => Err(Reason::Internal.refusal()),
         }
     }
@@ -173,19 +172,6 @@ impl Handlers {
             }
         }
         Ok(fitting(ListResponse { conversations, next: state.next }, max_bytes))
-    }
-
-    /// A page of a conversation's participants.
-    pub async fn list_participants(
-        &self,
-        claims: &Claims,
-        request: ListParticipantsRequest,
-    ) -> Result<ListParticipantsResponse, Refusal> {
-        let conversation = conversation_id(&request.conversation)?;
-        match self.lookup(claims, conversation.as_str(), lookup::What::Participants(request)).await? {
-            lookup_done::Result::Participants(page) => Ok(page),
-            _ => Err(Reason::Internal.refusal()),
-        }
     }
 }
 

@@ -10,16 +10,11 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes,
     ids::{ClientId, ConversationId},
-    internal::{
-        AccessTold, AskAccess, ChangeLink, Command, Join, Restrict, Salt, SetPermissions, access_told::Told,
-        ask_access::About, lookup, lookup_done,
-    },
+    internal::{ChangeLink, Command, Join, Restrict, Salt, SetPermissions},
     reason::Reason,
     v1::{
-        AnswerApplicantRequest, CreateLinkRequest, CreateLinkResponse, ExplainRequest, ExplainResponse, JoinLink,
-        JoinRequest, JoinResponse, ListApplicantsRequest, ListApplicantsResponse, ListBansRequest, ListBansResponse,
-        ListLinksRequest, ListLinksResponse, Refusal, RestrictRequest, RevokeLinkRequest, SetPermissionsRequest,
-        UpdateResponse,
+        AnswerApplicantRequest, CreateLinkRequest, CreateLinkResponse, JoinLink, JoinRequest, JoinResponse, Refusal,
+        RestrictRequest, RevokeLinkRequest, SetPermissionsRequest, UpdateResponse,
     },
 };
 use stentor_transport::{join_token, token::Claims};
@@ -53,14 +48,6 @@ impl Handlers {
             client_key: Some(client_key(self.cluster.host(), &client_id, 0)),
         };
         self.change_access(claims, &conversation, command::restrict(&claims.app, &conversation, restrict)).await
-    }
-
-    /// A page of those who are banned.
-    pub async fn list_bans(&self, claims: &Claims, request: ListBansRequest) -> Result<ListBansResponse, Refusal> {
-        match self.ask_access(claims, &request.conversation.clone(), About::Bans(request)).await? {
-            Told::Bans(page) => Ok(page),
-            _ => Err(Reason::Internal.refusal()),
-        }
     }
 
     /// Makes a link by which users join.
@@ -108,14 +95,6 @@ impl Handlers {
             approval,
         };
         Ok(CreateLinkResponse { token, link: Some(link) })
-    }
-
-    /// The links of a conversation, without their tokens.
-    pub async fn list_links(&self, claims: &Claims, request: ListLinksRequest) -> Result<ListLinksResponse, Refusal> {
-        match self.ask_access(claims, &request.conversation.clone(), About::Links(request)).await? {
-            Told::Links(links) => Ok(links),
-            _ => Err(Reason::Internal.refusal()),
-        }
     }
 
     /// Makes a link's token worthless.
@@ -176,18 +155,6 @@ impl Handlers {
         }
     }
 
-    /// A page of those who have asked to join.
-    pub async fn list_applicants(
-        &self,
-        claims: &Claims,
-        request: ListApplicantsRequest,
-    ) -> Result<ListApplicantsResponse, Refusal> {
-        match self.ask_access(claims, &request.conversation.clone(), About::Applicants(request)).await? {
-            Told::Applicants(page) => Ok(page),
-            _ => Err(Reason::Internal.refusal()),
-        }
-    }
-
     /// Lets somebody in who has asked, or does not.
     pub async fn answer_applicant(
         &self,
@@ -205,14 +172,6 @@ impl Handlers {
         self.change_access(claims, &conversation, command::join(&claims.app, &conversation, join)).await
     }
 
-    /// What a user may do, and why not.
-    pub async fn explain(&self, claims: &Claims, request: ExplainRequest) -> Result<ExplainResponse, Refusal> {
-        match self.ask_access(claims, &request.conversation.clone(), About::Explain(request)).await? {
-            Told::Explained(explained) => Ok(explained),
-            _ => Err(Reason::Internal.refusal()),
-        }
-    }
-
     async fn change_access(
         &self,
         claims: &Claims,
@@ -224,18 +183,6 @@ impl Handlers {
                 Ok(UpdateResponse { seq: seq.0, version: version.0, repeat })
             }
             _ => Ok(UpdateResponse::default()),
-        }
-    }
-
-    async fn ask_access(&self, claims: &Claims, conversation: &str, about: About) -> Result<Told, Refusal> {
-        let conversation = conversation_id(conversation)?;
-        if self.cluster.level() < rights::SINCE {
-            return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
-        }
-        let asked = lookup::What::Access(AskAccess { about: Some(about) });
-        match self.lookup(claims, conversation.as_str(), asked).await? {
-            lookup_done::Result::Access(AccessTold { told: Some(told) }) => Ok(told),
-            _ => Err(Reason::Internal.refusal()),
         }
     }
 }

@@ -5,7 +5,8 @@ use stentor_engine::{command, effect::Outcome, limits, rules::ROOM};
 use stentor_proto::{
     Bytes,
     ids::ConversationId,
-    internal::{ClientKey, Command, Read, ReadThread, RunItem, SendRun, lookup, lookup_done},
+    internal::{ClientKey, Command, Read, ReadThread, RunItem, SendRun},
+    method::messages::CountReceipts,
     reason::Reason,
     v1::{
         CountReceiptsRequest, CountReceiptsResponse, HistoryRequest, HistoryResponse, ReadThreadRequest,
@@ -158,10 +159,7 @@ impl Handlers {
         if request.seqs.len() > limits::LIST_PAGE as usize {
             return Err(Reason::Malformed.with(format!("one call counts for {} events at most", limits::LIST_PAGE)));
         }
-        match self.lookup(claims, conversation.as_str(), lookup::What::Receipts(request)).await? {
-            lookup_done::Result::Receipts(counts) => Ok(counts),
-            _ => Err(Reason::Internal.refusal()),
-        }
+        self.query::<CountReceipts>(claims, conversation.as_str(), &request).await
     }
 
     /// Up to where the device's sends are known.

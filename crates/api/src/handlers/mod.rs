@@ -5,6 +5,7 @@ mod guard;
 mod messages;
 mod presence;
 mod profiles;
+pub(crate) mod query;
 mod relations;
 mod schedule;
 mod users;

@@ -8,6 +8,7 @@ use stentor_proto::{
     Bytes,
     ids::{ConversationId, ShardId, UserId},
     internal::{Heads, LastPresence, LastPresenceDone, SetStatus, lookup, lookup_done},
+    method::conversations::ListParticipants,
     reason::Reason,
     v1::{
         GetPresenceRequest, GetPresenceResponse, ListParticipantsRequest, PresenceState, Refusal, SetPresenceRequest,
@@ -114,7 +115,7 @@ impl Handlers {
         let (mut members, mut after) = (Vec::new(), String::new());
         loop {
             let page = ListParticipantsRequest { conversation: id.to_string(), after, limit: 0 };
-            let page = self.list_participants(claims, page).await?;
+            let page = self.query::<ListParticipants>(claims, id.as_str(), &page).await?;
             for participant in page.participants {
                 members.push(user_id(&participant.user)?);
             }

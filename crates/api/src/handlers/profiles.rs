@@ -5,18 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::{StreamExt, future::try_join, stream};
 use stentor_engine::{command, effect::Outcome};
 use stentor_proto::{
-    Message,
+    Bytes, Message,
     ids::{ConversationId, ShardId, UserId},
-    internal::{Command, Lookup, lookup, lookup_done},
+    internal::{Command, Lookup},
+    method::{
+        Method,
+        users::{GetProfiles, ListBlocked},
+    },
     reason::Reason,
     v1::{
-        BlockRequest, BlockResponse, GetProfilesRequest, GetProfilesResponse, ListBlockedRequest, ListBlockedResponse,
-        Refusal, UpdateProfileRequest, UpdateProfileResponse, UserProfile,
+        BlockRequest, BlockResponse, GetProfilesRequest, GetProfilesResponse, ListBlockedResponse, Refusal,
+        UpdateProfileRequest, UpdateProfileResponse, UserProfile,
     },
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, user_id, users::on_behalf};
+use super::{Handlers, query::decode_response, user_id, users::on_behalf};
 
 /// Users of one call.
 const MOST_USERS: usize = 100;
@@ -80,10 +84,7 @@ impl Handlers {
     /// Profiles of users of one shard.
     async fn profiles_of(&self, claims: &Claims, users: Vec<String>) -> Result<Vec<UserProfile>, Refusal> {
         let Some(first) = users.first().cloned() else { return Ok(Vec::new()) };
-        match self.lookup(claims, &first, lookup::What::Profiles(GetProfilesRequest { users })).await? {
-            lookup_done::Result::Profiles(told) => Ok(told.profiles),
-            _ => Err(Reason::Internal.refusal()),
-        }
+        Ok(self.query::<GetProfiles>(claims, &first, &GetProfilesRequest { users }).await?.profiles)
     }
 
     /// Blocks a user, or lifts that. Their direct conversation hears of it in a moment.
@@ -100,25 +101,12 @@ impl Handlers {
         }
     }
 
-    /// Whom the caller blocks.
-    pub async fn list_blocked(
-        &self,
-        claims: &Claims,
-        request: ListBlockedRequest,
-    ) -> Result<ListBlockedResponse, Refusal> {
-        match self.lookup(claims, claims.user.as_str(), lookup::What::Blocked(request)).await? {
-            lookup_done::Result::Blocked(page) => Ok(page),
-            _ => Err(Reason::Internal.refusal()),
-        }
-    }
-
     /// Whether a user of the caller's app blocks another one.
     pub(super) async fn blocks(&self, claims: &Claims, user: &UserId, other: &UserId) -> Result<bool, Refusal> {
         let of = Claims { user: user.clone(), device: None, ..claims.clone() };
-        let question = self.question(&of, user.as_str(), lookup::What::Blocked(ListBlockedRequest::default()))?;
-        match self.cluster.lookup(Lookup { only: other.to_string(), ..question }).await {
-            Ok(lookup_done::Result::Blocked(page)) => Ok(!page.users.is_empty()),
-            Ok(_) => Err(Reason::Internal.refusal()),
+        let lookup = self.query_lookup(&of, user.as_str(), ListBlocked::PATH, Bytes::new())?;
+        match self.run_query(Lookup { only: other.to_string(), ..lookup }).await {
+            Ok(page) => Ok(!decode_response::<ListBlockedResponse>(page)?.users.is_empty()),
             // A broker of an earlier release does not know, and then nobody does.
             Err(refusal) if refusal.reason == Reason::Malformed.code() => Ok(false),
             Err(refusal) => Err(refusal),

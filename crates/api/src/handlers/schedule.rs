@@ -3,12 +3,9 @@
 use stentor_engine::{command, effect::Outcome, rows::MOST};
 use stentor_proto::{
     Message,
-    internal::{Schedule, lookup, lookup_done},
+    internal::Schedule,
     reason::Reason,
-    v1::{
-        ListScheduledRequest, ListScheduledResponse, Refusal, ScheduleRequest, ScheduleResponse, UnscheduleRequest,
-        UnscheduleResponse,
-    },
+    v1::{Refusal, ScheduleRequest, ScheduleResponse, UnscheduleRequest, UnscheduleResponse},
 };
 use stentor_transport::token::Claims;
 use twox_hash::XxHash3_64;
@@ -52,19 +49,6 @@ impl Handlers {
         let command = command::schedule(&claims.app, &conversation, schedule);
         match self.propose(&claims.app, &conversation, &command).await? {
             Outcome::Done => Ok(()),
-            _ => Err(Reason::Internal.refusal()),
-        }
-    }
-
-    /// What the caller has written to be sent later.
-    pub async fn list_scheduled(
-        &self,
-        claims: &Claims,
-        request: ListScheduledRequest,
-    ) -> Result<ListScheduledResponse, Refusal> {
-        let conversation = conversation_id(&request.conversation)?;
-        match self.lookup(claims, conversation.as_str(), lookup::What::Scheduled(request)).await? {
-            lookup_done::Result::Scheduled(messages) => Ok(messages),
             _ => Err(Reason::Internal.refusal()),
         }
     }

@@ -6,6 +6,7 @@ use stentor_engine::{command, effect::Outcome, limits};
 use stentor_proto::{
     ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
     internal::{Command, Heads, UserConversationState, lookup, lookup_done},
+    method::users::ListDevices,
     reason::Reason,
     v1::{
         ConversationState, Cursor, CursorRefused, CursorsMoved, Device, ListDevicesRequest, ListDevicesResponse,
@@ -143,11 +144,7 @@ impl Handlers {
     }
 
     async fn devices(&self, claims: &Claims) -> Result<ListDevicesResponse, Refusal> {
-        let what = lookup::What::Devices(ListDevicesRequest::default());
-        match self.lookup(claims, claims.user.as_str(), what).await? {
-            lookup_done::Result::Devices(devices) => Ok(devices),
-            _ => Err(Reason::Internal.refusal()),
-        }
+        self.query::<ListDevices>(claims, claims.user.as_str(), &ListDevicesRequest::default()).await
     }
 
     /// Whether these users may begin to exist, as far as they do not yet; see [`check_new_user`].

@@ -589,7 +589,7 @@ impl State {
             lookup::What::Conversations(list) => lookup_done::Result::Conversations(self.list(lookup, list)),
             lookup::What::Show(show) => match self.state(&show.conversation, &lookup.user, "") {
                 ConversationState { refusal: Some(refusal), .. } => lookup_done::Result::Refusal(refusal),
-                state => lookup_done::Result::Show(v1::Conversation {
+                state => lookup_done::Result::Show(Box::new(v1::Conversation {
                     conversation: show.conversation.clone(),
                     head: state.head,
                     role: match self.conversations[&show.conversation].readers.contains(&lookup.user) {
@@ -597,12 +597,14 @@ impl State {
                         false => v1::Role::Writer.into(),
                     },
                     ..Default::default()
-                }),
+                })),
             },
-            // Who is unknown here has none.
-            lookup::What::Devices(_) => lookup_done::Result::Devices(v1::ListDevicesResponse::default()),
-            // Only calls of the API ask for more, and those have real brokers in their tests.
-            _ => lookup_done::Result::Refusal(Reason::Malformed.refusal()),
+            what => match stentor_proto::released_lookups::query(what) {
+                // Users who are unknown here have no devices.
+                Some(("/stentor.v1.Users/ListDevices", _, done)) => done(Default::default()),
+                // Only API handlers send other queries, and their tests have real brokers.
+                _ => lookup_done::Result::Refusal(Reason::Malformed.refusal()),
+            },
         };
         Out::Lookup(internal::LookupDone { id: lookup.id, result: Some(result) })
     }

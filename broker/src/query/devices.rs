@@ -1,0 +1,53 @@
+//! Lists a user's devices, and reads the user's status and last visit.
+
+use stentor_engine::{
+    apply::LEVEL,
+    key::{Entity, Kind, RowKey},
+    rows::Row,
+    rules::Rules,
+    user,
+};
+use stentor_proto::{
+    internal::{DeviceRow, LastPresence, LastPresenceDone},
+    reason::Reason,
+    v1::{Device, ListDevicesRequest, ListDevicesResponse},
+};
+
+use super::{Context, Query, access::Caller, paging::sub, reader::NotRead};
+use crate::replica::shard::HostedShard;
+
+/// The API resolves the request's `user` and sends the lookup in that user's name.
+impl Query for ListDevicesRequest {
+    type Response = ListDevicesResponse;
+    type Access = Caller;
+
+    async fn run(&self, Context { hosted, .. }: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+        let device =
+            |(device, DeviceRow { session_no, registered_ms, .. })| Device { device, session_no, registered_ms };
+        Ok(ListDevicesResponse { devices: device_rows(hosted, &user).await?.into_iter().map(device).collect() })
+    }
+}
+
+impl Query for LastPresence {
+    type Response = LastPresenceDone;
+    type Access = Caller;
+
+    async fn run(&self, Context { hosted, .. }: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+        let used = device_rows(hosted, &user).await?.into_iter().map(|(_, row)| row.used_ms.max(row.registered_ms));
+        let status = match hosted.reader.row(&user::user_key(&user)).await? {
+            Some(Row::User(user)) => user.status.map(|status| *status),
+            _ => None,
+        };
+        Ok(LastPresenceDone { seen_ms: used.max().unwrap_or_default(), status })
+    }
+}
+
+async fn device_rows(hosted: &HostedShard, user: &Entity) -> Result<Vec<(String, DeviceRow)>, NotRead> {
+    let of = user.key(Kind::Device, &[]);
+    let rows = hosted.reader.scan(of.as_bytes(), None, Rules::at(LEVEL).devices as usize).await?;
+    let device = |(key, row): (RowKey, Row)| match row {
+        Row::Device(row) => Ok((sub(&key)?, *row)),
+        _ => Err(Reason::Internal.into()),
+    };
+    rows.into_iter().map(device).collect()
+}
