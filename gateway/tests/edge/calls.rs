@@ -2,7 +2,8 @@
 
 use stentor_engine::session::{client::credit_cost, frames::stretch};
 use stentor_proto::{
-    ids::Seq,
+    Message,
+    ids::{ApplyLevel, Seq},
     internal::command::Op,
     reason::Reason,
     v1::{self, ConversationKind, request::Call, response::Result as Answer},
@@ -209,4 +210,39 @@ async fn a_call_that_may_have_been_applied_is_said_to_be_unknown() {
     let Answer::Refusal(refusal) = call(&mut ann, 1, Call::Create(create)).await else { panic!() };
     assert_eq!((refusal.reason.as_str(), refusal.retryable), ("OUTCOME_UNKNOWN", true));
     assert_eq!(cluster.world.head("c"), 1, "it was applied");
+}
+
+fn rpc(method: &str, request: &[u8]) -> Call {
+    Call::Rpc(v1::Rpc { method: format!("/stentor.v1.{method}"), request: request.to_vec().into() })
+}
+
+#[tokio::test]
+async fn a_query_passes_unopened_in_the_field_that_the_level_allows() {
+    // Field 15 is unknown to this gateway.
+    let request = [&v1::ListLinksRequest { conversation: "tea".into() }.encode_to_vec()[..], b"\x78\x01"].concat();
+    for (level, is_query_field) in [(4, false), (5, true)] {
+        let cluster = Cluster::at_level(ApplyLevel(level)).await;
+        let mut ann = cluster.device("ann", "phone").await;
+        let echoed = call(&mut ann, 1, rpc("Conversations/ListLinks", &request)).await;
+        assert_eq!(echoed, Answer::Rpc(request.clone().into()), "level {level}");
+        assert_eq!(cluster.world.query_fields(), [is_query_field], "level {level}");
+    }
+}
+
+#[tokio::test]
+async fn a_bad_rpc_is_refused_and_the_session_goes_on() {
+    let cluster = Cluster::at_level(ApplyLevel(4)).await;
+    let mut ann = cluster.device("ann", "phone").await;
+    for (id, (method, request, expected)) in (1..).zip([
+        ("Messages/Nothing", &b""[..], "NOT_BUILT"),
+        ("Messages/Subscribe", b"", "NOT_BUILT"),
+        ("Admin/PutApp", b"", "NOT_BUILT"),
+        ("Admin/Status", b"", "NOT_BUILT"),
+        ("Conversations/Show", b"\xff", "MALFORMED"),
+        ("Conversations/ListLinks", b"\xff", "MALFORMED"),
+        ("Conversations/ListLinks", b"", "BAD_ID"),
+    ]) {
+        assert_eq!(reason(call(&mut ann, id, rpc(method, request)).await), expected, "{method}");
+    }
+    assert_eq!(call(&mut ann, 20, rpc("Users/ListDevices", b"")).await, Answer::Rpc(Default::default()));
 }

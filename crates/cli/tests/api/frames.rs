@@ -1,6 +1,6 @@
 //! Calls as devices make them: a frame with the call, and one with its answer.
 
-use prost_reflect::{DynamicMessage, OneofDescriptor, Value as Told};
+use prost_reflect::{DynamicMessage, MessageDescriptor, OneofDescriptor, Value as Told};
 use serde_json::{Value, json};
 use stentor_proto::{
     Message,
@@ -18,7 +18,7 @@ pub(crate) struct Frames {
     device: Mutex<(Device, u64)>,
 }
 
-/// The call's name among the fields of `Request`; calls without one are no devices' calls.
+/// The call's own field of `Request`; the others travel in `rpc`.
 fn field(call: &str) -> Option<String> {
     let name = match call.split_once('/')? {
         (_, "AddParticipant") => "add",
@@ -48,7 +48,7 @@ fn oneof(message: &str) -> OneofDescriptor {
 }
 
 pub(crate) fn has(call: &str) -> bool {
-    call == "Messages/Send" || field(call).is_some()
+    !call.starts_with("Admin/")
 }
 
 impl Frames {
@@ -64,24 +64,37 @@ impl Frames {
         }
         *id += 1;
         let of = oneof("Request");
-        let field = of.fields().find(|known| Some(known.name()) == field(call).as_deref()).unwrap();
-        let asked = DynamicMessage::deserialize(field.kind().as_message().unwrap().clone(), request.clone()).unwrap();
+        let (service, name) = call.split_once('/').unwrap();
+        let service = pool().get_service_by_name(&format!("stentor.v1.{service}")).unwrap();
+        let method = service.methods().find(|known| known.name() == name).unwrap();
+        let asked = DynamicMessage::deserialize(method.input(), request.clone()).unwrap();
         let mut frame = DynamicMessage::new(of.parent_message().clone());
-        frame.set_field_by_name("id", Told::U64(*id));
-        frame.set_field(&field, Told::Message(asked));
-        device.send(frame.transcode_to::<v1::Request>().unwrap()).await;
+        let call = match field(call) {
+            Some(field) => {
+                frame.set_field_by_name(&field, Told::Message(asked));
+                frame.transcode_to::<v1::Request>().unwrap().call
+            }
+            None => {
+                let rpc = v1::Rpc { method: format!("/stentor.v1.{call}"), request: asked.encode_to_vec().into() };
+                Some(v1::request::Call::Rpc(rpc))
+            }
+        };
+        device.send(v1::Request { id: *id, call }).await;
         loop {
             if let ServerFrame::Response(response) = device.next().await
                 && response.id == *id
             {
-                return self.answer(&response, request);
+                return self.answer(&response, request, method.output());
             }
         }
     }
 
-    fn answer(&self, response: &v1::Response, request: &Value) -> Answer {
+    fn answer(&self, response: &v1::Response, request: &Value, output: MessageDescriptor) -> Answer {
         match &response.result {
             Some(response::Result::Refusal(refusal)) => Err(refusal.reason.clone()),
+            Some(response::Result::Rpc(bytes)) => {
+                Ok(serde_json::to_value(DynamicMessage::decode(output, &bytes[..]).unwrap()).unwrap())
+            }
             Some(response::Result::History(page)) => {
                 let conversation = request["conversation"].as_str().unwrap();
                 let events = stentor_api::of_page(&self.app, conversation, page).unwrap();

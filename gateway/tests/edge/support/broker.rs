@@ -110,6 +110,8 @@ pub(super) struct State {
     /// Registrations at brokers that do not lead.
     astray: usize,
     lists: Vec<u64>,
+    /// For each `ListLinks`, whether it came in `Lookup.query`.
+    query_fields: Vec<bool>,
     kept_back: Option<Vec<(String, Bytes)>>,
 }
 
@@ -227,6 +229,10 @@ impl World {
     /// Questions for a user's list, with what they name as known.
     pub(crate) fn lists(&self) -> Vec<u64> {
         self.0.lock().unwrap().lists.clone()
+    }
+
+    pub(crate) fn query_fields(&self) -> Vec<bool> {
+        self.0.lock().unwrap().query_fields.clone()
     }
 
     pub(crate) fn script(&self, change: impl FnOnce(&mut Script)) {
@@ -602,6 +608,11 @@ impl State {
             what => match stentor_proto::released_lookups::query(what) {
                 // Users who are unknown here have no devices.
                 Some(("/stentor.v1.Users/ListDevices", _, done)) => done(Default::default()),
+                // Echoes a request, to show what has arrived.
+                Some(("/stentor.v1.Conversations/ListLinks", request, done)) => {
+                    self.query_fields.push(matches!(what, lookup::What::Query(_)));
+                    done(request.clone())
+                }
                 // Only API handlers send other queries, and their tests have real brokers.
                 _ => lookup_done::Result::Refusal(Reason::Malformed.refusal()),
             },
