@@ -1,5 +1,4 @@
-//! The cluster as this gateway reaches it, for calls: those of callers without a session, and those that devices make on
-//! their connections. Must never answer for a shard's leader.
+//! Implements the API's `Cluster` for a gateway, which forwards every command and read to the shard's leader.
 
 use std::{ops::RangeInclusive, sync::Arc};
 

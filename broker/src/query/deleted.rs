@@ -1,4 +1,5 @@
-//! Deleted messages of a page, for readers who do not ask for events without content. Must never leave a gap in it.
+//! Replaces the deleted messages in a history page with hidden ranges, for readers who did not ask for them. The page
+//! stays free of gaps.
 
 use stentor_proto::{
     reason::Reason,

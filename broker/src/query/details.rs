@@ -1,4 +1,4 @@
-//! What people have set in a conversation, as its description tells it.
+//! Describes a conversation: its head, details and pins, plus either permissions or unread counts.
 
 use stentor_engine::{access::View, key::Entity, rows::Row};
 use stentor_proto::{

@@ -1,4 +1,4 @@
-//! The conversations of an app in one shard, for an admin. Must never name those of another app.
+//! Lists the conversations that the admin's own app has in one shard.
 
 use stentor_engine::key::{Entity, Parts};
 use stentor_proto::{

@@ -1,4 +1,4 @@
-//! Routes history reads, head reads and lookups to their queries.
+//! Entry points for the three kinds of read frame: history pages, stream heads and lookups.
 
 use stentor_engine::{access::View, conversation::receive, effect::Outcome, key::Entity, limits, rows::Row, user};
 use stentor_proto::{

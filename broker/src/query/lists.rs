@@ -1,5 +1,6 @@
-//! A user's own lists: his conversations with how he keeps them, whom he blocks, and what users tell of themselves. Must never
-//! tell of a change before its seq, since whoever reads a list goes on from its head.
+//! Reads of a user's shard: the conversation list, blocked users and profiles.
+//!
+//! The list's head is read before the list. A session continues from that head, so it cannot miss a change.
 
 use std::collections::VecDeque;
 

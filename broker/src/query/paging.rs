@@ -1,4 +1,4 @@
-//! Pages of rows whose keys end with an id. Must never be longer than one answer may be.
+//! Pagination over rows whose keys end with an id. A page has at most `limits::LIST_PAGE` rows.
 
 use stentor_engine::{
     key::{Entity, Kind, Parts, RowKey},

@@ -1,5 +1,4 @@
-//! Who is in a conversation, and which devices a user has. Must never name anybody to who is not in the conversation
-//! himself.
+//! Lists a conversation's participants, for its participants and for admins.
 
 use stentor_engine::{access, conversation::receive, key::Kind, limits, rights, rows::Row};
 use stentor_proto::{

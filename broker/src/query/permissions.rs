@@ -1,5 +1,5 @@
-//! Who may do what in a conversation, as people are told it. Must never name links to who may not invite, nor say to others what a
-//! user may do.
+//! Lists bans, join links and applicants, and explains a user's permissions. Only admins and owners may ask about
+//! another user.
 
 use stentor_engine::{
     access::View,

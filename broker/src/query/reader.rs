@@ -1,5 +1,7 @@
-//! What a user may read of a shard: pages, heads, lists, each checked against the rows of the same moment. Must never
-//! answer before the leader's lease (or a quorum) vouches for it, nor tell a seq beyond the reader's own head.
+//! The lease check that precedes every read, and one user's reader of a conversation's events.
+//!
+//! A replica answers only while its lease, or a quorum, confirms that it leads. A page never reveals a seq beyond the
+//! reader's own head.
 
 use std::{collections::VecDeque, time::Duration};
 

@@ -1,4 +1,5 @@
-//! How many participants have received and read events. Must never read the participants of a channel, which may be a million.
+//! Counts the participants who have received and read events. A channel may have a million participants, so its counts
+//! come from its tally row instead of a scan.
 
 use stentor_engine::{conversation::tally, key::Kind, rows::Row};
 use stentor_proto::{

@@ -1,4 +1,4 @@
-//! What later events say of those of a page: reactions, and other words. Must never make a page longer than it may be.
+//! Adds reactions, edits, replies, pins and poll results to a history page, and trims the page back to its byte limit.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What a user has written to be sent later.
+//! Lists the caller's own scheduled messages in a conversation, the earliest first.
 
 use stentor_engine::{
     key::{Kind, Parts},

@@ -1,4 +1,4 @@
-//! The replies to one event, a page at a time. Must never tell of one that the reader does not see.
+//! Pages through the replies to one event, leaving out those that the reader may not see.
 
 use stentor_engine::rows::Row;
 use stentor_proto::{

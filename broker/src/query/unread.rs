@@ -1,5 +1,5 @@
-//! What a list tells of a conversation besides its description: when something last happened, and how much of it its reader
-//! has not read. Must never read more than a page and the newest mentions for somebody who was away for long.
+//! Adds the time of the last activity, the unread count and the mentions to a list entry. However long the reader was
+//! away, it reads at most one page of events and the newest mentions.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,6 @@
-//! Finds what a shard has of a user who is being erased, a bounded piece at a time, and makes the command that removes it. Must
-//! never rely on the user's own list: it lacks conversations that he left long ago.
+//! Finds the data of a user who is being erased, one bounded step at a time, and builds the command that removes it.
+//!
+//! It scans the shard's conversations, because the user's own list lacks those that the user left long ago.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! What calls need of the node that serves them.
+//! The interface through which handlers reach the cluster. Brokers and gateways implement it.
 
 use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 

@@ -1,4 +1,4 @@
-//! Events with their fields by name, made of event records. Must never show bytes that do not match their checksums.
+//! Converts stored event records into `Event` messages with named fields, after verifying their checksums.
 
 use stentor_proto::{
     Bytes, Message,

@@ -1,6 +1,8 @@
-//! The public API. `calls` has every call once, over what a node knows of its cluster; gRPC (`grpc`), HTTP with JSON (the
-//! transport's `connect`) and the frames of devices are ways to reach it. Must never act for somebody whose token was not
-//! verified for this very call.
+//! The public API, shared by brokers and gateways.
+//!
+//! `handlers` implements each method once, on top of a node's [`Cluster`]. `table` maps method paths to handlers, and
+//! gRPC (`grpc`), HTTP with JSON (the transport's `connect`) and device frames all go through it. A handler only ever
+//! gets the claims of a verified token.
 
 #![forbid(unsafe_code)]
 

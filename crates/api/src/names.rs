@@ -1,5 +1,7 @@
-//! Ids of users who come new: what people cannot tell apart must not be two users. Must never judge a user who exists
-//! already, nor be asked by `apply`: the tables of Unicode grow from build to build.
+//! Validates the ids of new users, so that two users cannot have ids that look the same.
+//!
+//! The check applies only to users who do not exist yet. `apply` must not call it, because the Unicode tables change
+//! between builds.
 
 use unicode_normalization::{UnicodeNormalization, is_nfc};
 use unicode_properties::{GeneralCategory, UnicodeGeneralCategory};

@@ -1,4 +1,4 @@
-//! Polls: messages whose body says what one may choose. Must never take for a poll what readers cannot show as one.
+//! Parses the JSON body of a poll. A body that clients could not display as a poll is an ordinary message.
 
 use serde::Deserialize;
 use stentor_engine::conversation::relate::poll::OPTIONS;

@@ -1,5 +1,5 @@
-//! Tells conversations how far their participants have come, as soon as their cursors have moved. Must never hold up whoever
-//! moves cursors.
+//! Reports cursor moves to the conversations' shards as receipts, in the background, so that moving a cursor never
+//! waits for it.
 
 use std::{sync::Arc, time::Duration};
 

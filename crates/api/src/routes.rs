@@ -1,4 +1,4 @@
-//! All services of a node's API port behind one door: gRPC, HTTP with JSON, health, reflection.
+//! Assembles the routes of a node's API port: gRPC, HTTP with JSON, health checks and reflection.
 
 use stentor_proto::DESCRIPTORS;
 use stentor_transport::{

@@ -1,5 +1,6 @@
-//! The send stream of `stentor.v1.Messages`: what has come is proposed together, runs of a conversation in their order.
-//! Must never propose a later send of a conversation before an earlier one of the same stream has its answer.
+//! `Messages/SendStream`: batches the sends that have arrived and proposes them as runs.
+//!
+//! Sends of one conversation keep their order: a run is proposed only after the previous one has its response.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,6 @@
-//! Creating conversations, their participants, descriptions, the list. Must never answer what the caller may not see:
-//! access is decided in the conversation's shard, never from the user's list.
+//! Creates, updates, describes and lists conversations, and changes their participants.
+//!
+//! The conversation's shard decides what the caller may see. The user's own list can be stale and never grants access.
 
 use futures_util::{StreamExt, future::join, stream};
 use stentor_engine::{command, effect::Outcome, limits};

@@ -1,4 +1,6 @@
-//! Who may do what in a conversation, and who gets in. Must never keep nor log a link's token: only who makes the link gets it.
+//! Changes permissions, bans and mutes, join links and join requests.
+//!
+//! A link's token goes only to the link's creator. It is never stored or logged.
 
 use stentor_engine::{
     apply::FIRST_RESULTS,

@@ -1,5 +1,4 @@
-//! Sending, one message or several in a row, and reading. Must never acknowledge a send that the shard's leader has not
-//! applied.
+//! Sends messages, and reads history, receipt counts and a device's send state.
 
 use stentor_engine::{command, effect::Outcome, limits, rules::ROOM};
 use stentor_proto::{

@@ -1,4 +1,5 @@
-//! Every call, once. Callers have shown who they are; what they may do is decided in the shards.
+//! The implementations of the API's methods, and their shared helpers. Callers are already authenticated; the shards
+//! authorize them.
 
 mod conversations;
 mod guard;

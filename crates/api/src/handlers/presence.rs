@@ -1,4 +1,5 @@
-//! Who is here. Must never tell of anybody with whom the caller has no conversation, nor more than he lets others see.
+//! Reads and sets presence. A caller sees only users with whom they share a conversation, and only what those users
+//! have chosen to show.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What users tell of themselves, and whom they block. Must never tell somebody that he is blocked.
+//! Updates and reads profiles, and blocks users. No response tells a user that they are blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,7 @@
-//! What callers do about earlier events. Whoever proposes it reads the event first: whose it is, and what it allows, never
-//! changes. Must never propose what depends on an event that the caller does not see.
+//! Reactions, edits, deletions, pins and votes: the methods that refer to an earlier event.
+//!
+//! `apply` does not read old events. So the handler first reads the event as the caller, which also checks that the
+//! caller may see it, and copies its author and poll rules into the command. Neither ever changes.
 
 use stentor_engine::{conversation::relate, effect::Outcome};
 use stentor_proto::{

@@ -1,4 +1,4 @@
-//! Messages that are sent later.
+//! Schedules messages and cancels them.
 
 use stentor_engine::{command, effect::Outcome, rows::MOST};
 use stentor_proto::{

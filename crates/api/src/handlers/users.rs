@@ -1,4 +1,7 @@
-//! Cursors and devices. Must never move a cursor beyond what the caller may see, nor end a device's session by the way.
+//! Moves cursors, lists and removes devices, and validates new users.
+//!
+//! A cursor never moves past the last event that the caller may see, and moving it never supersedes the device's
+//! session.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! How callers keep conversations in their own lists. Must never tell it to anybody else.
+//! A user's private settings for a conversation: archive, mute, favourite, unread mark, draft and saved messages. Other
+//! users never see them.
 
 use std::time::Duration;
 

@@ -1,5 +1,6 @@
-//! Changes of presence as they happen, gathered: a storm makes them later, not more. Must never go on telling of a user whom the
-//! caller may no longer see for longer than a minute.
+//! Streams presence changes. They are coalesced, so a burst delays updates instead of multiplying them.
+//!
+//! Visibility is checked again every minute, which bounds how long a caller hears of a user they may no longer see.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
