@@ -1,5 +1,5 @@
-//! What is sent: bodies of one size, or as long as those of a real conversation. Must never be so alike that a
-//! compressor makes them disappear.
+//! Message bodies of a fixed size, or with the sizes of a real conversation. They vary enough that compression does not
+//! distort the results.
 
 use std::time::Instant;
 

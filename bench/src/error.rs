@@ -1,4 +1,4 @@
-//! How measuring can fail. Must never hide that a count was wrong behind a figure.
+//! The errors of a benchmark run. A wrong message count is an error, never just a figure.
 
 use std::io;
 

@@ -1,5 +1,5 @@
-//! Counts the fsyncs of processes that do not count their own, by the kernel's tracepoints through `perf`, which needs
-//! its rights. Must never slow what it counts (no ptrace), nor take "not allowed" for zero.
+//! Counts another process's fsyncs with kernel tracepoints through `perf`, which unlike ptrace does not slow it down.
+//! Without permission to trace, the count is unknown, not zero.
 
 use std::{
     io::{BufRead, BufReader},

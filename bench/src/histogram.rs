@@ -1,5 +1,5 @@
-//! Latencies of a run: an HDR histogram that keeps three digits from a microsecond to an hour, and its summary. Must
-//! never drop a value: one beyond the range counts as the range's end.
+//! An HDR latency histogram with three significant digits from a microsecond to an hour, and its summary. Values out of
+//! range are clamped, not dropped.
 
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
-//! What measures a cluster as an operator would: scenarios under load, the processes' cost from the kernel, reports and
-//! their comparison. Everything goes through the public SDK and the gRPC API; it must never use a back door, nor print
-//! a figure that was not measured.
+//! Benchmarks a cluster from outside: load scenarios, process costs from the kernel, reports and their comparison. It
+//! uses only the public SDK and the gRPC API, and reports only figures that it measured.
 
 #![forbid(unsafe_code)]
 

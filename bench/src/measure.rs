@@ -1,5 +1,5 @@
-//! How long is measured, who watches, and what the cluster's processes used between two moments, as the coordinator sees
-//! it. Must never stop or slow the load.
+//! The timing of a run, progress observers, and the coordinator's snapshots of the cluster's resource usage. Measuring
+//! must not stall the load.
 
 use std::{
     collections::BTreeMap,

@@ -1,5 +1,4 @@
-//! Where the tasks that make the load note what happened, and where a phase takes it from. Must never make a task wait
-//! for another one longer than a record takes.
+//! Collects latencies and errors from the load tasks for each phase. Its lock is held only to record.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering},

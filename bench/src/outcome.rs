@@ -1,5 +1,5 @@
-//! What one work under load gave, ours or a peer's, so that the two can be put side by side. Must never hold a figure
-//! that was guessed: what could not be measured is `None`.
+//! The result of one workload on Stentor or another server, in a comparable form. A figure that could not be measured
+//! is `None`.
 
 use std::collections::BTreeMap;
 

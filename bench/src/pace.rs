@@ -1,6 +1,5 @@
-//! When the next unit is due. Open loop: at a fixed rate, whatever the cluster does, and a unit that begins late counts
-//! from when it was due (no coordinated omission). Closed loop: when an earlier one is done. Must never skip a unit that
-//! was due.
+//! Paces the load. An open loop runs at a fixed rate and skips nothing: a late unit's latency counts from when it was
+//! due, which avoids coordinated omission. A closed loop starts a unit when an earlier one completes.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
-//! What processes cost, as the kernel has it in `/proc`: CPU, memory, context switches, bytes written. Must never touch
-//! the processes, nor make up what may not be read.
+//! Reads a process's CPU time, memory, context switches and bytes written from `/proc`, without disturbing it. A value
+//! that cannot be read is left out.
 
 use std::{
     collections::BTreeMap,

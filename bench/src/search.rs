@@ -1,5 +1,5 @@
-//! Looks for the highest rate at which 99 of 100 messages are done in a given time. Must never take a rate for held that
-//! was not reached, or at which something failed.
+//! Finds by bisection the highest rate that meets a p99 latency target. A rate passes only if it was reached without
+//! errors.
 
 use std::time::Duration;
 

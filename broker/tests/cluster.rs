@@ -1,5 +1,5 @@
-//! Three brokers, end to end over the public API: founding, sending, reading, losing and regaining a broker. Must prove
-//! that nothing acknowledged is lost or doubled, and that readers see only what they may.
+//! End-to-end tests of three brokers over the public API: creating a cluster, sending, reading, and losing and
+//! restarting a broker. No acknowledged event is lost or duplicated, and readers see only what they may.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

@@ -1,5 +1,4 @@
-//! Directories that do not fit, replicas that fell far behind, and brokers that come and go under load. Must prove that
-//! no directory is taken for another one, and that nothing is lost or doubled while brokers fail.
+//! Tests mismatched data directories, replicas that need a snapshot, and brokers that restart under load.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

@@ -1,5 +1,5 @@
-//! The stream that gateways use: proposals in order, live events after interest, the end of a leadership. Must prove
-//! that an interested gateway misses nothing without being told.
+//! Tests the gateway protocol: ordered proposals, live events after interest, and leader changes. An interested gateway
+//! is notified of anything it misses.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

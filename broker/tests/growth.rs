@@ -1,5 +1,5 @@
-//! Clusters that grow, shrink and replace what is lost, on real sockets and directories. Must prove that nothing is lost,
-//! doubled or reordered on the way, and that the replicas end where they should.
+//! Tests clusters that grow, shrink and replace lost brokers, on real sockets and directories: no event is lost,
+//! duplicated or reordered, and the replicas end up where planned.
 
 use std::{collections::BTreeMap, time::Duration};
 

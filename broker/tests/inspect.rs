@@ -1,4 +1,4 @@
-//! What an operator can look up: conversations, replicas and previews.
+//! Tests the operator's queries: conversations, replicas and previews.
 
 use stentor_broker::status;
 use stentor_proto::v1::{

@@ -1,4 +1,4 @@
-//! Brokers over real sockets and directories, in one program: each would link all of it anew.
+//! The broker's integration tests on real sockets and directories, in one binary to save link time.
 
 // A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
 #![allow(clippy::unwrap_used, clippy::panic)]

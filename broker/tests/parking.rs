@@ -1,5 +1,4 @@
-//! Shards in which nothing happens park, and wake for whatever comes: a send, a read, a transfer, the loss of a leader. Must
-//! prove that nobody outside notices.
+//! Tests that idle shards park, and wake transparently for a send, a read, a leader transfer or the loss of a leader.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

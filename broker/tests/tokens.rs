@@ -1,4 +1,4 @@
-//! Who is let in: signing keys that follow their sources, and tokens that are revoked. Must prove it on every broker.
+//! Tests on every broker that signing keys follow their sources and that revoked tokens are refused.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

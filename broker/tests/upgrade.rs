@@ -1,5 +1,4 @@
-//! The apply level of a cluster: it rises when every broker knows it and nobody holds it. Must prove that one broker that is
-//! away or older keeps it down, and that a restart forgets nothing.
+//! Tests that the apply level rises only when every broker supports it and no operator holds it, also across restarts.
 
 use stentor_engine::apply::{LEVEL, RELEASED};
 use stentor_proto::{

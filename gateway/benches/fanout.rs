@@ -1,5 +1,4 @@
-//! One event to 10,000 sessions of a gateway: encoded once, put into each inbox, taken out again. Must never assert a
-//! time.
+//! Benchmarks the fan-out of one event to 10,000 sessions: encode once, push to each inbox, and take it out again.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 

@@ -1,5 +1,4 @@
-//! Calls of an admin, which brokers answer: they are passed on as they come, to the first broker that gives a sign of life.
-//! Must never pass one on twice when it may have been carried out.
+//! Proxies admin RPCs to the first broker that responds. A request that may have been executed is never retried.
 
 use std::{convert::Infallible, pin::Pin, sync::Arc, time::Duration};
 

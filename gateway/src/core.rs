@@ -1,5 +1,5 @@
-//! What all sessions of a gateway share: the placement, the shards, the streams to brokers, the tokens' keys, and which
-//! session is the newest of its device. Must never hold a lock while something is awaited.
+//! State shared by all sessions of a gateway: placement, shards, links to brokers, token keys, and each device's latest
+//! session. No lock is held across an await.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

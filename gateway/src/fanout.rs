@@ -1,6 +1,6 @@
-//! Who watches what: the conversations and users of one shard under 20-bit slots, each with the sessions that watch it.
-//! A live push is encoded once and shared by all of them. Must never decide what a session gets (that is its delivery),
-//! nor hold more than a few bytes for a session that only waits.
+//! Indexes the watched conversations and users of one shard by 20-bit slot, each with its watching sessions. A live
+//! push is encoded once and shared. An idle watcher must cost only a few bytes. What a session actually receives is
+//! decided by its `Delivery`.
 
 use std::{collections::BTreeMap, hash::BuildHasher, sync::Arc};
 

@@ -1,4 +1,4 @@
-//! Tests of the index: what is told to whom, and which slots are free. Must never look at a session's delivery.
+//! Tests the fan-out index: which sessions are notified, and when slots are reused.
 
 use stentor_api::Receipts;
 use stentor_proto::{ids::PlacementVersion, record, v1::EventHeader, v1::EventKind};

@@ -1,4 +1,4 @@
-//! Parts of a gateway alone, for measuring them (`gateway/benches`). Must never be used by a gateway.
+//! Isolated parts of the gateway, exposed only for `gateway/benches`.
 
 use std::sync::Arc;
 

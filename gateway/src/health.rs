@@ -1,6 +1,6 @@
-//! Looks every second which brokers this gateway reaches, and tells people: lines of the log, a metric, the reason of a
-//! refused call. What counts as lost is decided in `stentor_engine::health`. A shard is without a quorum here when fewer
-//! than a majority of its brokers can be reached: it may have one all the same, and then goes on answering.
+//! Checks every second which brokers are reachable, and reports it in the log, a metric and refusal messages.
+//! `stentor_engine::health` decides what counts as lost. A shard counts as without a quorum when this gateway cannot
+//! reach a majority of its brokers, although it may have one and keep responding.
 
 use std::{sync::Arc, time::Duration};
 

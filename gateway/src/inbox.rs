@@ -1,5 +1,5 @@
-//! What waits for one session's task: answers of brokers, live pushes, heads. Must stay bounded whatever the device
-//! does: pushes beyond a byte budget are dropped and only their head is kept, since the session can pull them.
+//! A session task's inbox: broker responses, live pushes and heads. It stays bounded however slow the device is: beyond
+//! a byte budget, pushes are dropped and only their head is kept, so that the session reads them later.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,8 +1,8 @@
-//! The gateway: the stateless edge that ends devices' connections and callers' calls and forwards to brokers. Must never keep what
-//! another gateway could not make anew: kill it and its devices go on elsewhere, nothing lost, nothing twice.
+//! The gateway: a stateless edge that terminates device connections and API calls and forwards them to brokers. It
+//! holds nothing that another gateway cannot rebuild, so its devices resume elsewhere without loss or duplicates.
 //!
-//! A frame's way: `session` reads and checks it, `core` finds the shard, `shard` keeps it until it is answered, `link`
-//! carries it to the broker. Back: `link` → `shard` → (`fanout` →) `inbox` → `session`.
+//! Inbound, `session` reads and validates a frame, `core` finds its shard, `shard` keeps it until it is answered, and
+//! `link` carries it to the broker. Outbound: `link` → `shard` → (`fanout` →) `inbox` → `session`.
 
 #![forbid(unsafe_code)]
 

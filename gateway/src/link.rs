@@ -1,5 +1,5 @@
-//! One `Attach` line to each broker, opened again with back-off whenever it breaks. Frames go out in the order in
-//! which they were queued, in batches. Must never resend: what a broken line lost is the shards' business.
+//! One `Attach` line to each broker, reconnected with back-off. Frames are sent in queue order, in batches. A link
+//! never resends: `shard` retries what a broken line has lost.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration, vec};
 

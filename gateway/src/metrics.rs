@@ -1,4 +1,4 @@
-//! What the gateway counts. Must never carry a user's or a conversation's name as a label.
+//! The gateway's metrics. Labels must not contain user or conversation ids.
 
 use std::{fmt, sync::atomic::AtomicI64};
 

@@ -1,6 +1,6 @@
-//! The cluster's other gateways, to which packets of their devices are passed on: behind a load balancer that goes by addresses, a
-//! device whose port changes may come to any gateway. Their devices' tickets are taken too. Must never keep a listener that was
-//! closed.
+//! Forwards QUIC packets to the gateway that owns their connection, since an address-hashing load balancer can send a
+//! device whose port changed to any gateway. Session tickets of other gateways are accepted too. It must not keep a
+//! closed listener alive.
 
 use std::{
     collections::HashMap,

@@ -1,5 +1,5 @@
-//! Keeps the placement fresh: asks some brokers for the whole of it and for every change, and asks another one when such a
-//! stream breaks. Must never take a broker's word for another cluster's.
+//! Keeps the placement current by watching several brokers, and switches to another when a stream breaks. A placement
+//! of another cluster is ignored.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,4 +1,4 @@
-//! What is read when somebody scrapes: what waits beside its bounds. Must never wait for anybody.
+//! Reports queue sizes and their limits at scrape time. It must not wait for I/O.
 
 use std::{fmt, sync::Arc};
 

@@ -1,5 +1,5 @@
-//! The sessions of this gateway under small numbers, so that a conversation knows its sessions by four bytes each. Must
-//! never be locked for writing while a shard waits for it: sessions come and go seldom.
+//! Gives each session a small number, so that a conversation needs four bytes per watcher. Shards take the read lock on
+//! the fan-out path, so the write lock must stay rare and short.
 
 use std::sync::Arc;
 

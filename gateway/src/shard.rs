@@ -1,5 +1,5 @@
-//! Everything of one shard at this gateway: the route to its leader, the pipe of unanswered proposals, open questions,
-//! and which sessions watch which of its conversations. Must never answer for a broker, nor forget what has no answer.
+//! A gateway's state for one shard: the route to its leader, unanswered proposals and queries, and the sessions that
+//! watch its conversations. Every request is kept until the broker responds or it times out.
 
 use std::{
     collections::{BTreeMap, VecDeque},

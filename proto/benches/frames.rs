@@ -1,4 +1,4 @@
-//! What client frames cost: sends one by one against a run of them, both ways. Must never assert a time.
+//! Benchmarks the encoding and decoding of client frames: single sends against one run.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 

@@ -1,11 +1,11 @@
-//! The bundle: what one Raft entry carries (docs/internals/storage.md, "Bundles"). The log stores one value per bundle,
-//! never per message. The commands inside stay encoded until `apply` slices them, so nothing is copied on the way.
+//! The bundle: the payload of one Raft entry (docs/internals/storage.md, "Bundles"). The log stores one value per
+//! bundle, not per message. Its commands stay encoded until `apply` slices them out, so nothing is copied.
 //!
 //! ```text
 //! u8 format = 1 │ u32 LE apply_level │ u64 LE stamp_ms │ u32 LE count │ count × (u32 LE length │ Command)
 //! u8 format = 2 │ u32 LE apply_level │ u64 LE stamp_ms │ u64 LE time_ms │ u32 LE count │ …
 //! ```
-//! The second says what time people are shown, where that is not the stamp. No apply level below 4 has it.
+//! Format 2 (since apply level 4) adds the display time, for entries where it differs from the stamp.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use thiserror::Error;

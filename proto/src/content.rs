@@ -1,4 +1,4 @@
-//! What a send carries: bytes, or text in their place. And what an event's content is, by its relation.
+//! Accessors for the content of sends (bytes or text) and of events (by relation).
 
 use crate::{
     Bytes,

@@ -1,4 +1,4 @@
-//! The report of a user's erasure, which comes in parts.
+//! Accumulates the partial reports of a user's erasure.
 
 use crate::v1::EraseUserResponse;
 

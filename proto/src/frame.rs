@@ -1,10 +1,10 @@
-//! Client frames: what a device and a gateway say to each other on a QUIC stream, a WebTransport stream or in
-//! WebSocket messages. A decoder never allocates beyond its limit and never reads past a frame.
+//! Client frames: the messages between a device and a gateway, on a QUIC stream, a WebTransport stream or a WebSocket.
+//! The decoder checks a frame's length against its limit before it allocates.
 //!
 //! ```text
 //! u32 LE length of what follows │ u8 kind │ protobuf message
 //! ```
-//! A receiver skips an unknown kind of 128 or more and refuses an unknown kind below.
+//! A receiver skips unknown kinds from 128 up and rejects unknown kinds below 128.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use prost::Message;

@@ -1,5 +1,5 @@
-//! Identifiers and numbers, one type each, with checked constructors. Nothing here may accept an id that the storage
-//! keys (docs/internals/storage.md, "Keys") could not hold or that two apps could share.
+//! Newtypes for identifiers and numbers, with validating constructors. Every accepted id must fit in a storage key
+//! (docs/internals/storage.md, "Keys") without colliding with another app's keys.
 
 use std::{fmt, sync::Arc};
 

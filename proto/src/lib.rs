@@ -1,5 +1,5 @@
-//! The shared vocabulary: protobuf messages, ids with checked constructors, client frames, event records, bundles.
-//! Pure values and codecs: no IO, no clocks. Bytes from outside never panic here and never allocate beyond their limit.
+//! The types shared by all crates: protobuf messages, validated ids, client frames, event records and bundles. There is
+//! no I/O and no clock here. Decoding untrusted bytes never panics or allocates beyond a limit.
 
 #![forbid(unsafe_code)]
 

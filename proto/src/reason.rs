@@ -1,5 +1,5 @@
-//! Refusal reasons: stable codes that callers program against (the table of docs/api.md). A number, once given,
-//! stands in logs and states for ever and must never mean anything else.
+//! Refusal reasons: the stable error codes of the API (docs/api.md, "Refusal reasons"). Their numbers are stored in
+//! logs and state, so a number can never be reused or change its meaning.
 
 use crate::{text, v1};
 

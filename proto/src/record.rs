@@ -1,5 +1,5 @@
-//! The event record: the bytes of one event from the moment `apply` makes it, in blocks on disk, between nodes and on
-//! the way to a device. It is encoded once and never re-encoded, so that unknown header fields survive every hop.
+//! The event record: the bytes of one event, identical on disk, between nodes and at the device. `apply` encodes it
+//! once and it is never re-encoded, so unknown header fields survive every hop.
 //!
 //! ```text
 //! offset 0  u32 LE  header_len        4  u32 LE  body_len

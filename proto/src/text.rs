@@ -1,5 +1,5 @@
-//! What somebody wrote, as people may be shown it: on a terminal, in a log, on a page. Must never let a character through
-//! that moves a cursor, turns the direction of its neighbours, or hides.
+//! Sanitizes user text for terminals, logs and web pages: escapes control characters and bidirectional overrides, and
+//! drops invisible characters that no glyph needs. Also formats timestamps.
 
 /// Appends a character as it may be shown on one line. Whoever has room for several lines looks after their ends himself.
 pub fn push_harmless(out: &mut String, c: char) {

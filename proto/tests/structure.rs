@@ -1,5 +1,5 @@
-//! Keeps the shape of the workspace: which crate may use which, and what every file must look like. It stands in this
-//! crate because every other one builds on it. Must never need anything but the sources of the clone.
+//! Checks the workspace's structure from its sources: dependencies between crates, and the rules for every file. It
+//! lives in this crate because all others depend on it.
 
 // Helpers of tests are outside of what clippy takes for tests.
 #![allow(clippy::unwrap_used, clippy::panic)]

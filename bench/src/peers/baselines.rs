@@ -1,5 +1,5 @@
-//! Baselines: a QUIC server that only answers, and RocksDB alone. Both are example programs of the crates that own
-//! what they use, found beside our binary. Must never do less than the work that they stand for.
+//! Baselines: a QUIC echo server, and RocksDB alone. Both are example programs of other crates, found next to this
+//! binary. They must do at least the work that they stand in for.
 
 use std::{
     net::SocketAddr,

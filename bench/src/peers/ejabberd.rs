@@ -1,5 +1,5 @@
-//! ejabberd, one server: chat between twos, with an archive in SQLite and without one, driven by `tokio-xmpp`. Must
-//! never be slowed by what a chat does not need: no TLS, no passwords, no shapers.
+//! A single ejabberd server, driven by `tokio-xmpp`: one-to-one chat with and without an SQLite archive. TLS, passwords
+//! and shapers are off, so that they do not slow it down.
 
 use std::{
     path::{Path, PathBuf},

@@ -1,5 +1,5 @@
-//! Measures a load on a peer as `measure` does on our own cluster: warm-up, one phase, what all processes used in it.
-//! Must never count what happened before or after the phase.
+//! Measures a load on another server the way `measure` does on Stentor: a warm-up, then one phase, counting only the
+//! resources used during that phase.
 
 use std::{
     collections::BTreeMap,

@@ -1,5 +1,4 @@
-//! What connections cost a server that say nothing: its memory before and after so many. Must never count memory that
-//! has not settled.
+//! Measures a server's memory per idle connection, waiting for memory to settle before each reading.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,4 @@
-//! One task that sends to a peer in a closed loop, whatever its client is called. Must never spawn a task per message,
-//! as our own lanes do not either.
+//! A closed-loop sender for any server's client. Like Stentor's own lanes, it spawns no task per message.
 
 use std::{
     collections::VecDeque,

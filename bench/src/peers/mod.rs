@@ -1,6 +1,5 @@
-//! The servers that we are set beside: each is started here with the settings that docs/bench.md names, put under
-//! the same works by its ecosystem's own client, and stopped. Must never use a server that somebody else has started,
-//! nor leave one out without saying so.
+//! The servers that Stentor is compared with. Each is started here with the settings in docs/bench.md, driven by its
+//! ecosystem's own client, and stopped. Running servers are never reused, and a server that is skipped is reported.
 
 pub mod baselines;
 pub mod ejabberd;

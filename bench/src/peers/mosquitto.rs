@@ -1,5 +1,4 @@
-//! mosquitto: the least that a server of small devices holds for each of them. Must never be compared by anything but
-//! the memory of idle connections, in which it is the best there is.
+//! mosquitto, as the lower bound for memory per idle connection. It is compared on nothing else.
 
 use std::{process::Command, time::Duration};
 

@@ -1,6 +1,5 @@
-//! Our own side of each work: three brokers and a gateway as processes of their own, TLS on, every message on the
-//! disks of a majority before it is acknowledged, driven by our own scenarios. Must never be given what the peers are
-//! not.
+//! Stentor's side of each comparison: three broker processes and a gateway, with TLS, and every message synced on a
+//! majority before it is acknowledged. It must get no advantage that the other servers lack.
 
 use std::{
     path::{Path, PathBuf},

@@ -1,5 +1,4 @@
-//! What a cluster costs in which nothing happens: CPU of its brokers once all shards are parked, and what a parked replica
-//! holds of their memory. Must never measure before the brokers themselves say that everything is parked.
+//! Measures an idle cluster once its brokers report all shards as parked: their CPU, and the memory per parked replica.
 
 use std::time::{Duration, Instant};
 

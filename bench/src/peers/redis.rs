@@ -1,5 +1,5 @@
-//! Redis, one server: streams with `appendfsync always`, and publish/subscribe. It does not replicate before it
-//! acknowledges, so it is no equal of ours; it is here because people compare. Must never say that it does.
+//! A single Redis server: streams with `appendfsync always`, and publish/subscribe. It acknowledges without
+//! replicating, so its guarantees are weaker and reports must say so; it is included as a familiar reference.
 
 use std::{process::Command, sync::Arc, time::Instant};
 

@@ -1,5 +1,5 @@
-//! Runs works on both sides in turn, A B A B, so that a disk that is slow for a while is slow for both. Must never put
-//! a figure of one run beside one of another run.
+//! Runs each workload on both sides alternately (A B A B), so that a temporarily slow disk affects both. Only figures
+//! from the same run are compared.
 
 use std::{
     collections::BTreeMap,

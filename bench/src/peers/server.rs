@@ -1,5 +1,5 @@
-//! One process of a peer: started with a configuration of ours in a folder of ours, on ports that were free. Must never
-//! outlive its value, nor touch a server that somebody else has started.
+//! A child process of another server, with its own configuration, folder and free ports. It is killed on drop;
+//! processes started by others are never touched.
 
 use std::{
     fs::{self, File},

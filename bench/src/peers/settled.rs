@@ -1,5 +1,5 @@
-//! What our brokers write after the last message: the state of what they have acknowledged, at the latest seconds later. Must
-//! never be left for whoever is measured next, nor out of what a message costs.
+//! Waits for the brokers' deferred checkpoint writes after a load, so that they count towards its cost and do not
+//! disturb the next measurement.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
-//! Messages from one sender to many devices of a peer, with the moment of sending inside, and room for so many that not
-//! all devices have yet. Must never send on while devices are too far behind: what waits in a client is no delivery.
+//! Fan-out from one sender to many devices of another server, with the send time in each message. The sender pauses
+//! while devices lag too far behind, since a message queued in a client is not a delivery.
 
 use std::{
     sync::Arc,

@@ -1,5 +1,5 @@
-//! The table of a comparison: medians over interleaved repeats, for people and as JSON. Must never show a row as
-//! measured that was not, nor leave one out.
+//! The comparison table, as text and JSON: medians over interleaved repeats. A row that could not be measured is shown
+//! as such, not omitted.
 
 use serde::{Deserialize, Serialize};
 

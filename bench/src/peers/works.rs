@@ -1,4 +1,4 @@
-//! What is measured beside whom (docs/bench.md, "Other servers").
+//! The workloads, and the servers that each is compared with (docs/bench.md, "Other servers").
 
 use super::{Load, ours::Door};
 

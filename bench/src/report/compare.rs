@@ -1,10 +1,9 @@
-//! Two reports of the same work: what changed beyond noise. Must never call noise a change because a figure is shown
-//! with many digits, nor call two works the same that were not.
+//! Compares two reports of the same workload and settings, and finds the changes that exceed noise.
 //!
-//! A figure has changed when the 99 % interval of its ratio (Student's t on the logarithms of the repeats, whose noise is
-//! taken to be the same on both sides: three repeats are too few for two of them) does not contain 1, and the ratio of
-//! the medians is further from 1 than the figure's floor. The floor stands for what repeats of one run cannot show:
-//! another run has other leaders, another layout of memory, another minute of the disk.
+//! A figure has changed when the 99 % confidence interval of its ratio excludes 1, and the ratio of the medians differs
+//! from 1 by more than the figure's floor. The interval uses Student's t on the logarithms of the repeats with pooled
+//! variance, since three repeats are too few to estimate two variances. The floor covers variation between runs that
+//! repeats cannot show: other leaders, another memory layout, another state of the disk.
 
 use serde::Serialize;
 

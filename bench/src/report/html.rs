@@ -1,5 +1,5 @@
-//! A report as one page: tables and plots as inline SVG. Must never load anything from elsewhere, nor show text that is
-//! not escaped: names of errors come from other machines.
+//! Renders a report as a self-contained HTML page with inline SVG plots. All text must be escaped, since error messages
+//! come from other machines.
 
 use std::fmt::Write;
 

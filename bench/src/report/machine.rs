@@ -1,4 +1,4 @@
-//! The machine that a run was made on. Must never say anything about people or networks: reports are passed on.
+//! Describes the machine of a run. Reports are shared, so this must not include user or network details.
 
 use std::{
     fs,

@@ -1,4 +1,4 @@
-//! The middle of several repeats, figure by figure. Must never mix figures: what one repeat lacks, the median lacks.
+//! Medians over repeats, per figure. A figure missing from any repeat is missing from the median.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! What a run gives out: everything that is needed to judge it and to run it again. Must never be changed in a way that
-//! an older report could be read wrongly: then `format` counts up.
+//! The report of a run, with everything needed to assess and repeat it. Increment `format` with any change that would
+//! make older reports read wrongly.
 
 mod compare;
 mod html;

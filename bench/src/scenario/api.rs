@@ -1,5 +1,5 @@
-//! `send --via api`: messages through the brokers' gRPC send streams, without gateways: what the log itself can take.
-//! Must never let a stream's numbers skip: the broker takes them in order.
+//! `send --via api`: sends through the brokers' gRPC streams, bypassing gateways, to measure the log itself. A stream's
+//! send numbers must be consecutive.
 
 use std::{
     collections::VecDeque,

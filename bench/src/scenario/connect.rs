@@ -1,5 +1,5 @@
-//! `connect`: devices that connect, are authenticated and welcomed, and go away again. A unit is one session: the
-//! handshake, the token's check, the session's entry in its shard. Must never let two connections of one device meet.
+//! `connect`: devices connect and disconnect. A unit is one session: the handshake, the token check and the session's
+//! log entry. A device never has two connections at once.
 
 use std::{
     pin::pin,

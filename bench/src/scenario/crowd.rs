@@ -1,5 +1,5 @@
-//! Conversations with very many participants, and their receipts. Must never let a load begin while the cluster is still busy with
-//! the additions.
+//! Sets up conversations with very many participants, and their receipts. It waits until the cluster has processed all
+//! additions, so that they do not overlap the load.
 
 use std::{
     sync::Arc,

@@ -1,6 +1,6 @@
-//! `fanout` and `cursors`: messages into conversations with many devices, each of which must get every one of them. Units
-//! are deliveries, and in `cursors` those that the device's durable cursor has passed; latencies are from when the
-//! message was due. Must never end before every device has everything.
+//! `fanout` and `cursors`: sends to conversations with many devices, and waits until every device has every message. A
+//! unit is a delivery; in `cursors`, one that the device's durable cursor has passed. Latency counts from when the
+//! message was due.
 
 use std::{
     sync::{

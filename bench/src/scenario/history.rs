@@ -1,5 +1,5 @@
-//! `history`: the last messages of random conversations, read over sessions. A unit is one page. Must never count a page
-//! that is not what was written.
+//! `history`: reads the latest messages of random conversations over sessions. A unit is one page, checked against what
+//! was written.
 
 use std::{
     pin::pin,

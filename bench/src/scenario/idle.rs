@@ -1,5 +1,5 @@
-//! `idle`: devices that are connected and say nothing. Each repeat adds the same number of them, so that its memory is
-//! what those cost and not what the process had anyway. Must never measure while memory still changes.
+//! `idle`: connected devices without traffic. Each repeat adds the same number of devices and waits for memory to
+//! settle, so that the figure excludes the process's baseline.
 
 use std::{
     collections::BTreeMap,

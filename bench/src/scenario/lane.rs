@@ -1,5 +1,5 @@
-//! One task that sends through the SDK: in a closed loop, or at its share of a rate. Must never spawn a task per message,
-//! nor wait for one answer while a later one could be noted too late.
+//! A task that sends through the SDK, in a closed loop or at its share of a rate. It spawns no task per message, and
+//! waiting for one response must not delay the recording of another.
 
 use std::{
     collections::VecDeque,

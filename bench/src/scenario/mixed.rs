@@ -1,12 +1,11 @@
-//! `mixed`: a day in small. Conversations of very different size and liveliness, devices that come and go, cursors that
-//! move. Units are deliveries. Must never end before every device that is there has everything.
+//! `mixed`: a model of daily traffic, with conversations of varied size and activity, reconnecting devices and moving
+//! cursors. A unit is a delivery. The run ends when every connected device has every message.
 //!
-//! Sizes: of ten conversations seven have one reader, two have 2 to 20, and one has 20 to `largest`, all drawn with
-//! small ones more often (the logarithm is uniform). Liveliness: the writers share the conversations and are equally busy; a
-//! writer's messages go to his conversations in proportion to 1 / n^`zipf`, n being a conversation's place among all, in an
-//! order that has nothing to do with size. Readers are drawn at random; each follows all of his conversations, tells what he
-//! has, and marks one delivery in three as read. `churn` devices of a thousand go away each second and are back after a
-//! second on average; what came meanwhile counts from when they begin to come back.
+//! Of ten conversations, seven have one reader, two have 2 to 20, and one has 20 to `largest` (log-uniform). The
+//! writers share the conversations and send at equal rates. Each picks a conversation with weight 1 / n^`zipf`, where
+//! the rank n is independent of size. Readers are drawn at random; each follows all of their conversations, moves the
+//! delivered cursor, and marks one delivery in three as read. Each second, `churn` devices in a thousand disconnect for
+//! a second on average; the latency of what they missed counts from when they start to reconnect.
 
 use std::{
     collections::HashMap,

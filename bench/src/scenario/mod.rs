@@ -1,5 +1,5 @@
-//! The works that a cluster is put under. Each prepares its users and conversations, runs for as long as it is measured,
-//! and then counts: a figure of a run whose counts are wrong must never be given out.
+//! The load scenarios. Each prepares its users and conversations, runs while it is measured, and then verifies its
+//! message counts. A run with wrong counts yields no figures.
 
 pub mod api;
 pub mod connect;

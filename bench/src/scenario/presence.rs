@@ -1,5 +1,5 @@
-//! `presence`: devices whose users come into the foreground and go, each watched by another one at another gateway. A unit is
-//! one change, from the device that says it to the one that is told. Must never count a change that was not told.
+//! `presence`: devices switch between foreground and background, each watched by a device at another gateway. A unit is
+//! one change, timed until the watcher receives it.
 
 use std::{
     pin::pin,

@@ -1,5 +1,5 @@
-//! `resume`: everybody was away, and comes back at once. A unit is a device that has everything it missed; its latency
-//! is from when it was due to connect. Must never take a device for up to date that lacks a message.
+//! `resume`: all devices reconnect at once after being offline. A unit is a device that has received every message it
+//! missed; latency counts from when it was due to connect.
 
 use std::{
     collections::BTreeMap,

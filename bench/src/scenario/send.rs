@@ -1,5 +1,4 @@
-//! `send`: messages into conversations until they are acknowledged, through the SDK's sessions with gateways. Must never
-//! count what was not acknowledged.
+//! `send`: sends through the SDK and gateways. A unit is an acknowledged message.
 
 use std::{sync::Arc, time::Instant};
 

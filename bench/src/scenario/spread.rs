@@ -1,5 +1,5 @@
-//! How a window of unanswered messages is spread over conversations and devices. Must never give a device more than its
-//! connection lets it have under way, since what waits in the device is not load.
+//! Distributes a window of unacknowledged messages over conversations and devices. No device gets more than its
+//! connection allows in flight, since messages queued in the device are not load.
 
 use crate::BenchError;
 

@@ -1,5 +1,4 @@
-//! Conversations that a load talks in: made before it, counted after it. Must never take an acknowledged message that is
-//! not there for a success.
+//! Creates a load's conversations, and afterwards verifies that they contain every acknowledged message.
 
 use std::{
     collections::HashSet,

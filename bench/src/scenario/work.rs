@@ -1,5 +1,4 @@
-//! Any scenario with its settings: what a report names, what travels to workers, what is prepared from it. Must never give
-//! a setting another meaning than its scenario does.
+//! A scenario with its settings, as it is named in reports, sent to workers and prepared for a run.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -1,5 +1,5 @@
-//! A cluster of real processes in a folder of its own, made by the binary's own `cluster up`. Must never outlive its
-//! value: whatever happens, the processes are taken down before their folder goes.
+//! A local cluster of real processes in a temporary folder, started with `cluster up`. On drop, the processes are
+//! stopped before the folder is removed.
 
 use std::{
     io::{Read, Seek},

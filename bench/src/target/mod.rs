@@ -1,5 +1,4 @@
-//! The cluster under load: where it listens, who may use it, which processes it is. Must never change anything of it but
-//! through what every caller may do.
+//! The cluster under test: its addresses, credentials and processes. It is only ever changed through the public API.
 
 mod local;
 

@@ -1,5 +1,5 @@
-//! The coordinator: tells all workers of a run when parts begin and end, looks at the servers at the same moments, and
-//! joins what comes back. Must never go on without one of them: a worker that fails, ends or falls silent fails the run.
+//! The coordinator: starts and ends phases on all workers, samples the servers at the same moments, and merges the
+//! results. The run fails if any worker fails, exits or times out.
 
 use std::{
     collections::BTreeMap,

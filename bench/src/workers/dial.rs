@@ -1,6 +1,5 @@
-//! The coordinator's way to workers that are processes of their own: dials all, gives each its share, carries words and
-//! orders. Must never talk to who has no certificate of the cluster's authority, nor wait for a worker that gives no sign
-//! of life.
+//! Connects the coordinator to remote workers, gives each its share, and relays their messages. Workers must have a
+//! certificate of the cluster's CA, and a silent worker times out.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -1,6 +1,5 @@
-//! With what coordinator and workers prove to each other that they belong to the cluster: certificates of its own
-//! authority, as its nodes have them. Must never make an authority, nor outlive the process with a private key that it
-//! made (one that is killed leaves it in its temporary folder, readable by its owner alone).
+//! The mTLS certificates of coordinator and workers, issued by the cluster's existing CA. A generated private key is
+//! deleted on exit; a killed process leaves it in a temporary folder that only its owner can read.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,4 @@
-//! What a coordinator and its workers say to each other, and how it travels within a process. Must never be unbounded:
-//! who does not listen makes the other one wait.
+//! The messages between the coordinator and its workers, and their bounded in-process channels.
 
 use tokio::sync::mpsc;
 

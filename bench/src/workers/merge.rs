@@ -1,5 +1,5 @@
-//! Joins what workers noted in the same part of a run. Must never average what can be added: rates are summed, and
-//! percentiles are those of all latencies together.
+//! Merges the workers' measurements of one phase. Rates are summed and percentiles come from the merged histograms;
+//! neither is averaged.
 
 use std::{collections::BTreeMap, time::Duration};
 

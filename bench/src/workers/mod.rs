@@ -1,6 +1,6 @@
-//! A run is made by workers, which put the cluster under load, and led by one coordinator, which tells them when parts
-//! begin and end and joins what they noted. A single generator is one worker in the same process; several are processes
-//! of their own, on any machine. Must never give out figures of a run in which one worker is missing or failed.
+//! Distributed load generation. Workers generate the load; one coordinator starts and ends the phases and merges their
+//! measurements. A single worker runs in the coordinator's process, while several are separate processes on any
+//! machine. A run with a missing or failed worker yields no figures.
 
 mod conduct;
 mod dial;

@@ -1,5 +1,5 @@
-//! A worker as a process of its own: waits for a coordinator, takes his work, and is free again when the run is over,
-//! however it ended. Must never make load for a coordinator who is gone, nor serve two at a time.
+//! A standalone worker process. It serves one coordinator at a time, stops the load when that one disconnects, and then
+//! waits for the next.
 
 use std::{future::Future, net::TcpListener, path::PathBuf, sync::Arc, time::Duration};
 

@@ -1,6 +1,5 @@
-//! The one place where a scenario is split among workers. Must never lose or invent load: the shares of all workers add
-//! up to the whole, whatever remains of a division. A conversation with everybody in it belongs to one worker, since its
-//! messages are counted there, and since a latency has its beginning and end on one clock.
+//! Splits a scenario among workers, so that the shares add up exactly to the whole. A conversation and all its
+//! participants belong to one worker, which counts its messages and times them on one clock.
 
 use crate::{BenchError, scenario::Work};
 

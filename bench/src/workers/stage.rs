@@ -1,5 +1,4 @@
-//! A worker's side of a run: what a load does when its coordinator says so. Must never begin, cut or end anything by a
-//! clock of its own.
+//! The worker's side of a run. Only the coordinator's orders start, cut and end a phase, never the worker's own clock.
 
 use std::{
     future::Future,

@@ -1,5 +1,4 @@
-//! Coordinator and workers over real sockets with real keys, where one side breaks what it promised. Must never wait
-//! without a deadline.
+//! Tests the coordinator and workers over real sockets and keys, with one side breaking the protocol.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

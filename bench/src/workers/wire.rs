@@ -1,5 +1,5 @@
-//! Orders and words as they travel between processes. Bytes from outside must never panic here, nor make anything larger
-//! than their own bound: every number, name and histogram is checked before it is used.
+//! Converts coordinator and worker messages to and from protobuf. The input is untrusted: every number, name and
+//! histogram is validated and bounded before use.
 
 use std::time::Duration;
 

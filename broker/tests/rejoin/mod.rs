@@ -1,5 +1,5 @@
-//! Lost directories: an empty one takes the place of a lost one in every shard, votes there, and nothing is lost. Must
-//! prove that what comes back is never taken for what was lost.
+//! Tests that an empty directory replaces a lost one in every shard and votes there, without data loss and without
+//! being mistaken for its predecessor.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

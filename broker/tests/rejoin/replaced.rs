@@ -1,5 +1,5 @@
-//! Directories whose places are given to newer ones: which of them still vote, and how the others learn it. Must prove
-//! that nobody loses a vote before it is taken over, and that whoever has lost all of them stops.
+//! Tests replaced directories: each keeps its vote in a shard until its successor has taken over, and stops once it is
+//! replaced in all shards.
 
 use std::sync::{
     Arc,

@@ -1,5 +1,4 @@
-//! A cluster of brokers in this process, over real loopback TLS and real directories, for tests. Must never fake a
-//! part: what a test proves here is proven for the shipped code.
+//! An in-process cluster of real brokers, with loopback TLS and real directories. Nothing is mocked.
 
 #![allow(dead_code, clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

@@ -1,4 +1,4 @@
-//! Who may do what in a conversation, and who gets in: from the command line, and as devices see it.
+//! Tests permissions, restrictions and join links, from the command line and as devices see them.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Backups of a real cluster, restored into others: what was acknowledged is there again, and goes on.
+//! Tests restoring a real cluster's backup into another: acknowledged events survive, and conversations continue.
 
 use std::{fs, path::Path};
 

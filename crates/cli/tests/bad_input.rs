@@ -1,5 +1,5 @@
-//! What bad input gets, as far as it shows on the command line: a stable reason, a clear sentence, nothing lost, nothing
-//! else disturbed. Bodies, kinds and unknown conversations are in `face.rs`.
+//! Tests that bad input on the command line gets a stable reason and a clear message, and harms nothing else. Bodies,
+//! kinds and unknown conversations are tested in `face.rs`.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

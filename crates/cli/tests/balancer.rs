@@ -1,5 +1,5 @@
-//! Devices and several gateways: behind one UDP address, by the locator, and while gateways go away. Must never take a connection
-//! that was made anew for one that went on.
+//! Tests devices with several gateways: behind one UDP address, through gateway discovery, and while gateways stop. The
+//! tests must distinguish a surviving connection from a reconnect.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

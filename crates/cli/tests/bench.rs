@@ -1,5 +1,5 @@
-//! Every scenario of `stentor bench` for a moment, against one small cluster: that its counts are right and its report is
-//! whole. Must never judge a time: that is for quiet machines.
+//! Runs every `stentor bench` scenario briefly on a small cluster, and checks its counts and report. Timings are not
+//! asserted, since they need a quiet machine.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

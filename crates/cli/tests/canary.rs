@@ -1,4 +1,4 @@
-//! `stentor canary` against real processes: it says that messages arrive, and why they do not.
+//! Tests that `stentor canary` reports whether messages arrive, and why not.
 
 use serde_json::Value;
 

@@ -1,5 +1,5 @@
-//! The chat in a real terminal against a real cluster: two users talk, the cluster stands still and comes back, the
-//! terminal is given back however the chat ends.
+//! Tests the terminal chat in a pseudo-terminal: two users talk, the cluster stalls and recovers, and the terminal is
+//! restored however the chat exits.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

@@ -1,4 +1,4 @@
-//! `stentor config`, and nodes that are told by their environment what they are.
+//! Tests `stentor config`, and nodes configured by environment variables.
 
 use std::fs;
 

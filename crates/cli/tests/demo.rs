@@ -1,4 +1,4 @@
-//! The demo of the real binary, and proof that its proof can fail.
+//! Tests the demo of the real binary, and that its verification can fail.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

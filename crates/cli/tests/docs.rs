@@ -1,5 +1,5 @@
-//! Keeps the documentation true where a program can: its commands run or parse, its links and the files that it names
-//! exist, its tables are those of the code, and so are the sections that source files point to.
+//! Checks the documentation: its commands run or parse, its links and file paths exist, its tables match the code, and
+//! the sections that source files cite exist.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

@@ -1,5 +1,5 @@
-//! `stentor doctor` on a machine that is not well: each fault is named with its remedy. Faults are put between the program and
-//! the C library, and by the limits of its process.
+//! Tests that `stentor doctor` names each fault and its remedy. Faults are injected by intercepting the C library and
+//! by lowering process limits.
 
 use std::{fs, path::PathBuf, process::Command};
 

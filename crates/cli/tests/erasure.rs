@@ -1,4 +1,4 @@
-//! What is deleted is gone: for readers at once, and from the disks of all brokers.
+//! Tests that deleted content disappears for readers at once, and then from all brokers' disks.
 
 mod retention;
 mod user;

@@ -1,4 +1,4 @@
-//! The public face against a running cluster: what is promised about lines, fields, repeats, refusals and exit codes.
+//! Tests the command line's contract against a running cluster: output lines, fields, retries, refusals and exit codes.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

@@ -1,5 +1,5 @@
-//! How long `history` takes on a warm cluster with many conversations. Measures and prints; asserts only that what it
-//! read is right. Run it alone, from a release build (docs/bench.md).
+//! Measures `history` latency on a warm cluster with many conversations, and asserts only that the results are correct.
+//! Run it alone, from a release build (docs/bench.md).
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

@@ -1,5 +1,5 @@
-//! What idle costs: memory of a gateway per connection and per (device, conversation) beside a bare QUIC server, and
-//! the CPU of nodes when nobody talks. Measures and prints; run it alone, from a release build (docs/bench.md).
+//! Measures idle cost: gateway memory per connection and per (device, conversation) against a bare QUIC server, and the
+//! CPU of idle nodes. Run it alone, from a release build (docs/bench.md).
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

@@ -1,5 +1,5 @@
-//! A development cluster's folder: it can be moved, copied, and used by `dev` and `cluster` in turn; and a start succeeds only
-//! if its own nodes are ready.
+//! Tests that a development cluster's folder can be moved, copied and shared by `dev` and `cluster`, and that a start
+//! succeeds only when its own nodes are ready.
 
 use std::{path::Path, process::Command};
 

@@ -1,5 +1,4 @@
-//! `stentor kubernetes` against an API that behaves like that of Kubernetes: optimistic locking, conflicts, and TLS with an
-//! authority of its own.
+//! Tests `stentor kubernetes` against a fake Kubernetes API with optimistic locking, conflicts and its own TLS CA.
 
 use std::{
     collections::BTreeMap,

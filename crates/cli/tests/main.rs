@@ -1,4 +1,4 @@
-//! The binary and all that it is made of, in one program: each would link all of it anew.
+//! End-to-end tests of the `stentor` binary, in one test binary to save link time.
 //!
 //! `scripts/test.sh` runs tests whose names end in `_in_time` alone, since they assert a documented deadline. It runs
 //! those that end in `_as_root` only as root.

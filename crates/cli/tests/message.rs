@@ -1,4 +1,4 @@
-//! `stentor message`: what people do about a message, as others see it.
+//! Tests `stentor message`: replies, edits, reactions and other actions on a message, as other users see them.
 
 use serde_json::json;
 

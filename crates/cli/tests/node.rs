@@ -1,4 +1,4 @@
-//! A node as its operating system sees it: signals, limits, what it writes to its log.
+//! Tests a node as a process: Unix signals, limits and log output.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

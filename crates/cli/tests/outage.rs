@@ -1,5 +1,5 @@
-//! What people see when nodes die: a device that somebody looks at, a broker without a majority, a command that reaches
-//! nobody. Each must show soon, and by its real name.
+//! Tests that failures are reported quickly and accurately: to a foreground device whose gateway dies, by a broker
+//! without a majority, and by a command that reaches no node.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

@@ -1,4 +1,4 @@
-//! What belongs to a user, end to end: profiles, how he keeps conversations in his list, drafts and blocks.
+//! End-to-end tests of profiles, conversation views, drafts and blocks.
 
 use std::time::{Duration, Instant};
 

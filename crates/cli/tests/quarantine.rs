@@ -1,5 +1,5 @@
-//! One flipped bit in each kind of file of a broker: found at its start, by a read or by `verify`, never served; then
-//! its directory is deleted, it joins empty, and everything is well. Must never pass because nothing was damaged.
+//! Flips one bit in each kind of broker file. The damage must be detected (at start, by a read or by `verify`) and
+//! never served, and the broker must recover by rejoining empty. The test also checks that it really damaged something.
 
 #![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
 

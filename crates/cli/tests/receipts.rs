@@ -1,4 +1,4 @@
-//! Receipts, end to end: what somebody receives and reads is seen by the others, live and in the list of participants.
+//! End-to-end tests of receipts, both live and in the participant list.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Real processes that lose their directories under traffic: an empty one takes the lost one's place, and nothing is
-//! lost. Must prove with the death of another broker that the new replicas vote.
+//! Tests real processes that lose their directories under traffic: an empty directory takes over without data loss.
+//! Killing another broker then proves that the new replicas vote.
 
 #![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
 

@@ -1,5 +1,5 @@
-//! Coming back, end to end: real brokers, real gateways, the SDK and devices that speak raw frames. What a device has
-//! to say to be up to date, what its cursors are, and that saying it again changes nothing.
+//! End-to-end tests of resuming, with the SDK and raw-frame devices: what a device must send to catch up, how its
+//! cursors behave, and that repeating a resume changes nothing.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

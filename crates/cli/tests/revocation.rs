@@ -1,4 +1,4 @@
-//! A revoked token is cut off wherever it is in use: on each gateway, by every way in, within seconds.
+//! Tests that a revoked token is disconnected within seconds, on every gateway and transport.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

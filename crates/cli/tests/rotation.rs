@@ -1,5 +1,5 @@
-//! All certificates of a cluster and its authority are exchanged while devices are connected and messages flow. Nobody may
-//! notice. `STENTOR_ROTATION_DEVICES` sets how many devices there are; with `--nocapture` it prints how long that took.
+//! Rotates all certificates and the CA while devices exchange messages, without disruption. `STENTOR_ROTATION_DEVICES`
+//! sets the number of devices; `--nocapture` shows how long the rotation took.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

@@ -1,5 +1,5 @@
-//! One message's way through real processes, as a receiver of OpenTelemetry's protocol sees it: every node tells its part, and
-//! the parts fit together.
+//! Follows one message through real processes with an OpenTelemetry receiver: every node exports its spans, and they
+//! form one trace.
 
 use std::{
     collections::BTreeMap,

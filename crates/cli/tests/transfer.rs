@@ -1,4 +1,4 @@
-//! Conversations leave one cluster as lines and enter another, and are the same there.
+//! Tests that conversations exported from one cluster and imported into another are identical.
 
 use std::{
     collections::BTreeMap,

@@ -1,4 +1,4 @@
-//! What the engine costs per send: applied one by one and as a run, and put into bundles. Must never assert a time.
+//! Benchmarks the engine's cost per send: applied singly, applied as a run, and batched into bundles.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 

@@ -1,5 +1,5 @@
-//! Who may see and do what in a conversation, decided from its rows alone. Must never name a seq that this reader may
-//! not know of: hidden stretches end at the reader's own head.
+//! Decides which events a reader can see, from the conversation's rows alone. Hidden ranges end at the reader's own
+//! head, so they do not reveal later seqs.
 
 use stentor_proto::{
     ids::{Epoch, Seq, Version},

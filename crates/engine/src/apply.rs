@@ -1,5 +1,5 @@
-//! `apply`: a pure function of (rows, command) that every replica runs alike; here an event gets its `seq`. Must never
-//! see a clock, a random number or this binary's version: time and rules come with the entry.
+//! `apply`: the deterministic function of (rows, command) that every replica runs. Time and rules come from the log
+//! entry; it must not depend on a clock, randomness or the binary's version.
 
 use bytes::{Bytes, BytesMut};
 use stentor_proto::{

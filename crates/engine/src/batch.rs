@@ -1,5 +1,4 @@
-//! When a shard's bundle closes, as a pure decision: size, age, and what the shard is busy with. Must never let a command
-//! wait in a shard that has nothing to do.
+//! Decides when a shard's open bundle is proposed: by size, by age, or at once if the shard is idle.
 
 use std::time::Duration;
 

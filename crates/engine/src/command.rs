@@ -1,5 +1,4 @@
-//! Commands: what is done with all of them alike, and how each is made where it enters the cluster. Must never accept an id
-//! that the storage keys could not hold.
+//! Builds, encodes and validates commands where they enter the cluster. Ids must fit in storage keys.
 
 use bytes::Bytes;
 use stentor_proto::{

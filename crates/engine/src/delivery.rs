@@ -1,6 +1,6 @@
-//! One conversation's stream to one session: live while events come without a gap, otherwise catching up by pulled
-//! pages (docs/internals/architecture.md, "Delivery"). Must never buffer events, and never pass a seq that it did not
-//! hand on: whatever was dropped on the way is only remembered as "the head is at least X" and pulled again.
+//! The state machine that streams one conversation to one session: live while events arrive without a gap, otherwise
+//! catching up by reading pages (docs/internals/architecture.md, "Delivery"). It buffers no events and skips no seq: a
+//! dropped event only raises the known head, and is read again later.
 
 use stentor_proto::{
     Bytes, Message,

@@ -1,4 +1,4 @@
-//! Tests of the delivery state machine against a model of a broker that drops, delays and changes leaders.
+//! Tests the delivery state machine against a model broker that drops and delays events and changes leaders.
 
 use std::collections::VecDeque;
 

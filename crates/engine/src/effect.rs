@@ -1,5 +1,5 @@
-//! What `apply` answers and what it asks to be done. Effects are hints for the leader of the current term: whoever
-//! carries them out must never need them for correctness, since rows are the truth and effects can be lost.
+//! The results of `apply`: an outcome per command, and effects for the current leader to carry out. Effects can be
+//! lost, so they are only hints; correctness must rest on the rows.
 
 use bytes::Bytes;
 use stentor_proto::{

@@ -1,5 +1,5 @@
-//! What a node tells people of its cluster: which brokers are silent, which shards have no quorum, how much it leads. Must
-//! never call an election or a restart a loss, nor say the same twice.
+//! Turns a node's view of the cluster into reports for operators: unreachable brokers, shards without a quorum, shards
+//! led. Each change is reported once, and only if it lasts longer than an election or a restart.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

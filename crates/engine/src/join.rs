@@ -1,5 +1,5 @@
-//! What an empty data directory does: founds a cluster with the others, joins the one that exists, or waits until it can
-//! tell which. Must never found a cluster where there may be one: that would vote away what it has acknowledged.
+//! Decides what an empty data directory does: create a cluster with the other brokers, join an existing one, or wait.
+//! It must not create a cluster while one may exist, since its votes could discard acknowledged writes.
 
 use stentor_proto::ids::{BrokerId, Incarnation};
 

@@ -1,6 +1,6 @@
-//! Every key of the `state` instance in one place (docs/internals/storage.md, "Keys"). Final: a cluster's data lies
-//! under these. Every key of a conversation or a user starts with (slot, app), so that splitting a shard copies key
-//! ranges and two apps can never meet. Integers are big-endian, so that byte order is number order.
+//! The key layout of the `state` database (docs/internals/storage.md, "Keys"). The format is final. Every key of a
+//! conversation or user starts with (slot, app), so that a shard can be split by key range and apps never share a key.
+//! Integers are big-endian, so that byte order is numeric order.
 //!
 //! ```text
 //! entity key   u16 slot │ u8 app_len │ app │ u8 class │ u16 id_len │ id │ u8 row kind │ sub key

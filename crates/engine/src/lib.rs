@@ -1,5 +1,5 @@
-//! Every decision of Stentor as plain values: what a command does to a conversation or a user, what a session says
-//! next, who may see what. No IO, no clocks, no randomness of its own: those are arguments.
+//! Stentor's decision logic as pure state machines: what a command does to a conversation or user, what a session sends
+//! next, who can see what. There is no I/O here; time and random seeds are arguments.
 
 #![forbid(unsafe_code)]
 

@@ -1,5 +1,5 @@
-//! What tunes a node, and its bounds, each with its reason. A bound is answered by a typed refusal or by back-pressure, never
-//! by dropping what was acknowledged. What `apply` obeys stands in `rules`: nothing here may change what it does.
+//! Tuning values and resource limits of a node. Exceeding a limit causes a typed refusal or back-pressure, never the
+//! loss of acknowledged data. Nothing here may affect `apply`; its limits are in `rules`.
 
 use stentor_proto::bundle;
 

@@ -1,6 +1,6 @@
-//! Brings the members of a shard's Raft group to what its placement says, one step at a time, decided by the leader from
-//! nothing but the two. Must never let a voter leave before a replica that has caught up takes its place, nor go back to
-//! a directory that was replaced.
+//! Chooses the next step that brings a shard's Raft membership in line with its placement. The leader decides from
+//! these two alone. A voter leaves only when a caught-up replica takes its place, and a replaced directory never
+//! returns.
 
 use std::collections::BTreeSet;
 

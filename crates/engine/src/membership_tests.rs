@@ -1,5 +1,5 @@
-//! Memberships under lost directories, crashes at every step and changes of the placement. Must prove that no step gives
-//! a vote to a replica that lacks the log, and that every way ends.
+//! Tests membership changes under lost directories, crashes at every step and placement changes: no replica gets a vote
+//! before it has the log, and every sequence of steps terminates.
 
 use proptest::prelude::*;
 use stentor_proto::ids::{BrokerId, Incarnation};

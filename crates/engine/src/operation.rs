@@ -1,5 +1,5 @@
-//! What every kind of command has in common, and the list of them all. Each stands in one file with all that belongs to
-//! it; `apply` only dispatches. A new one is that file, its message in `command.proto`, and its name in the list below.
+//! The `Operation` trait, which every kind of command implements, and the list of all operations. To add one, write its
+//! file, add its message to `command.proto`, and add its name to the list below.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, BadId, ClientId, ConversationId, DeviceId, UserId},

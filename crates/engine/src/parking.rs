@@ -1,11 +1,11 @@
-//! Parking: what a leader and its followers remember of shards whose replicas have stopped ticking because nothing happens
-//! there. Must never let a leader count on a follower that may have voted for another within the last lease.
+//! Parking: the replicas of an idle shard stop ticking. A leader must never rely on a follower that may have voted for
+//! another candidate within the last lease.
 //!
-//! A leader tells each peer, with the one heartbeat of their pair, which shards it keeps parked there: changes, and a
-//! digest of the whole list. The peer confirms, naming the shards that it has woken. What a confirmation is worth: from when
-//! the confirmed message was *sent*, for one lease, that peer helps nobody to another leadership of a parked shard, since it
-//! refuses votes and asks for none (`Follows::refuses`) from when it parks until one lease after it has withdrawn. So a
-//! leader with confirmations of a quorum leads, though no replica of the shard has said a word.
+//! With the single heartbeat between two brokers, a leader sends the changes to its list of shards parked at the peer,
+//! and a digest of the whole list. The peer confirms, naming the shards it has woken. A confirmation is valid for one
+//! lease from when the confirmed message was *sent*: the peer neither grants nor requests votes for a shard
+//! (`Follows::refuses`) from when it parks until one lease after it withdraws. Confirmations from a quorum therefore
+//! keep the leader's lease alive without any Raft message.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

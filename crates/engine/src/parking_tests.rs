@@ -1,5 +1,4 @@
-//! A leader and its followers over ways that delay, lose and reorder. Must fail when a leader may count on a lease that a
-//! follower does not keep.
+//! Tests parking over links that delay, lose and reorder messages: followers honour every lease a leader relies on.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Which slots belong to which shard and which replicas hold it: the map that callers route by, and the plan for a new
-//! cluster. Must never leave a slot without exactly one shard.
+//! The placement: maps slots to shards and shards to replicas, for routing, and plans a new cluster. Every slot belongs
+//! to exactly one shard.
 
 use std::collections::BTreeMap;
 

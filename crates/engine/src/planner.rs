@@ -1,5 +1,5 @@
-//! Which replica moves next, and why: away from brokers that leave or are lost, into a zone of its own, from full brokers to
-//! empty ones. Must never plan two replicas of a shard on one broker, nor a move that another one would take back.
+//! Plans replica moves: off lost or leaving brokers, into separate zones, and from full brokers to empty ones. A plan
+//! never puts two replicas of a shard on one broker, and no move undoes another.
 
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
 

@@ -1,4 +1,4 @@
-//! Plans for clusters that grow, shrink and lose brokers. Must prove that every plan ends, and what it ends with.
+//! Tests that plans for clusters that grow, shrink and lose brokers terminate with the expected placement.
 
 use proptest::prelude::*;
 use stentor_proto::ids::Incarnation;

@@ -1,5 +1,5 @@
-//! Bugs put in on purpose, so that checkers are shown to find them. Compiled only with the feature `planted`, which
-//! nothing that is shipped turns on. Must never decide anything while no bug is planted.
+//! Deliberate bugs, to prove that the checkers find them. Compiled only with the `planted` feature, which shipped
+//! builds never enable. Behaviour is unchanged until a bug is planted.
 
 use std::cell::Cell;
 

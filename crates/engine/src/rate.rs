@@ -1,5 +1,5 @@
-//! Token buckets: how fast a caller may go, and how much at once. Must never let more through than its rate and its
-//! burst together, whatever the clock does; time is an argument, in ms of a clock that only goes forwards.
+//! Token buckets for rate limiting. Time is an argument, in ms of a monotonic clock; even if it jumps back, a bucket
+//! allows no more than its rate plus its burst.
 
 use std::collections::BTreeMap;
 

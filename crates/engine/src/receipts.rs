@@ -1,6 +1,5 @@
-//! How far participants have come, on its way from their cursors to their conversations. A conversation hears of it once a
-//! second from one node, of everybody together. Must never hold more than its bounds: what is left out comes with the next
-//! move.
+//! Batches cursor moves into receipt updates, so that a node sends each conversation at most one command a second. The
+//! buffer is bounded; a dropped position is repaired by the user's next move.
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},

@@ -1,4 +1,4 @@
-//! What later events say of an earlier one, as a reader gets it with history.
+//! Computes a reader's view of an event's reactions, poll result and unread replies, for history.
 
 use std::collections::BTreeSet;
 

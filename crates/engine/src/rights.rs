@@ -1,5 +1,5 @@
-//! What somebody may do in a conversation: by his role, by what was set for it, and for how long not. `apply` decides by it, and
-//! whoever asks is told the same. Must never let a setting give anybody a say over those above him.
+//! Decides what a user may do in a conversation, from their role, its permissions and any restriction. `apply` and
+//! `Explain` use the same checks. No permission setting gives a user power over a higher role.
 
 use stentor_proto::{
     ids::{ApplyLevel, SendNo, StampMs},

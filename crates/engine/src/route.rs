@@ -1,8 +1,8 @@
-//! The gateway's way to a shard: whom to ask, and the ordered pipe of proposals that have no answer yet. Must never
-//! send a later proposal of the pipe where an earlier one was not sent, and never drop one without an answer.
+//! A gateway's route to a shard: which broker to try, and the ordered pipe of unanswered proposals. A proposal is never
+//! sent to a broker ahead of an earlier one, and never dropped without a response.
 //!
-//! Exactly-once is not made here but in `apply` (send numbers and client ids): the pipe may send a proposal as often
-//! as it likes, as long as the order within the pipe stays.
+//! The pipe can resend a proposal any number of times as long as it keeps the order, because `apply` deduplicates by
+//! send number and client id.
 
 use std::collections::VecDeque;
 

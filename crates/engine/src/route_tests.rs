@@ -1,4 +1,4 @@
-//! Tests of the pipe against a flaky leader that follows apply's send_no rule.
+//! Tests the pipe against a flaky leader that follows the `send_no` rules of `apply`.
 
 use proptest::prelude::*;
 

@@ -1,6 +1,6 @@
-//! The rows that `apply` reads and writes: the seam between the pure engine and whoever stores state (raft-store's
-//! write-back cache, the simulation's twin, a map in tests). Must never do IO here: a row that is not in memory is
-//! answered with [`NotLoaded`], and the store loads it and applies the same command again.
+//! The rows that `apply` reads and writes, and the interface to the store that holds them (raft-store's write-back
+//! cache, the simulation, or a map in tests). Access never does I/O: a row that is not in memory yields [`NotLoaded`],
+//! and the store loads it and applies the command again.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The bounds that `apply` obeys. Replicas of different builds apply the same entries, so a value here must never change
-//! at a level that was released: a new one gets a new level. What only tunes a node stands in `limits`.
+//! The limits that `apply` enforces. Replicas of different builds apply the same entries, so a value must never change
+//! for a released level; changing one needs a new level. Values that only tune a node are in `limits`.
 
 use stentor_proto::ids::ApplyLevel;
 

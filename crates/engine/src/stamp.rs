@@ -1,6 +1,6 @@
-//! The leader's rule for stamps: time that never goes back, moves with the monotonic clock, and is drawn to the wall
-//! clock slowly. Must never follow one wrong clock: a term begins at the median of a quorum's. People are shown the wall
-//! clock itself, which goes back when it was ahead.
+//! Assigns entry stamps: a time that never goes back, advances with the monotonic clock and slews towards the wall
+//! clock. A term starts from the median of a quorum's clocks, so one wrong clock has no effect. Users are shown the
+//! wall clock instead, which can go back.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Typed access to rows for `apply`: one place where "the key says so, the value is something else" becomes an error.
-//! Must never hide a missing row: absent and damaged are different answers.
+//! Typed row access for `apply`. A row of the wrong type is an error, and is never treated as an absent row.
 
 use bytes::Bytes;
 use stentor_proto::internal;

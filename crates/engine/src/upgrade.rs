@@ -1,5 +1,5 @@
-//! When a cluster begins to follow newer rules: as soon as every broker knows them, unless an operator holds them back. Must
-//! never take a broker that is away for one that knows them: it could not go on with its log.
+//! Decides when to raise the apply level: once every broker supports it, unless an operator holds it. An unreachable
+//! broker blocks the upgrade, since it might be unable to apply the new entries.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! What happens at the bounds of a conversation: open sends, forgotten client ids, stays, participants; and what
-//! becomes of commands that are damaged or make no sense.
+//! Tests a conversation's limits (open sends, evicted client ids, stays, participants), and damaged or invalid
+//! commands.
 
 // A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
 #![allow(clippy::unwrap_used, clippy::panic)]

@@ -1,4 +1,4 @@
-//! A run of sends comes to exactly what its sends come to one by one: the same outcomes, rows, events and effects.
+//! Tests that a run of sends equals the same sends one by one, in outcomes, rows, events and effects.
 
 // A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
 #![allow(clippy::unwrap_used, clippy::panic)]

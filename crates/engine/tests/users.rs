@@ -1,5 +1,5 @@
-//! A user's shard beside what it promises: fencing of sessions, cursors that never go back, a list of conversations
-//! that late news cannot spoil; and the meta shard's version checks.
+//! Tests a user's shard (session fencing, monotonic cursors, a conversation list that tolerates late updates) and the
+//! meta shard's version checks.
 
 // A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
 #![allow(clippy::unwrap_used, clippy::panic)]

@@ -1,4 +1,4 @@
-//! Where a node gossips, as its configuration says it.
+//! The gossip section of a node's configuration.
 
 use serde::{Deserialize, Serialize};
 use stentor_transport::Address;

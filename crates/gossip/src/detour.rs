@@ -1,5 +1,5 @@
-//! Packets of devices that gateways pass to each other, on the way that is there between all nodes. Must never hand on a packet of
-//! which somebody outside of the cluster says that it is a device's.
+//! Relays devices' packets between gateways over the gossip socket. Only packets authenticated by the cluster's gossip
+//! key are passed on.
 
 use std::net::SocketAddr;
 

@@ -1,6 +1,6 @@
-//! A node's part in what all nodes tell each other: who is there, and which users are connected where. The decisions are the
-//! engine's (`stentor_engine::gossip`); here are the socket and the clock. Must never hold its lock while something is awaited,
-//! nor keep anybody waiting who asks.
+//! Runs gossip on a node: cluster membership, and which users are connected where. The logic is in
+//! `stentor_engine::gossip`; this crate adds the socket and the clock. Its lock is held briefly, and never across an
+//! await.
 
 #![forbid(unsafe_code)]
 

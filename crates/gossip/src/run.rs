@@ -1,4 +1,4 @@
-//! The node's socket: datagrams in and out, and what is due. Must never stop for a datagram that makes no sense.
+//! The gossip task: sends and receives datagrams and runs timers. Invalid datagrams are dropped.
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},

@@ -1,4 +1,4 @@
-//! Who wants to hear of whom. Must never hold more for somebody who does not listen than the names of those whom he watches.
+//! Presence watches. A watcher that does not read accumulates at most the names of the users it watches.
 
 use std::{collections::BTreeSet, sync::Arc};
 

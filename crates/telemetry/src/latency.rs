@@ -1,5 +1,5 @@
-//! How long something takes, as a histogram of atomic counters: one observation is two additions. (The histogram of
-//! `prometheus-client` takes a lock for each.)
+//! A lock-free latency histogram: an observation is two atomic additions. (The histogram of `prometheus-client` takes a
+//! lock for each.)
 
 use std::{
     array, fmt,

@@ -1,5 +1,5 @@
-//! What every node tells its operators beside its own figures: who it is, what its process uses, when its certificates end;
-//! how times are counted, and the traces of single messages. Must never cost a lock or an allocation where messages pass.
+//! Telemetry common to all nodes: identity, process and certificate metrics, latency histograms, and OpenTelemetry
+//! traces. It must not add a lock or an allocation to the message path.
 
 #![forbid(unsafe_code)]
 

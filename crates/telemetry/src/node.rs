@@ -1,4 +1,4 @@
-//! What every node says of itself.
+//! The metrics that every node exports about itself.
 
 use std::sync::LazyLock;
 

@@ -1,5 +1,4 @@
-//! What the process uses, under the names that Prometheus' client libraries give it. What the system does not tell is left
-//! out.
+//! Process metrics under the standard Prometheus names. Values that the system does not provide are omitted.
 
 use std::{
     fmt, fs,

@@ -1,4 +1,4 @@
-//! Figures that nobody keeps: they are asked for whenever somebody scrapes.
+//! Metrics that are computed at scrape time instead of being stored.
 
 use std::fmt;
 

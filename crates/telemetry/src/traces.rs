@@ -1,6 +1,6 @@
-//! Traces of single messages through all nodes, for OpenTelemetry. Nothing of them is on the wire: every node that knows a
-//! message's conversation and number draws the same lot for it, and finds the same ids. Must never hold up a message: what
-//! has no room on its way out is dropped.
+//! OpenTelemetry traces of sampled messages across nodes. No trace context is sent: every node derives the same
+//! sampling decision and ids from the message's conversation and number. If the export queue is full, spans are
+//! dropped.
 
 use std::{
     ops::RangeInclusive,

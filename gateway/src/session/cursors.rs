@@ -1,4 +1,4 @@
-//! Cursor moves of a session: checked, collected, made into commands, answered.
+//! Validates and batches a session's cursor moves, proposes them, and acknowledges them.
 
 use std::collections::BTreeMap;
 

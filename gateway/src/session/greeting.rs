@@ -1,5 +1,5 @@
-//! The beginning of a connection: hello, token, fencing number. Must never let anything happen before the token is
-//! verified and the device's newest session is this one.
+//! The session handshake: hello, token verification, fencing number. Nothing else is processed until the token is valid
+//! and this is the device's latest session.
 
 use std::{sync::Arc, time::Duration};
 

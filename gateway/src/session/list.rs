@@ -1,5 +1,5 @@
-//! The user's list of conversations as a session follows it: read once at the resume, then looked at again whenever the
-//! user's own stream moved, so that being added shows by itself. What is asked when is decided by `session::listing`.
+//! Follows the user's conversation list: reads it at resume and again when the user's own stream advances, so that new
+//! conversations start streaming by themselves. `session::listing` in the engine decides what to read and when.
 
 use stentor_engine::{
     limits,

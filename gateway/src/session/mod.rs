@@ -1,6 +1,6 @@
-//! One device's connection, in one task: frames in, news of brokers, frames out, and nothing in between that waits.
-//! Decisions are the engine's (`session::server`, `delivery`); here they are carried out. Must never hold more for a
-//! device than its queue's bound, nor let one device wait for another.
+//! The task of one device connection: reads frames, processes broker responses and writes frames, without blocking in
+//! between. The engine decides (`session::server`, `delivery`) and this module carries it out. Memory per device is
+//! bounded, and a slow device never delays another.
 
 mod cursors;
 mod greeting;

@@ -1,5 +1,5 @@
-//! What waits to be written to one device, in order. Small frames are encoded one behind the other, shared ones are
-//! only referred to. Must be asked for room before events are put in; answers are bounded by what was asked.
+//! The ordered write queue of one device. Small frames are encoded into a buffer; shared frames are referenced. Callers
+//! must check for space before they queue events; responses are bounded by the limits on requests.
 
 use std::collections::VecDeque;
 

@@ -1,5 +1,5 @@
-//! A device's part in its user's presence, and the presence of others that it watches. Must never hold up messages: what changes
-//! while much waits to be written is told later.
+//! Publishes a device's presence and sends it the presence of the users it watches. Updates are deferred while the
+//! write queue is long, so that they never delay messages.
 
 use futures_util::StreamExt;
 use stentor_api::{Handlers, PresenceChanges};

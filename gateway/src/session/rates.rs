@@ -1,5 +1,5 @@
-//! How fast a device may go here: its buckets, and what was refused for now and holds back what comes behind. Must never
-//! refuse a numbered send for good: only the device's place in its own queue is at stake.
+//! Rate limits of a session. A send over the limit also holds back the later sends of its conversation. The refusal is
+//! always retryable, so it consumes no send number.
 
 use stentor_engine::{
     limits,

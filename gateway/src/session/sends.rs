@@ -1,6 +1,6 @@
-//! Sends of a session, alone or in a row: one command for all of them, an answer for each. Must never skip a number: what is
-//! not proposed is refused for now, and all behind it; what is refused for good consumes its number, so that goes through
-//! `apply`.
+//! Turns a session's sends into one command per run and a response per send. No send number may be skipped: a send that
+//! is not proposed gets a retryable refusal, as do all after it, and a final refusal goes through `apply` because it
+//! consumes the number.
 
 use std::ops::RangeInclusive;
 

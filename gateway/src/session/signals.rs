@@ -1,5 +1,5 @@
-//! Signals: words of a device that are not kept, for whoever follows the conversation now. Must never come from somebody
-//! who may not write there, nor reach somebody who may not read; what is in doubt, or has no room, is dropped.
+//! Signals: ephemeral messages to a conversation's current followers. The sender must be allowed to write and each
+//! receiver to read; when in doubt, or when a queue is full, the signal is dropped.
 
 use stentor_engine::{limits, rights};
 use stentor_proto::{

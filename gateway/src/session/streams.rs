@@ -1,6 +1,5 @@
-//! The conversations that a session follows: beginning and ending them, letting them rest, and telling when a resume is
-//! done. What they hand on is in `deliver`. Must never keep more than its place of a stream that only waits for the next
-//! event: nearly all of them do.
+//! Starts and ends the conversation streams of a session, and detects when a resume is complete; `deliver` sends their
+//! events. Nearly all streams only wait for the next event. Those *rest*, and must cost no more than their `Place`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

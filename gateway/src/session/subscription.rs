@@ -1,5 +1,5 @@
-//! Live events for callers who have no device: a session like any other, whose frames are read here and told with their
-//! fields by name. Must never leave out an event, nor hold more for a slow caller than a session does for a slow device.
+//! The `Subscribe` RPC: runs an ordinary session for a caller without a device, and decodes its frames into events. It
+//! has the same guarantees as a device's session: no gaps, and bounded memory for a slow reader.
 
 use std::sync::Arc;
 

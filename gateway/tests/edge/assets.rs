@@ -1,4 +1,4 @@
-//! What a browser finds at a development gateway, without TLS.
+//! Tests the web assets and origin checks of a development gateway without TLS.
 
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},

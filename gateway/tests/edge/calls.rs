@@ -1,4 +1,4 @@
-//! Calls on a connection: each answered with its id, by the shard that knows.
+//! Tests requests on a device's connection: each is routed to its shard and answered with its id.
 
 use stentor_engine::session::{client::credit_cost, frames::stretch};
 use stentor_proto::{

@@ -1,4 +1,4 @@
-//! Cursor moves: coalesced, checked, fenced.
+//! Tests that cursor moves are coalesced, validated and fenced.
 
 use stentor_proto::{internal::command::Op, v1};
 

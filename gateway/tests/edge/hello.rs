@@ -1,4 +1,4 @@
-//! Who is let in, and what ends a connection: each with its stable reason.
+//! Tests the handshake, and the stable reason for each way a connection is refused or closed.
 
 use stentor_proto::{
     Bytes,

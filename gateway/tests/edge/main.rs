@@ -1,4 +1,4 @@
-//! The gateway from outside: scripted brokers behind it, raw QUIC devices before it.
+//! Black-box tests of the gateway, between scripted brokers and raw QUIC devices.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

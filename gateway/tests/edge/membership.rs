@@ -1,5 +1,5 @@
-//! A connected device that follows all of its user's conversations: being added begins a stream by itself, being removed
-//! ends it with the removal's event.
+//! Tests a device that follows all its user's conversations: an addition starts a stream, and a removal ends it after
+//! the removal event.
 
 use stentor_engine::limits;
 use stentor_proto::{

@@ -1,4 +1,4 @@
-//! Rates, dead shards and tokens that expire: what a device is refused for now, and what goes on beside it.
+//! Tests rate limits, unavailable shards and expiring tokens: what is refused, and what keeps working meanwhile.
 
 use stentor_gateway::config::RateLimit;
 use stentor_proto::{

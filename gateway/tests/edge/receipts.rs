@@ -1,4 +1,4 @@
-//! How far participants have come: told to their conversation together, once it is certain, and to whoever follows it.
+//! Tests that receipts are batched per conversation, sent once the cursor move is applied, and delivered to followers.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Sends: answered once and in order, whatever leaders and streams do; refusals that take their number.
+//! Tests that sends are answered once and in order despite leader changes and broken links, and their refusals.
 
 use stentor_proto::{Bytes, frame::ServerFrame, reason::Reason, v1};
 

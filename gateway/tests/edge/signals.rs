@@ -1,5 +1,5 @@
-//! Signals: whoever follows the conversation gets them, from whoever may write there, across gateways too. And events of
-//! conversations that many follow, which come together.
+//! Tests that signals from permitted writers reach all followers, also across gateways, and that events of
+//! conversations with many followers arrive complete.
 
 use stentor_proto::{Bytes, frame::ServerFrame, v1};
 

@@ -1,4 +1,4 @@
-//! Streams of conversations: live, pulled, resumed; slow devices; removals; lost events that need no later one.
+//! Tests conversation streams: live, catch-up and resume, slow devices, removals, and recovery of a lost last event.
 
 use stentor_proto::{frame::ServerFrame, reason::Reason, v1};
 

@@ -1,5 +1,4 @@
-//! What the gateway's tests stand on: a small cluster of scripted brokers over real TLS, and devices that speak raw
-//! frames over real QUIC.
+//! Test fixtures: a small cluster of scripted brokers over real TLS, and devices that speak raw frames over real QUIC.
 
 #![allow(dead_code, clippy::unwrap_used, clippy::panic)]
 

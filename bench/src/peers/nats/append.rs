@@ -1,4 +1,4 @@
-//! Messages into streams until they are acknowledged by a majority. Must never count what the streams do not have.
+//! Appends to NATS streams with majority acknowledgement, and verifies that the streams hold what was counted.
 
 use std::sync::Arc;
 

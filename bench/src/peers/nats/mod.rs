@@ -1,5 +1,5 @@
-//! NATS JetStream: three servers, streams and consumers on all three (R3), driven by `async-nats`. Clients talk to the
-//! server that leads their stream, so that nothing is passed on. Must never be measured with less durability than said.
+//! NATS JetStream, driven by `async-nats`: three servers, with streams and consumers replicated on all (R3). Clients
+//! connect to their stream's leader to avoid forwarding. It must run with the durability that the report states.
 
 mod append;
 mod spread;

@@ -1,5 +1,5 @@
-//! One sender, many devices, each with a connection of its own to the server that leads its consumer. Must never count a
-//! delivery before its message is in the device's hands.
+//! NATS fan-out from one sender to many devices, each connected to its consumer's leader. A delivery counts when the
+//! device has the message.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! Who may do what in a conversation, as the SDK says it.
+//! Maps the access control RPCs and events to the SDK, for the case table.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Apps are created and their keys changed while the cluster runs, through a gateway.
+//! Tests creating apps and changing their keys through a gateway while the cluster runs.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 

@@ -1,5 +1,5 @@
-//! Events as the SDK has them, put back into the message that they stand for. Which later events it goes by it does not
-//! tell: `editedSeq`, `repliedSeq` and `reactionsSeq` are missing.
+//! Converts the SDK's events back to the API's `Event` message. The SDK does not expose `editedSeq`, `repliedSeq` and
+//! `reactionsSeq`, so they are missing.
 
 use stentor_client::{About, Event, Hidden, Item};
 use stentor_proto::v1::{self, Relation, event::Content};

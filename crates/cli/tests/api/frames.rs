@@ -1,4 +1,4 @@
-//! Calls as devices make them: a frame with the call, and one with its answer.
+//! Makes RPCs as a device does, with `Request` and `Response` frames.
 
 use prost_reflect::{DynamicMessage, MessageDescriptor, OneofDescriptor, Value as Told};
 use serde_json::{Value, json};

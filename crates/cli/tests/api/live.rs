@@ -1,5 +1,5 @@
-//! Live events for callers without a device: each once, in order, over gRPC and over HTTP, while brokers and gateways are
-//! killed under the stream.
+//! Tests that `Subscribe` delivers each event once and in order, over gRPC and HTTP, while brokers and gateways are
+//! killed.
 
 use std::{
     sync::{

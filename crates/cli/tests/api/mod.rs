@@ -1,5 +1,5 @@
-//! The public API on real processes: each call by every way that leads to it, with the same answers; live events while
-//! nodes are killed. Must never compare less than what callers see.
+//! Tests the public API on real processes: every RPC gives the same response over every transport, and live streams
+//! survive killed nodes. Comparisons must cover everything that callers see.
 
 mod access;
 mod apps;

@@ -1,4 +1,4 @@
-//! Who is here, on real processes: told at every gateway, kept over the death of one, and to nobody who should not know.
+//! Tests presence on real processes: it reaches every gateway, survives the loss of one, and is hidden from strangers.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -1,5 +1,5 @@
-//! The ways to a call: HTTP with JSON, gRPC, and the SDK over QUIC and over WebSocket. All take and give the JSON of the
-//! call's messages, so that answers can be compared.
+//! The transports of an RPC: HTTP with JSON, gRPC, and the SDK over QUIC and WebSocket. All take and return the
+//! messages as JSON, so that responses can be compared.
 
 use std::sync::LazyLock;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Old events go altogether, by the retention of their conversation or of the app.
+//! Tests that old events are removed by the retention of their conversation or app.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! A user is erased: nothing of his is left, and all of the others'.
+//! Tests that erasing a user removes all of their data and nobody else's.
 
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
-//! Gateway and SDK on real brokers at the moments that are hard to meet: a leader that changes while an event is on its
-//! way, a user who is added while he is connected. Brokers, gateway and device run in this process, over real sockets
-//! and real directories; between gateway and brokers stand proxies that can hold and lose what is on the wire.
+//! Tests races between SDK, gateway and brokers: a leader change while an event is in flight, and a user added while
+//! connected. All run in this process on real sockets and directories, with proxies between the gateway and the brokers
+//! that can hold and drop traffic.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

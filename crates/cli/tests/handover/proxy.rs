@@ -1,5 +1,5 @@
-//! A proxy before one broker: it carries bytes, holds them back in one direction, and cuts connections with all that it
-//! holds. Must never change a byte.
+//! A TCP proxy in front of one broker. It can hold traffic in one direction and cut connections, discarding what it
+//! holds; it never alters bytes.
 
 use std::{
     net::SocketAddr,

@@ -1,5 +1,5 @@
-//! A cluster of real processes in a temporary folder, made by the real binary. Must never leave a process behind, also
-//! when a test fails.
+//! A cluster of real processes in a temporary folder, started by the real binary. They are stopped even if a test
+//! fails.
 
 #![allow(dead_code, reason = "every test program uses its own part")]
 

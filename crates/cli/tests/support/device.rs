@@ -1,5 +1,5 @@
-//! A device that speaks raw frames to a real gateway, so that tests can repeat and keep back what no honest client
-//! would. Must never pass over a gap: what it hands to a test is dense.
+//! A device that speaks raw frames to a real gateway, so that tests can repeat or withhold what a correct client would
+//! not. It checks the events it receives for gaps.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 

@@ -1,5 +1,5 @@
-//! Runs the real binary: a development cluster in a child process, and commands against it. Must never leave a child
-//! behind, also when a test fails.
+//! Runs the real binary: a development cluster in a child process, and commands against it. Child processes are stopped
+//! even if a test fails.
 
 #![allow(dead_code, reason = "every test program uses its own part")]
 

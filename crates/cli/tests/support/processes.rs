@@ -1,5 +1,4 @@
-//! A cluster of real processes, and what can be seen of them from outside: metrics, memory. Must never leave a process
-//! behind, also when a test fails.
+//! A cluster of real processes, with access to their metrics and memory usage. They are stopped even if a test fails.
 
 use std::{
     collections::BTreeMap,

@@ -1,5 +1,5 @@
-//! A terminal for the real binary: a pseudo-terminal, and what stands on its screen. Must never wait for a time, only
-//! for what comes onto the screen, with a deadline.
+//! Runs the real binary in a pseudo-terminal and reads its screen. Tests wait for screen content with a deadline, never
+//! for a fixed time.
 
 use std::{
     ffi::OsStr,

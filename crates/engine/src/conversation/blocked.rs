@@ -1,5 +1,5 @@
-//! One of the two users of a direct conversation blocks the other: then neither of them writes there. Their own shards know who
-//! blocks whom, and tell it. Must never take late news for new ones.
+//! Applies a user's block to a direct conversation, where it stops both users from writing. The blocker's shard is the
+//! source of truth; its notifications can arrive out of order, so older ones are ignored.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, UserId},

@@ -1,5 +1,4 @@
-//! What people set in a conversation: its title, a picture, an application's own fields. Must never change what a change does
-//! not name.
+//! Updates a conversation's details: title, picture, custom fields and settings. Unset fields are unchanged.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Who is in a conversation: add, remove, change of role. Must never leave others without an owner, nor let anyone reach
-//! above his own role.
+//! Adds and removes participants and changes their roles. A conversation with participants always keeps an owner, and
+//! nobody can grant or change a role above their own.
 
 use stentor_proto::{
     ids::{AppId, ConversationId, SendNo, Seq, UserId, Version},

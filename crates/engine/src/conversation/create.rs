@@ -1,4 +1,4 @@
-//! Create: the first events of a conversation. Must never change a conversation that exists already.
+//! Creates a conversation and its first events.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! What waits in a conversation for a time: messages that are to be sent, and others that vanish. The shard's leader says when
-//! it is there; the entry's stamp decides. Must never do one of them twice.
+//! Fires due timers: sends scheduled messages and deletes vanishing ones. The leader proposes the command, but the
+//! entry's stamp decides whether a timer is due. A timer fires only once.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId},

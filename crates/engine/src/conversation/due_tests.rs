@@ -1,4 +1,4 @@
-//! Scheduled and vanishing messages, applied to rows in memory.
+//! Tests of scheduled and vanishing messages on in-memory rows.
 
 use bytes::BytesMut;
 use stentor_proto::{

@@ -1,5 +1,4 @@
-//! Marked parts of a text: mentions, links, code. Must never pass one that lies outside of its text, nor a link that a browser
-//! would run.
+//! Validates text entities (mentions, links, code): each must lie within its text, and a link needs a safe URL scheme.
 
 use stentor_proto::{
     Message,

@@ -1,5 +1,5 @@
-//! Events lose their content: deleted messages, and what they said before. A row says which, for a stretch of seqs each; the
-//! store keeps to it when it reads, and takes the content out of its files. Must never forget one of them.
+//! Marks events as erased, in one row per range of seqs. The store hides their content on reads and later removes it
+//! from its files, so a mark must not be dropped while the event exists.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Retention: the oldest events of a conversation go altogether. Must never remove one under a legal hold.
+//! Retention: removes a conversation's oldest events, unless it is under a legal hold.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq},

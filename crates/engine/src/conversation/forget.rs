@@ -1,5 +1,5 @@
-//! The erasure of a user in one conversation: he leaves, his events lose content and name, and then his rows go. Must never
-//! change what others wrote, nor anything under a legal hold.
+//! Erases a user from one conversation in steps: leave, strip content and user id from events, remove the user's rows.
+//! Other users' content is untouched, and so is a conversation under a legal hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! A legal hold: what is deleted stays on disk, where readers do not see it. Only an app's admins may ask for it.
+//! Places or releases a legal hold, which keeps deleted content on disk but hidden. Needs an admin token.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId},

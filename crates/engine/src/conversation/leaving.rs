@@ -1,4 +1,4 @@
-//! What the events of a conversation say of contents that are gone or will go, for who brings them back without its rows.
+//! Rebuilds erasure marks and vanish timers from events, for a restore without rows.
 
 use std::collections::BTreeMap;
 

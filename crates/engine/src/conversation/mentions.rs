@@ -1,4 +1,4 @@
-//! Which messages mention a participant. Rows have the seqs and no count: what is unread follows from the read cursor.
+//! Indexes the messages that mention a participant. Rows hold seqs; unread mentions follow from the read cursor.
 
 use std::collections::BTreeMap;
 

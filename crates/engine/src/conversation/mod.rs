@@ -1,5 +1,5 @@
-//! The conversation's state machine: create, send, participants. Each command reads all that it needs, decides, and
-//! only then writes. Must never give a `seq` to a command that it refuses.
+//! The conversation state machine, with one file per operation. A command reads all its rows, decides, and only then
+//! writes. A refused command consumes no `seq`.
 
 pub(crate) mod blocked;
 pub mod change_details;

@@ -1,5 +1,5 @@
-//! Messages that vanish once they are read: the receipt of their first reader starts their time, and an event tells everybody.
-//! Must never start it for their author, nor for somebody who does not see them.
+//! Messages that vanish after being read: the first reader's receipt starts the timer, and an event announces it. The
+//! author's receipt does not count, nor does that of a user who cannot see the message.
 
 use std::collections::BTreeMap;
 

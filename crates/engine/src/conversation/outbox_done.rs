@@ -1,4 +1,4 @@
-//! The users' shards have heard of outbox items: they go.
+//! Removes outbox items that the users' shards have applied.
 
 use stentor_proto::{
     ids::{AppId, ConversationId, Seq, UserId},

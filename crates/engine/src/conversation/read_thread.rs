@@ -1,4 +1,4 @@
-//! How far a user has read the replies to an event. It is no event: nobody else is told. Must never move him back.
+//! Advances a user's read position in a thread. It creates no event.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq},

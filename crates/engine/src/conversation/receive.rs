@@ -1,5 +1,5 @@
-//! How far participants have come with a conversation: what they have received, and what they have read. It follows their
-//! cursors, which stand in their own shards. Must never move anybody back, nor beyond what there is.
+//! Records participants' delivered and read receipts, which follow the cursors in their own shards. A receipt never
+//! moves back or past the head.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, UserId},

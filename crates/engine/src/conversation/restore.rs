@@ -1,5 +1,5 @@
-//! A conversation comes back from a backup, in several commands: its events in order, its rows, and its head last. Must never
-//! change one that is there, nor give a seq again that the lost cluster may have given.
+//! Restores a conversation from a backup in several commands: events in order, then rows, and the head last. An
+//! existing conversation is never overwritten, and seqs that the lost cluster may have assigned are not reused.
 
 use bytes::Bytes;
 use stentor_proto::{

@@ -1,4 +1,4 @@
-//! Messages that are sent later: they wait in the conversation, and are sent by its shard's leader when their time has come.
+//! Schedules and cancels messages. They are stored in the conversation until the shard's leader fires their timer.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq},

@@ -1,6 +1,6 @@
-//! Send: where a message gets its `seq`, once, however often and through whomever it is sent. Sends travel as runs, and one
-//! that is alone is a run of one. The hottest path of the engine: three lookups for a run. Must never skip a number or
-//! answer a number in two ways.
+//! Assigns each message its `seq` exactly once, however often and through whichever gateway it is retried. Sends arrive
+//! as runs; a single send is a run of one. This is the engine's hottest path: three row lookups per run. Send numbers
+//! are never skipped, and each has exactly one outcome.
 
 mod beside;
 

@@ -1,5 +1,5 @@
-//! Receipts as counts. A participant who moves adds one where he arrives and takes one where he was, so that one row counts for
-//! all events, however many take part.
+//! Receipt counts, stored as deltas: a participant who moves adds one at the new position and subtracts one at the old.
+//! One row thus gives the counts of every event, for any number of participants.
 
 use stentor_proto::{
     internal::{ParticipantRow, TallyRow, TallyStep},

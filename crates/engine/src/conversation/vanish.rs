@@ -1,5 +1,4 @@
-//! Messages that are deleted some time after they were sent or read. They are gathered in rows by that time, so that few rows say it of
-//! many messages. Must never let one vanish too early, nor much too late.
+//! Timers of vanishing messages. Deadlines are rounded up, never down, so that many messages share one row.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Client ids: a caller's own keys, remembered per (conversation, user) for a bounded time. Must never forget a key
-//! without raising `forgotten_upto_ms` to its first try: eviction can refuse, never duplicate.
+//! Deduplication by client id: idempotency keys, kept per (conversation, user) for a bounded time. Evicting a key
+//! raises `forgotten_upto_ms` to its first try, so that a late retry is refused instead of duplicated.
 
 use bytes::Bytes;
 use stentor_proto::{

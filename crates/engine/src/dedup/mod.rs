@@ -1,5 +1,5 @@
-//! Exactly once: two ways to recognise a send that was seen before. `send_no` is the device's own count, `client_id`
-//! the caller's own key. Must never let a second `seq` happen: what it has forgotten it refuses.
+//! Exactly-once sends. A retry is recognised by `send_no`, the device's counter, or by `client_id`, the caller's
+//! idempotency key. A retry that is too old to be recognised is refused, never given a second `seq`.
 
 pub mod client_id;
 pub mod send_no;

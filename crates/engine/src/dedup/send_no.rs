@@ -1,5 +1,5 @@
-//! Send numbers: a device's events keep the order in which it sent them, and each number has one answer for ever. Must
-//! never accept any number but the one after the last.
+//! Deduplication and ordering by send number. Only the number after the last one is accepted as new, and each number
+//! keeps its outcome.
 
 use stentor_proto::{
     ids::SendNo,

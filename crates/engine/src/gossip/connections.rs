@@ -1,4 +1,4 @@
-//! Who is connected to which gateway, for operators. Must never look through all users: the caller holds a lock.
+//! Lists which devices are connected to which gateway, for operators. The caller holds a lock, so scans are bounded.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! A copy of another node's records. Must never skip a change: what does not follow is asked for.
+//! A local copy of another node's records. Changes apply in version order; after a gap, the missing ones are requested.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! With which key a node seals what it gossips, and which ones it takes. Must never seal with a key that others may not have
-//! heard of yet, nor take the old one for longer than its rotation needs.
+//! Gossip key rotation. A node keeps encrypting with the old key until the others have had time to learn the new one,
+//! and accepts the old key only for the rotation period.
 
 use bytes::Bytes;
 

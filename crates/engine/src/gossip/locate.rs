@@ -1,5 +1,5 @@
-//! Which gateways a device should try. Must never send all devices to the same one: what nodes know of each other's load is always a
-//! little old.
+//! Chooses gateways for a device. The choice is randomized, because load figures are slightly stale and would send all
+//! devices to the same gateway.
 
 use stentor_proto::internal::NodeCard;
 

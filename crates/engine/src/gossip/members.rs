@@ -1,5 +1,5 @@
-//! Which nodes there are, by SWIM (the library `foca`): each asks another one every second whether it lives, and others ask in its
-//! place before it is given up. Must never take a node for gone that any other can still reach.
+//! Membership and failure detection by SWIM (the `foca` library). Each node probes another one every second, and asks
+//! others to probe indirectly before it suspects it.
 
 use std::{collections::BTreeMap, convert::Infallible, net::SocketAddr, num::NonZeroUsize, time::Duration};
 

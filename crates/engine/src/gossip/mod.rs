@@ -1,8 +1,8 @@
-//! What all nodes of a cluster know of each other, and of the users who are connected: membership by SWIM (`members`), and a
-//! copy of every node's records (`own`, `copy`). A change goes to all nodes at once; what was lost is asked for when the owner
-//! says how far he has come. Must never do IO: inputs are datagrams, calls and the time, outputs are datagrams.
+//! Cluster membership and presence: SWIM (`members`), this node's records (`own`), and a copy of every other node's
+//! (`copy`). Changes are broadcast at once; lost ones are requested when the owner announces its version. There is no
+//! I/O here: the inputs are datagrams, method calls and the time, and the outputs are datagrams.
 //!
-//! Times are the caller's monotonic clock, in ms; `wall_ms` is the wall clock, for people.
+//! Times are in ms of the caller's monotonic clock, except `wall_ms`, which is for display.
 
 mod connections;
 mod copy;

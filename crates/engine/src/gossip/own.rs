@@ -1,5 +1,5 @@
-//! The records that a node owns, with their changes in order: whoever lacks some gets what stands there now. Must never forget a
-//! record that is gone without saying from where on copies must begin anew.
+//! The records that this node owns, ordered by version; a peer that is behind gets their current values. Dropping a
+//! tombstone must raise the version below which copies need a full resync.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! What a node tells of one user: the devices that are connected there, and what the user has set. Must stay small: every
-//! node keeps it of everybody.
+//! A node's record of one user: the devices connected to it and the user's status. Keep it small: every node stores it
+//! for every connected user.
 
 use stentor_proto::{
     internal::{DevicePresence, Record, UserStatus},

@@ -1,5 +1,4 @@
-//! How a user appears: what all nodes tell of his devices, and what he has set. Must never show more of him to others than he lets
-//! them see.
+//! Computes a user's presence from all nodes' records, and applies the user's privacy settings for other viewers.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! A broker's zone, and whether it gets replicas. Must never remove a broker that the placement still counts on.
+//! Sets a broker's zone and state. A broker cannot be removed while the placement has replicas on it.
 
 use bytes::Bytes;
 use stentor_proto::{

@@ -1,5 +1,5 @@
-//! An empty directory of a broker gets its number. Since level 4 a broker that nobody knows yet gets one too.
-//! No number ever goes to two directories.
+//! Assigns an incarnation to a broker's empty directory; since level 4, also to a broker that is new to the cluster. No
+//! two directories ever get the same incarnation.
 
 use stentor_proto::{
     ids::Incarnation,

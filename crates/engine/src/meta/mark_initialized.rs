@@ -1,4 +1,4 @@
-//! A shard has committed for the first time: nobody initializes it again.
+//! Records a shard's first commit, so that it is never initialized again.
 
 use stentor_proto::{
     ids::{Incarnation, ReplicaId, ShardId},

@@ -1,5 +1,5 @@
-//! The meta shard's rows: cluster, apps and their keys, brokers, placement. Must never go back to an older placement,
-//! nor forget that a shard was initialized, nor give one incarnation to two directories.
+//! The meta shard's state: cluster, apps and their keys, brokers, and placement. The placement version only grows, an
+//! initialized shard stays initialized, and no incarnation is assigned twice.
 
 pub(crate) mod change_broker;
 pub(crate) mod join_broker;

@@ -1,4 +1,4 @@
-//! A backup is complete: the cluster knows how old its newest one is. Must never take an older one for it.
+//! Records the start time of the latest complete backup. An older time is ignored.
 
 use stentor_proto::{
     ids::ApplyLevel,

@@ -1,4 +1,4 @@
-//! An app is added, or its keys are replaced.
+//! Adds an app or replaces its keys.
 
 use stentor_proto::{
     ids::AppId,

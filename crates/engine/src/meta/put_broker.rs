@@ -1,4 +1,4 @@
-//! A broker is added, or a newer directory of it takes the places of a lost one.
+//! Adds a broker, or replaces its lost directory with a newer incarnation.
 
 use stentor_proto::{
     ids::{BrokerId, Incarnation, ReplicaId},

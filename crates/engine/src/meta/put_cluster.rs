@@ -1,4 +1,4 @@
-//! The cluster gets its name, once.
+//! Sets the cluster id, once.
 
 use stentor_proto::{
     internal::{ClusterRow, Command, PutCluster, command::Op},

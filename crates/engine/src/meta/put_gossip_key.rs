@@ -1,5 +1,4 @@
-//! The cluster's nodes seal what they gossip with another key. Must never leave the cluster without the key before, which
-//! nodes use until they have heard of the new one.
+//! Rotates the gossip key. The previous key is kept, since nodes use it until they learn the new one.
 
 use bytes::Bytes;
 use stentor_proto::{

@@ -1,4 +1,4 @@
-//! Which brokers hold which shard. Must never go back to an older placement, nor forget that a shard was initialized.
+//! Replaces the placement by compare-and-set on its version. An initialized shard stays initialized.
 
 use stentor_proto::{
     ids::PlacementVersion,

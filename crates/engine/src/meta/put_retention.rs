@@ -1,4 +1,4 @@
-//! The age at which events of an app are removed.
+//! Sets the age at which an app's events are removed.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel},

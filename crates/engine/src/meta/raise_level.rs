@@ -1,4 +1,4 @@
-//! The cluster follows newer rules from now on. Must never go back, nor stand in an entry that an older build would pass over.
+//! Raises the active apply level. The entry must carry the new level, so that an older build stops instead of skipping.
 
 use stentor_proto::{
     ids::ApplyLevel,

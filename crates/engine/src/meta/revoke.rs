@@ -1,4 +1,4 @@
-//! Tokens are good no more. Must never take one for good again before it has expired by itself.
+//! Revokes tokens. A revocation is kept until the tokens it covers have expired.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, DeviceId, UserId},

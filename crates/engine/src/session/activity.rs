@@ -1,5 +1,5 @@
-//! Whether a device is in use, as its user appears to others: by what he does, unless the application says it. Must never take for
-//! use what a device does by itself, such as confirming events.
+//! Decides whether a device is in use, for presence: as the application reports, or else from the user's actions.
+//! Automatic traffic, such as acknowledging events, does not count.
 
 use stentor_proto::{frame::ClientFrame, v1::PresenceState};
 

@@ -1,10 +1,10 @@
-//! The device's half of a session: hello, resume with the cursor vector, sends in order, dense streams, cursors,
-//! credit, pings. Must never do IO: inputs are frames and calls with the time, outputs are bytes to write and
-//! [`Output`]s; whoever drives it opens the connections and waits.
+//! The device's side of a session: handshake, resume, ordered sends, gapless streams, cursors, flow control and pings.
+//! There is no I/O here: the inputs are frames and method calls with the time, and the outputs are bytes to write and
+//! [`Output`]s. The driver opens connections and waits.
 //!
-//! Order of use per connection: [`DeviceSession::connected`], then whenever something happened: [`DeviceSession::handle`] for
-//! each frame, [`DeviceSession::tick`], [`DeviceSession::write_frames`] until it writes nothing, [`DeviceSession::poll`] until it is
-//! empty, and a wait until [`DeviceSession::deadline`]; at the end [`DeviceSession::disconnected`].
+//! For each connection, call [`DeviceSession::connected`] first and [`DeviceSession::disconnected`] last. In between,
+//! repeat: [`DeviceSession::handle`] for each frame, [`DeviceSession::tick`], [`DeviceSession::write_frames`] until it
+//! writes nothing, [`DeviceSession::poll`] until it is empty, and wait until [`DeviceSession::deadline`].
 
 mod backoff;
 mod cursors;

@@ -1,5 +1,5 @@
-//! Events that are longer than any frame that a device takes: what was accepted under another limit. Must never leave one out
-//! without a word: a hidden stretch stands for it, so that what the device reads stays dense.
+//! Handles events that exceed a device's frame limit, because they were accepted under a larger one. Each is replaced
+//! by a hidden range, so that the device's stream has no gap.
 
 use stentor_proto::{
     Message,

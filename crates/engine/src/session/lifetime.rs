@@ -1,4 +1,4 @@
-//! When a session of a gateway ends: with its device's token, when the gateway drains, or because one side ends it.
+//! Decides when a gateway ends a session: on token expiry, on drain, or when either side closes it.
 
 use stentor_proto::reason::Reason;
 

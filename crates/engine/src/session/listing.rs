@@ -1,6 +1,5 @@
-//! What a session knows of its user's list of conversations: the whole of it once, then only what changed, as far as
-//! the head of the user's own stream says that something did. Must never think that it knows a change that it did not
-//! read: whatever is lost on the way, the next head makes it look again.
+//! Tracks a user's conversation list for a session: one full read, then incremental reads when the head of the user's
+//! own stream advances. The position moves only over changes that were read, so the next head repairs any loss.
 
 use crate::limits;
 

@@ -1,5 +1,4 @@
-//! The two halves of a session: what a device and a gateway say next and what they may not say. Pure: time is an
-//! argument, sending is somebody else's.
+//! The device's and the gateway's side of the session protocol, as state machines without I/O or clocks.
 
 pub mod activity;
 pub mod client;

@@ -1,6 +1,5 @@
-//! The gateway's half of a session: which frame may come when, how many unanswered sends and calls a connection may
-//! have, how many event bytes may be out, and the coalescing of cursor moves. Must never let a device make the
-//! gateway hold more than these bounds.
+//! The gateway's side of a session: which frames are valid when, limits on unanswered sends and requests, flow control
+//! for events, and coalescing of cursor moves. These limits bound the memory that a device can make the gateway hold.
 
 use std::collections::BTreeMap;
 

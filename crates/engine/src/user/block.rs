@@ -1,5 +1,5 @@
-//! Whom a user blocks. Their direct conversation lies in another shard, which must hear of it: `apply` says that there is
-//! something to tell, until it was told. Must never forget a block that the conversation may not have heard of.
+//! Blocks and unblocks users. Their direct conversation is in another shard, so a block stays pending until that shard
+//! has applied it.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, DIRECT_PREFIX, UserId},

@@ -1,5 +1,5 @@
-//! A conversation that a user has left long ago goes from his list, and his cursors in it. Must never forget one that he is
-//! in, nor one that he has left lately: late news would bring it back.
+//! Removes a conversation that the user left long ago from their list, with its cursors. A recently left one is kept,
+//! because a delayed outbox item would add it again.
 
 use std::collections::BTreeSet;
 

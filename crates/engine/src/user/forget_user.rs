@@ -1,4 +1,4 @@
-//! The last step of a user's erasure: his own rows go. Must never touch a row of anybody else.
+//! The last step of a user's erasure: removes the user's own rows.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, UserId},

@@ -1,6 +1,5 @@
-//! A user's own shard: his devices and their sessions, his cursors, which conversations he is in and how he keeps them, his
-//! profile, and whom he blocks. Must never hold
-//! the heads of conversations: a write per participant per message would end every large group.
+//! A user's state: devices and sessions, cursors, conversation list and views, profile and blocks. It holds no
+//! conversation heads: that would cost a write per participant for every message.
 
 pub(crate) mod block;
 pub(crate) mod forget_conversation;

@@ -1,4 +1,4 @@
-//! Cursors: what a device has delivered and its user has read. Must never move one back, nor for an old session.
+//! Advances a device's delivered cursors and its user's read cursors. Superseded sessions are refused.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! A device's session begins, or goes on, under a fencing number. Must never give a number twice, nor let a superseded
-//! session back in.
+//! Opens or resumes a device's session and assigns its fencing number. Numbers are never reused, and a superseded
+//! session cannot resume.
 
 use stentor_proto::{
     Bytes,

@@ -1,4 +1,4 @@
-//! A device is forgotten, with its cursors. Must never free a number of its sessions.
+//! Removes a device and its cursors. Its session numbers are not reused, so its sessions stay fenced.
 
 use std::collections::BTreeSet;
 

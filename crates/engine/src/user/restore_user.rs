@@ -1,5 +1,5 @@
-//! A user comes back from a backup. Must never take from him what he has already, nor let what his devices know of the lost
-//! cluster hide changes from them.
+//! Restores a user from a backup, keeping existing rows. The user's stream skips ahead, so that positions which devices
+//! remember from the lost cluster cannot hide changes.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, Seq, UserId},

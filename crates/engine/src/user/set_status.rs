@@ -1,4 +1,4 @@
-//! What a user lets others see of him. Must never change what his devices do.
+//! Sets a user's presence status and privacy settings.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, UserId},

@@ -1,6 +1,5 @@
-//! How a user keeps a conversation in his list: archived, among his favourites, muted, marked as unread, with a draft and
-//! saved messages. Must
-//! never touch the conversation: nobody else is told.
+//! Changes a user's private view of a conversation: archived, favourite, muted, unread, draft and saved messages. The
+//! conversation itself is not touched.
 
 use std::collections::BTreeSet;
 

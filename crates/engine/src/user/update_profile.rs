@@ -1,4 +1,4 @@
-//! What a user tells of himself to everybody of the app. Must never change what a change does not name.
+//! Updates a user's profile. Unset fields are unchanged.
 
 use bytes::Bytes;
 use stentor_proto::{

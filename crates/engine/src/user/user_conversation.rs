@@ -1,5 +1,5 @@
-//! The receiver of the conversations' outbox: which conversations a user is in. Must never let an older item undo a
-//! newer one, in whatever order and however often they come.
+//! Applies conversations' outbox items to a user's conversation list. Items can be repeated or reordered; an older one
+//! never overrides a newer one.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq, UserId},

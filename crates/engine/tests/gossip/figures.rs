@@ -1,5 +1,5 @@
-//! What gossip costs at scale, in simulated time. `cargo test --release -p stentor-engine -- figure_gossip --ignored --nocapture
-//! --test-threads=1`. Must never run beside other tests: it reads the process's memory.
+//! Measures gossip's cost at scale, in simulated time. It reads the process's memory, so run it alone:
+//! `cargo test --release -p stentor-engine -- figure_gossip --ignored --nocapture --test-threads=1`.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Presence and membership on a bad network: what one node knows, all know soon.
+//! Tests that presence and membership converge quickly on an unreliable network.
 
 mod figures;
 mod net;

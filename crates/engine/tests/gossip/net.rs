@@ -1,4 +1,4 @@
-//! A network of gossiping nodes without a clock or a socket: datagrams are late, lost or cut off as the test wants it.
+//! A simulated network of gossiping nodes, in which a test delays or drops datagrams and partitions nodes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,5 +1,5 @@
-//! Rows of which nothing is in memory when a command begins. Checks the contract between `apply` and its store on the
-//! way: reads before writes, and no change in place of what was not read.
+//! A row store that starts every command with nothing in memory. It checks the contract of `apply`: all reads come
+//! before writes, and only rows that were read are changed in place.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Devices that send through a network which loses, repeats and reorders commands and answers. What they sent must
-//! stand in the conversation once each, in their order, whatever happened on the way.
+//! Devices send through a network that loses, repeats and reorders commands and responses. Each message must appear
+//! exactly once, in the order it was sent.
 
 use proptest::prelude::*;
 use stentor_engine::{command, effect::Outcome, key::Entity};

@@ -1,5 +1,5 @@
-//! The engine beside a naive model: random commands with retries, gaps, reused numbers and keys, crashes, and rows that
-//! are not in memory. Every outcome must be the model's, every reader must see what the model shows him.
+//! Compares the engine with a naive model on random commands with retries, gaps, reused numbers and keys, crashes and
+//! cache misses. All outcomes and every reader's view must match.
 
 // A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
 #![allow(clippy::unwrap_used, clippy::panic)]

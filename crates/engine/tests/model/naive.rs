@@ -1,5 +1,5 @@
-//! What conversations should do, written as plainly as possible: lists and maps, no rows, no hashes, nothing forgotten.
-//! Must never borrow a decision from the engine.
+//! The reference model of conversations: plain lists and maps, without rows, hashes or eviction. It must not share
+//! decision logic with the engine.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Random steps, small enough to collide often: three conversations, four users, two devices each. A step becomes a
-//! command only beside the model, so that retries repeat what was really sent. Must never look into the engine.
+//! Generates random steps that collide often: three conversations, four users, two devices each. Steps become commands
+//! using only the model's state, so that retries repeat what was really sent.
 
 use bytes::Bytes;
 use proptest::prelude::*;

@@ -1,5 +1,5 @@
-//! What a stream hands on: heads, live pushes, pages that it pulls. What each gets is decided by its `Delivery`. Must
-//! never queue more for a device than its bounds allow: what has no room is pulled later.
+//! Sends a stream's heads, live pushes and pulled pages to the device, as its `Delivery` decides. Events that do not
+//! fit in the device's queue or credit are pulled later.
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -1,5 +1,5 @@
-//! What scripted brokers serve: one world of conversations and users, of which one broker at a time is the leader. It
-//! follows the internal protocol and apply's rules for numbers, and fails exactly as a test tells it to.
+//! The state shared by the scripted brokers, of which one leads at a time. It follows the internal protocol and the
+//! send number rules of `apply`, and fails as a test instructs.
 
 mod apply;
 

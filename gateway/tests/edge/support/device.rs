@@ -1,4 +1,4 @@
-//! A device that speaks raw frames, so that tests can say what no honest client would.
+//! A device that speaks raw frames, so that tests can send what a correct client would not.
 
 use std::net::SocketAddr;
 

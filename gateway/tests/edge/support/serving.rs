@@ -1,4 +1,4 @@
-//! The servers of scripted brokers: the internal gRPC service over real TLS, in front of the world they share.
+//! The scripted brokers' servers: the internal gRPC service over real TLS.
 
 use std::{collections::BTreeSet, net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
 

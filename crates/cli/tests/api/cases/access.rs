@@ -1,4 +1,4 @@
-//! Permissions, bans and mutes, and links by which users join.
+//! Cases for permissions, bans, mutes and join links.
 
 use serde_json::{Value, json};
 

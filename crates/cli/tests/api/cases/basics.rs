@@ -1,4 +1,4 @@
-//! One conversation from its beginning on.
+//! Cases that follow one conversation from its creation.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Conversations as they begin: their kinds and ids, who is in them, and what a repeated creation is told.
+//! Cases for creating conversations: kinds, ids, participants and retries.
 
 use serde_json::{Value, json};
 

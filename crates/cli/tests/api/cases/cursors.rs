@@ -1,4 +1,4 @@
-//! How far people have read, what is left of it, and their devices.
+//! Cases for cursors, unread counts and devices.
 
 use serde_json::{Value, json};
 

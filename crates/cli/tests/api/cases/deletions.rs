@@ -1,4 +1,4 @@
-//! Deleted messages: by whom, and what is left of them.
+//! Cases for deleting messages: who may, and what remains.
 
 use serde_json::{Value, json};
 

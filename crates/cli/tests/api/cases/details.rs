@@ -1,4 +1,4 @@
-//! Titles, descriptions, pictures and an application's own fields.
+//! Cases for titles, descriptions, pictures and custom fields.
 
 use serde_json::{Map, Value, json};
 

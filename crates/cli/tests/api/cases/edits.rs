@@ -1,4 +1,4 @@
-//! Edits: whose, of what, and what is read afterwards.
+//! Cases for edits: who may edit what, and what history returns.
 
 use serde_json::{Value, json};
 

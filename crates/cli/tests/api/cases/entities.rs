@@ -1,4 +1,4 @@
-//! Marked parts of texts, and unread mentions.
+//! Cases for text entities and unread mentions.
 
 use serde_json::{Value, json};
 

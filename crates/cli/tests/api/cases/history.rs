@@ -1,4 +1,4 @@
-//! Pages of history: where they begin and end, and what their reader does not get.
+//! Cases for history: page boundaries and hidden ranges.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! What messages are made of, and under which conditions they are taken.
+//! Cases for message content and preconditions.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! One table of cases: a call, what goes in, and what must come out by every way that has the call.
+//! The table of API cases: an RPC, its request, and the response expected over every transport that offers it.
 
 mod access;
 mod basics;

@@ -1,4 +1,4 @@
-//! Devices that count their sends: what they are told of gaps, repeats and numbers that are used up.
+//! Cases for send numbers: gaps, retries and consumed numbers.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! What belongs to a user and not to a conversation.
+//! Cases for per-user state, such as profiles and blocks.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Pinned messages, and who pins them where.
+//! Cases for pinned messages and who may pin.
 
 use serde_json::{Value, json};
 

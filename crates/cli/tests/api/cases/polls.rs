@@ -1,4 +1,4 @@
-//! Polls: what is one, who votes how, and when it is over.
+//! Cases for polls: validation, voting and ending.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! What users set of themselves, and what others see of it.
+//! Cases for setting a status and what other users see of it.
 
 use serde_json::{Value, json};
 

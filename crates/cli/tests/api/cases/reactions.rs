@@ -1,4 +1,4 @@
-//! Reactions: to what, by whom, and how history counts them.
+//! Cases for reactions: who may react to what, and the counts in history.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! What follows from reading: counted receipts, messages that vanish once they are read, saved ones.
+//! Cases for receipt counts, messages that vanish after being read, and saved messages.
 
 use serde_json::{Value, json};
 

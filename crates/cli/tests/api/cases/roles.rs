@@ -1,4 +1,4 @@
-//! Who may do what in a conversation, and who may leave it.
+//! Cases for roles: who may do what, and who may leave.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Conversations that group others, and who sets a retention.
+//! Cases for spaces, and for who may set a retention.
 
 use serde_json::{Value, json};
 

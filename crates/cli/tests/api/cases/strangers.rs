@@ -1,4 +1,4 @@
-//! What people get of conversations in which they are not, or which do not exist, and what an admin's token opens.
+//! Cases for non-participants, unknown conversations and admin tokens.
 
 use serde_json::{Value, json};
 

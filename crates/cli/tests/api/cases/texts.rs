@@ -1,4 +1,4 @@
-//! Texts of all kinds of people and programs: what goes in comes out.
+//! Cases that check that all kinds of text are returned unchanged.
 
 use serde_json::json;
 

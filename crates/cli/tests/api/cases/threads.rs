@@ -1,4 +1,4 @@
-//! The replies to an event, and how far they are read.
+//! Cases for threads and their read positions.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Requests and answers that many cases share.
+//! Builders for the requests and responses that many cases share.
 
 use serde_json::{Value, json};
 

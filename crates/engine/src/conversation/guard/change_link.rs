@@ -1,5 +1,5 @@
-//! Links by which users join. Whoever proposes one has drawn its token, and tells only the hash. Must never keep what would let
-//! somebody in who reads the log or the rows.
+//! Creates and revokes join links. The proposer generates the token and passes only its hash, so that reading the log
+//! or the rows does not let anyone join.
 
 use bytes::Bytes;
 use stentor_proto::{

@@ -1,5 +1,5 @@
-//! Joining from a space, or by a link: at once or after somebody has agreed. Must never let anybody in who is banned, nor by a link that has
-//! ended.
+//! Joins a conversation from a space or with a link, directly or after approval. Banned users and expired links are
+//! refused.
 
 use bytes::Bytes;
 use stentor_proto::{

@@ -1,5 +1,5 @@
-//! Who may do what in a conversation, and who gets in: settings, bans and mutes, links. Each command stands in a file of its own;
-//! what they share is here. Must never tell participants more of a link than its name.
+//! Commands for access control: permissions, bans, mutes and join links. This file has their shared code. Events show
+//! participants a link's name, never its full hash.
 
 pub mod change_link;
 pub mod join;

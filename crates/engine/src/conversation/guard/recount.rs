@@ -1,5 +1,5 @@
-//! What the events of a conversation say about who may do what, for who brings them back without its rows. Links are left out:
-//! their tokens name the conversation that had them.
+//! Rebuilds permissions and bans from events, for a restore without rows. Join links are not rebuilt, since their
+//! tokens name the original conversation.
 
 use std::collections::BTreeMap;
 

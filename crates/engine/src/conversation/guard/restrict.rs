@@ -1,5 +1,5 @@
-//! Bans and mutes. Who is banned is removed and does not come in again; who is muted reads. Must never let anybody act against
-//! those above him, nor free himself.
+//! Bans and mutes. A banned user is removed and cannot rejoin; a muted one can still read. Nobody can restrict a higher
+//! role or lift their own restriction.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, StampMs, UserId},

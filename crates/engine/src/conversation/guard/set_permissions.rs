@@ -1,4 +1,4 @@
-//! Which role is needed for what, and how often one may send. Must never let an admin take away what he could not do himself.
+//! Sets the minimum role for each action, and slow mode. Admins cannot change a setting from or to a role above theirs.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId},

@@ -1,4 +1,4 @@
-//! Permissions, bans, mutes and join links, applied to rows in memory.
+//! Tests of permissions, bans, mutes and join links on in-memory rows.
 
 use bytes::BytesMut;
 use stentor_proto::{

@@ -1,5 +1,5 @@
-//! Whether somebody may send, message by message. Must never cost more than a look at what a send has read anyway where nothing
-//! was set.
+//! Checks the send permission, mutes and slow mode for each message. This is on the send path: a conversation without
+//! such settings must not need an extra row read.
 
 use stentor_proto::{
     ids::StampMs,

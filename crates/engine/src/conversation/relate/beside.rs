@@ -1,5 +1,4 @@
-//! What changes beside the counts of an event when something is done about it. Must never change anything before all of it was
-//! read.
+//! The rows that a relation changes besides the event's `RelatedRow`. All of them are read before any is written.
 
 use stentor_proto::{
     ids::Seq,

@@ -1,4 +1,4 @@
-//! A message loses its content for everybody, with all that it said before an edit. That it was there, and whose it was, stays.
+//! Deletes the content of a message and of its edits for everyone. The event and its sender remain.
 
 use stentor_proto::{
     internal::{Relate, RelatedRow},

@@ -1,4 +1,4 @@
-//! Other words in the place of the author's own. The first ones stay an event.
+//! Replaces the content of the author's own message. The original event is kept.
 
 use stentor_proto::{
     Message,

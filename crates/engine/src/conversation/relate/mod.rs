@@ -1,5 +1,5 @@
-//! What users do about earlier events: each is an event of its own, and is counted with the one that it is about. What is
-//! particular to one kind stands in a file of its own, and `kind` names it. Must never count the same thing twice.
+//! Relations to earlier events: reactions, edits, deletions, pins and votes. Each appends an event and updates the
+//! earlier event's `RelatedRow`; a repeat is not counted twice. `kind` maps each relation to its file.
 
 pub(super) mod beside;
 pub(super) mod deletion;

@@ -1,4 +1,4 @@
-//! Messages that people want to find again stand on a conversation's list of pinned ones.
+//! Pins and unpins messages.
 
 use stentor_proto::{
     internal::{Relate, RelatedRow},

@@ -1,5 +1,5 @@
-//! Votes in a poll, and its end. The poll is a message; whoever proposes a vote has read what it allows. Must never count two
-//! votes of one user for the same option.
+//! Votes in a poll, and ends it. The proposer reads the poll's rules from its message and passes them in the command. A
+//! user counts at most once per option.
 
 use bytes::Bytes;
 use stentor_proto::{

@@ -1,4 +1,4 @@
-//! A short text that a user puts to an event, or takes back. Must never count a user twice for one reaction.
+//! Adds and removes reactions. A user counts at most once per reaction.
 
 use stentor_proto::{
     internal::{ReactionRow, Relate, RelatedRow},

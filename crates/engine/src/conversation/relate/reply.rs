@@ -1,4 +1,4 @@
-//! Replies are messages. What they answer has their seqs, which are its thread, and how far users have read that.
+//! Threads. A reply is an ordinary message; the event it replies to records its seq and users' read positions.
 
 use std::collections::{BTreeMap, BTreeSet};
 

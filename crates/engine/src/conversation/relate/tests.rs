@@ -1,4 +1,4 @@
-//! Reactions, edits, deletions, pins and votes, applied to rows in memory.
+//! Tests of reactions, edits, deletions, pins and votes on in-memory rows.
 
 use bytes::BytesMut;
 use stentor_proto::{

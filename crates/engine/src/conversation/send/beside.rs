@@ -1,4 +1,4 @@
-//! Rows that a run of sends changes besides the head. Must cost nothing where there are none, as nearly always.
+//! The rows that a run of sends changes besides the head. Usually there are none, and that case must cost nothing.
 
 use stentor_proto::{
     ids::Seq,

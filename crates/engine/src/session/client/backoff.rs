@@ -1,5 +1,4 @@
-//! Waiting before a retry, as data: full jitter over an exponentially growing ceiling. Must never read a clock or
-//! draw from the system: the seed is an argument, so that a simulation repeats.
+//! Exponential back-off with full jitter. The seed is an argument, so that simulations are reproducible.
 
 /// How long to wait before a retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

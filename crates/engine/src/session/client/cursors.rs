@@ -1,5 +1,5 @@
-//! A device's delivered and read cursors in one conversation: only the highest counts, moves wait to be sent together.
-//! Must never move a delivered cursor past what the stream handed on, nor any cursor back.
+//! A device's delivered and read cursors in one conversation. Moves are coalesced to the highest. No cursor moves back,
+//! and the delivered cursor never passes what the stream has delivered.
 
 use stentor_proto::ids::Seq;
 

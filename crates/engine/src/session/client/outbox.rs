@@ -1,9 +1,9 @@
-//! A device's sends in one conversation: numbers, the window, go-back-N. Must never give a number twice to what may
-//! have been accepted, and never call a send refused that may have been accepted: what it can't know it says.
+//! A device's sends in one conversation: numbering, the send window, and go-back-N retransmission. A send that may have
+//! been accepted is never reported as refused, and its number is never reused.
 //!
-//! A send gets its number when it is first transmitted. A retryable refusal stops the conversation until every send
-//! in flight has its answer; then, after a wait, everything unanswered goes again from the first, under the same
-//! numbers, one alone at first (a probe). Numbers change only when it is proven that they are another's.
+//! A send is numbered when it is first transmitted. A retryable refusal pauses the conversation until all sends in
+//! flight are answered. After a back-off, the unanswered sends are retransmitted in order with the same numbers, the
+//! first one alone as a probe. Sends are renumbered only when their numbers are proven to belong to other sends.
 
 use std::collections::VecDeque;
 

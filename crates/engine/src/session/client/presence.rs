@@ -1,5 +1,5 @@
-//! Whom the device watches, and whether it is in use: said again on every connection. Must never leave a watch unanswered that the
-//! gateway may take later.
+//! The device's presence watch and activity state, which are sent again on every connection. A watch that gets a
+//! retryable refusal is retried.
 
 use stentor_proto::v1::{self, GetPresenceRequest, Refusal, request::Call, response};
 

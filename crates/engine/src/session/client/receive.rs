@@ -1,5 +1,5 @@
-//! What a device makes of the gateway's frames. Must never trust them: a frame that breaks a promise is a
-//! [`Violation`], and nothing that came before it is lost by that.
+//! Handles frames from the gateway. They are not trusted: a frame that breaks the protocol is a [`Violation`], which
+//! loses nothing that was received before it.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! One conversation's stream as a device takes it: dense over events and hidden stretches, from its cursor on. Must
-//! never pass a seq that it did not hand on: a gap is the gateway's fault, and the connection ends with it.
+//! Checks that a conversation's events and hidden ranges reach the device without gaps, from its cursor on. A gap is a
+//! protocol violation that ends the connection; the cursor does not move past it.
 
 use stentor_proto::{
     ids::Seq,

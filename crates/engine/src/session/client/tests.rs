@@ -1,5 +1,5 @@
-//! The device's half against a model of gateways and brokers that lose, delay, repeat and refuse: nothing twice,
-//! nothing lost, order kept.
+//! Tests the device session against model gateways and brokers that lose, delay, repeat and refuse messages: nothing is
+//! duplicated, lost or reordered.
 
 mod model;
 mod scripted;

@@ -1,5 +1,5 @@
-//! What a device writes, and when: greeting, credit, cursors, sends under the window, pings, deadlines. Must never
-//! write what the gateway did not allow: its limits of this connection hold for every frame.
+//! Decides what the device sends and when: handshake, credit, cursors, sends, pings, and their deadlines. Every frame
+//! respects the limits that the gateway announced for this connection.
 
 use bytes::BytesMut;
 use stentor_proto::{

@@ -1,5 +1,5 @@
-//! Whether a gateway is still there, for a device that somebody looks at. Must never give up a connection on which anything
-//! comes, however slowly: a long message may be on its way.
+//! Fast detection of a dead gateway while the application is in the foreground. Any incoming data counts as a sign of
+//! life, since a long message may be arriving slowly.
 
 /// Between two looks, in ms. With each the gateway is asked for a sign of life.
 const EVERY_MS: u64 = 1_000;

@@ -1,5 +1,5 @@
-//! What the scripted leader does with commands: apply's rules for numbers, sessions and cursors, without its storage. Must
-//! never be kinder to a gateway than `engine` is.
+//! The scripted leader's version of `apply` for send numbers, sessions and cursors. It must be at least as strict as
+//! the engine.
 
 use stentor_engine::effect::Outcome;
 use stentor_proto::{

@@ -1,5 +1,5 @@
-//! A cluster as one value: gateways with pipes that outlive their connections, a broker that judges send numbers as
-//! the design says, readers' streams with hidden stretches, a clock.
+//! A model cluster: gateways whose pipes outlive their connections, a broker that checks send numbers, streams with
+//! hidden ranges, and a clock.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,4 +1,4 @@
-//! Single rules of the device's half, each with the frames written out.
+//! Tests of single rules of the device session, with explicit frames.
 
 use bytes::BytesMut;
 use stentor_proto::{

@@ -1,6 +1,6 @@
-//! Recorded sessions, which the SDKs of other languages must repeat line by line (`clients/traces.txt`). A line with `>` has a
-//! time and an input; those with `<` behind it have what the session writes and tells, and when it wants to be woken.
-//! `STENTOR_RECORD=SESSIONS` writes the file anew.
+//! Recorded sessions that the SDKs of other languages must replay line by line (`clients/traces.txt`). A `>` line has a
+//! time and an input; the `<` lines after it have the session's frames, outputs and next deadline.
+//! `STENTOR_RECORD=SESSIONS` regenerates the file.
 
 mod gateway;
 

@@ -1,4 +1,4 @@
-//! A gateway for recordings. It answers well most of the time, and otherwise in any way that a device must cope with.
+//! A fake gateway for recordings. It mostly behaves, and otherwise fails in the ways that a device must handle.
 
 use std::collections::{BTreeMap, VecDeque};
 
