@@ -7,6 +7,7 @@ pub mod body;
 mod error;
 pub mod fsyncs;
 pub mod histogram;
+pub mod max_rate;
 pub mod measure;
 pub mod meter;
 pub mod outcome;
@@ -16,7 +17,6 @@ pub mod peers;
 pub mod processes;
 pub mod report;
 pub mod scenario;
-pub mod search;
 pub mod target;
 pub mod workers;
 

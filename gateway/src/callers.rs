@@ -1,5 +1,5 @@
-//! The TCP server: gRPC, HTTP with JSON, WebSocket devices, health, reflection and web assets. On shutdown it lets
-//! requests in progress finish.
+//! The port for callers, and for devices that come by WebSocket: gRPC, HTTP with JSON, health, reflection, pages. Must
+//! never cut a call that can still be answered when the gateway stops.
 
 use std::sync::Arc;
 

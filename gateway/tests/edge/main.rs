@@ -1,14 +1,14 @@
-//! Black-box tests of the gateway, between scripted brokers and raw QUIC devices.
+//! The gateway from outside: scripted brokers behind it, raw QUIC devices before it.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod assets;
-mod calls;
 mod cursors;
 mod hello;
 mod membership;
 mod rates;
 mod receipts;
+mod requests;
 mod sends;
 mod signals;
 mod streams;

@@ -8,7 +8,7 @@ import { SendSchema, ShowRequestSchema } from "../gen/stentor/v1/client_pb.js";
 import { Session } from "./session.js";
 import type { Output } from "./types.js";
 
-const recorded = readFileSync(new URL("../../../traces.txt", import.meta.url), "utf8");
+const recorded = readFileSync(new URL("../../../recordings.txt", import.meta.url), "utf8");
 const sessions = recorded.split(/^(?=session)/m).map((session) => session.trim().split("\n"));
 
 function give(session: Session, now: number, [input = "", first = "", second = "", third = ""]: string[]): void {

@@ -5,12 +5,12 @@ use std::time::Duration;
 use stentor_bench::{
     BenchError, Pace, Timing,
     body::{Bodies, BodySize},
+    max_rate::{self, Wanted},
     report::{Phase, SEARCHED},
     scenario::{
         Work, connect::ConnectSettings, fanout::FanoutSettings, history::HistorySettings, idle::IdleSettings,
         mixed::MixedSettings, presence::PresenceSettings, resume::ResumeSettings, send::SendSettings,
     },
-    search::{self, Wanted},
     workers::Crew,
 };
 use stentor_demo as demo;
@@ -135,10 +135,10 @@ pub(super) fn bodies(size: BodySize) -> Bodies {
 /// Every rate that was tried, and the highest that held: measured as often as asked for, it holds in most repeats, or the next
 /// lower one is taken.
 async fn search_phases(crew: &mut Crew<'_>, wanted: Wanted, timing: Timing) -> Result<Vec<Phase>, BenchError> {
-    let steps = search::find_p99(crew, wanted, timing).await?;
+    let steps = max_rate::find_p99(crew, wanted, timing).await?;
     let mut held: Vec<f64> = steps.iter().filter(|step| step.held).map(|step| step.rate_per_s).collect();
     held.sort_by(f64::total_cmp);
-    let step = |step: search::Step| {
+    let step = |step: max_rate::Step| {
         let verdict = if step.held { "held" } else { "not held" };
         Phase::new(format!("{:.0}/s {verdict}", step.rate_per_s), vec![step.outcome])
     };

@@ -2,8 +2,8 @@
 //! duplicated, lost or reordered.
 
 mod model;
+mod recordings;
 mod scripted;
-mod traces;
 
 use proptest::prelude::*;
 use stentor_proto::v1;

@@ -1,5 +1,5 @@
-//! Recorded sessions that the SDKs of other languages must replay line by line (`clients/traces.txt`). A `>` line has a
-//! time and an input; the `<` lines after it have the session's frames, outputs and next deadline.
+//! Recorded sessions that the SDKs of other languages must replay line by line (`clients/recordings.txt`). A `>` line
+//! has a time and an input; the `<` lines after it have the session's frames, outputs and next deadline.
 //! `STENTOR_RECORD=SESSIONS` regenerates the file.
 
 mod gateway;
@@ -15,7 +15,7 @@ use stentor_proto::{
 use self::gateway::{CONVERSATIONS, Gateway};
 use super::super::{Config, DeviceSession, Draws, Output, SendAnswer, Start, Step};
 
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/traces.txt");
+const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/recordings.txt");
 const SESSIONS: u64 = 10;
 const INPUTS: u64 = 400;
 const CREDIT_BYTES: u64 = 200;

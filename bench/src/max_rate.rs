@@ -25,12 +25,12 @@ pub struct Step {
 
 /// Which rate to try next, and what was found so far.
 #[derive(Debug, Clone, Copy)]
-struct Search {
+struct Bisection {
     held: f64,
     broke: f64,
 }
 
-impl Search {
+impl Bisection {
     /// `highest` is what a closed loop reaches: more cannot be held.
     fn new(highest: f64) -> Self {
         Self { held: 0.0, broke: highest * 1.1 }
@@ -71,12 +71,12 @@ pub async fn find_p99(crew: &mut Crew<'_>, wanted: Wanted, timing: Timing) -> Re
     let once = Timing { repeats: 1, ..timing };
     let closed = crew.run(Pace::Closed, once).await?;
     let highest = closed.first().map_or(0.0, |outcome| outcome.rate_per_s / wanted.units);
-    let (mut search, mut steps) = (Search::new(highest), Vec::new());
-    while let Some(rate_per_s) = search.next().filter(|_| steps.len() < STEPS) {
+    let (mut bisection, mut steps) = (Bisection::new(highest), Vec::new());
+    while let Some(rate_per_s) = bisection.next().filter(|_| steps.len() < STEPS) {
         let mut outcomes = crew.run(Pace::Open { rate_per_s }, once).await?;
         let Some(outcome) = outcomes.pop() else { break };
         let held = wanted.held(&outcome, rate_per_s);
-        search.note(rate_per_s, held);
+        bisection.note(rate_per_s, held);
         steps.push(Step { rate_per_s, outcome, held });
         if rate_per_s < highest * 0.01 {
             break;
@@ -91,13 +91,13 @@ mod tests {
     use crate::Latency;
 
     fn found(limit: f64, highest: f64) -> (f64, usize) {
-        let (mut search, mut steps) = (Search::new(highest), 0);
-        while let Some(rate) = search.next() {
-            search.note(rate, rate <= limit);
+        let (mut bisection, mut steps) = (Bisection::new(highest), 0);
+        while let Some(rate) = bisection.next() {
+            bisection.note(rate, rate <= limit);
             steps += 1;
             assert!(steps < 20);
         }
-        (search.held, steps)
+        (bisection.held, steps)
     }
 
     #[test]
