@@ -1,8 +1,10 @@
 //! State shared by all sessions of a gateway: placement, shards, links to brokers, token keys, and each device's latest
 //! session. No lock is held across an await.
 
+mod view;
+
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     sync::Arc,
     time::Duration,
 };
@@ -15,17 +17,14 @@ use stentor_engine::{
     command,
     gossip::{self, Device},
     limits,
-    placement::{ShardInfo, SlotMap},
+    placement::SlotMap,
     rate::{Bucket, Buckets},
-    upgrade,
 };
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
-    ids::{AppId, ApplyLevel, BrokerId, ConversationId, DeviceId, META_SHARD, Seq, SessionNo, ShardId, UserId},
-    internal::{
-        AppInfo, BrokerBatch, BrokerFrame, BrokerInfo, PlacementView, Revoked, broker_frame, gateway_frame::Frame,
-    },
+    ids::{AppId, ApplyLevel, BrokerId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
+    internal::{AppInfo, BrokerBatch, BrokerFrame, Revoked, broker_frame, gateway_frame::Frame},
     reason::Reason,
     v1,
 };
@@ -203,114 +202,9 @@ impl Core {
         sessions.iter().for_each(|session| self.judge(session));
     }
 
-    /// The cluster's id; empty before the first placement.
-    pub(crate) fn cluster_id(&self) -> String {
-        self.view.load().cluster_id.clone()
-    }
-
-    /// The rules that the cluster follows, as far as this gateway has heard.
-    pub(crate) fn level(&self) -> ApplyLevel {
-        self.view.load().level
-    }
-
-    /// Ready once there is a placement.
-    pub(crate) async fn placement_known(&self) {
-        // The sender lives as long as `self`.
-        let _ = self.placed.subscribe().wait_for(|placed| *placed).await;
-    }
-
-    /// Whether there is a placement.
-    pub(crate) fn knows_placement(&self) -> bool {
-        *self.placed.borrow()
-    }
-
     /// Other gateways that a device can go to, the best first.
     pub(crate) fn other_gateways(&self) -> Vec<String> {
         self.gossip.locate("", OTHER_GATEWAYS, false).into_iter().map(|card| card.devices).collect()
-    }
-
-    /// Where brokers serve the public API.
-    pub(crate) fn broker_apis(&self) -> Vec<Address> {
-        self.view.load().apis.clone()
-    }
-
-    /// The brokers of the cluster; none before the first placement.
-    pub(crate) fn brokers(&self) -> Arc<[Broker]> {
-        self.view.load().brokers.clone()
-    }
-
-    /// A broker's name; its number where nobody has told it.
-    pub(crate) fn broker_name(&self, broker: BrokerId) -> String {
-        let view = self.view.load();
-        let known = view.brokers.iter().find(|known| known.id == broker);
-        known.map_or_else(|| format!("broker {broker}"), |known| known.name.clone())
-    }
-
-    fn located(&self, broker: &BrokerInfo) -> Option<Broker> {
-        let id = BrokerId(broker.broker);
-        let configured = self.config.brokers.iter().find(|configured| configured.broker == id);
-        let addr = configured.map(|configured| configured.peer_addr.clone()).or_else(|| broker.peer.parse().ok())?;
-        Some(Broker { id, name: broker.name.clone(), addr })
-    }
-
-    /// Takes over a placement, unless it is older than the present one or of another cluster.
-    pub(crate) fn placed(&self, view: PlacementView) {
-        let before = self.view.load_full();
-        // Several brokers are asked, and some are behind the others.
-        if view.position > 0 && view.position < before.position {
-            return;
-        }
-        let foreign = !before.cluster_id.is_empty() && before.cluster_id != view.cluster_id;
-        let slots = match SlotMap::from_view(&view) {
-            Ok(slots) if !foreign && slots.version() >= before.slots.version() => slots,
-            Ok(_) => {
-                return tracing::warn!(
-                    event = "placement_ignored",
-                    version = view.version,
-                    "ignored an old or foreign placement"
-                );
-            }
-            Err(error) => {
-                return tracing::warn!(event = "placement_ignored", %error, "ignored a placement that cannot be used");
-            }
-        };
-        let (mut shards, mut places) = (BTreeMap::new(), before.places.clone());
-        // No device has anything in the meta shard, and places are counted.
-        for (id, _) in slots.shards().filter(|(id, _)| *id != META_SHARD) {
-            let shard = match before.shards.get(&id) {
-                Some(shard) => shard.clone(),
-                None if places.len() >= limits::MAX_SHARDS as usize => {
-                    return tracing::error!(
-                        event = "placement_ignored",
-                        shard = %id,
-                        "ignored a placement: too many shards came and went"
-                    );
-                }
-                None => {
-                    let shard = Arc::new(Mutex::new(Shard::new(id, places.len() as u16)));
-                    places.push(shard.clone());
-                    shard
-                }
-            };
-            shards.insert(id, shard);
-        }
-        let apis = view.brokers.iter().filter_map(|broker| broker.api.parse().ok()).collect();
-        let brokers = view.brokers.iter().filter_map(|broker| self.located(broker)).collect();
-        let level = upgrade::level(view.level);
-        self.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));
-        let (cluster_id, position) = (view.cluster_id, view.position.max(before.position));
-        let next = Arc::new(View { cluster_id, position, shards, places, slots, brokers, apis, level });
-        self.view.store(next.clone());
-        self.gossip.hear_keys(&view.gossip_keys);
-        self.take_keys(view.apps, view.revoked);
-        let around = self.around(&next);
-        let leaders: BTreeMap<_, _> = view.leaders.iter().map(|hint| (hint.shard, BrokerId(hint.broker))).collect();
-        for (id, shard) in &next.shards {
-            let leader = leaders.get(&id.0).copied();
-            let replicas = next.slots.replicas(*id).iter().map(|replica| replica.broker).collect();
-            shard.lock().placed(replicas, leader, &around);
-        }
-        self.placed.send_replace(true);
     }
 
     /// The shard of a conversation or a user.
@@ -424,16 +318,6 @@ impl Core {
     /// A broker's stream ended.
     pub(crate) fn link_down(&self, broker: BrokerId) {
         self.each(|shard, around| shard.link_down(broker, around));
-    }
-
-    /// The shards of which less than a majority of the replicas can be reached.
-    pub(crate) fn without_quorum(&self) -> Vec<ShardId> {
-        let brokers = self.links.brokers().into_iter();
-        let up: BTreeSet<_> = brokers.filter(|broker| self.links.is_up(*broker)).collect();
-        let view = self.view.load();
-        let reached = |info: &ShardInfo| info.replicas.iter().filter(|replica| up.contains(&replica.broker)).count();
-        let without = view.slots.shards().filter(|(_, info)| reached(info) <= info.replicas.len() / 2);
-        without.map(|(id, _)| id).collect()
     }
 
     /// Takes which shards are lost, and why.
@@ -578,27 +462,5 @@ impl Core {
             now_ms: self.now_ms(),
             frame_bytes: self.config.limits.max_frame_bytes,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use stentor_engine::placement::plan;
-    use stentor_proto::ids::ReplicaId;
-
-    use super::*;
-
-    #[test]
-    fn the_largest_cluster_has_room() {
-        let config = GatewayConfig::from_toml(crate::config::tests::GOOD).unwrap();
-        let gossip = Gossip::alone(Host::real(), Default::default());
-        let core = Core::new(config, Host::real(), Arc::default(), gossip, None);
-        let brokers: Vec<_> = (1..=3).map(|broker| ReplicaId::from_u64(broker << 32 | 1)).collect();
-        let shards = plan(&brokers, limits::MAX_SHARDS, 3).unwrap();
-        let view = PlacementView { cluster_id: "c".into(), version: 1, shards, ..Default::default() };
-        core.placed(view.clone());
-        assert!(*core.placed.borrow());
-        core.placed(PlacementView { version: 2, ..view });
-        assert_eq!(core.view.load().slots.version().0, 2, "those that are known take no second place");
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
-use super::*;
+use super::{follows::ParkState, *};
 
 const RULES: Rules = Rules {
     lease: Duration::from_millis(1_000),
