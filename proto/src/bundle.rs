@@ -12,29 +12,29 @@ use thiserror::Error;
 
 use crate::ids::{ApplyLevel, StampMs};
 
-/// The format of a bundle whose stamp is the time that people are shown.
+/// The format of a bundle whose display time equals its stamp.
 pub const FORMAT: u8 = 1;
-/// The format of one that has that time beside its stamp.
+/// The format of a bundle with a separate display time.
 pub const TIMED_FORMAT: u8 = 2;
 /// Bytes before the first command, without [`TIME_BYTES`].
 pub const PREFIX_BYTES: usize = 17;
-/// What the time takes where there is one.
+/// Bytes of the display time, if present.
 pub const TIME_BYTES: usize = 8;
-/// No bundle has more commands, so that one entry's answers and effects stay bounded.
+/// The most commands in a bundle, which bounds an entry's outcomes and effects.
 pub const MAX_COMMANDS: u32 = 4_096;
-/// No bundle has more bytes: one command that travels alone, at the largest body, with room for its header.
+/// The largest bundle: one command with the largest body, plus headers.
 pub const MAX_BYTES: usize = 2 * 1024 * 1024;
 
-/// Bytes that are no bundle. A replica that reads such an entry must stop: its log is damaged or too new for it.
+/// A bundle cannot be decoded. The replica must stop: its log is corrupt or from a newer version.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum BadBundle {
-    /// Fewer bytes than it says, or some left over.
+    /// Truncated, or with trailing bytes.
     #[error("bundle has a wrong length")]
     Length,
     /// Written by a newer version.
     #[error("bundle has the unknown format {0}")]
     Format(u8),
-    /// More commands than any bundle may have.
+    /// More than [`MAX_COMMANDS`].
     #[error("bundle has {0} commands, more than any may have")]
     TooMany(u32),
 }
@@ -72,7 +72,7 @@ impl Builder {
         self.count
     }
 
-    /// How many bytes it has, without a time.
+    /// Its size in bytes, without a display time.
     pub fn bytes(&self) -> usize {
         self.bytes.len() - TIME_BYTES
     }
@@ -82,12 +82,12 @@ impl Builder {
         self.count < MAX_COMMANDS && self.bytes.len() + 4 + command_bytes <= MAX_BYTES
     }
 
-    /// Closes it with the entry's level and stamp.
+    /// Finishes the bundle with the entry's level and stamp.
     pub fn finish(self, level: ApplyLevel, stamp: StampMs) -> Bytes {
         self.finish_at(level, stamp, None)
     }
 
-    /// The same with the time that people are shown, where that is not the stamp.
+    /// Like [`Self::finish`], with a display time if that differs from the stamp.
     pub fn finish_at(mut self, level: ApplyLevel, stamp: StampMs, time_ms: Option<u64>) -> Bytes {
         if time_ms.is_none() {
             self.bytes.advance(TIME_BYTES);
@@ -104,21 +104,21 @@ impl Builder {
     }
 }
 
-/// A bundle whose frame has been checked.
+/// A bundle whose framing has been validated.
 #[derive(Debug, Clone)]
 pub struct Bundle {
-    /// The rules to follow.
+    /// The apply level of its commands.
     pub level: ApplyLevel,
-    /// The entry's time.
+    /// The entry's stamp.
     pub stamp: StampMs,
-    /// The time that people are shown, where that is not the stamp.
+    /// The display time, if it differs from the stamp.
     pub time_ms: Option<u64>,
     count: u32,
     rest: Bytes,
 }
 
 impl Bundle {
-    /// Checks the whole frame first, so that iterating cannot fail half-way.
+    /// Validates all framing up front, so that iteration cannot fail.
     pub fn parse(mut bytes: Bytes) -> Result<Self, BadBundle> {
         if bytes.len() < PREFIX_BYTES || bytes.len() > MAX_BYTES {
             return Err(BadBundle::Length);

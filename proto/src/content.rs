@@ -19,10 +19,10 @@ impl Relation {
 }
 
 impl Send {
-    /// Takes the body, which the caller may have given as text.
+    /// Takes the content, from either `body` or `text`.
     ///
     /// # Errors
-    /// `MALFORMED` where both are given.
+    /// `MALFORMED` if both are set.
     pub fn take_content(&mut self) -> Result<Bytes, Reason> {
         let (body, text) = (std::mem::take(&mut self.body), std::mem::take(&mut self.text));
         match (body.is_empty(), text.is_empty()) {

@@ -3,7 +3,7 @@
 use crate::v1::EraseUserResponse;
 
 impl EraseUserResponse {
-    /// Adds what a later part has removed.
+    /// Adds the results of a later call.
     pub fn add(&mut self, later: Self) {
         self.conversations += later.conversations;
         self.messages += later.messages;

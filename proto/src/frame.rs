@@ -16,33 +16,33 @@ use crate::v1;
 pub const VERSION: u32 = 1;
 /// The oldest version that this build accepts.
 pub const MIN_VERSION: u32 = 1;
-/// Default limit of one frame; files do not travel in messages.
+/// The default size limit of a frame.
 pub const DEFAULT_MAX_BYTES: usize = 64 * 1024;
 /// Limit of a `Resume`: a cursor vector of 10,000 conversations.
 pub const MAX_RESUME_BYTES: usize = 3 * 1024 * 1024;
 /// Length field and kind.
 pub const PREFIX_BYTES: usize = 5;
-/// Kinds from here on may be skipped by who does not know them.
+/// Receivers skip unknown kinds from this one up.
 pub const FIRST_SKIPPABLE: u8 = 128;
 
-/// Bytes that are no frame: the sender's fault; the connection cannot go on.
+/// An invalid frame. It is the sender's fault, and the connection must be closed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum BadFrame {
     /// Longer than the limit of its kind.
     #[error("frame of {bytes} bytes is over the limit of {limit}")]
     TooLarge {
-        /// What the length field says.
+        /// The declared length.
         bytes: usize,
-        /// What is allowed.
+        /// The limit.
         limit: usize,
     },
     /// A length of zero: a frame has at least its kind.
     #[error("frame without a kind")]
     Empty,
-    /// A kind that must be known and is not.
+    /// An unknown kind that cannot be skipped.
     #[error("frame of the unknown kind {0}")]
     UnknownKind(u8),
-    /// The message is no protobuf of its kind.
+    /// The payload is not a valid message of its kind.
     #[error("frame of kind {0} cannot be decoded")]
     Malformed(u8),
 }
@@ -69,14 +69,14 @@ macro_rules! frames {
                 match self { $(Self::$variant(message) => message.encode_raw(out),)* }
             }
 
-            /// The whole frame as bytes of its own.
+            /// Encodes the frame into a new buffer.
             pub fn to_bytes(&self) -> Bytes {
                 let mut out = BytesMut::new();
                 self.encode(&mut out);
                 out.freeze()
             }
 
-            /// Decodes one message; `None` for a kind that may be skipped.
+            /// Decodes a frame's message; `None` for an unknown kind that can be skipped.
             pub fn decode(kind: u8, message: Bytes) -> Result<Option<Self>, BadFrame> {
                 match kind {
                     $($kind => v1::$variant::decode(message).map(|m| Some(Self::$variant(m))).map_err(|_| BadFrame::Malformed(kind)),)*
@@ -133,7 +133,7 @@ frames!(
     }
 );
 
-/// The longest frame of a kind that may come, its kind byte included.
+/// The size limit for a frame of this kind, including the kind byte.
 pub fn limit(kind: u8, max_frame_bytes: usize) -> usize {
     match kind {
         2 => MAX_RESUME_BYTES.max(max_frame_bytes),
@@ -141,8 +141,8 @@ pub fn limit(kind: u8, max_frame_bytes: usize) -> usize {
     }
 }
 
-/// Takes one whole frame off the front of `buffer`, if it is there: (kind, message). The length is checked against
-/// the limit of its kind before anything is allocated for it.
+/// Splits the first frame off `buffer` as (kind, message), if it is complete. The length is checked against the kind's
+/// limit before anything is allocated.
 pub fn split(buffer: &mut BytesMut, max_frame_bytes: usize) -> Result<Option<(u8, Bytes)>, BadFrame> {
     if buffer.len() < 4 {
         return Ok(None);

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 
 use thiserror::Error;
 
-/// Slots are fixed for ever (docs/internals/architecture.md, "Slots and shards").
+/// The number of hash slots. It can never change (docs/internals/architecture.md, "Slots and shards").
 pub const SLOTS: u16 = 16_384;
 /// Longest app name, in bytes.
 pub const MAX_APP_BYTES: usize = 64;
@@ -18,13 +18,13 @@ pub const MAX_CONVERSATION_BYTES: usize = 2 * MAX_USER_BYTES + "direct//".len();
 /// Longest client id (idempotency key), in bytes.
 pub const MAX_CLIENT_ID_BYTES: usize = 64;
 
-/// An identifier that cannot be used: the caller's fault, nothing changed.
+/// An invalid identifier.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{what} {problem}")]
 pub struct BadId {
     /// Which kind of id: "user id", "conversation id"…
     pub what: &'static str,
-    /// What is wrong with it, in words.
+    /// What is wrong with it.
     pub problem: &'static str,
 }
 
@@ -53,12 +53,12 @@ macro_rules! text_id {
         pub struct $name(Arc<str>);
 
         impl $name {
-            /// Checks and copies an id; cheap to clone afterwards.
+            /// Validates and copies an id. Clones are cheap.
             pub fn new(id: impl AsRef<[u8]>) -> Result<Self, BadId> {
                 Ok(Self(Self::check(id.as_ref())?.into()))
             }
 
-            /// Checks without copying: for the paths that must not allocate.
+            /// Validates an id without allocating.
             pub fn check(id: &[u8]) -> Result<&str, BadId> {
                 check($what, id, $max, $slash)
             }
@@ -112,15 +112,15 @@ text_id!(
     ConversationId, "conversation id", MAX_CONVERSATION_BYTES, true
 );
 text_id!(
-    /// A caller's own idempotency key.
+    /// An idempotency key chosen by the caller.
     ClientId, "client id", MAX_CLIENT_ID_BYTES, true
 );
 
-/// What every direct conversation's id starts with; nobody may choose such an id.
+/// The prefix reserved for the ids of direct conversations.
 pub const DIRECT_PREFIX: &str = "direct/";
 
 impl ConversationId {
-    /// The one conversation of two users, whoever asks: user ids have no slash, so the text is unambiguous.
+    /// The id of two users' direct conversation, in either order. It is unambiguous since user ids have no slash.
     pub fn direct(a: &UserId, b: &UserId) -> Self {
         let (first, second) = if a <= b { (a, b) } else { (b, a) };
         Self(format!("{DIRECT_PREFIX}{first}/{second}").into())
@@ -169,7 +169,7 @@ number!(
     ShardId(u32)
 );
 number!(
-    /// Which configured broker, from 1.
+    /// A broker's number, from 1.
     BrokerId(u32)
 );
 number!(
@@ -181,7 +181,7 @@ number!(
     SessionNo(u64)
 );
 number!(
-    /// The only time that `apply` sees, in ms since the Unix epoch.
+    /// An entry's stamp, the only clock of `apply`, in ms since the Unix epoch.
     StampMs(u64)
 );
 number!(
@@ -213,18 +213,18 @@ number!(
 pub const META_SHARD: ShardId = ShardId(0);
 
 impl Seq {
-    /// The one after.
+    /// The next seq.
     pub fn next(self) -> Self {
         Self(self.0 + 1)
     }
 
-    /// The first one of an era lies beyond all that are ever given in the era before. A restored conversation goes on in the
-    /// next era, since events of the lost cluster may have had the next seqs of this one.
+    /// The first seq of the next era. A restored conversation continues there, since the lost cluster may have assigned
+    /// further seqs in the current era.
     pub fn next_era(self) -> Self {
         Self((self.0 / ERA + 1) * ERA)
     }
 
-    /// Whether the event behind one whose next seq is `next` can have this one: it is the same, or an era begins with it.
+    /// Whether this seq is valid where `next` is expected: it equals `next`, or starts a later era.
     pub fn follows(self, next: Self) -> bool {
         self == next || self > next && self.0.is_multiple_of(ERA)
     }
@@ -257,7 +257,7 @@ pub struct ReplicaId {
 }
 
 impl ReplicaId {
-    /// As it stands on wires and disks: `broker << 32 | incarnation`.
+    /// The wire and disk form: `broker << 32 | incarnation`.
     pub fn to_u64(self) -> u64 {
         u64::from(self.broker.0) << 32 | u64::from(self.incarnation.0)
     }
@@ -280,7 +280,7 @@ impl fmt::Display for ReplicaId {
     }
 }
 
-/// CRC32 over `app ‖ 0 ‖ target`: ties a command and an event to the one place where they belong.
+/// CRC32 of `app ‖ 0 ‖ target`. It detects a command or event that ends up at the wrong conversation or user.
 pub fn key_crc(app: &[u8], target: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(app);

@@ -14,7 +14,7 @@ pub mod record;
 pub mod released_lookups;
 pub mod text;
 
-/// The generated code, nested as its packages are, since it refers to itself that way.
+/// The generated code, nested like its packages because it uses relative paths.
 #[allow(missing_docs, clippy::all, clippy::too_many_lines, unreachable_pub)]
 mod stentor {
     pub mod v1 {
@@ -27,17 +27,17 @@ mod stentor {
     }
 }
 
-/// Messages and services between nodes; no promise to anybody else.
+/// Messages and services between nodes; not a public API.
 pub use stentor::internal::v1 as internal;
-/// Protocols of the peer port's lines, by their names in TLS: what goes one way and the other.
+/// The protocols of the lines on the peer port, negotiated by ALPN.
 pub mod line {
     use crate::internal::{AttachHello, GatewayFrame, Heads, gateway_frame::Frame};
 
-    /// One of them, with the versions that this build speaks. Releases beside each other share one at least, and a line has
-    /// the newest that both its ends speak.
+    /// A line protocol and the versions that this build supports. Consecutive releases share at least one version, and
+    /// a line uses the newest that both ends support.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub struct Protocol {
-        /// Without its version.
+        /// The ALPN name, without the version.
         pub name: &'static str,
         /// The oldest version.
         pub oldest: u32,
@@ -46,7 +46,7 @@ pub mod line {
     }
 
     impl Protocol {
-        /// Its versions with their names in TLS, the newest first.
+        /// Its versions with their ALPN names, newest first.
         pub fn versions(self) -> impl Iterator<Item = (u32, String)> {
             (self.oldest..=self.newest).rev().map(move |version| (version, format!("{}/{version}", self.name)))
         }
@@ -56,16 +56,16 @@ pub mod line {
         Protocol { name, oldest: 1, newest: 1 }
     }
 
-    /// `PeerBatch` both ways: heartbeats, votes, pre-votes, transfers. Requests carry ids, answers come in any order.
+    /// `PeerBatch` both ways: heartbeats, votes, pre-votes and transfers. Responses are matched by id, in any order.
     pub const CONTROL: Protocol = first("stentor-control");
     /// `PeerBatch` both ways: entries of the log.
     pub const APPEND: Protocol = first("stentor-append");
     /// `GatewayBatch` to the broker, `BrokerBatch` back.
     pub const ATTACH: Protocol = first("stentor-attach");
 
-    /// What a caller says first on [`ATTACH`]: who it is, and a question about a shard that does not exist, which every
-    /// broker answers at once. Before the answer nothing else may be said: a broker of another cluster, or of none yet,
-    /// ends the line, and it would be unknown what became of the rest.
+    /// The first frames on [`ATTACH`]: the caller's identity, and a query for a nonexistent shard, which every broker
+    /// answers at once. Send nothing else before the response: a broker of another cluster, or of none yet, closes the
+    /// line, which would leave the outcome of further frames unknown.
     pub fn greeting(caller: &str, cluster_id: String) -> [GatewayFrame; 2] {
         let hello = Frame::Hello(AttachHello { gateway: caller.to_owned(), cluster_id });
         let question = Frame::Heads(Heads { shard: u32::MAX, ..Heads::default() });

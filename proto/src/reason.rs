@@ -24,7 +24,7 @@ macro_rules! reasons {
                 match self { $(Self::$name => $retryable,)* }
             }
 
-            /// What it means, as a sentence for people.
+            /// A human-readable description.
             pub fn text(self) -> &'static str {
                 match self { $(Self::$name => $text,)* }
             }
@@ -121,18 +121,18 @@ reasons! {
 }
 
 impl Reason {
-    /// As callers see it.
+    /// A refusal with the default message.
     pub fn refusal(self) -> v1::Refusal {
         self.with(self.text())
     }
 
-    /// As callers see it, with what it is about.
+    /// A refusal with a specific message.
     pub fn with(self, message: impl Into<String>) -> v1::Refusal {
         let (reason, message, retryable) = (self.code().into(), message.into(), self.retryable());
         v1::Refusal { reason, message, retryable, ..v1::Refusal::default() }
     }
 
-    /// As callers see it, with the time at which it ends; 0: none.
+    /// A refusal whose cause expires at `until_ms`; 0 means never.
     pub fn until(self, until_ms: u64) -> v1::Refusal {
         match until_ms {
             0 => self.refusal(),

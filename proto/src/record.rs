@@ -15,24 +15,24 @@ use crate::v1::{AccessChange, EventHeader, Relation};
 
 /// Bytes before the header.
 pub const PREFIX_BYTES: usize = 20;
-/// No header is longer: ids, a content type and entities, all bounded.
+/// The largest header. Its ids, content type and entities are all bounded.
 pub const MAX_HEADER_BYTES: usize = 4 * 1024;
-/// No body is longer, whatever the configured limit.
+/// The largest body, whatever limit is configured.
 pub const MAX_BODY_BYTES: usize = 1024 * 1024;
 
-/// Bytes that are no event record. Whoever stored or sent them is at fault; the reader's state has not moved.
+/// An event record is invalid or corrupt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum BadRecord {
-    /// Fewer bytes than the record says it has.
+    /// Shorter than its declared length.
     #[error("event record is cut short")]
     Truncated,
-    /// A length beyond what any record may have.
+    /// A declared length exceeds its limit.
     #[error("event record is longer than any may be")]
     TooLarge,
-    /// Bytes changed since they entered the cluster.
+    /// The bytes were corrupted after they entered the cluster.
     #[error("checksum of the event's {0} does not match")]
     Checksum(&'static str),
-    /// The header is no protobuf.
+    /// The header is not valid protobuf.
     #[error("event header cannot be decoded")]
     Header,
 }
@@ -40,13 +40,13 @@ pub enum BadRecord {
 /// A decoded record; the body and the header's texts share the record's memory.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Event {
-    /// Who, what, when.
+    /// The event's metadata.
     pub header: EventHeader,
     /// The content, as sent.
     pub body: Bytes,
 }
 
-/// Appends a record to `out`. `key_crc` and `body_crc` are those made where the command entered the cluster.
+/// Appends a record to `out`. `key_crc` and `body_crc` are those computed where the command entered the cluster.
 pub fn encode(header: &EventHeader, body: &[u8], key_crc: u32, body_crc: u32, out: &mut impl BufMut) {
     let mut head = [0u8; 512];
     let len = header.encoded_len();
@@ -69,7 +69,7 @@ pub fn encode(header: &EventHeader, body: &[u8], key_crc: u32, body_crc: u32, ou
     out.put_slice(body);
 }
 
-/// The length of the record that starts `bytes`, bounds checked.
+/// Returns the length of the record at the start of `bytes`, after checking its bounds.
 pub fn len(bytes: &[u8]) -> Result<usize, BadRecord> {
     if bytes.len() < PREFIX_BYTES {
         return Err(BadRecord::Truncated);
@@ -115,16 +115,16 @@ pub fn decode(record: &Bytes, key_crc: u32) -> Result<Event, BadRecord> {
 }
 
 impl EventHeader {
-    /// When it was accepted, as people are shown it: by the wall clock, which the stamp may be far ahead of.
+    /// The display time: the wall clock when the event was accepted. The stamp can be far ahead of it.
     pub fn shown_ms(&self) -> u64 {
         if self.time_ms > 0 { self.time_ms } else { self.stamp_ms }
     }
 }
 
-/// The same event without what people have written: who and when stays. Again, it changes nothing.
+/// Returns the record with its content erased, keeping the sender and time. Idempotent.
 ///
 /// # Errors
-/// The bytes are no record.
+/// The record is invalid.
 pub fn without_content(record: &[u8]) -> Result<Vec<u8>, BadRecord> {
     let mut header = header(record)?;
     (header.content_type, header.reaction) = (Bytes::new(), Bytes::new());
@@ -132,10 +132,10 @@ pub fn without_content(record: &[u8]) -> Result<Vec<u8>, BadRecord> {
     again(record, &header, &[])
 }
 
-/// The same event without its sender, or without the user of whom it tells. Again, it changes nothing.
+/// Returns the record with its sender, its subject or both erased. Idempotent.
 ///
 /// # Errors
-/// The bytes are no record.
+/// The record is invalid.
 pub fn without_names(record: &[u8], sender: bool, subject: bool) -> Result<Vec<u8>, BadRecord> {
     let Event { mut header, mut body } = decode(&Bytes::copy_from_slice(record), key_crc_of(record)?)?;
     if sender {
@@ -156,17 +156,17 @@ fn key_crc_of(record: &[u8]) -> Result<u32, BadRecord> {
     Ok(record.get(12..16).ok_or(BadRecord::Truncated)?.get_u32_le())
 }
 
-/// Another record in the place of this one.
+/// Encodes a replacement for `record`, with the same key checksum.
 fn again(record: &[u8], header: &EventHeader, body: &[u8]) -> Result<Vec<u8>, BadRecord> {
     let mut out = Vec::with_capacity(record.len());
     encode(header, body, key_crc_of(record)?, crc32fast::hash(body), &mut out);
     Ok(out)
 }
 
-/// Whether it has lost its content.
+/// Whether the record's content was erased.
 ///
 /// # Errors
-/// The bytes are no record.
+/// The record is invalid.
 pub fn is_erased(record: &[u8]) -> Result<bool, BadRecord> {
     // Nothing else is without a body but what nobody can delete.
     let has_body = record.get(4..8).ok_or(BadRecord::Truncated)? != [0; 4];

@@ -1,7 +1,7 @@
 //! Sanitizes user text for terminals, logs and web pages: escapes control characters and bidirectional overrides, and
 //! drops invisible characters that no glyph needs. Also formats timestamps.
 
-/// Appends a character as it may be shown on one line. Whoever has room for several lines looks after their ends himself.
+/// Appends a character in a form that is safe to display on one line. Multi-line callers handle line breaks first.
 pub fn push_harmless(out: &mut String, c: char) {
     match c {
         '\0'..='\u{1f}' => out.extend(char::from_u32(0x2400 + c as u32)),
@@ -22,7 +22,7 @@ pub fn push_harmless(out: &mut String, c: char) {
     }
 }
 
-/// A time as people and programs read it (RFC 3339, UTC), to the next second.
+/// Formats a time as RFC 3339 in UTC, rounded up to the second.
 pub fn utc(ms: u64) -> String {
     // It shows no later year.
     let seconds = ms.div_ceil(1_000).min(253_402_300_799) as i64;

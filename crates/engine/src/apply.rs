@@ -26,43 +26,43 @@ use crate::{
 pub const LEVEL: ApplyLevel = ApplyLevel(5);
 /// The level of the first release. Its nodes report no level, so a missing level means this one.
 pub const RELEASED: ApplyLevel = ApplyLevel(3);
-/// From here on there are runs of sends, and answered results leave a send state many at a time.
+/// The level that adds runs of sends, and trims acknowledged results from a send state in batches.
 pub(crate) const RUNS: ApplyLevel = ApplyLevel(3);
-/// From here on an entry may say what time it is for people, and its events keep that.
+/// The level from which entries and their events can carry a display time.
 pub(crate) const TIMES: ApplyLevel = ApplyLevel(4);
 /// From this level on a client id keeps the whole first result: the conversation's version, and the salt of a join link.
 pub const FIRST_RESULTS: ApplyLevel = ApplyLevel(5);
 
-/// What an entry says about all of its commands.
+/// The time and level that all commands of one entry share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Context {
-    /// The only time there is.
+    /// The entry's stamp, the only clock of `apply`.
     pub stamp: StampMs,
-    /// The rules to follow.
+    /// The apply level whose rules hold.
     pub level: ApplyLevel,
-    /// The time that people are shown; 0 where that is the stamp.
+    /// The display time; 0 if it equals the stamp.
     pub time_ms: u64,
 }
 
 impl Context {
-    /// The bounds to obey.
+    /// The limits at this level.
     pub fn rules(&self) -> &'static Rules {
         Rules::at(self.level)
     }
 
-    /// The time that people are shown.
+    /// The display time, falling back to the stamp.
     pub fn shown(&self) -> StampMs {
         if self.time_ms > 0 { StampMs(self.time_ms) } else { self.stamp }
     }
 }
 
-/// Why a command was not applied. None of these moved any state.
+/// Why a command was not applied. State is unchanged in every case.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ApplyError {
     /// Load the row and apply the same command again.
     #[error(transparent)]
     NotLoaded(#[from] NotLoaded),
-    /// The log or the state is not what was written: the replica must stop.
+    /// The log or the state is corrupt: the replica must stop.
     #[error("damaged: {0}")]
     Damaged(String),
     /// A newer version wrote the entry: the replica must stop until it is upgraded.
@@ -70,10 +70,10 @@ pub enum ApplyError {
     UnknownLevel(ApplyLevel),
 }
 
-/// What the commands of an entry share. `last` is the stamp of the entry before it and becomes this one's.
+/// Returns an entry's context. `last` is the previous entry's stamp, and is advanced to this entry's.
 ///
 /// # Errors
-/// [`ApplyError::UnknownLevel`]; `last` has not moved.
+/// [`ApplyError::UnknownLevel`]; `last` is unchanged.
 pub fn begin_entry(last: &mut StampMs, bundle: &Bundle) -> Result<Context, ApplyError> {
     if bundle.level == ApplyLevel(0) || bundle.level > LEVEL {
         return Err(ApplyError::UnknownLevel(bundle.level));
@@ -83,12 +83,11 @@ pub fn begin_entry(last: &mut StampMs, bundle: &Bundle) -> Result<Context, Apply
     Ok(Context { stamp: *last, level: bundle.level, time_ms })
 }
 
-/// Applies one encoded [`Command`]: pushes its outcomes ([`command::outcomes`], one but for runs) and effects to `out`.
-/// `records` is an arena for the bytes of event records; it must be empty and is empty afterwards (its capacity is what is
-/// reused).
+/// Applies one encoded [`Command`] and pushes its outcomes (one per send of a run, otherwise one) and effects to `out`.
+/// `records` is a reusable arena for event records; it must be empty, and is empty again afterwards.
 ///
 /// # Errors
-/// See [`ApplyError`]; rows and `out` are as before.
+/// See [`ApplyError`]; `rows` and `out` are unchanged.
 pub fn apply_command(
     rows: &mut impl Rows,
     ctx: &Context,
@@ -116,7 +115,7 @@ pub fn apply_command(
     }
 }
 
-/// Visits the rows that a command will read, as far as the command alone tells: a hint for loading them early.
+/// Visits the rows that a command is known to read, so that the store can load them early.
 pub fn prefetch(command: &Bytes, visit: &mut dyn FnMut(RowKey)) {
     let Ok(command) = Command::decode(command.clone()) else { return };
     if operation::check(&command, Rules::at(LEVEL)).is_ok() {
@@ -124,7 +123,7 @@ pub fn prefetch(command: &Bytes, visit: &mut dyn FnMut(RowKey)) {
     }
 }
 
-/// Carries a replica's hash over one more bundle: replicas that applied the same bundles have the same hash.
+/// Extends a replica's hash chain by one bundle. Replicas that applied the same bundles have the same hash.
 pub fn chain(hash: u64, bundle: &[u8]) -> u64 {
     twox_hash::XxHash3_64::oneshot_with_seed(hash, bundle)
 }
@@ -139,7 +138,7 @@ pub(crate) struct Call<'a, R> {
 }
 
 impl<R: Rows> Call<'_, R> {
-    /// The bounds to obey.
+    /// The limits at the entry's level.
     pub(crate) fn rules(&self) -> &'static Rules {
         self.ctx.rules()
     }
@@ -154,8 +153,8 @@ impl<R: Rows> Call<'_, R> {
         command::text(&self.command.target)
     }
 
-    /// Writes one event: its record, and the effect that carries it out. The body comes with its CRC32. Returns the
-    /// record's length in bytes.
+    /// Appends an event's record and emits its fan-out effect. Takes the body with its CRC32, and returns the record's
+    /// length in bytes.
     pub(crate) fn append(&mut self, entity: &Entity, header: &EventHeader, (body, crc): (&[u8], u32)) -> usize {
         let bytes = stentor_proto::record::PREFIX_BYTES + header.encoded_len() + body.len();
         if self.records.capacity() - self.records.len() < bytes {

@@ -62,7 +62,7 @@ pub use crate::{
     },
 };
 
-/// A command with its checksums. `app` and `target` are empty for the meta shard.
+/// Builds a command with its checksums. `app` and `target` are empty for the meta shard.
 pub fn wrap(app: Bytes, target: Bytes, op: Op) -> Command {
     let (key_crc, body_crc) = (key_crc(&app, &target), operation::body_crc(&op));
     Command { app, target, key_crc, body_crc, op: Some(op) }
@@ -72,27 +72,27 @@ pub(crate) fn bytes(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
 }
 
-/// One of a conversation or a user.
+/// Builds a command for a conversation or a user.
 pub(crate) fn of(app: &AppId, target: &str, op: Op) -> Command {
     wrap(bytes(app.as_str()), bytes(target), op)
 }
 
-/// One of the meta shard.
+/// Builds a command for the meta shard.
 pub(crate) fn of_meta(op: Op) -> Command {
     wrap(Bytes::new(), Bytes::new(), op)
 }
 
-/// Who asks; `device` is missing for an API call without one, `admin` skips permission checks.
+/// The caller. `device` is `None` for an API call without one; `admin` skips permission checks.
 pub fn actor(user: &UserId, device: Option<&DeviceId>, admin: bool) -> Actor {
     Actor { user: bytes(user.as_str()), device: device.map(|d| bytes(d.as_str())).unwrap_or_default(), admin }
 }
 
-/// A caller's own key; `first_try_ms` is 0 where none was given.
+/// An idempotency key. `first_try_ms` is 0 if the caller gave none.
 pub fn client_key(client_id: &ClientId, first_try_ms: u64) -> ClientKey {
     ClientKey { client_id: bytes(client_id.as_str()), first_try_ms }
 }
 
-/// A refusal as a sender gets it: one for a long body says how long it may be at the node that he asked.
+/// Adds this node's body limit to the message of a `BODY_TOO_LARGE` refusal.
 pub fn with_limit(refusal: Refusal, max_body_bytes: usize) -> Refusal {
     match refusal.reason == Reason::BodyTooLarge.code() {
         true => Refusal { message: format!("the body is over the limit of {max_body_bytes} bytes"), ..refusal },
@@ -110,12 +110,12 @@ pub fn since(command: &Command) -> ApplyLevel {
     command.op.as_ref().map_or(ApplyLevel(0), |op| operation::kind(op).1)
 }
 
-/// As it stands in a bundle.
+/// Encodes a command for a bundle.
 pub fn encode(command: &Command) -> Bytes {
     command.encode_to_vec().into()
 }
 
-/// Where a command belongs; `None` for the meta shard's.
+/// The slot of a command's target; `None` for the meta shard.
 pub fn target_shard_slot(command: &Command) -> Option<Slot> {
     if command.op.as_ref().is_some_and(|op| operation::kind(op).0 == Scope::Meta) {
         return None;
@@ -123,11 +123,11 @@ pub fn target_shard_slot(command: &Command) -> Option<Slot> {
     Some(Slot::of(std::str::from_utf8(&command.app).ok()?, std::str::from_utf8(&command.target).ok()?))
 }
 
-/// What every command must pass before it is proposed: checksums, ids, sizes, content. Nothing has changed when it
-/// fails. A numbered send that fails for good must still consume its number: see [`checked_item`].
+/// Validates a command before it is proposed: checksums, ids, sizes and content. A numbered send with a final refusal
+/// must still consume its number; see [`checked_item`].
 ///
 /// # Errors
-/// The stable reason; [`Reason::Damaged`] for bytes that do not match their checksum.
+/// The refusal reason; [`Reason::Damaged`] for a checksum mismatch.
 pub fn check(command: &Command) -> Result<(), Reason> {
     if command.encoded_len() > limits::MAX_COMMAND_BYTES {
         return Err(Reason::BodyTooLarge);
@@ -138,7 +138,7 @@ pub fn check(command: &Command) -> Result<(), Reason> {
     command.op.as_ref().map_or(Ok(()), |op| operation::check_content(op, rules))
 }
 
-/// Checks all checksums; the error names the part that changed.
+/// Verifies all checksums; the error names the corrupt part.
 pub(crate) fn checksums(command: &Command) -> Result<(), &'static str> {
     if command.key_crc != key_crc(&command.app, &command.target) {
         return Err("key");
@@ -148,7 +148,7 @@ pub(crate) fn checksums(command: &Command) -> Result<(), &'static str> {
     if command.body_crc == body_crc && intact { Ok(()) } else { Err("body") }
 }
 
-/// Text of an id that was checked.
+/// A validated id as text.
 pub(crate) fn text(id: &[u8]) -> &str {
     // Checked ids are UTF-8; an unchecked one would be the empty id, which no row has.
     std::str::from_utf8(id).unwrap_or_default()

@@ -11,48 +11,48 @@ use stentor_proto::{
 
 use crate::{limits, rights::Denied};
 
-/// The answer to one command, in the order of its bundle.
+/// The result of one command.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
-    /// It took a seq (or repeats what took it).
+    /// The command created an event, or is a retry of one that did.
     Accepted {
         /// The event's seq.
         seq: Seq,
-        /// When it was first applied, as people are shown it.
+        /// The display time of the first application.
         stamp: StampMs,
-        /// True when this answers a retry with the first result.
+        /// True if this is a retry, answered with the original result.
         repeat: bool,
         /// The conversation's version afterwards.
         version: Version,
     },
-    /// It changed nothing but, where numbered and final, its own send state.
+    /// Nothing changed, except that a final refusal of a numbered send is recorded in its send state.
     Refused {
         /// Why.
         reason: Reason,
-        /// The last consumed send number, where that matters.
+        /// The last consumed send number, if relevant.
         last: SendNo,
     },
-    /// The same, for a reason that ends by itself.
+    /// Like [`Self::Refused`], for a cause that expires, such as a mute.
     Barred {
         /// Why.
         reason: Reason,
         /// As in [`Self::Refused`].
         last: SendNo,
-        /// When it ends.
+        /// When the cause expires.
         until: StampMs,
     },
-    /// The session's fencing number.
+    /// A session was opened or resumed.
     SessionOpened {
-        /// Higher than every earlier session's of the device.
+        /// The fencing number, higher than that of any earlier session of the device.
         session_no: SessionNo,
-        /// What its user has set; boxed, since few have.
+        /// The user's status; boxed, since few users have one.
         status: Option<Box<internal::UserStatus>>,
     },
-    /// What others see of the user from now on.
+    /// The user's new status.
     StatusSet(Box<internal::UserStatus>),
-    /// The number of the directory that joins.
+    /// A directory joined the cluster.
     Joined {
-        /// Given to nobody else, ever.
+        /// Its incarnation, which is never assigned again.
         incarnation: Incarnation,
     },
     /// An earlier command with the same client id created the join link.
@@ -62,7 +62,7 @@ pub enum Outcome {
         /// When the link was created.
         stamp: StampMs,
     },
-    /// Done, nothing to tell.
+    /// Success, with nothing to return.
     Done,
 }
 
@@ -72,7 +72,7 @@ impl Outcome {
         Self::Refused { reason, last: SendNo(0) }
     }
 
-    /// As it travels between nodes.
+    /// Converts to the wire form.
     pub fn to_proto(&self) -> internal::Outcome {
         use internal::outcome::Outcome as O;
         let outcome = match self {
@@ -102,7 +102,7 @@ impl Outcome {
         internal::Outcome { outcome: Some(outcome) }
     }
 
-    /// From another node; a reason that this build does not know is an internal failure, never a success.
+    /// Converts from the wire form. An unknown reason becomes an internal error, never a success.
     pub fn from_proto(outcome: &internal::Outcome) -> Self {
         use internal::outcome::Outcome as O;
         match &outcome.outcome {
@@ -129,7 +129,7 @@ impl Outcome {
         }
     }
 
-    /// The outcomes of a run as they travel: those that differ by a seq alone as one.
+    /// Encodes a run's outcomes, merging neighbours that differ only by consecutive seqs.
     pub fn spans(outcomes: &[Self]) -> internal::Outcomes {
         let mut spans: Vec<internal::OutcomeSpan> = Vec::new();
         let mut first = None;
@@ -145,7 +145,7 @@ impl Outcome {
         internal::Outcomes { spans }
     }
 
-    /// From another node; `None` for more than a run can have.
+    /// The inverse of [`Self::spans`]; `None` if there are more outcomes than a run can have.
     pub fn from_spans(outcomes: &internal::Outcomes) -> Option<Vec<Self>> {
         let mut all = Vec::new();
         for span in &outcomes.spans {
@@ -164,7 +164,7 @@ impl Outcome {
         Some(all)
     }
 
-    /// Whether it is what `first` says of the send so many places behind its own.
+    /// Whether this outcome continues the span that starts with `first`, `places` sends earlier.
     fn follows(&self, first: &Self, places: u64) -> bool {
         match (first, self) {
             (
@@ -176,7 +176,7 @@ impl Outcome {
         }
     }
 
-    /// The refusal as callers see it, if it is one.
+    /// The refusal for the caller, if this outcome is one.
     pub fn refusal(&self) -> Option<v1::Refusal> {
         match self {
             Self::Refused { reason, last } => Some(v1::Refusal { last: last.0, ..reason.refusal() }),
@@ -189,9 +189,9 @@ impl Outcome {
 /// What the leader should do after an entry was applied.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
-    /// Carry an event to whoever has interest in its conversation.
+    /// Send an event to the gateways with interest in its conversation.
     FanOut {
-        /// The tenant; shares the entry's memory, as the next two do: short-lived use only.
+        /// The app. This and the other byte fields share a larger buffer, so do not keep them for long.
         app: Bytes,
         /// The conversation.
         conversation: Bytes,
@@ -200,62 +200,62 @@ pub enum Effect {
         /// The whole event record.
         record: Bytes,
     },
-    /// The shard has a new outbox item, which a user's shard should hear of.
+    /// The shard has a new outbox item to deliver to a user's shard.
     Outbox,
-    /// The user's list of conversations changed: whoever has interest in him looks what is new.
+    /// The user's conversation list changed: notify the gateways with interest in the user.
     UserChanged {
         /// The tenant.
         app: Bytes,
         /// The user.
         user: Bytes,
-        /// The head of his own stream.
+        /// The head of the user's own stream.
         head: Seq,
     },
-    /// Participants have received or read more than before.
+    /// Participants' receipts advanced.
     Received {
-        /// The tenant; shares the entry's memory, as all that follows does.
+        /// The app. This and the following fields share the entry's memory.
         app: Bytes,
         /// The conversation.
         conversation: Bytes,
-        /// How many it has.
+        /// The number of participants.
         participants: u32,
-        /// Those who have moved, and where they are now.
+        /// The new positions of those who moved.
         positions: Vec<internal::Position>,
     },
-    /// A user blocks somebody, or does so no more, and perhaps their direct conversation has not heard it.
+    /// A user has a block or unblock that the direct conversation may not have applied yet.
     Untold {
         /// The tenant.
         app: Bytes,
-        /// The user who blocks.
+        /// The blocker.
         user: Bytes,
     },
-    /// A user has much. `apply` cannot look for what may go: somebody should.
+    /// A user is at or near a limit. `apply` cannot scan rows, so the leader should look for some to evict.
     Crowded {
         /// The tenant.
         app: Bytes,
         /// The user.
         user: Bytes,
-        /// What he has much of.
+        /// Which limit.
         with: Crowd,
     },
 }
 
-/// What a user can have too much of.
+/// The per-user resources that are subject to eviction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Crowd {
     /// Devices.
     Devices,
-    /// Changes of his list of conversations, and perhaps such as he has left.
+    /// The conversation list, which after many changes may hold conversations that the user has left.
     Conversations,
-    /// Cursors: one more was refused.
+    /// Cursors; a new one was just refused.
     Cursors,
 }
 
-/// What applying one entry gave.
+/// The outcomes and effects of applying one entry.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Applied {
-    /// One per command.
+    /// In command order; a run has one per send.
     pub outcomes: Vec<Outcome>,
-    /// In the order in which they came about.
+    /// In the order they were emitted.
     pub effects: Vec<Effect>,
 }

@@ -16,7 +16,7 @@ use crate::{
     rules::Rules,
 };
 
-/// Whose state a command changes; its `target` is the id.
+/// The kind of entity that a command changes; the command's `target` is its id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
     Conversation,
@@ -24,7 +24,7 @@ pub(crate) enum Scope {
     Meta,
 }
 
-/// The outcomes of one command: one, or several of a run.
+/// The outcomes of one command: one, or one per send of a run.
 pub(crate) trait Outcomes {
     fn put(self, outcomes: &mut Vec<Outcome>);
 }
@@ -41,54 +41,54 @@ impl Outcomes for Vec<Outcome> {
     }
 }
 
-/// One kind of command. What it answers at a level that was released must stay the same for ever.
+/// One kind of command. Its behaviour at a released apply level must never change.
 pub(crate) trait Operation {
-    /// Whose state it changes.
+    /// The kind of entity that it changes.
     const SCOPE: Scope;
     /// [`Outcome`], or several.
     type Outcomes: Outcomes;
 
-    /// The first level that knows it with all that it says. Below it every replica refuses it, and nobody proposes it.
+    /// The first level that supports it with all the fields it has set. Below that, replicas refuse it.
     fn since(&self) -> ApplyLevel {
         ApplyLevel(1)
     }
 
-    /// What `apply` relies on before it builds a key: ids and form. A command that fails here changes nothing.
+    /// Validates the ids and structure that `apply` relies on to build keys. A command that fails changes nothing.
     fn check(&self, _command: &Command, _rules: &Rules) -> Result<(), Reason> {
         Ok(())
     }
 
-    /// What is wrong with what a user wrote, before it is proposed. Failing is final and consumes the number of a send.
+    /// Validates user content before the command is proposed. A failure is final and consumes a send's number.
     fn check_content(&self, _rules: &Rules) -> Result<(), Reason> {
         Ok(())
     }
 
-    /// The rows that it will read, as far as it tells by itself: a hint for loading them early.
+    /// Visits the rows that it is known to read, so that the store can load them early.
     fn prefetch(&self, _entity: &Entity, _visit: &mut dyn FnMut(RowKey)) {}
 
-    /// Reads all that it needs, decides, and only then writes.
+    /// Applies it. Must read all rows before it writes any, since a missing row restarts the command.
     fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Self::Outcomes, ApplyError>;
 
-    /// How many outcomes it has.
+    /// The number of outcomes.
     fn outcomes(&self) -> usize {
         1
     }
 
-    /// The checksum of its body, which goes with the command from where it enters the cluster; 0 without a body.
+    /// The checksum of its body, computed where the command enters the cluster; 0 without a body.
     fn body_crc(&self) -> u32 {
         0
     }
 
-    /// Whether its parts are what their own checksums say.
+    /// Whether its parts match their own checksums.
     fn is_intact(&self) -> bool {
         true
     }
 }
 
-/// Calls the same of whichever operation a command has.
+/// Generates the functions that dispatch from an [`Op`] to its [`Operation`].
 macro_rules! operations {
     ($($name:ident)*) => {
-        /// Whose state it changes, and since which level it exists.
+        /// The operation's scope and first level.
         pub(crate) fn kind(op: &Op) -> (Scope, ApplyLevel) {
             fn of<O: Operation>(op: &O) -> (Scope, ApplyLevel) {
                 (O::SCOPE, op.since())
@@ -149,7 +149,7 @@ operations! {
     ReadThread Forget ForgetUser PutRetention
 }
 
-/// Checks whose state a command changes, then the command itself.
+/// Validates a command's app and target, then its operation.
 pub(crate) fn check(command: &Command, rules: &Rules) -> Result<(), Reason> {
     let op = command.op.as_ref().ok_or(Reason::Malformed)?;
     match kind(op).0 {
@@ -179,12 +179,12 @@ pub(crate) fn prefetch(command: &Command, visit: &mut dyn FnMut(RowKey)) {
     prefetch_one(op, &entity, visit);
 }
 
-/// A refusal where an id is none.
+/// Maps an invalid id to `BAD_ID`.
 pub(crate) fn id(checked: Result<&str, BadId>) -> Result<&str, Reason> {
     checked.map_err(|_| Reason::BadId)
 }
 
-/// Checks who asks.
+/// Validates the actor's ids.
 pub(crate) fn check_actor(actor: Option<&Actor>) -> Result<&Actor, Reason> {
     let actor = actor.ok_or(Reason::Malformed)?;
     id(UserId::check(&actor.user))?;
@@ -194,7 +194,7 @@ pub(crate) fn check_actor(actor: Option<&Actor>) -> Result<&Actor, Reason> {
     Ok(actor)
 }
 
-/// Checks a caller's own key, if there is one.
+/// Validates the idempotency key, if there is one.
 pub(crate) fn check_client_key(key: Option<&ClientKey>) -> Result<(), Reason> {
     match key {
         Some(key) if !key.client_id.is_empty() => id(ClientId::check(&key.client_id)).map(drop),

@@ -5,10 +5,10 @@ use stentor_proto::ids::ApplyLevel;
 
 use crate::{limits, planner::META_REPLICAS};
 
-/// What holds at one level.
+/// The limits at one apply level.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Rules {
-    /// Bytes of a body: the record's own bound.
+    /// Bytes of a body: the limit of the record format.
     pub body_bytes: usize,
     /// Bytes of a content type; real ones with parameters stay below 100.
     pub content_type_bytes: usize,
@@ -16,56 +16,56 @@ pub struct Rules {
     pub run_sends: usize,
     /// Items that one `OutboxDone` removes.
     pub outbox_done_items: usize,
-    /// Cursor moves in one command, and cursors that go with a removed device.
+    /// Cursor moves per command, and cursors removed together with a device.
     pub cursor_moves: usize,
     /// Bytes of a session nonce.
     pub nonce_bytes: usize,
-    /// Sends of one (device, conversation) whose answers the device has not stored. Their row has results for up to twice
-    /// as many: answered ones leave it half a row at a time.
+    /// Sends per (device, conversation) whose responses the device has not stored. Their row holds up to twice as many
+    /// results, since acknowledged ones are trimmed in batches.
     pub open_sends: u64,
-    /// How long a scope keeps a client id, in ms.
+    /// How long a scope, one user in one conversation, keeps a client id.
     pub client_key_kept_ms: u64,
     /// Client ids that a scope keeps.
     pub client_keys: u64,
     /// Bytes that a scope's client ids may take, each counted with `client_key_cost_bytes`.
     pub client_key_bytes: u64,
-    /// What a client id costs besides its own bytes.
+    /// The overhead counted per client id, in addition to its length.
     pub client_key_cost_bytes: u64,
     /// How far ahead of the stamp `first_try_ms` may lie, in ms.
     pub first_try_ahead_ms: u64,
-    /// Keys that one insert drops at most: bounded work, and more than one insert can bring over a bound.
+    /// Keys evicted per insert. This bounds the work, and is more than one insert can add.
     pub evictions_per_insert: usize,
-    /// Participants of a group: everyone may write, so everyone's device is woken.
+    /// Participants of a group, where everyone can write.
     pub group_participants: u32,
     /// Participants of a channel: few write, many read.
     pub channel_participants: u32,
-    /// Participants that `Create` may name: each is an event and two rows in one apply step; the rest is added later.
+    /// Participants that `Create` can name, since each adds an event and two rows to one apply step.
     pub create_participants: usize,
-    /// Times that one user may have been a participant: each is a stretch in his row.
+    /// Periods of participation kept per user and conversation.
     pub stays: usize,
-    /// Beyond so many the ones that a user would miss least go; otherwise he is not let in again.
+    /// Whether exceeding `stays` evicts the least useful periods; otherwise the user cannot be added again.
     pub stays_make_room: bool,
-    /// Devices of a user; one more is refused.
+    /// The hard limit for a user's devices; a further one is refused.
     pub devices: u32,
-    /// Devices that a user keeps: with more he is told to be crowded, and his shard's leader makes room.
+    /// The soft limit: above it, the shard's leader evicts the user's least recently used devices.
     pub devices_kept: u32,
-    /// How exactly it is noted when a device was last used, in ms: each note is a row written.
+    /// The resolution of a device's last-used time, since each update writes a row.
     pub device_used_step_ms: u64,
     /// Conversations in a user's list.
     pub conversations: u32,
-    /// How long a conversation stays in the list of a user who has left it, in ms: late news of it must find that he has.
+    /// How long a left conversation stays in the user's list, so that delayed outbox items are recognised as stale.
     pub left_kept_ms: u64,
-    /// After so many changes of a user's list his shard's leader looks for those that he has left.
+    /// After this many changes to a user's list, the shard's leader looks for left conversations to remove.
     pub list_changes: u64,
-    /// Cursor rows of a user, of all his devices.
+    /// Cursor rows per user, over all devices.
     pub cursors: u32,
-    /// Bytes of the text that a user shows beside his name.
+    /// Bytes of a status text.
     pub status_bytes: usize,
-    /// Old nonces that a device remembers, so that a replayed hello of a superseded session is told so.
+    /// Superseded nonces kept per device, so that a replayed hello of an old session is refused.
     pub superseded_nonces: usize,
-    /// Shards of a cluster, the meta shard apart.
+    /// Shards of a cluster, excluding the meta shard.
     pub shards: u32,
-    /// Replicas of a shard, those that a move adds included.
+    /// Replicas of a shard, including those added during a move.
     pub replicas: usize,
     /// Signing keys of an app: a rotation needs two.
     pub signing_keys: usize,
@@ -77,7 +77,7 @@ pub struct Rules {
     pub gossip_key_bytes: usize,
     /// Gossip keys that are kept: a rotation needs two.
     pub gossip_keys: usize,
-    /// Revocations that are kept, of all apps: every node has them all in memory.
+    /// Revocations over all apps; every node keeps all of them in memory.
     pub revocations: usize,
 }
 
@@ -123,11 +123,11 @@ const FIRST: Rules = Rules {
 /// Level 4 and later: old stays and devices are evicted instead of locking their user out. Frozen.
 const FOURTH: Rules = Rules { stays_make_room: true, devices: 512, ..FIRST };
 
-/// The first level at which users who have much are told to be crowded.
+/// The first level that evicts a user's old devices, stays and conversations at their limits.
 pub const ROOM: ApplyLevel = ApplyLevel(4);
 
 impl Rules {
-    /// What holds at a level.
+    /// The limits at a level.
     pub fn at(level: ApplyLevel) -> &'static Self {
         if level < ROOM { &FIRST } else { &FOURTH }
     }

@@ -9,7 +9,7 @@ use crate::{
     rows::{Row, Rows},
 };
 
-/// A message that is the value of a row.
+/// A protobuf message that is stored as a row.
 pub(crate) trait RowValue: Sized {
     fn of(row: &Row) -> Option<&Self>;
     fn of_mut(row: &mut Row) -> Option<&mut Self>;
@@ -70,14 +70,14 @@ pub(crate) fn read<'r, T: RowValue>(rows: &'r mut impl Rows, key: &RowKey) -> Re
     }
 }
 
-/// A row to change in place. The same command must have read it, and found it.
+/// Returns a row for in-place modification. The same command must already have read it, and it must exist.
 pub(crate) fn change<'r, T: RowValue>(rows: &'r mut impl Rows, key: &RowKey) -> Result<&'r mut T, ApplyError> {
     rows.get_mut(key)
         .and_then(T::of_mut)
         .ok_or_else(|| ApplyError::Damaged(format!("{key:?} was read and is not there any more")))
 }
 
-/// A copy that does not share the entry's memory: what a row keeps would otherwise pin the whole entry.
+/// Copies bytes out of the entry, so that storing them in a row does not keep the whole entry alive.
 pub(crate) fn own(bytes: &Bytes) -> Bytes {
     Bytes::copy_from_slice(bytes)
 }
