@@ -105,7 +105,6 @@ impl Rates {
     }
 }
 
-/// See the module.
 pub(crate) struct Core {
     pub(crate) config: GatewayConfig,
     pub(crate) host: Host,

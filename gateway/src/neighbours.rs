@@ -21,7 +21,6 @@ use crate::metrics::Metrics;
 /// How often it is looked who is there.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// See the module.
 pub(crate) struct Neighbours {
     gossip: Gossip,
     metrics: Arc<Metrics>,

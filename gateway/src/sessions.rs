@@ -34,7 +34,6 @@ impl Places {
     }
 }
 
-/// See the module.
 #[derive(Default)]
 pub(crate) struct Sessions(RwLock<Places>);
 

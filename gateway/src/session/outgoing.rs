@@ -9,7 +9,6 @@ use stentor_proto::frame::ServerFrame;
 /// Frames that are handed to the writer at a time.
 const BATCH_CHUNKS: usize = 64;
 
-/// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Outgoing {
     chunks: VecDeque<Bytes>,

@@ -19,7 +19,6 @@ struct Copied {
     pass: u8,
 }
 
-/// See the module.
 #[derive(Default)]
 pub(super) struct Copy {
     epoch: u64,

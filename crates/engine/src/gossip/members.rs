@@ -109,7 +109,6 @@ impl Runtime<Life> for Collect<'_> {
     }
 }
 
-/// See the module.
 pub(super) struct Members {
     swim: Foca<Life, PostcardCodec, Lots, NoCustomBroadcast>,
     timers: BTreeMap<(u64, u64), Timer<Life>>,

@@ -27,7 +27,6 @@ struct Kept {
     gone_ms: Option<u64>,
 }
 
-/// See the module.
 pub(super) struct Own {
     epoch: u64,
     head: u64,

@@ -47,7 +47,6 @@ pub fn user_key(app: &str, user: &str) -> String {
     format!("{app}/{user}")
 }
 
-/// See the module.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Entry {
     pub(super) devices: Box<[Device]>,

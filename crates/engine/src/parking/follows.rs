@@ -178,8 +178,7 @@ impl Follows {
         Asked { refused: gates.any(|(_, until)| now < *until), woke }
     }
 
-    /// The next shards that must tick again because their leader has been silent, or has begun anew; and forgets what is
-    /// over.
+    /// The next shards to wake because their leader is silent or has started a new list. Also drops expired gates.
     #[must_use]
     pub fn silent(&mut self, now: Duration) -> Vec<ShardId> {
         let Self { rules, lists, gates, orphans } = self;

@@ -144,8 +144,7 @@ pub enum Output<S, R> {
     },
     /// Other gateways of the cluster, the best first.
     Gateways(Vec<String>),
-    /// The gateway is going away, and the moment to look for another one has come. Until `DeviceSession::leave` the session goes
-    /// on here.
+    /// The gateway is draining: connect to another one. The session continues here until `DeviceSession::leave`.
     GoAway,
     /// All answers have come that will: the connection may end.
     Leave,

@@ -6,7 +6,6 @@ use stentor_proto::v1::{self, GetPresenceRequest, Refusal, request::Call, respon
 use super::{DeviceSession, Output, Phase};
 use crate::limits;
 
-/// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Presence {
     away: Option<bool>,
