@@ -18,7 +18,7 @@ use stentor_engine::{
 use stentor_proto::ids::Seq;
 
 use crate::{
-    blocks::EventRun,
+    event_blocks::EventRun,
     sieve::{ROW_OVERHEAD_BYTES, Sieve},
 };
 

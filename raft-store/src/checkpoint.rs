@@ -183,7 +183,7 @@ impl Writer {
         for (entity, run) in &job.layer.events {
             let left = job.layer.expired.get(entity).map(|first| run.since(first.0));
             let run = erasing.run(entity, left.as_ref().unwrap_or(run))?;
-            run.blocks(|seq| entity.block(Seq(seq)), |key, value| batch.put(key.as_bytes(), value));
+            run.blocks(|seq| entity.event_block(Seq(seq)), |key, value| batch.put(key.as_bytes(), value));
         }
         let mut stale = unsent(&job.layer);
         stale.extend(job.layer.scrubbed.iter().map(Vec::from));

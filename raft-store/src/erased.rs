@@ -15,9 +15,9 @@ use stentor_engine::{
 use stentor_proto::{Bytes, ids::Seq, internal::ErasedRow, record};
 
 use crate::{
-    blocks::{Block, EventRun},
     cache::Layer,
     db::{Batch, Db, DbError, KeyRange},
+    event_blocks::{EventBlock, EventRun},
     reader::{ReadError, ShardReader, decode_row, io_error, scan},
     shard::entity_prefix,
 };
@@ -149,7 +149,7 @@ impl Erasing {
     ) -> Result<(), DbError> {
         let (mut batch, mut keys) = (db.batch(), Vec::new());
         for (entity, erased) in &self.0 {
-            let prefix = [entity, &[Kind::Block as u8][..]].concat();
+            let prefix = [entity, &[Kind::EventBlock as u8][..]].concat();
             let mut iter = db.iter(KeyRange::new(prefix.clone(), prefix_end(&prefix)));
             let mut done = 0;
             for (from, to) in erased.stretches() {
@@ -162,7 +162,7 @@ impl Erasing {
                     iter.seek(&first);
                 }
                 while let Some((key, value)) = iter.item() {
-                    let block = Block::parse(key, value).map_err(DbError::Corrupt)?;
+                    let block = EventBlock::parse(key, value).map_err(DbError::Corrupt)?;
                     if block.first() > to {
                         break;
                     }

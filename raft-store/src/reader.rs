@@ -23,9 +23,9 @@ use tokio::sync::{oneshot, watch};
 
 use crate::{
     apply::Job,
-    blocks::{Block, EventRun},
     cache::Cache,
     db::{Db, DbError, KeyRange},
+    event_blocks::{EventBlock, EventRun},
     loader::LoadRequest,
     shard::ShardCore,
     snapshot::SnapshotRows,
@@ -299,7 +299,7 @@ pub(crate) fn decode_row(key: &[u8], value: &[u8]) -> Result<Row, ReadError> {
 }
 
 fn listed(key: &[u8]) -> bool {
-    KeyParts::of(key).is_some_and(|p| !matches!(p.kind, Kind::Conversation | Kind::SendState | Kind::Block))
+    KeyParts::of(key).is_some_and(|p| !matches!(p.kind, Kind::Conversation | Kind::SendState | Kind::EventBlock))
 }
 
 /// See [`ShardReader::scan`]; `from` is included.
@@ -365,8 +365,8 @@ fn checked(event: &[u8], seq: u64, crc: u32) -> Result<(), ReadError> {
 
 /// The blocks of a conversation.
 fn block_range(conversation: &Entity) -> KeyRange {
-    let end = prefix_end(&[conversation.as_bytes(), &[Kind::Block as u8]].concat());
-    KeyRange::new(conversation.block(Seq(0)).as_bytes(), end)
+    let end = prefix_end(&[conversation.as_bytes(), &[Kind::EventBlock as u8]].concat());
+    KeyRange::new(conversation.event_block(Seq(0)).as_bytes(), end)
 }
 
 /// Collects records while they are dense and fit.
@@ -458,9 +458,9 @@ fn events(core: &ShardCore, db: &Db, conversation: &Entity, want: Want) -> Resul
     let disk_end = memory_first.unwrap_or(u64::MAX);
     let mut collect = Collect::new(conversation, want)?;
     let mut iter = snapshot.iter(block_range(conversation));
-    iter.seek_for_prev(conversation.block(Seq(want.from)).as_bytes());
+    iter.seek_for_prev(conversation.event_block(Seq(want.from)).as_bytes());
     while let Some((key, value)) = iter.item().filter(|_| !collect.full() && collect.next < disk_end) {
-        let block = Block::parse(key, value).map_err(ReadError::Damaged)?;
+        let block = EventBlock::parse(key, value).map_err(ReadError::Damaged)?;
         if block.first() > collect.next {
             let what = format!("events {}..{} are missing", collect.next, block.first());
             return Err(ReadError::Contradiction(what));
@@ -575,11 +575,11 @@ fn last_events(core: &ShardCore, db: &Db, conversation: &Entity, last: Last) -> 
     };
     let mut iter = snapshot.iter(block_range(conversation));
     if !backward.done() {
-        iter.seek_for_prev(conversation.block(Seq(backward.at - 1)).as_bytes());
+        iter.seek_for_prev(conversation.event_block(Seq(backward.at - 1)).as_bytes());
     }
     while !backward.done() {
         let Some((key, value)) = iter.item() else { break };
-        let block = Block::parse(key, value).map_err(ReadError::Damaged)?;
+        let block = EventBlock::parse(key, value).map_err(ReadError::Damaged)?;
         if block.next() < backward.at {
             let what = format!("events {}..{} are missing", block.next(), backward.at);
             return Err(ReadError::Contradiction(what));

@@ -17,9 +17,9 @@ use stentor_proto::{
 use tokio::sync::{OwnedMutexGuard, mpsc, oneshot};
 
 use crate::{
-    blocks::Block,
     db::{Iter, KeyRange},
     disk::DiskFile,
+    event_blocks::EventBlock,
     reader::{ReadError, io_error},
     shard::{self, ShardCore},
     store::{Parts as StoreParts, StoreError},
@@ -178,7 +178,7 @@ pub fn put_row(key: &[u8], value: &[u8], rows: &mut impl BufMut) {
 /// What is wrong with it.
 pub fn events_of(key: &[u8], value: &[u8]) -> Result<(Seq, Vec<Bytes>), String> {
     check_row(key, value)?;
-    let block = Block::parse(key, value)?;
+    let block = EventBlock::parse(key, value)?;
     Ok((Seq(block.first()), block.records().collect()))
 }
 
@@ -188,10 +188,10 @@ pub fn events_of(key: &[u8], value: &[u8]) -> Result<(Seq, Vec<Bytes>), String> 
 /// What is wrong with it.
 pub fn check_row(key: &[u8], value: &[u8]) -> Result<(), String> {
     let parts = Parts::of(key).ok_or_else(|| format!("row {} is under no key of ours", key.escape_ascii()))?;
-    if parts.kind != Kind::Block {
+    if parts.kind != Kind::EventBlock {
         return Row::decode(key, value).map(drop).map_err(|e| format!("row {}: {e}", key.escape_ascii()));
     }
-    let block = Block::parse(key, value)?;
+    let block = EventBlock::parse(key, value)?;
     let crc = key_crc(parts.app, parts.id);
     for seq in block.first()..block.next() {
         let event = block.record(seq).ok_or("block lacks a record")?;

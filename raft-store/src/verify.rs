@@ -13,10 +13,10 @@ use stentor_proto::{
 };
 
 use crate::{
-    blocks::{Block, EventRun},
     cache::Map,
     db::{Db, KeyRange, Snapshot},
     erased::{self, Erased},
+    event_blocks::{EventBlock, EventRun},
     reader::{ReadError, io_error},
     shard::{ShardCore, entity_prefix, key_range},
     types::RaftLogId,
@@ -203,7 +203,7 @@ fn read_disk(snapshot: &Snapshot<'_>, range: KeyRange, memory: &Memory, totals: 
             }
             (current, erased) = (entity.to_vec(), None);
         }
-        if Parts::of(key).is_some_and(|parts| parts.kind == Kind::Block) {
+        if Parts::of(key).is_some_and(|parts| parts.kind == Kind::EventBlock) {
             let erased = match &mut erased {
                 Some(erased) => erased,
                 none => none.insert(erased::known(snapshot, entity, &memory.erased)?),
@@ -228,7 +228,7 @@ fn block(
     (memory, erased): (&Memory, &Erased),
     totals: &mut Totals,
 ) -> Result<(), ReadError> {
-    let block = Block::parse(key, value).map_err(damaged)?;
+    let block = EventBlock::parse(key, value).map_err(damaged)?;
     let first_in_memory = memory.runs.get(entity).and_then(|runs| runs.first()).map_or(u64::MAX, EventRun::first);
     if block.first() >= first_in_memory {
         // Written already, and still in memory: counted there.

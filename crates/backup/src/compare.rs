@@ -60,7 +60,7 @@ fn add(mut hashes: Hashes, rows: &[u8]) -> Result<Hashes, BackupError> {
         let (key, value) = row.map_err(damaged)?;
         let parts = Parts::of(key).ok_or_else(|| damaged("a row is under no key".into()))?;
         let hash = match parts.kind {
-            Kind::Block => {
+            Kind::EventBlock => {
                 let (Seq(first), events) = events_of(key, value).map_err(damaged)?;
                 let numbered = events.iter().zip(first..);
                 numbered.fold(0, |sum: u64, (event, seq)| sum.wrapping_add(XxHash3_64::oneshot_with_seed(seq, event)))

@@ -220,7 +220,7 @@ impl Reading {
 /// Counts a row. The stamp of the first event of a block; `None` for any other row.
 fn kind(key: &[u8], value: &[u8], totals: &mut Totals) -> Result<Option<u64>, String> {
     match Parts::of(key).ok_or("a row is under no key")?.kind {
-        Kind::Block => {
+        Kind::EventBlock => {
             let (_, events) = events_of(key, value)?;
             totals.events += events.len() as u64;
             let first = events.first().ok_or("a block is empty")?;

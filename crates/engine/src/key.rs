@@ -48,7 +48,7 @@ pub enum Kind {
     /// `ClientOrderRow`; sub key: u8 scope_len, scope, u64 order.
     ClientOrder = 0x06,
     /// A block of events; sub key: u64 first seq. Not a protobuf: see raft-store.
-    Block = 0x07,
+    EventBlock = 0x07,
     /// `OutboxRow`; sub key: u64 item, which is the membership event's seq, then user.
     Outbox = 0x08,
     /// `RelatedRow`; sub key: u64 seq of the event that it is about.
@@ -122,7 +122,7 @@ impl Kind {
             ClientKey,
             ClientScope,
             ClientOrder,
-            Block,
+            EventBlock,
             Outbox,
             Related,
             Gaps,
@@ -220,8 +220,8 @@ impl Entity {
     }
 
     /// The block of events that starts with `first`.
-    pub fn block(&self, first: Seq) -> RowKey {
-        self.key(Kind::Block, &[&first.0.to_be_bytes()])
+    pub fn event_block(&self, first: Seq) -> RowKey {
+        self.key(Kind::EventBlock, &[&first.0.to_be_bytes()])
     }
 
     /// What later events say of this one.
@@ -474,7 +474,7 @@ mod tests {
         ) {
             const KINDS: [Kind; 12] = [
                 Kind::Conversation, Kind::Participant, Kind::SendState, Kind::ClientKey, Kind::ClientScope,
-                Kind::ClientOrder, Kind::Block, Kind::Outbox, Kind::Outbox, Kind::User, Kind::Delivered, Kind::Read,
+                Kind::ClientOrder, Kind::EventBlock, Kind::Outbox, Kind::Outbox, Kind::User, Kind::Delivered, Kind::Read,
             ];
             let keys: BTreeSet<RowKey> = rows.iter().map(|(app, kind, id, sub)| {
                 let kind = KINDS[*kind];

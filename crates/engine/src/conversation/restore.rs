@@ -301,7 +301,7 @@ mod tests {
             (part(1, &[events[0].slice(1..)]), Reason::Damaged),
             (end(rows.clone(), false), Reason::WrongVersion),
             (end(vec![other(Kind::User)], false), Reason::Malformed),
-            (end(vec![other(Kind::Block)], false), Reason::Malformed),
+            (end(vec![other(Kind::EventBlock)], false), Reason::Malformed),
             (end(vec![RestoredRow { value: "\u{1}".into(), ..other(Kind::Participant) }], false), Reason::Malformed),
         ] {
             assert_eq!(apply(&mut empty, &command), Outcome::refused(reason));

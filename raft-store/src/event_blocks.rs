@@ -176,13 +176,13 @@ impl EventRun {
 
 /// A block whose format, checksum and offsets were checked.
 #[derive(Debug, Clone)]
-pub(crate) struct Block {
+pub(crate) struct EventBlock {
     first: u64,
     count: u32,
     value: Bytes,
 }
 
-impl Block {
+impl EventBlock {
     /// Checks everything but the records themselves, which carry checksums of their own.
     pub(crate) fn parse(key: &[u8], value: &[u8]) -> Result<Self, String> {
         let bad = |what: &str| format!("block {}: {what}", key.escape_ascii());
@@ -297,7 +297,7 @@ mod tests {
             run.extend(&rest);
             let mut seq = first;
             for (key, value) in blocks_of(&run) {
-                let block = Block::parse(&key, &value).unwrap();
+                let block = EventBlock::parse(&key, &value).unwrap();
                 prop_assert_eq!(block.first(), seq);
                 prop_assert!(value.len() <= MAX_BLOCK_BYTES || block.next() == block.first() + 1);
                 while seq < block.next() {
@@ -323,7 +323,7 @@ mod tests {
             run.extend(&more);
             let (below, all) = (7 + below as u64, later + (above + rest) as u64);
             prop_assert_eq!(run.stretches().collect::<Vec<_>>(), [(7, below), (later, all)]);
-            let blocks: Vec<_> = blocks_of(&run).iter().map(|(key, value)| Block::parse(key, value).unwrap()).collect();
+            let blocks: Vec<_> = blocks_of(&run).iter().map(|(key, value)| EventBlock::parse(key, value).unwrap()).collect();
             let spans: Vec<_> = blocks.iter().map(|block| (block.first(), block.next())).collect();
             prop_assert_eq!(spans, [(7, below), (later, all)]);
             prop_assert_eq!((run.record(below), run.record(later - 1)), (None, None));
@@ -332,7 +332,7 @@ mod tests {
 
         #[test]
         fn any_bytes_are_answered_without_a_panic(bytes: Vec<u8>) {
-            let _ = Block::parse(b"key", &bytes);
+            let _ = EventBlock::parse(b"key", &bytes);
         }
 
         #[test]
@@ -340,7 +340,7 @@ mod tests {
             let mut value = vec![FORMAT];
             value.extend_from_slice(&row_crc(b"key", &rest).to_le_bytes());
             value.extend_from_slice(&rest);
-            if let Ok(block) = Block::parse(b"key", &value) {
+            if let Ok(block) = EventBlock::parse(b"key", &value) {
                 prop_assert!(block.record(block.first()).is_some());
             }
         }
@@ -355,8 +355,8 @@ mod tests {
         for bit in 0..value.len() * 8 {
             let mut bytes = value.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
-            assert!(Block::parse(&key, &bytes).is_err(), "bit {bit}");
+            assert!(EventBlock::parse(&key, &bytes).is_err(), "bit {bit}");
         }
-        assert!(Block::parse(b"other", &value).is_err());
+        assert!(EventBlock::parse(b"other", &value).is_err());
     }
 }
