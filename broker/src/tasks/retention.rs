@@ -6,9 +6,9 @@ use std::{sync::Arc, time::Duration};
 use futures_util::{StreamExt, stream};
 use stentor_engine::{
     command,
-    conversation::expire::{cutoff_ms, is_expired},
+    conversation::expire::{self, cutoff_ms, is_expired},
     effect::Outcome,
-    key::{Entity, Kind, Parts, RowKey},
+    key::{Entity, Parts, RowKey},
     limits,
     rows::Row,
 };
@@ -104,7 +104,7 @@ async fn step(node: &Node, hosted: &HostedShard, head: &RowKey) -> Result<bool, 
 /// The rows that speak of events before `first`: about as many as a page has events, at most.
 async fn rows_before(hosted: &HostedShard, entity: &Entity, first: Seq) -> Result<Vec<RowName>, NotRead> {
     let mut names = Vec::new();
-    for kind in [Kind::Erased, Kind::Related] {
+    for kind in expire::kinds() {
         let (of, mut after) = (entity.key(kind, &[]), None);
         while names.len() < limits::PAGE_BYTES / record::PREFIX_BYTES {
             let mut rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use stentor_engine::{
     key::{Kind, Parts},
+    kinds::Backup,
     rows::Row,
 };
 use stentor_proto::record;
@@ -137,11 +138,12 @@ impl Storing<'_> {
             for row in rows_of(&chunk) {
                 let damaged = |what| BackupError::Cluster(format!("shard {shard}: {what}"));
                 let (key, value) = row.map_err(damaged)?;
-                reading.look(key, value).map_err(damaged)?;
-                if reading.is_unfinished {
+                let kind = Parts::of(key).ok_or_else(|| damaged("a row is under no key".into()))?.kind;
+                reading.look(kind, key, value).map_err(damaged)?;
+                if reading.is_unfinished || !matches!(kind.policy().backup, Backup::Rows | Backup::Events) {
                     continue;
                 }
-                match kind(key, value, &mut totals).map_err(damaged)? {
+                match count(kind, key, value, &mut totals).map_err(damaged)? {
                     None => {
                         if let Some(rows) = rows.push(key, value) {
                             pieces.push(self.store(what, shard, rows).await?);
@@ -201,8 +203,8 @@ struct Reading {
 }
 
 impl Reading {
-    fn look(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
-        if Parts::of(key).ok_or("a row is under no key")?.kind == Kind::Conversation {
+    fn look(&mut self, kind: Kind, key: &[u8], value: &[u8]) -> Result<(), String> {
+        if kind == Kind::Conversation {
             let head = Row::decode(key, value).map_err(|error| error.to_string())?;
             *self = Self { is_unfinished: matches!(head, Row::Conversation(head) if head.kind == 0), period: 0 };
         }
@@ -218,9 +220,9 @@ impl Reading {
 }
 
 /// Counts a row. The stamp of the first event of a block; `None` for any other row.
-fn kind(key: &[u8], value: &[u8], totals: &mut Totals) -> Result<Option<u64>, String> {
-    match Parts::of(key).ok_or("a row is under no key")?.kind {
-        Kind::EventBlock => {
+fn count(kind: Kind, key: &[u8], value: &[u8], totals: &mut Totals) -> Result<Option<u64>, String> {
+    match kind {
+        _ if kind.policy().backup == Backup::Events => {
             let (_, events) = events_of(key, value)?;
             totals.events += events.len() as u64;
             let first = events.first().ok_or("a block is empty")?;

@@ -3,7 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use stentor_engine::key::{Kind, Parts};
+use stentor_engine::key::{Class, Parts};
 use stentor_proto::ids::Slot;
 use stentor_raft_store::snapshot::{put_row, rows_of};
 
@@ -103,7 +103,7 @@ fn split(rows: &[u8], subject: &Subject) -> Result<(Rows, u64), String> {
         let (key, value) = row?;
         let is_its = |parts: Parts<'_>| {
             let is_same = parts.app == subject.app.as_bytes() && parts.id == subject.id.as_bytes();
-            is_same && (parts.kind >= Kind::User) == subject.is_user
+            is_same && (parts.kind.class() == Some(Class::User)) == subject.is_user
         };
         if Parts::of(key).is_some_and(is_its) {
             its += 1;

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use stentor_engine::{
     key::{Kind, Parts},
+    kinds::Restore,
     rows::Row,
 };
 use stentor_proto::ids::Seq;
@@ -151,8 +152,8 @@ pub(crate) async fn read(place: &Place, piece: &Piece) -> Result<Vec<u8>, Backup
 /// A conversation or a user whose rows are being read.
 struct Entity {
     part: Part,
-    /// What is erased: a legal hold must be there before it.
-    erased: Vec<(u8, Bytes, Bytes)>,
+    /// Rows with the rule [`Restore::Late`].
+    late: Vec<(u8, Bytes, Bytes)>,
     /// The row that ends a conversation.
     head: Option<(u8, Bytes, Bytes)>,
 }
@@ -192,18 +193,18 @@ impl<T: Target> Batch<'_, T> {
             self.end(before).await?;
         }
         let source = self.source;
-        let begin = || Entity { part: Part::of(parts, is_user, source), erased: Vec::new(), head: None };
-        let Entity { part, erased, head } = entity.get_or_insert_with(begin);
+        let begin = || Entity { part: Part::of(parts, is_user, source), late: Vec::new(), head: None };
+        let Entity { part, late, head } = entity.get_or_insert_with(begin);
         let message = (parts.kind as u8, Bytes::copy_from_slice(parts.sub), row.message().into());
-        if parts.kind == Kind::Conversation {
-            *head = Some(message);
-            return Ok(());
+        match parts.kind.policy().restore {
+            Restore::Last => *head = Some(message),
+            Restore::Late => late.push(message),
+            // The cluster refuses what does not belong here, and says so.
+            Restore::Put | Restore::IfAbsent | Restore::Merged | Restore::Records | Restore::Refused => {
+                self.add(part, message).await?;
+            }
         }
-        if parts.kind == Kind::Erased {
-            erased.push(message);
-            return Ok(());
-        }
-        self.add(part, message).await
+        Ok(())
     }
 
     async fn add(&mut self, part: &mut Part, row: (u8, Bytes, Bytes)) -> Result<(), BackupError> {
@@ -217,9 +218,9 @@ impl<T: Target> Batch<'_, T> {
     }
 
     /// All rows of a conversation or a user have been read.
-    async fn end(&mut self, Entity { mut part, erased, head }: Entity) -> Result<(), BackupError> {
+    async fn end(&mut self, Entity { mut part, late, head }: Entity) -> Result<(), BackupError> {
         self.done.users += u64::from(part.is_user);
-        for row in erased {
+        for row in late {
             self.add(&mut part, row).await?;
         }
         part.rows.extend(head);

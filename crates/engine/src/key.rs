@@ -14,6 +14,8 @@ use stentor_proto::{
     internal::RowName,
 };
 
+pub use crate::kinds::Kind;
+
 /// Not a slot: rows that belong to a replica and not to its conversations. Slots end at 16,384.
 pub const SHARD_AREA: u16 = 0x8000;
 /// Not a slot: where the meta shard keeps its rows.
@@ -31,131 +33,10 @@ pub enum Class {
     Meta = 0x30,
 }
 
-/// Which row of an entity.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[repr(u8)]
-pub enum Kind {
-    /// `ConversationRow`; no sub key. Stays resident in memory.
-    Conversation = 0x01,
-    /// `ParticipantRow`; sub key: user.
-    Participant = 0x02,
-    /// `SendStateRow`; sub key: u8 user_len, user, device.
-    SendState = 0x03,
-    /// `ClientKeyRow`; sub key: u8 scope_len, scope, client id.
-    ClientKey = 0x04,
-    /// `ClientScopeRow`; sub key: scope.
-    ClientScope = 0x05,
-    /// `ClientOrderRow`; sub key: u8 scope_len, scope, u64 order.
-    ClientOrder = 0x06,
-    /// A block of events; sub key: u64 first seq. Not a protobuf: see raft-store.
-    EventBlock = 0x07,
-    /// `OutboxRow`; sub key: u64 item, which is the membership event's seq, then user.
-    Outbox = 0x08,
-    /// `RelatedRow`; sub key: u64 seq of the event that it is about.
-    Related = 0x09,
-    /// `GapsRow`; no sub key. Only restored conversations have one.
-    Gaps = 0x0a,
-    /// `ErasedRow`; sub key: u64 first seq of its stretch.
-    Erased = 0x0b,
-    /// `DetailsRow`; no sub key.
-    Details = 0x0c,
-    /// `HoldRow`; no sub key.
-    Hold = 0x0d,
-    /// `AccessRow`; no sub key.
-    Access = 0x0e,
-    /// `BanRow`; sub key: user.
-    Ban = 0x0f,
-    /// `LinksRow`; no sub key.
-    Links = 0x10,
-    /// `ApplicantRow`; sub key: user.
-    Applicant = 0x11,
-    /// `DueRow`; sub key: u64 time, u64 number. The keys are always in memory.
-    Due = 0x12,
-    /// `MentionsRow`; sub key: user, or nothing for mentions of everybody.
-    Mentions = 0x13,
-    /// `UnopenedRow`; no sub key.
-    Unopened = 0x14,
-    /// `TallyRow`; no sub key.
-    Tally = 0x15,
-    /// `UserRow`; no sub key.
-    User = 0x21,
-    /// `DeviceRow`; sub key: device.
-    Device = 0x22,
-    /// `UserConversationRow`; sub key: conversation.
-    UserConversation = 0x23,
-    /// `CursorRow` of a device (delivered); sub key: u8 device_len, device, conversation.
-    Delivered = 0x24,
-    /// `CursorRow` of the user (read); sub key: conversation.
-    Read = 0x25,
-    /// `ProfileRow`; no sub key.
-    Profile = 0x26,
-    /// `DraftRow`; sub key: conversation.
-    Draft = 0x27,
-    /// `BlockedRow`; sub key: the other user.
-    Blocked = 0x28,
-    /// `ClusterRow`; no sub key.
-    Cluster = 0x41,
-    /// `AppRow`; sub key: app.
-    App = 0x42,
-    /// `BrokerRow`; sub key: u32 broker.
-    Broker = 0x43,
-    /// `PlacementRow`; no sub key.
-    Placement = 0x44,
-    /// `RevokedRow`; no sub key.
-    Revoked = 0x45,
-    /// `RetentionRow`; sub key: app.
-    Retention = 0x46,
-    /// `AppliedRow` in the shard area.
-    Applied = 0x61,
-    /// `ScrubRow` in the shard area.
-    Scrub = 0x62,
-}
-
 impl Kind {
-    /// From the byte in a key.
-    pub fn from_byte(byte: u8) -> Option<Self> {
-        use Kind::*;
-        [
-            Conversation,
-            Participant,
-            SendState,
-            ClientKey,
-            ClientScope,
-            ClientOrder,
-            EventBlock,
-            Outbox,
-            Related,
-            Gaps,
-            Erased,
-            Details,
-            Hold,
-            Access,
-            Ban,
-            Links,
-            Applicant,
-            Due,
-            Mentions,
-            Unopened,
-            Tally,
-            User,
-            Device,
-            UserConversation,
-            Delivered,
-            Read,
-            Profile,
-            Draft,
-            Blocked,
-            Cluster,
-            App,
-            Broker,
-            Placement,
-            Revoked,
-            Retention,
-            Applied,
-            Scrub,
-        ]
-        .into_iter()
-        .find(|&k| k as u8 == byte)
+    /// Whose row it is; `None` for a replica's own rows.
+    pub fn class(self) -> Option<Class> {
+        [Class::Conversation, Class::User, Class::Meta].get(usize::from(self as u8 - 1) / 0x20).copied()
     }
 }
 
@@ -266,7 +147,7 @@ impl Entity {
 
     /// The row that a command names; `None`: there is no such kind.
     pub fn named(&self, name: &RowName) -> Option<RowKey> {
-        Some(self.key(Kind::from_byte(name.kind.try_into().ok()?)?, &[&name.sub]))
+        Some(self.key(Kind::from_number(name.kind)?, &[&name.sub]))
     }
 
     /// The legal hold of a conversation.

@@ -15,6 +15,7 @@ pub mod gossip;
 pub mod health;
 pub mod join;
 pub mod key;
+pub mod kinds;
 pub mod limits;
 pub mod membership;
 pub mod meta;

@@ -5,13 +5,16 @@
 use std::collections::BTreeMap;
 
 use stentor_proto::{
-    Message,
     ids::Seq,
     internal::{self, RestoredRow},
 };
 use thiserror::Error;
 
-use crate::key::{Entity, Kind, Parts, RowKey};
+pub use crate::kinds::Row;
+use crate::{
+    key::{Class, Entity, Kind, Parts, RowKey},
+    kinds::Restore,
+};
 
 /// No count of a real cluster gets there, and clients can hold numbers up to it (2⁵³).
 pub const MOST: u64 = 1 << 53;
@@ -39,77 +42,6 @@ pub enum BadRow {
     /// The key is none of ours, or the value is not what its key says.
     #[error("row cannot be decoded")]
     Undecodable,
-}
-
-macro_rules! row_enum {
-    ($($name:ident($message:ident as $stored:ty) = $($kind:ident)|+,)*) => {
-        /// A decoded row. Blocks of events are not here: `apply` only appends to them ([`Rows::append_event`]).
-        #[derive(Debug, Clone, PartialEq)]
-        #[allow(missing_docs)]
-        pub enum Row { $($name($stored),)* }
-
-        impl Row {
-            fn encoded_len(&self) -> usize {
-                match self { $(Self::$name(m) => m.encoded_len(),)* }
-            }
-
-            fn encode_message(&self, out: &mut Vec<u8>) {
-                match self { $(Self::$name(m) => m.encode_raw(out),)* }
-            }
-
-            fn decode_message(kind: Kind, bytes: &[u8]) -> Result<Self, BadRow> {
-                match kind {
-                    $($(Kind::$kind)|+ => internal::$message::decode(bytes).map(Self::from).map_err(|_| BadRow::Undecodable),)*
-                    _ => Err(BadRow::Undecodable),
-                }
-            }
-        }
-
-        $(impl From<internal::$message> for Row {
-            fn from(message: internal::$message) -> Self {
-                Self::$name(message.into())
-            }
-        })*
-    };
-}
-
-// Every row in memory takes as much as the largest: those that are few and large lie in boxes.
-row_enum! {
-    Conversation(ConversationRow as internal::ConversationRow) = Conversation,
-    Participant(ParticipantRow as internal::ParticipantRow) = Participant,
-    SendState(SendStateRow as internal::SendStateRow) = SendState,
-    ClientKey(ClientKeyRow as internal::ClientKeyRow) = ClientKey,
-    ClientScope(ClientScopeRow as internal::ClientScopeRow) = ClientScope,
-    ClientOrder(ClientOrderRow as internal::ClientOrderRow) = ClientOrder,
-    Outbox(OutboxRow as internal::OutboxRow) = Outbox,
-    Related(RelatedRow as Box<internal::RelatedRow>) = Related,
-    Gaps(GapsRow as internal::GapsRow) = Gaps,
-    Erased(ErasedRow as internal::ErasedRow) = Erased,
-    Details(DetailsRow as Box<internal::DetailsRow>) = Details,
-    Hold(HoldRow as internal::HoldRow) = Hold,
-    Access(AccessRow as internal::AccessRow) = Access,
-    Ban(BanRow as internal::BanRow) = Ban,
-    Links(LinksRow as internal::LinksRow) = Links,
-    Applicant(ApplicantRow as internal::ApplicantRow) = Applicant,
-    Due(DueRow as Box<internal::DueRow>) = Due,
-    Mentions(MentionsRow as internal::MentionsRow) = Mentions,
-    Unopened(UnopenedRow as internal::UnopenedRow) = Unopened,
-    Tally(TallyRow as internal::TallyRow) = Tally,
-    User(UserRow as internal::UserRow) = User,
-    Device(DeviceRow as Box<internal::DeviceRow>) = Device,
-    UserConversation(UserConversationRow as internal::UserConversationRow) = UserConversation,
-    Cursor(CursorRow as internal::CursorRow) = Delivered | Read,
-    Profile(ProfileRow as Box<internal::ProfileRow>) = Profile,
-    Draft(DraftRow as internal::DraftRow) = Draft,
-    Blocked(BlockedRow as internal::BlockedRow) = Blocked,
-    Cluster(ClusterRow as Box<internal::ClusterRow>) = Cluster,
-    App(AppRow as internal::AppRow) = App,
-    Broker(BrokerRow as Box<internal::BrokerRow>) = Broker,
-    Placement(PlacementRow as internal::PlacementRow) = Placement,
-    Revoked(RevokedRow as internal::RevokedRow) = Revoked,
-    Retention(RetentionRow as internal::RetentionRow) = Retention,
-    Applied(AppliedRow as Box<internal::AppliedRow>) = Applied,
-    Scrub(ScrubRow as internal::ScrubRow) = Scrub,
 }
 
 // There are millions in memory.
@@ -149,7 +81,7 @@ impl Row {
 
     /// A row that a backup carries; `None` if it is none.
     pub(crate) fn restored(told: &RestoredRow) -> Option<(Kind, Self)> {
-        let kind = kind_of(told)?;
+        let kind = Kind::from_number(told.kind)?;
         let row = Self::decode_message(kind, &told.value).ok()?;
         row.is_sound().then_some((kind, row))
     }
@@ -206,9 +138,10 @@ impl Row {
     }
 }
 
-/// Which row a backup carries.
-pub(crate) fn kind_of(told: &RestoredRow) -> Option<Kind> {
-    u8::try_from(told.kind).ok().and_then(Kind::from_byte)
+/// Whether the command that restores an entity of this class may carry this row.
+pub(crate) fn is_restorable(row: &RestoredRow, class: Class) -> bool {
+    let policy = Kind::from_number(row.kind).filter(|kind| kind.class() == Some(class)).map(Kind::policy);
+    policy.is_some_and(|it| !matches!(it.restore, Restore::Refused | Restore::Records) && it.sub.accepts(&row.sub))
 }
 
 /// CRC32 of key and message: a row under a wrong key is a damaged row.

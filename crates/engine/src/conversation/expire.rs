@@ -16,6 +16,7 @@ use crate::{
     command,
     effect::Outcome,
     key::{Entity, Kind, RowKey},
+    kinds::Expiry,
     operation::{Operation, Scope},
     rows::{Row, Rows},
     rules::ROOM,
@@ -44,10 +45,20 @@ pub fn cutoff_ms(retentions_ms: [u64; 2], now_ms: u64) -> Option<u64> {
     Some(exact - exact % step)
 }
 
+/// The kinds whose rows expire with their events. Ranges come first: they are few, and a command names only so many rows.
+pub fn kinds() -> Vec<Kind> {
+    let with = |expiry| Kind::ALL.iter().copied().filter(move |kind| kind.policy().expiry == expiry);
+    with(Expiry::ByRange).chain(with(Expiry::BySeq)).collect()
+}
+
 /// Whether a row speaks only of events before `first`.
 pub fn is_expired(row: &RowName, first: Seq) -> bool {
     let Ok(seq) = row.sub[..].try_into().map(u64::from_be_bytes) else { return false };
-    row.kind == Kind::Related as u32 && seq < first.0 || row.kind == Kind::Erased as u32 && seq < stretch_of(first).0
+    match Kind::from_number(row.kind).map(|kind| kind.policy().expiry) {
+        Some(Expiry::BySeq) => seq < first.0,
+        Some(Expiry::ByRange) => seq < stretch_of(first).0,
+        Some(Expiry::Never | Expiry::Trimmed | Expiry::Stale) | None => false,
+    }
 }
 
 impl Operation for Expire {

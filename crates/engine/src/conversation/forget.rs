@@ -1,7 +1,10 @@
 //! Erases a user from one conversation in steps: leave, strip content and user id from events, remove the user's rows.
 //! Other users' content is untouched, and so is a conversation under a legal hold.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+};
 
 use bytes::Bytes;
 use stentor_proto::{
@@ -27,30 +30,23 @@ use crate::{
     command,
     effect::Outcome,
     key::{Entity, Kind, Parts, RowKey},
+    kinds::{Erasure, Sub},
     operation::{Operation, Scope, id},
     rows::{Row, Rows},
-    rules::{ROOM, Rules},
+    rules::Rules,
     state,
 };
 
 /// Events or rows of one command. Frozen: another value needs a new apply level.
 pub const AT_ONCE: usize = 1_024;
-/// The rows that may name a user. Those by which his conversations are found go last: an erasure that broke off begins again.
-pub const KINDS: [Kind; 13] = [
-    Kind::Outbox,
-    Kind::Related,
-    Kind::Due,
-    Kind::Links,
-    Kind::Unopened,
-    Kind::Mentions,
-    Kind::ClientKey,
-    Kind::ClientOrder,
-    Kind::ClientScope,
-    Kind::SendState,
-    Kind::Applicant,
-    Kind::Ban,
-    Kind::Participant,
-];
+/// The kinds of a conversation's rows that an erasure visits, in the order of their steps.
+pub static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| {
+    let steps = Kind::ALL.iter().filter_map(|&kind| match kind.policy().erasure {
+        Erasure::ByKey(step) | Erasure::Scan(step) => Some((step, kind)),
+        _ => None,
+    });
+    steps.collect::<BTreeSet<_>>().into_iter().map(|(_, kind)| kind).collect()
+});
 
 /// One step of a user's erasure.
 pub fn forget(app: &AppId, conversation: &ConversationId, user: &UserId, step: Step) -> Command {
@@ -63,13 +59,9 @@ pub fn forget(app: &AppId, conversation: &ConversationId, user: &UserId, step: S
 
 /// How the keys of one kind begin whose rows may name a user.
 pub fn prefix(entity: &Entity, kind: Kind, user: &str) -> RowKey {
-    match kind {
-        Kind::ClientKey | Kind::ClientOrder | Kind::SendState => {
-            entity.key(kind, &[&[user.len() as u8], user.as_bytes()])
-        }
-        Kind::Mentions | Kind::ClientScope | Kind::Applicant | Kind::Participant => {
-            entity.key(kind, &[user.as_bytes()])
-        }
+    match (kind.policy().erasure, kind.policy().sub) {
+        (Erasure::ByKey(_), Sub::UserAnd) => entity.key(kind, &[&[user.len() as u8], user.as_bytes()]),
+        (Erasure::ByKey(_), _) => entity.key(kind, &[user.as_bytes()]),
         _ => entity.key(kind, &[]),
     }
 }
@@ -116,24 +108,26 @@ impl Named {
 
 /// A row without what it has of a user; `None`: nothing is left of it.
 pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
-    let (sub, user) = (Parts::of(key.as_bytes())?.sub, user.as_bytes());
+    let (Parts { kind, sub, .. }, user) = (Parts::of(key.as_bytes())?, user.as_bytes());
+    let has_key = match kind.policy().sub {
+        Sub::User | Sub::UserOrAll | Sub::Scope => sub == user,
+        Sub::UserAnd => sub.split_first().is_some_and(|(&length, rest)| rest.get(..length.into()) == Some(user)),
+        Sub::Empty | Sub::Seq | Sub::Time | Sub::Id => false,
+    };
     let unname = |name: &mut Bytes| {
         if name == user {
             name.clear()
         }
     };
     let goes = match &mut row {
-        // He may have been added again since he left.
-        Row::Participant(row) => sub == user && access::role(row).is_none(),
-        Row::Mentions(_) | Row::ClientScope(_) | Row::Applicant(_) => sub == user,
-        Row::SendState(_) | Row::ClientKey(_) | Row::ClientOrder(_) => {
-            sub.split_first().is_some_and(|(&length, rest)| rest.get(..length.into()) == Some(user))
-        }
+        // The user may have been added again since leaving.
+        Row::Participant(row) => has_key && access::role(row).is_none(),
+        _ if matches!(kind.policy().erasure, Erasure::ByKey(_)) => has_key,
         Row::Outbox(row) => row.user == user,
         Row::Due(row) => row.actor.as_ref().is_some_and(|actor| actor.user == user),
         Row::Ban(row) => {
             unname(&mut row.by);
-            sub == user
+            has_key
         }
         Row::Links(row) => {
             row.links.iter_mut().for_each(|link| unname(&mut link.by));
@@ -165,7 +159,8 @@ impl Operation for Forget {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        let rows = if let Some(Step::Rows(named)) = &self.step { &named.rows[..] } else { &[] };
+        Kind::level_of(rows.iter().map(|row| row.kind))
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {

@@ -3,8 +3,8 @@
 
 use bytes::Bytes;
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, Seq, UserId},
-    internal::{ClientKeyRow, Command, ConversationRow, GapsRow, Restore, RestoredRow, Stay, command::Op},
+    ids::{AppId, ApplyLevel, ConversationId, Seq},
+    internal::{ClientKeyRow, Command, ConversationRow, GapsRow, Restore, Stay, command::Op},
     reason::Reason,
     record,
 };
@@ -13,10 +13,10 @@ use crate::{
     apply::{ApplyError, Call, FIRST_RESULTS},
     command,
     effect::{Effect, Outcome},
-    key::{Entity, Kind, RowKey},
+    key::{Class, Entity, Kind, RowKey},
     operation::{Operation, Scope},
-    rows::{MOST, Row, Rows, kind_of},
-    rules::{ROOM, Rules},
+    rows::{MOST, Row, Rows, is_restorable},
+    rules::Rules,
     state,
 };
 
@@ -35,31 +35,11 @@ impl Operation for Restore {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        Kind::level_of(self.rows.iter().map(|row| row.kind))
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
-        let allowed = |row: &RestoredRow| match kind_of(row) {
-            Some(Kind::Participant | Kind::Ban | Kind::Applicant) => UserId::check(&row.sub).is_ok(),
-            Some(
-                Kind::Conversation
-                | Kind::Gaps
-                | Kind::Details
-                | Kind::Hold
-                | Kind::Access
-                | Kind::Links
-                | Kind::Unopened
-                | Kind::Tally,
-            ) => row.sub.is_empty(),
-            Some(Kind::SendState | Kind::ClientKey | Kind::ClientScope | Kind::ClientOrder | Kind::Outbox) => {
-                !row.sub.is_empty()
-            }
-            Some(Kind::Mentions) => row.sub.is_empty() || UserId::check(&row.sub).is_ok(),
-            // A seq; a time and a number.
-            Some(Kind::Related | Kind::Erased) => row.sub.len() == 8,
-            Some(Kind::Due) => row.sub.len() == 16,
-            _ => false,
-        };
+        let allowed = |row| is_restorable(row, Class::Conversation);
         let whole =
             self.rows.iter().all(allowed) && (self.records.is_empty() || self.first_seq > 0) && self.first_seq < MOST;
         if whole { Ok(()) } else { Err(Reason::Malformed) }
@@ -179,8 +159,8 @@ fn write<R: Rows>(
 mod tests {
     use bytes::BytesMut;
     use stentor_proto::{
-        ids::{DeviceId, StampMs},
-        internal::{Create, Send},
+        ids::{DeviceId, StampMs, UserId},
+        internal::{Create, RestoredRow, Send},
         v1::ConversationKind,
     };
 

@@ -11,7 +11,8 @@ use crate::{
     command,
     conversation::forget::AT_ONCE,
     effect::Outcome,
-    key::{Entity, Kind},
+    key::{Entity, Kind, RowKey},
+    kinds::Erasure,
     operation::{Operation, Scope},
     rows::Rows,
     rules::{ROOM, Rules},
@@ -37,7 +38,8 @@ impl Operation for ForgetUser {
 
     fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
         let user = Entity::user(call.app(), call.target());
-        self.rows.iter().filter_map(|row| user.named(row)).for_each(|key| call.rows.remove(&key));
+        let is_owned = |key: &RowKey| key.kind().is_some_and(|kind| kind.policy().erasure == Erasure::Owned);
+        self.rows.iter().filter_map(|row| user.named(row)).filter(is_owned).for_each(|key| call.rows.remove(&key));
         call.rows.scrub(&user);
         Ok(Outcome::Done)
     }

@@ -12,10 +12,10 @@ use crate::{
     apply::{ApplyError, Call},
     command,
     effect::Outcome,
-    key::{Entity, Kind, RowKey},
+    key::{Class, Entity, Kind, RowKey},
     operation::{Operation, Scope},
-    rows::{Row, Rows, kind_of},
-    rules::{ROOM, Rules},
+    rows::{Row, Rows, is_restorable},
+    rules::Rules,
     state,
 };
 
@@ -29,23 +29,16 @@ impl Operation for RestoreUser {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        Kind::level_of(self.rows.iter().map(|row| row.kind))
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
-        let allowed = |row: &RestoredRow| match kind_of(row) {
-            Some(Kind::User | Kind::Profile) => row.sub.is_empty(),
-            Some(
-                Kind::Device | Kind::UserConversation | Kind::Delivered | Kind::Read | Kind::Draft | Kind::Blocked,
-            ) => !row.sub.is_empty(),
-            _ => false,
-        };
-        if self.rows.iter().all(allowed) { Ok(()) } else { Err(Reason::Malformed) }
+        if self.rows.iter().all(|row| is_restorable(row, Class::User)) { Ok(()) } else { Err(Reason::Malformed) }
     }
 
     fn prefetch(&self, user: &Entity, visit: &mut dyn FnMut(RowKey)) {
         visit(user_key(user));
-        self.rows.iter().filter_map(|row| Some(user.key(kind_of(row)?, &[&row.sub]))).for_each(visit);
+        self.rows.iter().filter_map(|row| Some(user.key(Kind::from_number(row.kind)?, &[&row.sub]))).for_each(visit);
     }
 
     fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {

@@ -188,7 +188,7 @@ impl Tea {
         took(&self.apply(LEVEL, &command::send_run(&app(), &id(), run, LEVEL)).outcomes[0]).unwrap()
     }
 
-    fn row<T: state::RowValue + Clone + Default>(&mut self, key: &RowKey) -> T {
+    fn row<T: crate::kinds::RowValue + Clone + Default>(&mut self, key: &RowKey) -> T {
         state::read::<T>(&mut self.0, key).unwrap().cloned().unwrap_or_default()
     }
 

@@ -1,0 +1,247 @@
+//! Checks each rule of the table against what the operations really do, with a sample row of every kind.
+
+use bytes::{Bytes, BytesMut};
+use stentor_proto::{
+    ids::{AppId, ConversationId, Seq, StampMs},
+    internal::{
+        AccessRow, Actor, AppRow, ApplicantRow, AppliedRow, BanRow, Blocked, BlockedRow, BrokerRow, ClientKeyRow,
+        ClientOrderRow, ClientScopeRow, ClusterRow, Command, ConversationRow, CursorRow, DetailsRow, DeviceRow,
+        DraftRow, DueRow, ErasedRow, ForgetParticipant, ForgetRows, GapsRow, HoldRow, LinkRow, LinksRow, MentionsRow,
+        OutboxRow, ParticipantRow, PlacementRow, ProfileRow, ReactionRow, RelatedRow, RestoredRow, RetentionRow,
+        Revoke, RevokedRow, ScrubRow, SendResult, SendStateRow, Stay, TallyRow, TallyStep, Unopened, UnopenedRow,
+        UserConversationRow, UserRow, forget::Step,
+    },
+    reason::Reason,
+    v1::{ConversationKind, Role},
+};
+
+use super::*;
+use crate::{
+    apply::{Context, LEVEL, apply_command},
+    command,
+    conversation::{expire, forget},
+    effect::{Applied, Outcome},
+    key::{Class, Entity, RowKey},
+    rows::MemoryRows,
+};
+
+/// The user who is erased.
+const USER: &str = "zelda";
+/// The seq of an event that expires. No other number in a sample has this byte.
+const OLD: u64 = 77;
+/// The first seq that stays.
+const FIRST: u64 = 2_000;
+
+/// A row that names [`USER`] and holds [`OLD`] wherever its kind can hold a user or a seq of the conversation.
+#[rustfmt::skip]
+fn sample(kind: Kind) -> Option<Row> {
+    let (user, old) = (Bytes::from(USER), vec![Stay { from: OLD, to: OLD }]);
+    let result = SendResult { send_no: 1, seq: OLD, ..Default::default() };
+    Some(match kind {
+        Kind::Conversation => ConversationRow {
+            kind: ConversationKind::Group as i32, first_seq: OLD, next_seq: FIRST + 5, participants: 1, ..Default::default()
+        }.into(),
+        Kind::Participant => ParticipantRow {
+            role: Role::Writer as i32, stays: vec![Stay { from: OLD, to: 0 }], ..Default::default()
+        }.into(),
+        Kind::SendState => SendStateRow { last: 1, results: vec![result], ..Default::default() }.into(),
+        Kind::ClientKey => ClientKeyRow { seq: OLD, ..Default::default() }.into(),
+        Kind::ClientScope => ClientScopeRow::default().into(),
+        Kind::ClientOrder => ClientOrderRow::default().into(),
+        Kind::EventBlock => return None,
+        Kind::Outbox => OutboxRow { user, seq: OLD, removed: false }.into(),
+        Kind::Related => RelatedRow {
+            reactions: vec![ReactionRow { reaction: "+".into(), users: vec![user, "ann".into()] }], ..Default::default()
+        }.into(),
+        Kind::Gaps => GapsRow { gaps: old }.into(),
+        Kind::Erased => ErasedRow { parts: old, ..Default::default() }.into(),
+        Kind::Details => DetailsRow {
+            pinned: vec![OLD], blocked: vec![Blocked { user, ..Default::default() }], ..Default::default()
+        }.into(),
+        Kind::Hold => HoldRow { since_ms: 1, by: user }.into(),
+        Kind::Access => AccessRow::default().into(),
+        Kind::Ban => BanRow { by: user, ..Default::default() }.into(),
+        Kind::Links => LinksRow { links: vec![LinkRow { by: user, ..Default::default() }] }.into(),
+        Kind::Applicant => ApplicantRow::default().into(),
+        Kind::Due => DueRow { actor: Some(Actor { user, ..Default::default() }), vanish: old, ..Default::default() }.into(),
+        Kind::Mentions => MentionsRow { seqs: vec![OLD] }.into(),
+        Kind::Unopened => UnopenedRow { parts: vec![Unopened { from: OLD, to: OLD, sender: user, ..Default::default() }] }.into(),
+        Kind::Tally => TallyRow { steps: vec![TallyStep { seq: OLD, ..Default::default() }], forgotten_upto: 0 }.into(),
+        Kind::User => UserRow { next_session_no: 4, ..Default::default() }.into(),
+        Kind::Device => DeviceRow { session_no: 3, ..Default::default() }.into(),
+        Kind::UserConversation => UserConversationRow { seq: OLD, ..Default::default() }.into(),
+        Kind::Delivered | Kind::Read => CursorRow { seq: OLD }.into(),
+        Kind::Profile => ProfileRow { profile: Some(Default::default()) }.into(),
+        Kind::Draft => DraftRow { text: "x".into() }.into(),
+        Kind::Blocked => BlockedRow { seq: 3, ..Default::default() }.into(),
+        Kind::Cluster => ClusterRow::default().into(),
+        Kind::App => AppRow::default().into(),
+        Kind::Broker => BrokerRow::default().into(),
+        Kind::Placement => PlacementRow::default().into(),
+        Kind::Revoked => RevokedRow { revoked: vec![Revoke { user, ..Default::default() }] }.into(),
+        Kind::Retention => RetentionRow::default().into(),
+        Kind::Applied => AppliedRow::default().into(),
+        Kind::Scrub => ScrubRow { blocks: vec![user], ..Default::default() }.into(),
+    })
+}
+
+fn ids() -> (AppId, ConversationId, UserId) {
+    (AppId::new("app").unwrap(), ConversationId::new("tea").unwrap(), UserId::new(USER).unwrap())
+}
+
+fn key(kind: Kind) -> RowKey {
+    let entity = match kind.class() {
+        Some(Class::Conversation) => Entity::conversation("app", "tea"),
+        Some(Class::User) => Entity::user("app", USER),
+        Some(Class::Meta) | None => Entity::meta(),
+    };
+    match kind.policy().sub {
+        Sub::Empty => entity.key(kind, &[]),
+        Sub::User | Sub::UserOrAll | Sub::Scope => entity.key(kind, &[USER.as_bytes()]),
+        Sub::UserAnd => entity.key(kind, &[&[USER.len() as u8], USER.as_bytes(), b"x"]),
+        Sub::Seq => entity.key(kind, &[&OLD.to_be_bytes()]),
+        Sub::Time => entity.key(kind, &[&[1; 16]]),
+        Sub::Id => entity.key(kind, &[b"x"]),
+    }
+}
+
+fn samples() -> impl Iterator<Item = (Kind, Row)> {
+    Kind::ALL.iter().filter_map(|&kind| Some((kind, sample(kind)?)))
+}
+
+fn apply(rows: &mut MemoryRows, command: &Command) -> Outcome {
+    let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 });
+    apply_command(rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
+    out.outcomes.remove(0)
+}
+
+/// All samples after these commands. A legal hold refuses them, so it is put back afterwards.
+fn after(commands: impl Fn(&MemoryRows) -> Vec<Command>) -> MemoryRows {
+    let mut rows = MemoryRows { rows: samples().map(|(kind, row)| (key(kind), row)).collect(), ..Default::default() };
+    let commands = commands(&rows);
+    assert_eq!(apply(&mut rows, &commands[0]), Outcome::refused(Reason::LegalHold));
+    let hold = rows.rows.remove_entry(&key(Kind::Hold));
+    commands.iter().for_each(|command| assert_eq!(apply(&mut rows, command), Outcome::Done));
+    rows.rows.extend(hold);
+    rows
+}
+
+fn holds(key: &RowKey, row: &Row, bytes: &[u8]) -> bool {
+    [&key.as_bytes()[2..], &row.message()].concat().windows(bytes.len()).any(|window| window == bytes)
+}
+
+#[test]
+fn every_kind_decodes_to_its_own_message() {
+    assert!(Kind::ALL.is_sorted());
+    for (kind, row) in samples() {
+        assert_eq!(Row::decode(key(kind).as_bytes(), &row.encode(&key(kind))), Ok(row), "{kind:?}");
+        assert!(kind.policy().since <= LEVEL, "{kind:?}");
+    }
+}
+
+#[test]
+fn erasure_follows_the_table() {
+    let (app, tea, user) = ids();
+    let left = after(|all| {
+        let under = |prefix: &[u8]| -> Vec<_> {
+            all.rows.keys().filter(|key| key.as_bytes().starts_with(prefix)).map(RowKey::name).collect()
+        };
+        let entity = Entity::conversation("app", "tea");
+        let rows = forget::KINDS.iter().flat_map(|&kind| under(forget::prefix(&entity, kind, USER).as_bytes()));
+        vec![
+            command::forget(&app, &tea, &user, Step::Leave(ForgetParticipant::default())),
+            command::forget(&app, &tea, &user, Step::Rows(ForgetRows { rows: rows.collect() })),
+            command::forget_user(&app, &user, under(Entity::user("app", USER).as_bytes())),
+        ]
+    });
+    for (kind, row) in samples() {
+        let (key, erasure) = (key(kind), kind.policy().erasure);
+        let left = left.rows.get(&key);
+        assert_eq!(holds(&key, &row, USER.as_bytes()), erasure != Erasure::NoName, "{kind:?} before");
+        let is_named = left.is_some_and(|row| holds(&key, row, USER.as_bytes()));
+        assert_eq!(is_named, erasure == Erasure::Stays, "{kind:?} afterwards");
+        match erasure {
+            Erasure::ByKey(_) | Erasure::Owned => assert_eq!(left, None, "{kind:?}"),
+            Erasure::NoName | Erasure::OnLeave | Erasure::Stays => assert!(left.is_some(), "{kind:?}"),
+            Erasure::Scan(_) => {}
+            Erasure::Marked => panic!("{kind:?} holds no events"),
+        }
+    }
+}
+
+#[test]
+fn expiry_follows_the_table() {
+    let (app, tea, _) = ids();
+    let left = after(|all| vec![command::expire(&app, &tea, Seq(FIRST), all.rows.keys().map(RowKey::name).collect())]);
+    for (kind, row) in samples() {
+        let (key, expiry) = (key(kind), kind.policy().expiry);
+        let left = left.rows.get(&key);
+        assert_eq!(holds(&key, &row, &[OLD as u8]), expiry != Expiry::Never, "{kind:?} before");
+        assert_eq!(expire::kinds().contains(&kind), left.is_none(), "{kind:?}");
+        match expiry {
+            Expiry::Never | Expiry::Stale => assert_eq!(left, Some(&row), "{kind:?}"),
+            Expiry::BySeq | Expiry::ByRange => assert_eq!(left, None, "{kind:?}"),
+            Expiry::Trimmed => assert!(!holds(&key, left.unwrap(), &[OLD as u8]), "{kind:?}"),
+        }
+    }
+}
+
+#[test]
+fn restore_follows_the_table() {
+    let (app, tea, user) = ids();
+    for &kind in Kind::ALL {
+        let (key, Policy { backup, restore, .. }) = (key(kind), kind.policy());
+        let mut row = sample(kind);
+        if let Some(Row::Conversation(head)) = &mut row {
+            head.first_seq = head.next_seq;
+        }
+        let value = row.as_ref().map(Row::message).unwrap_or_default().into();
+        let carried = vec![RestoredRow { kind: kind as u32, sub: key.name().sub, value }];
+        let of_user = command::restore_user(&app, &user, carried.clone());
+        let of_conversation = command::restore(&app, &tea, internal::Restore { rows: carried, ..Default::default() });
+        let is_user = kind.class() == Some(Class::User);
+        let (command, other) = if is_user { (of_user, of_conversation) } else { (of_conversation, of_user) };
+        let (mut rows, malformed) = (MemoryRows::default(), Outcome::refused(Reason::Malformed));
+        assert_eq!(apply(&mut rows, &other), malformed, "{kind:?}");
+        let outcome = apply(&mut rows, &command);
+        assert_eq!(backup == Backup::Events, restore == Restore::Records, "{kind:?}");
+        assert_eq!(backup == Backup::Rows, outcome == Outcome::Done, "{kind:?}: what is backed up can be restored");
+        let (restored, blank) = (rows.rows.get(&key).cloned(), Row::decode_message(kind, &[]).ok());
+        // The same again, over a row that differs.
+        rows.rows.extend(blank.clone().map(|row| (key.clone(), row)));
+        apply(&mut rows, &command);
+        let again = rows.rows.get(&key).cloned();
+        match restore {
+            Restore::Refused | Restore::Records => assert_eq!(outcome, malformed, "{kind:?}"),
+            Restore::Put | Restore::Late | Restore::Last => assert!(restored == row && again == row, "{kind:?}"),
+            Restore::IfAbsent => assert!(restored == row && again == blank, "{kind:?}"),
+            Restore::Merged => assert!(again != row && again != blank, "{kind:?}"),
+        }
+    }
+}
+
+/// Backups stream the classes of conversations and users, and nothing else.
+#[test]
+fn only_streamed_classes_claim_to_be_in_chunks() {
+    for &kind in Kind::ALL.iter().filter(|kind| matches!(kind.policy().backup, Backup::Rows | Backup::Events)) {
+        assert!(matches!(kind.class(), Some(Class::Conversation | Class::User)), "{kind:?}");
+    }
+}
+
+/// Nodes of different releases continue each other's erasures.
+#[test]
+fn released_kinds_are_erased_in_their_released_order() {
+    let released = forget::KINDS.iter().filter(|kind| kind.policy().since <= ROOM).map(|&kind| kind as u8);
+    assert_eq!(released.collect::<Vec<_>>(), [8, 9, 0x12, 0x10, 0x14, 0x13, 4, 6, 5, 3, 0x11, 0x0f, 2]);
+}
+
+#[test]
+fn the_manual_has_every_line_of_the_table() {
+    let manual = include_str!("../../../../docs/internals/storage.md");
+    for &kind in Kind::ALL {
+        let Policy { erasure, expiry, backup, restore, .. } = kind.policy();
+        let (begin, end) =
+            (format!("| {:#04x} |", kind as u8), format!("| {erasure:?} | {expiry:?} | {backup:?} | {restore:?} |"));
+        assert!(manual.lines().any(|line| line.starts_with(&begin) && line.ends_with(&end)), "{begin} … {end}");
+    }
+}
