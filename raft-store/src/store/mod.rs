@@ -1,6 +1,9 @@
 //! The store of one broker: opens its data directory, owns the threads and hands out shards.
 //! Must never open a directory that another process uses, another cluster owns or a newer version wrote.
 
+mod config;
+mod error;
+
 use std::{
     collections::BTreeMap,
     io,
@@ -20,12 +23,15 @@ use stentor_proto::{
     ids::{BrokerId, Incarnation, ShardId},
     internal::AppliedRow,
 };
-use thiserror::Error;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::Instant,
 };
 
+pub use self::{
+    config::StoreConfig,
+    error::{Failure, OpenError, REBUILD, StoreError},
+};
 use crate::{
     apply::{ApplyStats, Job},
     checkpoint::{self, Checkpoints},
@@ -49,55 +55,6 @@ use crate::{
 /// The meta shard's place among the slots.
 pub const META_SLOTS: Range<u16> = META_AREA..META_AREA + 1;
 
-/// Where and how much.
-#[derive(Debug, Clone)]
-pub struct StoreConfig {
-    /// The data directory; made when missing.
-    pub dir: PathBuf,
-    /// Bytes of rows in memory, dirty and clean, of all shards; resident heads come on top.
-    pub cache_bytes: usize,
-    /// A shard is checkpointed after this much log, in bytes, or up to four times as much where it lies in many rows.
-    pub checkpoint_log_bytes: u64,
-    /// A shard with changes is checkpointed at the latest after this time.
-    pub checkpoint_interval: Duration,
-    /// No more log than this, in bytes and over all shards, waits for a checkpoint.
-    pub undurable_log_bytes: u64,
-    /// Bytes of log entries per shard that stay in memory for replication and apply.
-    pub tail_bytes: usize,
-    /// Bytes of log that a replica keeps below its checkpoint for slower ones; less where there are many shards
-    /// ([`limits::KEPT_LOG_BYTES`]).
-    pub keep_log_bytes: u64,
-    /// So long after something was erased its log is purged, though slower replicas may need it.
-    pub erase_after: Duration,
-}
-
-impl StoreConfig {
-    /// The part of the cache that is for dirty rows: from there on they are checkpointed early.
-    pub(crate) fn dirty_bytes(&self) -> usize {
-        self.cache_bytes / 4
-    }
-
-    /// A memtable of the log instance, in bytes: half of the cache, and on top of it. What 16 busy shards keep of their logs
-    /// fits into the largest.
-    pub(crate) fn log_memtable_bytes(&self) -> usize {
-        (self.cache_bytes / 2).clamp(32 << 20, 256 << 20)
-    }
-
-    /// The figures of the design under a directory.
-    pub fn new(dir: impl Into<PathBuf>) -> Self {
-        Self {
-            dir: dir.into(),
-            cache_bytes: 512 << 20,
-            checkpoint_log_bytes: 4 << 20,
-            checkpoint_interval: Duration::from_secs(30),
-            undurable_log_bytes: 256 << 20,
-            tail_bytes: 4 << 20,
-            keep_log_bytes: 64 << 20,
-            erase_after: Duration::from_secs(30),
-        }
-    }
-}
-
 /// Who a data directory is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
@@ -107,91 +64,6 @@ pub struct Identity {
     pub broker: BrokerId,
     /// Its number, unchanged by restarts.
     pub incarnation: Incarnation,
-}
-
-/// What to do with a damaged directory, for people.
-pub const REBUILD: &str =
-    "put the directory aside and start again: it joins empty, and gets its replicas from the others";
-
-/// Why a directory cannot be opened. Nothing in it was changed.
-#[derive(Debug, Error)]
-pub enum OpenError {
-    /// Another process has it open.
-    #[error("{0} is in use by another process")]
-    InUse(PathBuf),
-    /// Written by a newer version of Stentor.
-    #[error("{dir} has format {found}; this version knows formats up to {known}")]
-    NewerFormat {
-        /// The directory.
-        dir: PathBuf,
-        /// What it says.
-        found: u32,
-        /// What this build knows.
-        known: u32,
-    },
-    /// Bytes on disk are not what was written: the disk is at fault. The broker's replicas must come back empty, under
-    /// a new incarnation, from their peers.
-    #[error("DAMAGED: {dir}: {what}; {REBUILD}")]
-    Corrupt {
-        /// The directory.
-        dir: PathBuf,
-        /// What does not fit.
-        what: String,
-    },
-    /// The operating system refused.
-    #[error("{dir}: {source}")]
-    Io {
-        /// The directory or file.
-        dir: PathBuf,
-        /// Its words.
-        source: io::Error,
-    },
-}
-
-/// Why the store refuses a call.
-#[derive(Debug, Clone, Error)]
-pub enum StoreError {
-    /// A write or an fsync has failed before: the broker must stop. It is unknown what reached the disk.
-    #[error("the store has failed: {0}")]
-    Failed(Failure),
-    /// The directory belongs to another cluster, broker or incarnation already; nothing changed.
-    #[error("the directory belongs to cluster {}, broker {}, incarnation {}", .0.cluster_id, .0.broker, .0.incarnation)]
-    OtherIdentity(Identity),
-    /// The shard lies on disk with other slots; nothing changed.
-    #[error("shard {shard} has slots {found:?} on disk, not {asked:?}")]
-    OtherSlots {
-        /// The shard.
-        shard: ShardId,
-        /// On disk.
-        found: Range<u16>,
-        /// Asked for.
-        asked: Range<u16>,
-    },
-    /// Stored bytes are not what was written; the replica must not be used.
-    #[error("shard {shard} is damaged: {what}")]
-    Damaged {
-        /// The shard.
-        shard: ShardId,
-        /// What does not fit.
-        what: String,
-    },
-    /// The shard is not open here; nothing changed.
-    #[error("shard {0} is not open")]
-    UnknownShard(ShardId),
-    /// The shard's handles are in use: one raft per shard.
-    #[error("shard {0} is open already")]
-    Open(ShardId),
-    /// The store is closed.
-    #[error("the store is closed")]
-    Closed,
-}
-
-/// What made the store stop for good: the disk's fault. Everything after it is refused, nothing is retried.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{what}")]
-pub struct Failure {
-    /// What failed, and the operating system's words.
-    pub what: String,
 }
 
 /// Called on the store's threads: what it does, every shard waits for.

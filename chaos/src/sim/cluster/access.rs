@@ -1,0 +1,166 @@
+//! How nodes and clients of a simulated cluster reach each other: configurations, certificates, tokens and sessions.
+
+use std::{
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use stentor_broker::{AppConfig, Bootstrap, BrokerConfig, KeyConfig, PeerConfig};
+use stentor_client::{Client, ClientError, MemoryCursors};
+use stentor_gateway::{BrokerAddress, GatewayConfig, GatewayLimits};
+use stentor_proto::ids::{AppId, BrokerId, DeviceId, UserId};
+use stentor_transport::{
+    Host,
+    pki::Pki,
+    tls::{ClientTls, TlsFiles},
+    token::{self, Claims},
+};
+use tempfile::TempDir;
+
+use super::{Cluster, WALL_MS};
+use crate::{oracle::Device, workload::Connect};
+
+const APP: &str = "chaos";
+const KID: &str = "sim";
+const PORTS: [u16; 4] = [7_411, 7_410, 7_490, 7_443];
+/// Tokens outlive every run and every wrong clock.
+const TOKEN_S: u64 = 7 * 24 * 3_600;
+
+/// Certificates must be there to be read, though nobody's TLS uses them here.
+struct Keys {
+    _dir: TempDir,
+    files: TlsFiles,
+    client: ClientTls,
+}
+
+fn keys() -> &'static Keys {
+    static KEYS: OnceLock<Keys> = OnceLock::new();
+    KEYS.get_or_init(|| {
+        let made = || -> Result<Keys, Box<dyn std::error::Error>> {
+            let dir = tempfile::tempdir()?;
+            let pki = Pki::create(dir.path())?;
+            let files = pki.issue("broker-1", dir.path())?;
+            Ok(Keys { client: ClientTls::public(pki.ca_path())?, files, _dir: dir })
+        };
+        made().unwrap_or_else(|error| unreachable!("no certificates for a simulation: {error}"))
+    })
+}
+
+impl Cluster {
+    pub(super) fn broker_config(&self, n: usize) -> BrokerConfig {
+        let at = |port: usize| SocketAddr::new(Self::broker_ip(n), PORTS[port]).into();
+        let founders = self.0.founders;
+        let known = (0..founders).chain((n >= founders).then_some(n));
+        let peers = known.map(|n| PeerConfig {
+            broker: BrokerId(n as u32 + 1),
+            name: format!("broker-{}", n + 1),
+            peer_addr: SocketAddr::new(Self::broker_ip(n), PORTS[0]).into(),
+            api_addr: SocketAddr::new(Self::broker_ip(n), PORTS[1]).into(),
+        });
+        let key = KeyConfig {
+            kid: KID.into(),
+            algorithm: "EdDSA".into(),
+            public_key_pem: self.0.public_key.clone(),
+            dev: true,
+        };
+        let apps = vec![AppConfig { app: APP.into(), keys: vec![key] }];
+        BrokerConfig {
+            name: format!("broker-{}", n + 1),
+            broker: BrokerId(n as u32 + 1),
+            data_dir: format!("/data/broker-{}", n + 1).into(),
+            peer_listen: at(0),
+            api_listen: at(1),
+            http_listen: at(2),
+            peers: peers.collect(),
+            tls: keys().files.clone(),
+            development: true,
+            apps: Vec::new(),
+            token_audience: None,
+            zone: None,
+            zone_file: None,
+            gossip: Default::default(),
+            traces: None,
+            bootstrap: (n < founders).then(|| Bootstrap {
+                cluster_id: "simulated".into(),
+                shards: self.0.shards,
+                apps,
+            }),
+            replicas: stentor_engine::limits::REPLICAS,
+            replace_after_ms: self.0.replace_after_ms,
+            require_roles: false,
+            snapshot_bytes_per_s: stentor_engine::limits::SNAPSHOT_BYTES_PER_S,
+            seeds: Vec::new(),
+            park_after_ms: self.0.park_after_ms,
+            store: self.0.store.clone(),
+        }
+    }
+
+    pub(super) fn gateway_config(&self, n: usize) -> GatewayConfig {
+        let brokers = (0..self.0.founders).map(|n| BrokerAddress {
+            broker: BrokerId(n as u32 + 1),
+            name: format!("broker-{}", n + 1),
+            peer_addr: SocketAddr::new(Self::broker_ip(n), PORTS[0]).into(),
+        });
+        GatewayConfig {
+            name: format!("gateway-{}", n + 1),
+            quic_listen: SocketAddr::new(Self::gateway_ip(n), PORTS[3]).into(),
+            address: None,
+            http_listen: SocketAddr::new(Self::gateway_ip(n), PORTS[2]).into(),
+            brokers: brokers.collect(),
+            tls: keys().files.clone(),
+            public_tls: None,
+            development: true,
+            token_audience: None,
+            zone: None,
+            zone_file: None,
+            gossip: Default::default(),
+            traces: None,
+            origins: Vec::new(),
+            pages: Default::default(),
+            limits: GatewayLimits::default(),
+        }
+    }
+
+    /// A device's machine; each has one for the whole run.
+    fn device_host(&self, device: &Device) -> Host {
+        let mut devices = self.0.devices.lock();
+        if let Some((_, host)) = devices.iter().find(|(known, _)| known == device) {
+            return host.clone();
+        }
+        let host = self.0.network.boot(IpAddr::V4(Ipv4Addr::new(10, 0, 3, devices.len() as u8 + 1)));
+        devices.push((device.clone(), host.clone()));
+        host
+    }
+
+    fn token(&self, device: &Device) -> Result<String, ClientError> {
+        let bad = |error: String| ClientError::Config(error);
+        let claims = Claims {
+            app: AppId::new(APP).map_err(|e| bad(e.to_string()))?,
+            user: UserId::new(&*device.user).map_err(|e| bad(e.to_string()))?,
+            device: Some(DeviceId::new(&*device.name).map_err(|e| bad(e.to_string()))?),
+            admin: false,
+            expires_s: WALL_MS / 1_000 + TOKEN_S,
+        };
+        token::mint_at(&self.0.private_key, KID, &claims, WALL_MS / 1_000).map_err(|e| bad(e.to_string()))
+    }
+}
+
+impl Connect for Cluster {
+    async fn connect(
+        &self,
+        device: &Device,
+        cursors: Arc<MemoryCursors>,
+        gateway: usize,
+    ) -> Result<Client, ClientError> {
+        let (count, host, token) = (self.gateways().max(1), self.device_host(device), self.token(device)?);
+        let builder = Client::builder().host(host).tls(keys().client.clone()).token(token).cursors(cursors);
+        // All of them, so that the SDK can go elsewhere by itself; which comes first is the caller's wish.
+        let order = (0..count).map(|n| SocketAddr::new(Self::gateway_ip((gateway + n) % count), PORTS[3]));
+        order
+            .fold(builder, |builder, addr| builder.gateway(addr))
+            .connect_timeout(Duration::from_secs(5))
+            .connect()
+            .await
+    }
+}

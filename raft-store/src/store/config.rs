@@ -1,0 +1,52 @@
+//! The store's directory and its memory, log and checkpoint limits.
+
+use std::{path::PathBuf, time::Duration};
+
+/// Where and how much.
+#[derive(Debug, Clone)]
+pub struct StoreConfig {
+    /// The data directory; made when missing.
+    pub dir: PathBuf,
+    /// Bytes of rows in memory, dirty and clean, of all shards; resident heads come on top.
+    pub cache_bytes: usize,
+    /// A shard is checkpointed after this much log, in bytes, or up to four times as much where it lies in many rows.
+    pub checkpoint_log_bytes: u64,
+    /// A shard with changes is checkpointed at the latest after this time.
+    pub checkpoint_interval: Duration,
+    /// No more log than this, in bytes and over all shards, waits for a checkpoint.
+    pub undurable_log_bytes: u64,
+    /// Bytes of log entries per shard that stay in memory for replication and apply.
+    pub tail_bytes: usize,
+    /// Bytes of log that a replica keeps below its checkpoint for slower ones; less where there are many shards
+    /// ([`stentor_engine::limits::KEPT_LOG_BYTES`]).
+    pub keep_log_bytes: u64,
+    /// So long after something was erased its log is purged, though slower replicas may need it.
+    pub erase_after: Duration,
+}
+
+impl StoreConfig {
+    /// The part of the cache that is for dirty rows: from there on they are checkpointed early.
+    pub(crate) fn dirty_bytes(&self) -> usize {
+        self.cache_bytes / 4
+    }
+
+    /// A memtable of the log instance, in bytes: half of the cache, and on top of it. What 16 busy shards keep of their logs
+    /// fits into the largest.
+    pub(crate) fn log_memtable_bytes(&self) -> usize {
+        (self.cache_bytes / 2).clamp(32 << 20, 256 << 20)
+    }
+
+    /// The figures of the design under a directory.
+    pub fn new(dir: impl Into<PathBuf>) -> Self {
+        Self {
+            dir: dir.into(),
+            cache_bytes: 512 << 20,
+            checkpoint_log_bytes: 4 << 20,
+            checkpoint_interval: Duration::from_secs(30),
+            undurable_log_bytes: 256 << 20,
+            tail_bytes: 4 << 20,
+            keep_log_bytes: 64 << 20,
+            erase_after: Duration::from_secs(30),
+        }
+    }
+}
