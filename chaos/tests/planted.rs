@@ -4,7 +4,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use stentor_broker::StoreTuning;
 use stentor_chaos::{
@@ -45,7 +45,7 @@ fn apart(one: usize, other: usize, from: Duration, upto: Duration) -> [Step; 2] 
 fn busy(schedule: Vec<Step>) -> Plan {
     let pause = ms(150);
     let workload = workload::Plan { operations: 150, pause, ..workload::Plan::small(0) };
-    Plan { schedule: Some(Schedule(schedule)), workload, shards: 2, ..Plan::default() }
+    Plan { schedule: Some(Schedule(schedule)), workload, shards: 2, background: false, ..Plan::default() }
 }
 
 /// A run with the bug.
@@ -114,6 +114,17 @@ fn a_send_that_overtakes_another_is_found_out_of_order() {
         workload::Plan { users: 4, operations: 500, pause: ms(20), sends_only: true, ..plan.workload.clone() };
     let store = StoreTuning { undurable_log_bytes: 128 * 1024, ..StoreTuning::default() };
     found_bug(Bug::LostSendOrder, "I10", &Plan { workload, store, park_after: Duration::ZERO, ..plan });
+}
+
+#[test]
+fn background_work_that_is_dropped_is_found_by_each_of_its_rules() {
+    let workload = workload::Plan { operations: 1, ..workload::Plan::small(0) };
+    let plan = Plan { schedule: Some(Schedule(Vec::new())), workload, ..Plan::default() };
+    let report = planted(Bug::DroppedBackgroundWork, 0, &plan);
+    let broken: BTreeSet<_> = report.broken().into_iter().collect();
+    assert_eq!(broken, ["block", "erasure", "retention", "schedule", "vanish"].into(), "{report}");
+    let sound = run(0, &plan);
+    assert!(sound.violations.is_empty(), "without the bug:\n{sound}");
 }
 
 /// Broker 1 has voted for a new leader and taken its entries. Without that vote it lets the old leader overwrite them,

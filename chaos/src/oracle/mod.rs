@@ -4,6 +4,7 @@
 mod case;
 mod history;
 mod membership;
+mod promises;
 mod recorder;
 mod verdict;
 
@@ -13,5 +14,6 @@ pub use history::{
     Moment, Name, Operation, Outcome, Page, Start, Stream,
 };
 pub use membership::{Membership, Stay};
+pub use promises::{Fact, Promises};
 pub use recorder::{OperationId, Recorder, StreamId};
 pub use verdict::{Judged, Verdict, Violation, Violations, judge};

@@ -3,6 +3,7 @@
 //! never reach the real network, clock, disk or randomness once a run has begun.
 
 mod applied;
+mod background;
 mod cluster;
 mod nemesis;
 mod run;

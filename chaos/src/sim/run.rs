@@ -3,6 +3,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
+use futures_util::future::OptionFuture;
 use stentor_broker::StoreTuning;
 use stentor_client::{Client, ConversationId, Create, MemoryCursors, Message};
 use stentor_raft_store::DiskFaults;
@@ -12,7 +13,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::{Cluster, Schedule};
+use super::{Cluster, Fault, Schedule, background::Background};
 use crate::{
     oracle::{Device, Judged, Recorder, Verdict, judge},
     workload::{self, Connect, Workload},
@@ -22,6 +23,8 @@ use crate::{
 const PROGRESS: Duration = Duration::from_secs(10);
 /// How long whatever is not there yet may take in the end.
 const SETTLE: Duration = Duration::from_secs(60);
+/// What is stamped by a clock that is ahead becomes due this much later, at most.
+const CLOCK_SKEW: Duration = Duration::from_secs(600);
 /// Conversations that are only there to show progress; by chance they lie in several shards.
 const PROBES: usize = 4;
 
@@ -53,6 +56,8 @@ pub struct Plan {
     pub disks: DiskFaults,
     /// What clients do; its seed is replaced by the run's.
     pub workload: workload::Plan,
+    /// Whether other users block, schedule, let messages vanish and expire, and are erased meanwhile.
+    pub background: bool,
     /// Keep every note of the trace, to see where two runs part.
     pub lines: bool,
 }
@@ -70,11 +75,12 @@ impl Default for Plan {
             shards: 3,
             // Between two operations, so that most of a run is parking and waking.
             park_after: Duration::from_millis(500),
-            store: StoreTuning::default(),
+            store: StoreTuning { expire_every_ms: 2_000, ..StoreTuning::default() },
             chaos,
             schedule: None,
             disks: DiskFaults::default(),
             workload,
+            background: true,
             lines: false,
         }
     }
@@ -194,15 +200,22 @@ async fn chaos(
     let workload = workload::Plan { seed, ..plan.workload.clone() };
     let begun = Workload::begin(workload, cluster.clone(), recorder.clone()).await;
     let mut workload = begun.map_err(|error| format!("the workload cannot begin: {error}"))?;
+    let background = OptionFuture::from(plan.background.then(|| Background::begin(cluster, seed))).await;
+    let background = background.transpose().map_err(|error| format!("background work cannot begin: {error}"))?;
+    let others = OptionFuture::from(background.as_ref().map(|background| Box::pin(background.run(seed))));
     let nemesis = async {
         schedule.carry_out(cluster).await;
         Schedule::heal(cluster).await;
         progress(cluster, &probes).await
     };
-    let ((), progressed) = tokio::join!(workload.run(), nemesis);
+    let ((), _, progressed) = tokio::join!(workload.run(), others, nemesis);
     violations.extend(progressed.err().map(|error| format!("L: no progress {PROGRESS:?} after healing: {error}")));
     let settled = workload.settle(SETTLE).await;
     violations.extend(settled.missing.into_iter().map(|missing| format!("L: {missing}")));
+    if let Some(background) = background {
+        let is_skewed = schedule.0.iter().any(|step| matches!(step.fault, Fault::Clock { .. }));
+        violations.extend(background.settle(if is_skewed { SETTLE + CLOCK_SKEW } else { SETTLE }).await);
+    }
     if let Err(error) = cluster.ready(PROGRESS).await {
         violations.push(format!("L: {error}"));
     }

@@ -28,7 +28,7 @@ pub(super) fn page(answer: &Result<HistoryPage, ClientError>) -> Outcome<Answer>
     })
 }
 
-fn outcome<T>(answer: &Result<T, ClientError>, acknowledged: impl FnOnce(&T) -> Answer) -> Outcome<Answer> {
+pub(crate) fn outcome<T, A>(answer: &Result<T, ClientError>, acknowledged: impl FnOnce(&T) -> A) -> Outcome<A> {
     match answer {
         Ok(answer) => Outcome::Acknowledged(acknowledged(answer)),
         Err(ClientError::Refused(refusal) | ClientError::Ended(refusal)) => Outcome::Refused((*refusal.reason).into()),

@@ -25,6 +25,7 @@ use stentor_client::{Client, ClientError, ConversationId, Create, MemoryCursors,
 use tokio::task::JoinSet;
 
 use self::actor::Actor;
+pub(crate) use self::answers::outcome;
 pub use self::{dice::Dice, plan::Plan, settle::Settled};
 use crate::oracle::{Call, Device, Name, Recorder};
 

@@ -102,6 +102,11 @@ pub fn apply_command(
         out.outcomes.extend(refused(reason));
         return Ok(());
     }
+    #[cfg(feature = "planted")]
+    if let Some(outcome) = crate::planted::dropped(rows, &command) {
+        out.outcomes.push(outcome);
+        return Ok(());
+    }
     match &command.op {
         Some(op) if operation::kind(op).1 <= ctx.level => {
             let mut call = Call { rows, ctx, records, effects: &mut out.effects, command: &command };

@@ -3,6 +3,13 @@
 
 use std::cell::Cell;
 
+use stentor_proto::{
+    internal::{Command, command::Op},
+    reason::Reason,
+};
+
+use crate::{command::text, effect::Outcome, key::Entity, rows::Rows};
+
 /// A bug that a careless hand might have made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bug {
@@ -14,6 +21,8 @@ pub enum Bug {
     LostSendOrder,
     /// A linearizable read is answered by whoever believes that it leads, without asking a quorum.
     StaleRead,
+    /// Timers, blocks, expiry and erasure are answered, but change no conversation.
+    DroppedBackgroundWork,
 }
 
 thread_local! {
@@ -23,6 +32,20 @@ thread_local! {
 /// Plants a bug in everything that runs on this thread from now on, or takes it out. A simulation runs on one thread.
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
+}
+
+/// The outcome of a command that [`Bug::DroppedBackgroundWork`] drops.
+pub(crate) fn dropped(rows: &mut impl Rows, command: &Command) -> Option<Outcome> {
+    match command.op.as_ref().filter(|_| is_planted(Bug::DroppedBackgroundWork))? {
+        Op::Blocked(_) | Op::Forget(_) => {}
+        Op::Due(due) => {
+            rows.remove(&Entity::conversation(text(&command.app), text(&command.target)).due(due.at_ms, due.no))
+        }
+        // After `Done`, the leader would propose it again at once.
+        Op::Expire(_) => return Some(Outcome::refused(Reason::LegalHold)),
+        _ => return None,
+    }
+    Some(Outcome::Done)
 }
 
 /// Whether this bug is there.

@@ -9,7 +9,11 @@ use std::{
 use stentor_broker::{AppConfig, Bootstrap, BrokerConfig, KeyConfig, PeerConfig};
 use stentor_client::{Client, ClientError, MemoryCursors};
 use stentor_gateway::{BrokerAddress, GatewayConfig, GatewayLimits};
-use stentor_proto::ids::{AppId, BrokerId, DeviceId, UserId};
+use stentor_proto::{
+    Bytes,
+    ids::{AppId, BrokerId, DeviceId, UserId},
+    v1::{EraseUserRequest, admin_client::AdminClient},
+};
 use stentor_transport::{
     Host,
     pki::Pki,
@@ -122,6 +126,21 @@ impl Cluster {
         }
     }
 
+    /// The time on a host whose clock is right.
+    pub(in crate::sim) fn wall_ms(&self) -> u64 {
+        self.device_host(&Device::new("operator", "desk")).wall_ms()
+    }
+
+    /// One call of the admin API's erasure at a broker. Returns where to go on, or `None` if the call failed.
+    pub(in crate::sim) async fn erase_user(&self, broker: usize, user: &str, after: &Bytes) -> Option<Bytes> {
+        let (operator, api) = (Device::new("operator", "desk"), SocketAddr::new(Self::broker_ip(broker), PORTS[1]));
+        let channel = self.device_host(&operator).channel(api, &keys().client).ok()?;
+        let mut request = tonic::Request::new(EraseUserRequest { user: user.into(), after: after.clone() });
+        let bearer = format!("Bearer {}", self.token(&operator, true).ok()?);
+        request.metadata_mut().insert("authorization", bearer.parse().ok()?);
+        Some(AdminClient::new(channel).erase_user(request).await.ok()?.into_inner().next)
+    }
+
     /// A device's machine; each has one for the whole run.
     fn device_host(&self, device: &Device) -> Host {
         let mut devices = self.0.devices.lock();
@@ -133,13 +152,13 @@ impl Cluster {
         host
     }
 
-    fn token(&self, device: &Device) -> Result<String, ClientError> {
+    fn token(&self, device: &Device, admin: bool) -> Result<String, ClientError> {
         let bad = |error: String| ClientError::Config(error);
         let claims = Claims {
             app: AppId::new(APP).map_err(|e| bad(e.to_string()))?,
             user: UserId::new(&*device.user).map_err(|e| bad(e.to_string()))?,
             device: Some(DeviceId::new(&*device.name).map_err(|e| bad(e.to_string()))?),
-            admin: false,
+            admin,
             expires_s: WALL_MS / 1_000 + TOKEN_S,
         };
         token::mint_at(&self.0.private_key, KID, &claims, WALL_MS / 1_000).map_err(|e| bad(e.to_string()))
@@ -153,7 +172,7 @@ impl Connect for Cluster {
         cursors: Arc<MemoryCursors>,
         gateway: usize,
     ) -> Result<Client, ClientError> {
-        let (count, host, token) = (self.gateways().max(1), self.device_host(device), self.token(device)?);
+        let (count, host, token) = (self.gateways().max(1), self.device_host(device), self.token(device, false)?);
         let builder = Client::builder().host(host).tls(keys().client.clone()).token(token).cursors(cursors);
         // All of them, so that the SDK can go elsewhere by itself; which comes first is the caller's wish.
         let order = (0..count).map(|n| SocketAddr::new(Self::gateway_ip((gateway + n) % count), PORTS[3]));
