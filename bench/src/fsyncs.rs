@@ -94,8 +94,9 @@ mod tests {
     }
 
     #[test]
-    fn own_fsyncs_are_seen_where_the_kernel_lets_us_look() {
-        let Some(counter) = Fsyncs::count(&[std::process::id()]) else { return };
+    #[ignore = "needs `perf` and the right to read the kernel's tracepoints"]
+    fn own_fsyncs_are_counted() {
+        let counter = Fsyncs::count(&[std::process::id()]).expect("perf cannot count here");
         let file = tempfile::tempfile().unwrap();
         let deadline = std::time::Instant::now() + Duration::from_secs(20);
         while counter.so_far() < 5 {

@@ -13,8 +13,8 @@ mod seen;
 use std::{
     collections::BTreeSet,
     env,
+    ops::Range,
     panic::{AssertUnwindSafe, catch_unwind},
-    time::{Duration, Instant},
 };
 
 use draw::{Step, Then, proposed, steps};
@@ -24,12 +24,8 @@ use stentor_engine::effect::Outcome;
 
 use crate::support::{Place, simulate};
 
-/// Seeds that a fast machine plays.
-const SEEDS: u64 = 500;
-/// No seed begins later.
-const BOUND: Duration = Duration::from_secs(12);
-/// Without these the random commands are not worth much.
-const FEWEST: u64 = 5;
+/// The same on every machine; `STENTOR_SEEDS=FROM..TO` runs others.
+const SEEDS: Range<u64> = 0..40;
 /// Runs that may be made to shorten a failed one.
 const SHORTENING: usize = 150;
 
@@ -149,11 +145,12 @@ fn report(seed: u64, steps: Vec<Step>) -> String {
 #[test]
 fn replicas_stay_equal_and_readers_see_what_the_manual_says() {
     let chosen = env::var("STENTOR_SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
-    let (began, mut reached, mut seeds) = (Instant::now(), Reached::default(), 0);
-    for seed in chosen.map_or(0..SEEDS, |seed| seed..seed + 1) {
-        if seeds >= FEWEST && began.elapsed() > BOUND {
-            break;
-        }
+    let given = env::var("STENTOR_SEEDS").map_or(SEEDS, |given| {
+        let (from, to) = given.split_once("..").unwrap();
+        from.parse().unwrap()..to.parse().unwrap()
+    });
+    let (seeds, mut reached) = (chosen.map_or(given, |seed| seed..seed + 1), Reached::default());
+    for seed in seeds.clone() {
         let steps = steps(seed);
         match judge(seed, &steps) {
             Ok((reasons, repeats)) => {
@@ -162,9 +159,8 @@ fn replicas_stay_equal_and_readers_see_what_the_manual_says() {
             }
             Err(_) => panic!("{}", report(seed, steps)),
         }
-        seeds += 1;
     }
-    println!("{seeds} seeds, {} repeats, {:?}", reached.1, reached.0);
+    println!("seeds {seeds:?}, {} repeats, {:?}", reached.1, reached.0);
     assert!(chosen.is_some() || reached.1 > 20, "{} repeats", reached.1);
 }
 
