@@ -54,6 +54,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("dev-features", &["cli", "chaos"]),
     ("bench", &["client", "transport", "proto"]),
+    ("chaos/fuzz", &["raft-store", "engine", "proto"]),
     ("chaos", &["broker", "gateway", "client", "raft-store", "engine", "transport", "proto"]),
 ];
 
@@ -142,11 +143,10 @@ fn sources() -> Vec<PathBuf> {
     let mut dirs: Vec<PathBuf> = members().iter().map(|m| folder(m)).collect();
     let mut files = Vec::new();
     while let Some(dir) = dirs.pop() {
-        // cargo-fuzz leaves its builds in chaos/fuzz/target.
         for entry in fs::read_dir(&dir).into_iter().flatten().map(Result::unwrap) {
             let path = entry.path();
             match path.is_dir() {
-                true if entry.file_name() != "target" => dirs.push(path),
+                true => dirs.push(path),
                 false if path.extension().is_some_and(|e| e == "rs") => files.push(path),
                 _ => {}
             }

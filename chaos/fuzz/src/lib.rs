@@ -1,13 +1,13 @@
-//! One function per decoder of bytes that come from a network or a disk: each takes any bytes and must return. It may
-//! not panic, loop or allocate beyond the decoder's limits; what it accepts must survive being encoded again.
+//! Fuzz targets: one for each decoder of bytes from the network or the disk, and one for `apply`. A target takes any
+//! bytes. It must not panic, hang or allocate beyond the decoder's limits, and what it accepts must survive a round trip.
 
-use std::{env, fs, io};
+pub mod seeds;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use stentor_engine::{
     apply::{Context, LEVEL, apply_command},
     command,
-    effect::Applied,
+    effect::{Applied, Outcome},
     key::{Entity, Kind},
     rows::{self, MemoryRows, Row},
 };
@@ -24,14 +24,23 @@ use stentor_raft_store::wire;
 /// Small, so that limits are reached.
 const MAX_FRAME_BYTES: usize = 4 * 1024;
 
-/// Runs `target` on each file that the command line names: a finding, replayed with any toolchain.
-pub fn replay(target: fn(&[u8])) -> io::Result<()> {
-    for path in env::args_os().skip(1) {
-        target(&fs::read(&path)?);
-        println!("{}: done", path.display());
-    }
-    Ok(())
+/// A function to fuzz, and the inputs to start from.
+#[derive(Debug)]
+pub struct Target {
+    /// Its name for `scripts/fuzz.sh`.
+    pub name: &'static str,
+    /// Runs one input, and panics on a finding.
+    pub run: fn(&[u8]),
+    /// Valid inputs.
+    pub seeds: fn() -> Vec<Vec<u8>>,
 }
+
+macro_rules! targets {
+    ($($name:ident)*) => { &[$(Target { name: stringify!($name), run: $name, seeds: seeds::$name },)*] };
+}
+
+/// All targets.
+pub const TARGETS: &[Target] = targets!(client_frames server_frames event_record bundle row log_entry command);
 
 /// What a gateway reads from a device, however the network cut it. The first byte says how.
 pub fn client_frames(data: &[u8]) {
@@ -144,18 +153,27 @@ pub fn log_entry(data: &[u8]) {
 /// Commands with right checksums and any content, applied one after the other to one state: what a broker that checks
 /// less than it should would propose. Each comes with a `u8` of its length.
 pub fn command(mut data: &[u8]) {
-    let mut state = MemoryRows::default();
-    let context = Context { stamp: StampMs(1), level: LEVEL, time_ms: 0 };
+    let mut commands = Vec::new();
     while let Some((&len, rest)) = data.split_first() {
         let (bytes, rest) = rest.split_at(usize::from(len).min(rest.len()));
         data = rest;
-        let Ok(command) = Command::decode(bytes) else { continue };
-        let Some(op) = command.op else { continue };
-        let command = command::wrap(command.app, command.target, op);
-        let _ = (command::check(&command), command::target_shard_slot(&command), command::send_no(&command));
-        let mut applied = Applied::default();
-        let result =
-            apply_command(&mut state, &context, &command::encode(&command), &mut BytesMut::new(), &mut applied);
-        assert!(result.is_err() || applied.outcomes.len() == 1);
+        let Ok(Command { app, target, op: Some(op), .. }) = Command::decode(bytes) else { continue };
+        commands.push(command::wrap(app, target, op));
     }
+    apply_all(commands);
+}
+
+/// Applies commands to an empty state, one per second. Returns the state and each command's outcomes, of which a command
+/// that stops the replica has none.
+pub fn apply_all(commands: Vec<Command>) -> (MemoryRows, Vec<Vec<Outcome>>) {
+    let (mut state, mut outcomes) = (MemoryRows::default(), Vec::new());
+    for (command, second) in commands.iter().zip(1..) {
+        let _ = (command::check(command), command::target_shard_slot(command));
+        let context = Context { stamp: StampMs(second * 1_000), level: LEVEL, time_ms: 0 };
+        let mut applied = Applied::default();
+        let result = apply_command(&mut state, &context, &command::encode(command), &mut BytesMut::new(), &mut applied);
+        assert!(result.is_err() || applied.outcomes.len() == command::outcomes(command));
+        outcomes.push(applied.outcomes);
+    }
+    (state, outcomes)
 }

@@ -1,0 +1,211 @@
+//! Valid inputs from which fuzzing starts. Frames, calls and rows are enumerated through their decoders, so new ones are
+//! included by themselves. Commands are written out, and a test fails for an operation that has none.
+
+use bytes::{BufMut, Bytes, BytesMut};
+use stentor_engine::{apply::LEVEL, command::wrap, key::Kind};
+use stentor_proto::{
+    Message,
+    bundle::Builder,
+    frame::{ClientFrame, ServerFrame},
+    ids::{ApplyLevel, ConversationId, StampMs, UserId},
+    internal::{Send, command::Op, forget::Step, *},
+    v1,
+};
+
+/// A message with these fields, and defaults for the others.
+macro_rules! message {
+    ($message:path { $($field:ident: $value:expr),* }) => {{
+        #[allow(clippy::needless_update)]
+        let message = { use $message as Type; Type { $($field: $value,)* ..Default::default() } };
+        message
+    }};
+}
+
+/// The operation whose message has these fields.
+macro_rules! op {
+    ($name:ident $fields:tt) => {
+        Op::$name(message!($name $fields))
+    };
+}
+
+/// For each field of `M` that holds a message: an `M` in which that one is present and empty.
+pub fn each_field<M: Message + Default + PartialEq>() -> impl Iterator<Item = M> {
+    // The key of a length-delimited field as a varint of two bytes, and the length 0.
+    let field = |number: u16| [(number << 3) as u8 | 0x82, (number >> 4) as u8, 0];
+    (1..2_048).filter_map(move |number| M::decode(&field(number)[..]).ok()).filter(|message| *message != M::default())
+}
+
+/// Each frame alone, and all of them cut into pieces of several sizes.
+fn streams(frames: impl Iterator<Item = Bytes>) -> Vec<Vec<u8>> {
+    let frames: Vec<_> = frames.collect();
+    let all = [1, 7, 255].map(|step| [&[step][..], &frames.concat()].concat());
+    frames.iter().map(|frame| [&[9][..], frame].concat()).chain(all).collect()
+}
+
+pub(crate) fn client_frames() -> Vec<Vec<u8>> {
+    let cursor = message!(v1::Cursor { conversation: "general".into(), seq: 9 });
+    let filled = [
+        ClientFrame::from(message!(v1::Hello { min_version: 1, max_version: 1, token: "t.t.t".into() })),
+        message!(v1::Resume { delivered: vec![cursor.clone(); 40] }).into(),
+        message!(v1::Send { conversation: "general".into(), send_no: 1, body: "hi".into() }).into(),
+        message!(v1::MoveCursors { delivered: vec![cursor] }).into(),
+    ];
+    let kinds = (0..=u8::MAX).filter_map(|kind| ClientFrame::decode(kind, Bytes::new()).ok()?);
+    streams(kinds.chain(each_field::<v1::Request>().map(Into::into)).chain(filled).map(|frame| frame.to_bytes()))
+}
+
+pub(crate) fn server_frames() -> Vec<Vec<u8>> {
+    let filled = [
+        ServerFrame::from(message!(v1::Sent { seq: 4, stamp_ms: 5 })),
+        message!(v1::Events { conversation: "general".into() }).into(),
+    ];
+    let kinds = (0..=u8::MAX).filter_map(|kind| ServerFrame::decode(kind, Bytes::new()).ok()?);
+    streams(kinds.chain(each_field::<v1::Response>().map(Into::into)).chain(filled).map(|frame| frame.to_bytes()))
+}
+
+pub(crate) fn event_record() -> Vec<Vec<u8>> {
+    let header = message!(v1::EventHeader { seq: 7, sender: "ann".into(), stamp_ms: 9 });
+    let mut record = Vec::new();
+    stentor_proto::record::encode(&header, b"hello", 7, crc32fast::hash(b"hello"), &mut record);
+    let encoded = header.encode_to_vec();
+    vec![record, [&[encoded.len() as u8][..], &encoded, b"hello"].concat()]
+}
+
+pub(crate) fn bundle() -> Vec<Vec<u8>> {
+    let mut builder = Builder::new();
+    commands().iter().for_each(|command| builder.push(&command.encode_to_vec()));
+    vec![builder.finish(LEVEL, StampMs(5)).to_vec(), Builder::new().finish(ApplyLevel(1), StampMs(0)).to_vec()]
+}
+
+/// An empty row of every kind, and the rows that the commands leave.
+pub(crate) fn row() -> Vec<Vec<u8>> {
+    let (state, _) = crate::apply_all(commands());
+    let written = state.rows.iter().map(|(key, row)| [vec![key.name().kind as u8], row.message()].concat());
+    Kind::ALL.iter().map(|&kind| vec![kind as u8]).chain(written).collect()
+}
+
+pub(crate) fn log_entry() -> Vec<Vec<u8>> {
+    let config = MembershipConfig { voters: vec![1 << 32 | 1, 2 << 32 | 1, 3 << 32 | 1] };
+    let membership = Membership { nodes: config.voters.clone(), configs: vec![config] };
+    let entry = |kind: u8, payload: Vec<u8>| [&5u64.to_le_bytes()[..], &[kind], &payload].concat();
+    vec![entry(0, Vec::new()), entry(1, vec![1; 40]), entry(2, membership.encode_to_vec())]
+}
+
+/// Every prefix of [`commands`], so that each operation is the last one of some seed.
+pub(crate) fn command() -> Vec<Vec<u8>> {
+    let mut script = BytesMut::new();
+    let prefixes = commands().into_iter().map(|command| {
+        script.put_u8(u8::try_from(command.encoded_len()).expect("a short command"));
+        script.put_slice(&command.encode_to_vec());
+        script.to_vec()
+    });
+    prefixes.collect()
+}
+
+/// Commands of every operation, in an order in which none is refused.
+pub fn commands() -> Vec<Command> {
+    let create = op!(Create {
+        actor: actor("ann"),
+        kind: v1::ConversationKind::Direct as i32,
+        participants: vec!["bob".into()]
+    });
+    let direct = vec![create, op!(Blocked { user: "ann".into(), seq: 1 })];
+    let head = message!(ConversationRow { kind: 2, first_seq: 1, next_seq: 1 });
+    let restored = vec![op!(Restore { rows: vec![restored(Kind::Conversation, "", &head)] })];
+    let [ann, bob] = ["ann", "bob"].map(|name| UserId::new(name).expect("a valid id"));
+    let direct_id = ConversationId::direct(&ann, &bob);
+    let all = [
+        ("a", "c", group()),
+        ("a", direct_id.as_str(), direct),
+        ("a", "r", restored),
+        ("a", "ann", user()),
+        ("", "", meta()),
+    ];
+    let commands = all.into_iter().flat_map(|(app, target, ops)| {
+        ops.into_iter().map(move |op| wrap(app.into(), Bytes::copy_from_slice(target.as_bytes()), op))
+    });
+    commands.collect()
+}
+
+fn actor(user: &'static str) -> Option<Actor> {
+    Some(Actor { user: user.into(), device: "d".into(), admin: user == "admin" })
+}
+
+fn restored(kind: Kind, sub: &'static str, row: &impl Message) -> RestoredRow {
+    RestoredRow { kind: kind as u32, sub: sub.into(), value: row.encode_to_vec().into() }
+}
+
+fn name(kind: Kind, sub: &[u8]) -> RowName {
+    RowName { kind: kind as u32, sub: Bytes::copy_from_slice(sub) }
+}
+
+/// The first message has seq 3. The n-th command is applied at n seconds.
+#[rustfmt::skip]
+fn group() -> Vec<Op> {
+    let (ann, kind, link) = (|| actor("ann"), v1::EventKind::Message as i32, || Bytes::from(vec![7; 32]));
+    let item = || message!(RunItem { kind: kind, body: "hi".into(), body_crc: crc32fast::hash(b"hi") });
+    let key = Some(message!(ClientKey { client_id: "k".into() }));
+    let forget = |step| op!(Forget { user: "bob".into(), step: Some(step) });
+    vec![
+        op!(Create { actor: ann(), kind: v1::ConversationKind::Group as i32, participants: vec!["bob".into()] }),
+        op!(Send { actor: actor("bob"), send_no: 1, kind: kind, body: "hi".into(), client_key: key }),
+        op!(SendRun { actor: ann(), send_no: 1, items: vec![RunItem { reply_to: 3, vanish_after_ms: 5_000, ..item() }, item()] }),
+        op!(Schedule { actor: ann(), item: Some(item()), at_ms: 4_500, no: 1 }),
+        op!(Due { at_ms: 4_500, no: 1 }),
+        op!(Relate { actor: ann(), seq: 3, relation: v1::Relation::ReactionAdded as i32, reaction: "+".into(), author: "bob".into() }),
+        op!(ReadThread { actor: actor("bob"), seq: 3, upto_seq: 4 }),
+        op!(Receive { positions: vec![message!(Position { user: "bob".into(), delivered: 4, read: 4 })] }),
+        op!(ChangeDetails { actor: ann(), details: Some(message!(v1::Details { title: Some("t".into()) })) }),
+        op!(SetPermissions { actor: ann(), permissions: Some(message!(v1::Permissions { slow_mode_s: Some(1) })) }),
+        op!(ChangeLink { actor: ann(), hash: link() }),
+        op!(Join { actor: actor("cat"), hash: link() }),
+        op!(Restrict { actor: ann(), user: "cat".into(), restriction: v1::Restriction::Ban as i32 }),
+        op!(ChangeParticipant { actor: ann(), user: "bob".into(), change: 3, role: v1::Role::Owner as i32 }),
+        op!(OutboxDone { item: vec![2], user: vec!["bob".into()] }),
+        op!(Hold { actor: actor("admin") }),
+        op!(Hold { actor: actor("admin"), release: true }),
+        forget(Step::Leave(message!(ForgetParticipant { heir: "ann".into() }))),
+        forget(Step::Events(message!(ForgetEvents { contents: vec![3], senders: vec![3], subjects: vec![2] }))),
+        forget(Step::Rows(ForgetRows { rows: vec![name(Kind::Participant, b"bob")] })),
+        op!(Expire { first_seq: 4, rows: vec![name(Kind::Related, &3u64.to_be_bytes())] }),
+    ]
+}
+
+#[rustfmt::skip]
+fn user() -> Vec<Op> {
+    let moved = || vec![CursorMove { conversation: "c".into(), seq: 3 }];
+    vec![
+        op!(OpenSession { device: "d".into(), nonce: "0123456789abcdef".into() }),
+        op!(UserConversation { conversation: "c".into(), seq: 1 }),
+        op!(MoveCursors { device: "d".into(), session_no: 1, delivered: moved(), read: moved() }),
+        op!(SetStatus { text: "away".into() }),
+        op!(SetView { conversation: "c".into(), archived: Some(true), draft: Some("x".into()) }),
+        op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Ann".into()) })) }),
+        op!(Block { user: "bob".into() }),
+        op!(BlockTold { user: "bob".into(), seq: 3 }),
+        op!(UserConversation { conversation: "c".into(), seq: 9, removed: true }),
+        op!(ForgetConversation { conversation: "c".into(), device: vec!["d".into()] }),
+        op!(RemoveDevice { device: "d".into() }),
+        op!(RestoreUser { rows: vec![restored(Kind::Read, "r", &CursorRow { seq: 2 })] }),
+        op!(ForgetUser { rows: vec![name(Kind::Profile, b"")] }),
+    ]
+}
+
+#[rustfmt::skip]
+fn meta() -> Vec<Op> {
+    let shard = |shard, end_slot| message!(ShardPlacement { shard: shard, replicas: vec![1 << 32 | 1], end_slot: end_slot });
+    vec![
+        op!(PutCluster { cluster_id: "x".into(), shards: 1 }),
+        op!(PutApp { name: "a".into(), keys: vec![message!(SigningKey { kid: "k".into(), algorithm: "EdDSA".into() })] }),
+        op!(PutBroker { broker: 1, name: "b".into(), peer: "b:1".into(), api: "b:2".into(), incarnation: 1 }),
+        op!(PutPlacement { shards: vec![shard(0, 0), shard(1, 16_384)] }),
+        op!(MarkInitialized { shard: 1 }),
+        op!(JoinBroker { broker: 2, cluster_id: "x".into() }),
+        op!(ChangeBroker { broker: 1, zone: Some("z".into()) }),
+        op!(RaiseLevel { level: LEVEL.0 }),
+        op!(PutGossipKey { key: vec![7; 32].into() }),
+        op!(Revoke { app: "a".into(), user: "bob".into(), issued_ms: 1, until_ms: 900_000 }),
+        op!(NoteBackup { begun_ms: 1 }),
+        op!(PutRetention { app: "a".into(), retention_ms: 5_000 }),
+    ]
+}
