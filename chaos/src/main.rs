@@ -1,5 +1,4 @@
-//! `stentor-chaos`: the runs of chaos on real processes, one after the other (`make chaos`). Must never end well unless
-//! every run was judged and found good.
+//! `stentor-chaos`: runs the fault tests on real processes (`make chaos`). It succeeds only if every run passes.
 
 #![forbid(unsafe_code)]
 

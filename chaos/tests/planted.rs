@@ -1,6 +1,5 @@
-//! A checker that has never been seen to fail proves nothing: bugs are planted into the code that is shipped, one at a
-//! time, and each must be found by the invariant that it breaks, under faults under which the sound code keeps every
-//! promise. Only with the feature `planted`.
+//! Shows that the checks can fail: plants one bug at a time in the shipped code, and expects the matching invariant to
+//! find it under faults that the correct code survives. Needs the feature `planted`.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

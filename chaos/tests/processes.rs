@@ -1,5 +1,4 @@
-//! A few seconds of each run on real processes. The full ones are made by `make chaos`. Must never run two at once: each
-//! is a whole cluster, and the machines that test are small.
+//! A few seconds of each fault test on real processes, one cluster at a time. `make chaos` runs the full versions.
 
 use stentor_chaos::cluster::{Kind, Scenario, find};
 

@@ -1,6 +1,5 @@
-//! Simulated clusters under a nemesis: 200 seeds, every tenth of them twice. Must never pass a seed that does not repeat
-//! bit for bit, nor one that broke a promise. `STENTOR_SEED=N` runs one seed alone and tells all of it;
-//! `STENTOR_SEEDS=FROM..TO` runs others.
+//! Simulated clusters under faults: 200 seeds, every tenth twice to check that it repeats bit for bit. `STENTOR_SEED=N`
+//! runs one seed and prints its report; `STENTOR_SEEDS=FROM..TO` runs others.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 

@@ -1,5 +1,4 @@
-//! What the store costs on a real directory: a round of the WAL thread with its fsync, and a page of history. Must never
-//! assert a time.
+//! Benchmarks on a real directory: one WAL batch with its fsync, and one page of history. They assert no times.
 
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub, missing_docs)]
 

@@ -1,5 +1,5 @@
-//! `raw_floor DIR VALUE_BYTES BATCH WARM_UP_S SECONDS`: synced batches into RocksDB, as JSON: what the disk and RocksDB
-//! alone can do, to which a broker is set (docs/bench.md). Must never write outside of DIR.
+//! `raw_floor DIR VALUE_BYTES BATCH WARM_UP_S SECONDS`: measures synced batches into plain RocksDB and prints JSON.
+//! Brokers are compared with this baseline (docs/bench.md). It writes only inside DIR.
 
 use std::{error::Error, fmt::Write as _, path::PathBuf, time::Duration};
 

@@ -1,5 +1,5 @@
-//! The apply thread of a broker: takes jobs of all shards, carries each command to the engine, answers. A shard whose
-//! rows are not in memory is parked while the loader fetches them. Must never read a disk itself.
+//! The broker's apply thread: passes the commands of all shards to the engine and returns the outcomes. It never reads
+//! the disk: a shard whose rows are not in memory waits for the loader.
 
 use std::{
     collections::VecDeque,

@@ -1,5 +1,4 @@
-//! What everything durable costs at least: synced batches into a log instance with our own options, and nothing else
-//! (docs/bench.md). Must never be used by a broker.
+//! A benchmark baseline: synced batches into a log database with our options (docs/bench.md). Brokers do not use it.
 
 use std::{
     path::Path,

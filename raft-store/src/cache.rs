@@ -1,5 +1,5 @@
-//! A shard's rows in memory: the dirty set over the frozen one over clean rows; all heads and the outbox stay. Only clean
-//! rows leave. Must never answer "does not exist" for a row that the disk may have.
+//! A shard's rows in memory, in three layers: dirty, frozen and clean. Only clean rows are evicted; heads and the
+//! outbox stay resident. A row is reported as absent only if the disk cannot have it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,5 +1,5 @@
-//! Checkpoints: one thread writes frozen rows, one flusher makes them durable for all shards, and a schedule says
-//! which shard is due. Must never publish a position as durable before a flush that began after its write returned.
+//! Checkpoints: a scheduler picks the shard, one thread writes its frozen rows, and one flusher serves all shards. A
+//! position is durable only after a flush that started after its write returned.
 
 use std::{
     io,

@@ -1,5 +1,5 @@
-//! The seam around RocksDB: exactly what this crate asks of an instance, answered by RocksDB or by its twin in memory.
-//! Must never decide anything: what is written, and when, is decided above.
+//! The database interface that this crate needs, implemented by RocksDB and by the simulated disk. Callers decide what
+//! is written and when.
 
 use std::{io, ops::Deref};
 

@@ -1,5 +1,4 @@
-//! The files beside the databases, and the opening of these: on a real disk or on its twin in memory.
-//! Must never decide when something is synced: that is said above.
+//! Opens the databases and the files beside them, on a real or a simulated disk. Callers decide when to sync.
 
 use std::{
     fs::{self, File, OpenOptions, TryLockError},

@@ -1,5 +1,5 @@
-//! Events that have lost their content or names. Rows say which; readers get them without it from then on, and the next checkpoint takes
-//! it out of their blocks, unless a legal hold keeps it. Must never give what is erased, nor change any other event.
+//! Strips erased content and names from events. `Erased` rows say which: reads strip them at once, and the next
+//! checkpoint rewrites their event blocks unless a legal hold applies. Other events are not changed.
 
 use std::{
     borrow::Cow,

@@ -1,5 +1,5 @@
-//! The block: how the events of one conversation lie on disk (docs/internals/storage.md, "Blocks"): those since the
-//! last cut, split at 32 KiB. Must never hold a gap: a reader counts on n records being n seqs.
+//! The on-disk format of a conversation's events (docs/internals/storage.md, "Blocks"): those since the last
+//! checkpoint, split at 32 KiB. An event block has no gaps: readers rely on n records being n consecutive seqs.
 //!
 //! ```text
 //! u8 format = 1 │ u32 LE CRC32(key ‖ all that follows) │ u64 LE first seq │ u32 LE n │ n × u32 LE end │ records

@@ -1,5 +1,4 @@
-//! Where the store's workers run: on threads of their own, or as tasks of a simulation's runtime.
-//! Must never have a loop of its own: a worker's body is the same in both.
+//! Runs the store's workers on their own threads, or as tasks in a simulation. A worker's code is the same in both.
 
 use std::{future::Future, io, thread};
 

@@ -1,4 +1,4 @@
-//! Expired events leave their blocks, in the same batch as the head that says so. Must never take an event that stays.
+//! Removes expired events from their event blocks, in the same write batch as the head that records the expiry.
 
 use stentor_engine::key::Entity;
 use stentor_proto::ids::Seq;

@@ -1,6 +1,6 @@
-//! A look at the framing of RocksDB's WAL and MANIFEST files before RocksDB reads them, for the flipped bits that its
-//! reader does not report: one in a record's type makes it spin for ever, one in the length of a late record passes for
-//! a torn tail. Must never judge what RocksDB can judge.
+//! Checks the record framing of RocksDB's WAL and MANIFEST files before RocksDB opens them. It covers only the bit
+//! flips that RocksDB misses: one in a record's type makes it loop forever, and one in the length of a late record
+//! looks like a torn tail.
 //!
 //! ```text
 //! blocks of 32 KiB, each: records `u32 crc │ u16 LE length │ u8 type │ payload`; fewer than 7 bytes left are padding

@@ -1,7 +1,7 @@
-//! A replica that goes elsewhere: its rows and its log are removed, its vote stays. Must never let the replica vote, should
-//! it come back, before it has again what it once acknowledged: its word was counted then.
+//! Removes a replica's rows and log, but keeps its vote. If the replica returns, it must not vote until its log has
+//! again what it once acknowledged, because those acknowledgements counted towards commits.
 //!
-//! The order makes every step repeatable: the log and a note of its end, the rows, last the word that the shard is here.
+//! The steps can be repeated in this order: the log with a note of its end, the rows, and last the record of the shard.
 
 use std::ops::Range;
 

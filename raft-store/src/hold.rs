@@ -1,5 +1,5 @@
-//! Whether an operator holds the cluster's apply level back: an empty file in the data directory, since releases that do not
-//! know the level's row must be able to come back. Must be on disk before anybody counts on it.
+//! The operator's hold on the apply level. It is an empty file in the data directory rather than a row, so that older
+//! releases can still open the state. The file is synced before the hold is acknowledged.
 
 use std::{io, path::Path};
 

@@ -1,5 +1,5 @@
-//! The identity file: which cluster, broker and incarnation a data directory is, and its format.
-//! Must never be replaced by another identity, and never be found half written.
+//! The identity file: cluster, broker, incarnation and format of a data directory. It is written atomically and never
+//! replaced by another identity.
 //!
 //! ```text
 //! "STENTOR\0" │ u32 LE format │ u32 LE CRC32(all that follows) │ u8 known │ u32 LE broker │ u32 LE incarnation │

@@ -1,5 +1,5 @@
-//! Installing a snapshot (design, "Installing a snapshot"): a manifest makes it repeatable from any point on.
-//! Must never leave a state that says "applied up to X" over rows that are not those of X.
+//! Installs a snapshot. A manifest lets the installation restart after a crash at any point, so the applied position
+//! always matches the rows.
 
 use std::{
     io,

@@ -1,5 +1,5 @@
-//! The only crate that touches RocksDB: Raft log, state rows, checkpoints, snapshots (docs/internals/storage.md).
-//! Nothing here may acknowledge before its fsync, retry a failed fsync, or serve bytes whose checksum does not match.
+//! The only crate that uses RocksDB: Raft log, state rows, checkpoints and snapshots (docs/internals/storage.md). It
+//! acknowledges only after an fsync, never retries a failed fsync, and never serves bytes with a wrong checksum.
 
 #![forbid(unsafe_code)]
 

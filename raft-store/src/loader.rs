@@ -1,5 +1,5 @@
-//! The loader thread: fetches rows that are not in memory, for shards that wait and for hints.
-//! Must never put a row into a cache that a checkpoint may have overtaken while it was being read.
+//! The loader thread: reads rows into the cache for waiting shards and prefetch hints. It discards a row that a
+//! checkpoint may have overtaken during the read.
 
 use std::{io, sync::Arc};
 

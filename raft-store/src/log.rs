@@ -1,5 +1,5 @@
-//! One shard's Raft log as openraft sees it: an in-memory tail in front of the log instance.
-//! Must never report an entry as flushed before the WAL thread has fsynced it.
+//! One shard's Raft log for openraft: an in-memory tail in front of the log database. An entry is reported as flushed
+//! only after the WAL thread has fsynced it.
 
 use std::{
     fmt::Debug,

@@ -1,5 +1,4 @@
-//! Tests of what a log says when entries are missing. They take entries away below it, which nothing else can.
-//! Must never pass with a hole that is taken for the end of the log.
+//! Tests that missing log entries are reported as damage, not as the end of the log. They delete entries underneath it.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

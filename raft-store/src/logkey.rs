@@ -1,5 +1,5 @@
-//! Every key of the log instance, and the small values beside the entries (docs/internals/storage.md, "Log keys").
-//! Integers are big-endian. Must never let two shards share a prefix.
+//! The keys of the log database and the small values beside its entries (docs/internals/storage.md, "Log keys").
+//! Integers are big-endian, and no two shards share a prefix.
 //!
 //! ```text
 //! shard key   u32 shard │ u8 kind │ u64 index (entries only)

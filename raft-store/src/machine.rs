@@ -1,5 +1,4 @@
-//! One shard's state machine as openraft sees it.
-//! Must never build a snapshot of what is not durable, or install one half.
+//! One shard's state machine for openraft. Snapshots contain only durable state and are installed atomically.
 
 use std::{
     collections::VecDeque,

@@ -1,5 +1,5 @@
-//! The twin of a broker's disk, for simulation: RocksDB's instances and the files beside them in memory, which forget
-//! what was not synced when their power is cut, and fail when told to. Must never draw randomness but from its seed.
+//! The simulated disk: in-memory databases and files that lose unsynced data at a power cut and fail on request. All
+//! randomness comes from its seed.
 
 use std::{
     collections::BTreeMap,

@@ -1,5 +1,5 @@
-//! Opening a data directory: lock, identity, both instances, the check against the side file, unfinished installs.
-//! Must never start a thread, or let anybody read, before all of that is right.
+//! Opens a data directory: lock, identity, both databases, the synced position, and unfinished snapshot installs. No
+//! thread starts and nothing is served before all of them have passed.
 
 use std::{
     io,

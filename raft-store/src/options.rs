@@ -1,5 +1,5 @@
-//! Every RocksDB option with its reason, in one table per instance (docs/internals/storage.md, "RocksDB").
-//! Must never relax what the recovery of an acknowledged entry leans on.
+//! Every RocksDB option with its reason (docs/internals/storage.md, "RocksDB"). The recovery of acknowledged entries
+//! depends on several of them.
 
 use std::path::Path;
 

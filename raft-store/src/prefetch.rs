@@ -1,5 +1,5 @@
-//! Whether to look for the rows that commands will ask for before they are applied: where all are in memory, looking is in
-//! vain, and cost a sixth of what applying did. Must never decide what is loaded, only when somebody looks.
+//! Decides whether to look for rows to prefetch. With all rows in memory the lookup is wasted, and it cost a sixth as
+//! much as applying. This affects only timing, not what is loaded.
 
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 

@@ -1,5 +1,5 @@
-//! Damage that was found while a directory was in use: noted in it, so that no later start works on it again, and
-//! published, so that this broker stops. Must never be taken back by this program: whoever deletes the directory does.
+//! Records damage found at run time in the data directory, so that the broker stops and cannot start on it again. The
+//! program never removes the record; the operator replaces the directory.
 
 use std::{
     io,

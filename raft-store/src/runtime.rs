@@ -1,5 +1,5 @@
-//! The runtime that openraft runs on: tokio, with randomness that a simulation can seed
-//! (docs/internals/storage.md, "Simulated disk"). Must never draw from the operating system on a thread that was seeded.
+//! The async runtime for openraft: tokio with seedable randomness (docs/internals/storage.md, "Simulated disk"). A
+//! seeded thread takes no randomness from the operating system.
 
 use std::{cell::Cell, convert::Infallible, fmt, future::Future, time::Duration};
 

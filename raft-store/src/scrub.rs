@@ -1,5 +1,5 @@
-//! What is erased leaves the files as well: the log is purged past it, though nobody needs the room, and tables that have old
-//! versions of its blocks are written anew. Must never take it for gone while somebody reads an older picture, which keeps it.
+//! Removes erased data from the files: purges the log past it and compacts the tables that hold old versions. The work
+//! is not complete while an older database snapshot still keeps the data.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

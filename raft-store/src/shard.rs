@@ -1,5 +1,4 @@
-//! What all parts of one open shard share: its log, its state, and how far it is.
-//! Must never show a position before what it speaks of is true.
+//! The shared state of one open shard: its log, its rows and its positions. A position is published only once it holds.
 
 use std::{
     ops::Range,

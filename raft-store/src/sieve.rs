@@ -1,6 +1,5 @@
-//! Rows that the disk has as well, as many as there is room for. What leaves is chosen by SIEVE (Zhang et al., NSDI 2024):
-//! what is used stays, and thousands of rows that are used once do not drive it out. Must never be asked for a row that a
-//! newer layer has: it may hold an older one.
+//! The bounded cache of clean rows, with SIEVE eviction (Zhang et al., NSDI 2024), so that rows read once do not push
+//! out hot ones. Callers must check the newer layers first: this one may hold an older version.
 
 use std::{cell::Cell, hash::BuildHasher};
 

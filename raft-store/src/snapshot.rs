@@ -1,5 +1,5 @@
-//! A snapshot between brokers: a shard's rows as a stream of checked chunks, and the staging of what arrives.
-//! Must never hand over, or stage, a row whose checksum does not match.
+//! Transfers a shard's rows between brokers as a stream of chunks, and stages them at the receiver. Both sides verify
+//! every row's checksum.
 
 use std::{io, ops::Range, path::Path, sync::Arc};
 

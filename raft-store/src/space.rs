@@ -1,4 +1,4 @@
-//! How much room a data directory's file system has.
+//! The free space of a data directory's file system.
 
 use std::{io, path::Path};
 

@@ -1,6 +1,6 @@
-//! The side file: how far the log instance was fsynced (docs/internals/storage.md, "Synced position"). Written after
-//! each fsync and not fsynced itself, so it can only lag: a log that recovers below it has lost what was acknowledged.
-//! Must never be written before the fsync that it speaks of.
+//! The side file that records how far the log was fsynced (docs/internals/storage.md, "Synced position"). It is written
+//! only after that fsync and is not synced itself, so it can only lag. A log that recovers to a lower position has lost
+//! acknowledged entries.
 
 use std::{io, path::Path};
 

@@ -1,5 +1,5 @@
-//! What a shard's log keeps in memory: its ends, and the newest entries, so that apply and replication need no disk.
-//! Must never let go of an entry that is not on disk yet.
+//! The in-memory part of a shard's log: its bounds and newest entries, so that apply and replication need no disk read.
+//! An entry is evicted only once it is on disk.
 
 use std::collections::VecDeque;
 

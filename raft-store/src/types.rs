@@ -1,5 +1,5 @@
-//! The Raft type configuration and how a log entry stands on disk and between brokers. The only module that the rest
-//! of the code needs to know openraft's types by; openraft is pinned (docs/internals/architecture.md, "Raft").
+//! The openraft type configuration. Other code gets openraft's types from here; its version is pinned
+//! (docs/internals/architecture.md, "Raft").
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! Finds the rows that memory keeps in no order, since every send changes them: heads and send states. Each call looks through
-//! all that memory has, and is for rare work.
+//! Lists heads and send states, which the cache keeps unordered because every send changes them. Each call scans the
+//! whole cache, so it is meant for rare work.
 
 use std::collections::{BTreeMap, BTreeSet};
 

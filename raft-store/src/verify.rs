@@ -1,5 +1,5 @@
-//! Reads every byte of one replica: checksums, densities, and a hash that equal replicas share whatever their blocks
-//! and checkpoints look like. Must never hold the shard's lock while it reads the disk.
+//! Reads a whole replica, checks checksums and seq density, and computes a hash that is independent of event block and
+//! checkpoint boundaries. It does not hold the shard's lock while reading the disk.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The WAL thread: one ordered queue for every shard's appends, votes, truncations and purges; one batch, one fsync,
-//! then the side file, then the callbacks. Must never call back before the fsync, and never retry a failed one.
+//! The WAL thread: one ordered queue for the appends, votes, truncations and purges of all shards. It writes a batch,
+//! fsyncs, updates the side file, and only then runs the callbacks. A failed fsync is never retried.
 
 use std::{
     io,

@@ -1,6 +1,5 @@
-//! How Raft's values stand on disk and between brokers (docs/internals/storage.md, "Log entries"); one format for both,
-//! so that a follower stores the very checksum that the leader made. Must never accept an entry for another shard or
-//! index.
+//! The encoding of Raft entries (docs/internals/storage.md, "Log entries"). Disk and network use the same bytes, so a
+//! follower stores the leader's checksum. The checksum covers shard and index, so a misplaced entry is rejected.
 //!
 //! ```text
 //! u8 format = 1 │ u32 LE CRC32(u32 BE shard ‖ u64 BE index ‖ all that follows) │ u64 LE term │ u8 kind │ payload

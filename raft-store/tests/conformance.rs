@@ -1,5 +1,4 @@
-//! openraft's own conformance suite for storage, on real directories and on their twin in memory.
-//! Must never be weakened to pass: what it asks for is what openraft leans on.
+//! openraft's storage test suite, unmodified, on real directories and on the simulated disk.
 
 #![allow(clippy::unwrap_used, unreachable_pub)]
 

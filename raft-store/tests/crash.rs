@@ -1,6 +1,5 @@
-//! SIGKILL at random points of heavy writing, many times over one directory: nothing acknowledged is missing, the log
-//! has no gap, and the state is what re-applying the log makes. A kill loses no page cache; power cuts are tested
-//! elsewhere. Must never treat what was not acknowledged as absent.
+//! Repeated SIGKILL during heavy writing: nothing acknowledged is lost, the log has no gap, and the state equals a
+//! replay of the log. Unacknowledged writes may be present. A kill keeps the page cache; other tests cut the power.
 
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

@@ -1,4 +1,4 @@
-//! Deleted messages: without content for every reader at once, and on no disk after a while.
+//! Deleted messages lose their content for readers at once, and on disk after a while.
 
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

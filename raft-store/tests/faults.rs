@@ -1,6 +1,5 @@
-//! The life of a store on a disk that fails, or whose power goes, at each of its operations in turn: the failure is
-//! published, nothing is tried after it, and what was acknowledged is there afterwards.
-//! Must never take "the call failed" for "nothing happened".
+//! Fails the disk or cuts its power at each operation in turn: the failure is reported, nothing is written afterwards,
+//! and acknowledged data survives. A call that failed may still have taken effect.
 
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

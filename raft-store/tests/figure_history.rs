@@ -1,5 +1,5 @@
-//! How long the store takes for the last events of a random conversation among many. Measures and prints; asserts only
-//! that what it read is right. Run it alone, from a release build (docs/bench.md).
+//! Measures how long it takes to read the last events of a random conversation among many. It asserts only that the
+//! data is right. Run it alone, in a release build (docs/bench.md).
 
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

@@ -1,5 +1,5 @@
-//! Bits flipped in the WAL and the MANIFESTs of a stopped store: it does not open, but for bits that belong to nobody.
-//! Must never accept "opened, but shorter".
+//! Flips bits in the WAL and MANIFEST files of a stopped store. Unless the bit is padding, the store must refuse to
+//! open; opening with a shorter log is a failure.
 
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

@@ -1,4 +1,4 @@
-//! A replica that is given up and comes back: its vote and its debt stay, nothing else does.
+//! A replica is removed and returns: only its vote and its former log position remain.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The store on real directories and on their twin, in one program: each would link all of it anew.
+//! All integration tests of the store, in one binary to save link time.
 
 // A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
 #![allow(clippy::unwrap_used, clippy::panic)]

@@ -1,5 +1,5 @@
-//! Damage that is met while a store is in use: never served, noted in the directory, and found there by the next start.
-//! Must never accept a report that differs from the one before the damage.
+//! Damage found at run time is never served, is recorded in the directory, and stops the next start. A read must fail
+//! or return what it returned before the damage.
 
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

@@ -1,5 +1,4 @@
-//! The state that comes out: equal to a map's, whatever checkpoints, restarts and snapshots lie between.
-//! Must never wait by the clock.
+//! The stored state equals that of a plain map, across checkpoints, restarts and snapshots.
 
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

@@ -1,5 +1,5 @@
-//! The twin of the disk: a power cut loses what was not synced and nothing else, a seed repeats to the byte, and what
-//! a lying disk lost is found. Must never wait by a real clock.
+//! Tests of the simulated disk: a power cut loses exactly the unsynced data, a seed repeats byte for byte, and data
+//! lost by a lying fsync is detected.
 
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

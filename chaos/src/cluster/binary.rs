@@ -1,4 +1,4 @@
-//! Where the binary under test is. Must never take another one than was named: a run on the wrong binary proves nothing.
+//! Locates the binary under test. It never falls back to another binary than the one that was named.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,5 @@
-//! Sessions of the SDK with the cluster's gateways, as any device of any user: tokens are made with its development key.
-//! Must never be used but with a cluster of one's own.
+//! SDK sessions with the test cluster's gateways. Tokens are signed with its development key, so this is only for
+//! clusters that the test has started.
 
 use std::{
     sync::Arc,

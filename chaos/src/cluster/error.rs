@@ -1,4 +1,4 @@
-//! What can keep a run from being judged. Must never stand for a broken promise: those are in the report.
+//! Errors that prevent a verdict. Invariant violations are not errors: they go into the report.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,5 @@
-//! What the binary prints with `--json`, read into the oracle's terms. Must never guess: a line that is not as the public
-//! face promises is an error.
+//! Parses the binary's `--json` output into the oracle's types. A line that departs from the documented format is an
+//! error.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;

@@ -1,5 +1,5 @@
-//! Lines through `stentor send --stdin`, as a caller's script would send them, each written down before it is handed over
-//! and when its answer is printed. Must never count a line as in flight that was not handed over.
+//! Sends lines through `stentor send --stdin`, and records each before it is written and when its response is printed.
+//! Only lines that were written count as in flight.
 
 use std::{
     process::Stdio,

@@ -1,5 +1,5 @@
-//! Chaos on real processes: the real binary, real disks and sockets, SIGKILL; judged by the same oracle as a simulation.
-//! It repeats in kind, not bit for bit. Must never leave a process behind, nor touch one that it did not start.
+//! Fault tests on real processes, disks and sockets, with the same oracle as the simulation. Runs are not reproducible
+//! bit for bit. They stop every process that they start, and touch no other.
 
 mod binary;
 mod devices;

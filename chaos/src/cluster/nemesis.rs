@@ -1,5 +1,4 @@
-//! What breaks the cluster: SIGKILL of one node at a time, again and again, or of all brokers in one blow. Must always put
-//! back what it took.
+//! Injects faults: SIGKILL of one node at a time, or of all brokers at once. It restarts every node that it kills.
 
 use std::time::Duration;
 

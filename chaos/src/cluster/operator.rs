@@ -1,5 +1,5 @@
-//! What an operator does to a cluster that is in use: restarts its nodes in turn, adds and removes brokers. Must never go on
-//! before the cluster has taken the last step.
+//! Operator actions under load: rolling restarts, and adding and removing brokers. Each step waits for the previous
+//! one.
 
 use super::{ClusterError, lines::Progress, processes::Processes, report::Fault};
 use crate::workload::Dice;

@@ -1,5 +1,4 @@
-//! A cluster of real processes in a folder of its own, driven by the binary's own commands as an operator would. Must never
-//! outlive this value: whatever happens, the processes are taken down.
+//! A cluster of real processes in its own folder, controlled through the binary's commands. Dropping it stops them.
 
 use std::{
     path::{Path, PathBuf},

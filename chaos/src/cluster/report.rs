@@ -1,5 +1,4 @@
-//! What came out of a run, for people and for programs. Must never call a run good that was not judged, or that the
-//! faults did not meet.
+//! The result of a run, as text and JSON. A run passes only if it has a verdict and met enough faults.
 
 use std::fmt;
 

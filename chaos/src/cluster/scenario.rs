@@ -1,5 +1,4 @@
-//! The runs: what is sent, what is broken meanwhile, and what is asked for in the end. Must never end without the verdict
-//! of the oracle and of `admin verify`.
+//! The scenarios: load, faults and final checks. Each ends with the oracle's verdict and `admin verify`.
 
 use std::{path::PathBuf, process::Stdio, sync::Arc, time::Duration};
 

@@ -1,5 +1,5 @@
-//! I10: the events of one device in one conversation have `seq` in the order in which it sent them. Must never count a
-//! message with several attempts: which of them became the event is not for the client to know.
+//! I10: a device's events in one conversation have `seq` in the order in which it sent them. Messages with several
+//! attempts are skipped, because the client cannot know which attempt succeeded.
 
 use std::collections::BTreeMap;
 

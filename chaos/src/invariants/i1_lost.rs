@@ -1,5 +1,4 @@
-//! I1: an acknowledged event is never lost. Must never be satisfied with what was seen on the way: it counts what stood
-//! in the end.
+//! I1: an acknowledged event is never lost. Only the final read counts, not what was seen during the run.
 
 use stentor_client::EventKind;
 

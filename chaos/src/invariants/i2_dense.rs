@@ -1,5 +1,5 @@
-//! I2: `seq` is dense and grows: no gap, no repeat, per conversation; and a stretch is hidden from those only who may
-//! not see it. Must never look at what an event says: `i4_same` does.
+//! I2: each conversation's `seq` ascends without gaps or repeats, and ranges are hidden only from users who may not see
+//! them. `i4_same` checks the content.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! I3: one `seq` per send, however often it is retried, and one for each edit, vote and the like. Must never take two attempts
-//! under one key for two messages.
+//! I3: a send, edit or vote gets one `seq`, however often it is retried. Attempts with the same key are one message.
 
 use std::collections::{BTreeMap, BTreeSet};
 

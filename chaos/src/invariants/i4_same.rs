@@ -1,5 +1,5 @@
-//! I4: every reader sees the same order and the same bytes, and they are the sender's: those of his last edit where history is
-//! read, and none once somebody has asked for the deletion. Must never ask who saw it first: any other difference is one.
+//! I4: all readers see the same order and the sender's bytes. History may show the last edit instead, and content may
+//! be missing after a deletion was requested. Any other difference is a violation.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! I5: a cursor never passes an event that was not delivered, and never moves back by itself. Must never take the answer
-//! to a move for all that is kept: a move to behind changes nothing and is answered all the same.
+//! I5: a cursor never passes an undelivered event and never moves back by itself. A backward move is acknowledged but
+//! changes nothing, so an acknowledgement does not give the stored position.
 
 use std::collections::BTreeMap;
 

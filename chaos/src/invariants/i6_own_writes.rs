@@ -1,5 +1,5 @@
-//! I6: a device reads its own acknowledged writes, by whatever kind of read. Must never ask more of it: what others
-//! wrote may be unknown to a read that is not linearizable.
+//! I6: a device reads its own acknowledged writes, with any kind of read. A read that is not linearizable may miss the
+//! writes of others.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! I7: who lost access gets nothing that was applied after the loss, nor anything else that is not his. Must never judge
-//! by when it was seen: the seq of a removal is what counts.
+//! I7: a user receives only events that they may see, and none applied after they lost access. The seq of the removal
+//! decides, not the time of delivery.
 
 use crate::oracle::{Case, Violations};
 

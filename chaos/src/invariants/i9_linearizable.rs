@@ -1,6 +1,6 @@
-//! I9: a conversation is linearizable: appends, reads that ask for it, membership. Since `seq` is the total order, there
-//! is no search: an append stands at its seq, a read just behind its head, and only what was refused has to be placed.
-//! Must never count a read that did not ask for it, nor an unknown outcome as one that did not happen.
+//! I9: appends, linearizable reads and membership changes of a conversation are linearizable. `seq` gives the total
+//! order, so no search is needed: an append is at its seq, a read just after its head, and only refusals have to be
+//! placed. Other reads are ignored, and a call with an unknown outcome may have happened.
 
 mod fixed;
 mod refused;

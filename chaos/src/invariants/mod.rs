@@ -1,5 +1,5 @@
-//! What must hold under every fault, one file for each invariant of docs/internals/architecture.md: a whole history in,
-//! violations out. Must never do IO, nor need anything but what clients saw.
+//! The invariants of docs/internals/architecture.md, one file each. A check is a pure function from the history that
+//! clients observed to its violations.
 
 mod i10_device_order;
 mod i1_lost;

@@ -1,4 +1,4 @@
-//! Edits, deletions and votes before the invariants: as they should be they pass, and each breach is found by its own.
+//! Tests the invariants on edits, deletions and votes: correct histories pass, and each violation is detected.
 
 use stentor_proto::v1::Relation;
 

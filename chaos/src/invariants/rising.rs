@@ -1,5 +1,4 @@
-//! What was known by a moment: the highest of all numbers that came before it, or the lowest of all that came after.
-//! Must never count what happened at the very moment that is asked for.
+//! The highest number observed before a moment, or the lowest after it. The moment itself is excluded.
 
 use crate::oracle::Moment;
 

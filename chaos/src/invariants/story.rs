@@ -1,5 +1,5 @@
-//! A conversation as it should be, for the tests of the invariants: operations are invoked, take effect at one point, and
-//! are answered or not, in any interleaving. Must never be cleverer than that: it is what histories are held against.
+//! A minimal correct conversation for testing the invariants: operations are invoked, take effect at one point, and may
+//! get a response, in any interleaving.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,5 +1,5 @@
-//! What the invariants are worth: random histories of a correct conversation pass all of them, and each kind of breach,
-//! made by hand, is found by its own invariant and by no other.
+//! Tests the invariants themselves: random correct histories pass, and each injected violation is detected by its own
+//! invariant only.
 
 use proptest::prelude::*;
 use stentor_client::EventKind;

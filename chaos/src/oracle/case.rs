@@ -1,5 +1,5 @@
-//! A history sorted by conversation, with what its readers saw put together. Must never hide a contradiction: where two
-//! readers saw different events under one seq, the first stands here and `i4_same` compares all with it.
+//! Groups a history by conversation and merges what readers saw. If two readers saw different events at one seq, the
+//! first is kept here, and `i4_same` compares all others with it.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The record of a run: every operation with its interval and outcome, every stream, every cursor. Must never say more
-//! than a client could see: no state of a server stands here.
+//! The record of a run: operations with their intervals and outcomes, streams, and cursors. It holds only what clients
+//! can observe.
 
 use std::{fmt, sync::Arc};
 

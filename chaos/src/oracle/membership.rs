@@ -1,5 +1,4 @@
-//! Who was in a conversation from when to when, as its own events tell it. Must never be asked of a server: what the
-//! events say is what counts.
+//! Who was a participant over which seqs, derived from the conversation's events alone.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! What each client was promised, and what readers saw: operations in, a verdict out. Pure data: must never do IO, read
-//! a clock, or take a time-out for a refusal.
+//! What clients were promised and what readers saw, turned into a verdict without I/O or clocks. A timeout is an
+//! unknown outcome, not a refusal.
 
 mod case;
 mod history;

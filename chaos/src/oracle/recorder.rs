@@ -1,5 +1,4 @@
-//! Writes down a run while it happens, and gives out the moments. Must never wait, and must never let the record of one
-//! thing depend on when another is asked for: moments are counted, not measured.
+//! Records a run as it happens, without waiting. Moments come from a counter, not from a clock.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! The judgement: every invariant over a whole history. Must never pass what it has not looked at: a conversation with
-//! acknowledgements that nobody read in the end is a violation too.
+//! Checks a whole history against every invariant. A conversation with acknowledged writes and no final read is a
+//! violation too.
 
 use serde::Serialize;
 

@@ -1,5 +1,4 @@
-//! What the replicas of a simulated cluster apply, compared with each other entry by entry, and who leads them: one in a
-//! term. Must never take one replica's word for what another one did.
+//! Compares what the replicas of a simulated cluster apply, entry by entry, and checks that a term has one leader.
 
 use std::collections::BTreeMap;
 

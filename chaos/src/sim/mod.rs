@@ -1,6 +1,6 @@
-//! A whole cluster in one seeded thread with paused time: brokers, gateways and devices as they are shipped, over twins of
-//! network and disk, with a nemesis. The same seed is the same run, bit for bit (docs/internals/simulation.md). Must
-//! never reach the real network, clock, disk or randomness once a run has begun.
+//! Deterministic simulation: the shipped brokers, gateways and SDK in one thread, with simulated time, network and
+//! disks, and injected faults. A seed repeats bit for bit (docs/internals/simulation.md), so a run must not use the
+//! real network, clock, disk or randomness.
 
 mod applied;
 mod background;

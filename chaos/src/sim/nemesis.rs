@@ -1,5 +1,4 @@
-//! The nemesis of a simulated cluster: faults as data, drawn from a seed, printed, and carried out. Must never leave a
-//! fault behind when it has ended, but for what [`Schedule::heal`] is there to mend.
+//! Fault schedules: drawn from a seed, printed and executed. Every fault ends by itself or by [`Schedule::heal`].
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 

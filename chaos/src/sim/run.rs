@@ -1,5 +1,5 @@
-//! One simulated run: a cluster, a workload, a nemesis, healing, and the judgement. Must never call a run clean that was
-//! not looked at whole: progress after healing, every conversation read in the end, and all replicas compared.
+//! One simulated run: cluster, workload, faults, healing and verdict. It passes only with progress after healing, a
+//! final read of every conversation, and agreement of all replicas.
 
 use std::{fmt, sync::Arc, time::Duration};
 

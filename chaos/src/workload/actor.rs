@@ -1,5 +1,5 @@
-//! One device: does one operation after the other, keeps what a device keeps over its sessions, and lets answers come when
-//! they come. Must never have two operations of one device leave in another order than they were recorded in.
+//! One device: runs operations in sequence, keeps its cursors across sessions, and collects responses asynchronously.
+//! Operations are sent in the order in which they are recorded.
 
 use std::{sync::Arc, time::Duration};
 

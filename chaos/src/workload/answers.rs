@@ -1,4 +1,4 @@
-//! What the SDK's answers mean for the oracle. Must never call an outcome refused that may have happened.
+//! Maps SDK results to the oracle's outcomes. A call that may have taken effect is unknown, not refused.
 
 use stentor_client::{ClientError, Created, HistoryPage, ParticipantChanged, Sent, Seq};
 

@@ -1,5 +1,4 @@
-//! Chance from a seed. Every purpose has a stream of its own, so that a new draw here disturbs none elsewhere. Must never
-//! draw from the system.
+//! Seeded random numbers. Each purpose has its own stream, so adding a draw in one place does not change the others.
 
 use stentor_engine::session::client::Draws;
 

@@ -1,5 +1,5 @@
-//! A read of history, by the leader's lease or linearizable, from somewhere or of the end. Must never say that a read was
-//! linearizable when it was not asked to be.
+//! A history read, by lease or linearizable, from a seq or of the latest events. It is recorded as linearizable only if
+//! it asked for that.
 
 use stentor_client::{History as Which, Seq};
 

@@ -1,5 +1,4 @@
-//! Which operation comes next, and how often each comes. Must never make one so rare that a run of a few hundred
-//! operations goes without it.
+//! The weights of the operations. Each must be frequent enough to occur in a run of a few hundred.
 
 use super::{
     Connect, Dice, actor::Actor, history::History, participants::Participants, read_mark::ReadMark,

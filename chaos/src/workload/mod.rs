@@ -1,6 +1,5 @@
-//! Many users on many devices who talk, read, come and go, through the public SDK alone, while something else breaks the
-//! cluster under them. Time is tokio's and chance comes from a seed, so that it runs unchanged in a simulation. Must
-//! never read a clock or draw from the system, nor record an answer before it came.
+//! Users on several devices who send, read, join and leave through the public SDK while faults are injected. It uses
+//! only tokio's time and seeded randomness, so it runs unchanged in the simulation.
 
 mod actor;
 mod answers;

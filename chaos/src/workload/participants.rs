@@ -1,5 +1,4 @@
-//! A user is added or removed by the owner, leaves by himself, or somebody tries who may not. Must never remove an owner:
-//! he reads the whole conversation in the end.
+//! Adds and removes participants, with and without permission. Owners are never removed: they do the final read.
 
 use stentor_client::Role;
 

@@ -1,5 +1,4 @@
-//! How much of what a workload does. Must never depend on anything but its own numbers: the same plan is the same
-//! workload.
+//! The size and seed of a workload. The same plan gives the same workload.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,5 +1,4 @@
-//! The user has seen what came to this device: moves the read cursor, which all his devices share. Must never move it
-//! beyond what came.
+//! Moves the user's read cursor, at most to the last event that this device has received.
 
 use stentor_client::Seq;
 

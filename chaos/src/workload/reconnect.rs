@@ -1,5 +1,5 @@
-//! The device's session ends, in good order or from one moment to the next, and a new one begins at another gateway: what
-//! was under way stays unknown unless it had its answer. Must never keep two sessions of one device.
+//! Ends a device's session, cleanly or abruptly, before it opens the next at another gateway. Calls without a response
+//! keep an unknown outcome.
 
 use super::{Connect, Dice, actor::Actor};
 

@@ -1,5 +1,5 @@
-//! Something about an earlier message: a reaction, other words, a deletion, a pin, a vote. The SDK repeats the call until it has an
-//! answer. Must never ask twice for the same edit or the same vote: one that is there twice was repeated wrongly.
+//! Reactions, edits, deletions, pins and votes, which the SDK retries. No edit or vote is requested twice, so a
+//! duplicate is a faulty retry.
 
 use std::sync::Arc;
 

@@ -1,6 +1,5 @@
-//! A send under a key of the caller's own that gives up soon and tries again, as a caller of the gRPC API does: every
-//! attempt is a send of its own under the same key, through whichever session is there by then. Must never change the
-//! message between attempts.
+//! A send with a client id and a short timeout, retried as a gRPC caller would. Every attempt is a separate send with
+//! the same key and body, through the current session.
 
 use std::{sync::Arc, time::Duration};
 

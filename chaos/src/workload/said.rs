@@ -1,4 +1,4 @@
-//! The last messages that were acknowledged, of all devices, for those who do something about them. Must never grow with a run.
+//! A bounded list of recently acknowledged messages, as targets for reactions, edits and the like.
 
 use std::collections::{BTreeMap, VecDeque};
 

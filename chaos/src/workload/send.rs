@@ -1,5 +1,4 @@
-//! A send by the session, numbered by the SDK and repeated by it until it has an answer; several at once, so that their
-//! order is put to the test. Must never wait for the answer before the next one is sent.
+//! Pipelined sends, numbered and retried by the SDK. Several are in flight at once, to test their order.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! The end of a run, when all is healed: whole conversations for the oracle, and the proof that every device gets what is
-//! its own. Must never wait without an end: what does not come is named.
+//! The end of a run, after healing: reads every conversation for the oracle, and checks that every device receives all
+//! its events. Every wait has a deadline, and what is missing is reported.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! What comes to a device in one session: takes everything from the SDK, writes it down, and moves the delivered cursor now
-//! and then. Must never confirm what has not been written down.
+//! Records what a device receives in one session, and now and then moves its delivery cursor over recorded events.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,5 +1,4 @@
-//! Begins to follow a conversation where the device left off, if it does not follow it already. Must never begin a stream
-//! beside one that goes on: nobody could say what belongs to which.
+//! Subscribes to a conversation from the device's cursor, unless it is subscribed: two streams could not be told apart.
 
 use stentor_client::{CursorStore, From, Seq};
 

@@ -1,4 +1,4 @@
-//! A chunk as it is stored: compressed, under the SHA-256 of its rows. Must never give rows that are not those of its name.
+//! Stores a chunk compressed, named by the SHA-256 of its rows. Opening a chunk verifies that hash.
 
 use std::io::Read;
 

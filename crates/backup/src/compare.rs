@@ -1,4 +1,4 @@
-//! Compares a backup with a cluster, conversation by conversation: what a drill proves, and what a restoration ends with.
+//! Compares a backup with a cluster, conversation by conversation. Restore drills and restores end with this check.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Brings one conversation back beside the living one, under another id, as it was at one of its events. Must never change the
-//! living one, nor let somebody in who was not in it then.
+//! Restores one conversation as of one of its events, under a new id. The original is not touched, and only users who
+//! were participants at that event get access.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 

@@ -1,6 +1,6 @@
-//! Makes a backup of a living cluster. First the conversations of all shards are read, then the users of all shards: whoever is
-//! told of a conversation after that was read is not in the backup, and who was told before is. Must never write a manifest
-//! before all of its chunks are stored.
+//! Backs up a running cluster. It reads the conversations of all shards before the users, so a user's list lacks no
+//! conversation of the backup that the user had been notified of. The manifest is written only after all its chunks are
+//! stored.
 
 use std::{
     collections::{BTreeMap, HashSet},

@@ -1,5 +1,5 @@
-//! Where a run of rows is cut into chunks: by the rows themselves, so that a row more or less changes the chunk that it is in
-//! and none behind it. What two backups have in common is then stored once.
+//! Content-defined chunking: the rows decide where a chunk ends, so adding or removing a row changes only its own
+//! chunk, and backups share the unchanged ones.
 
 use stentor_raft_store::snapshot::put_row;
 use twox_hash::XxHash3_64;

@@ -1,5 +1,5 @@
-//! Takes a conversation or a user out of all backups: the chunks that have rows of it are written anew without them. Must never
-//! leave a manifest that names a chunk which is gone.
+//! Removes a conversation or a user from all backups by rewriting the chunks that contain its rows. A chunk is deleted
+//! only after no manifest names it.
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,6 +1,6 @@
-//! Backups of a cluster: its rows in chunks that are stored once, whoever has them, and a manifest for each backup
-//! (docs/internals/storage.md, "Backups"). Knows no cluster: rows come from a [`Source`] and go to a [`Target`]. Must never
-//! call a backup complete of which a part is missing, nor restore bytes that are not those that were backed up.
+//! Cluster backups: deduplicated chunks of rows, and one manifest per backup (docs/internals/storage.md, "Backups").
+//! Rows come from a [`Source`] and go to a [`Target`]. A backup is complete only with all its chunks, and a restore
+//! verifies every byte.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! What a backup consists of: the file that makes its chunks one. Readable by every later release.
+//! The manifest, which lists the chunks of one backup. Every later release must be able to read it.
 
 use chrono::DateTime;
 use serde::{Deserialize, Serialize};

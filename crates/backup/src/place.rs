@@ -1,4 +1,4 @@
-//! Where backups lie: a folder, or a bucket of an object store. Must never take the start of an object for the whole.
+//! The location of backups: a folder or an object store bucket. A partial object is not taken for a whole one.
 
 use std::{collections::HashMap, path::absolute, sync::Arc, time::Duration};
 

@@ -1,5 +1,4 @@
-//! Removes old backups, and chunks that no backup needs any more. Must never remove a chunk that a backup which is just being
-//! made may count on.
+//! Deletes old backups and unreferenced chunks. Recent chunks stay, because a backup in progress may rely on them.
 
 use std::{
     collections::{BTreeSet, HashSet},

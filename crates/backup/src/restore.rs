@@ -1,5 +1,5 @@
-//! Brings a whole backup back into a cluster of any size: the events of each conversation in order, then its rows. Must never
-//! mix what is restored with what is there: a conversation that exists stays as it is.
+//! Restores a whole backup into a cluster of any size: each conversation's events in order, then its rows. A
+//! conversation that already exists is left unchanged.
 
 use std::collections::HashSet;
 

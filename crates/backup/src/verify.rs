@@ -1,4 +1,4 @@
-//! Reads a backup as a restoration would, and names what is not as it was written.
+//! Reads a backup as a restore would, and reports damaged objects.
 
 use futures_util::{StreamExt, stream};
 use stentor_raft_store::snapshot::{check_row, rows_of};

@@ -1,5 +1,5 @@
-//! The files of the twin: contents and names, each with what would survive a power cut.
-//! Must never make a write or a name durable that nobody synced, but for old writes, as operating systems do.
+//! The files of the simulated disk, with the contents and names that would survive a power cut. Only a sync makes them
+//! durable, except that old writes reach the disk by themselves, as in an operating system.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -1,5 +1,5 @@
-//! One instance of the twin: a sorted map, its durable image, and the batches between the two.
-//! Must never show half a batch, before a cut or after it.
+//! One database of the simulated disk: a sorted map, its durable image, and the batches in between. Batches are atomic,
+//! also across a power cut.
 
 use std::{collections::BTreeMap, ops::Bound, path::PathBuf, sync::Arc};
 

@@ -1,5 +1,5 @@
-//! Reads of a shard's applied state: dirty and frozen rows over what RocksDB has, as one consistent picture.
-//! Must never answer bytes whose checksum does not match.
+//! Reads a shard's applied state: dirty and frozen rows over RocksDB, as one consistent view. Checksums are verified
+//! before anything is returned.
 
 mod events;
 

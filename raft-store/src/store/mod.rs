@@ -1,5 +1,5 @@
-//! The store of one broker: opens its data directory, owns the threads and hands out shards.
-//! Must never open a directory that another process uses, another cluster owns or a newer version wrote.
+//! One broker's store: owns the data directory and the worker threads, and opens shards. It refuses a directory that
+//! another process uses, another cluster owns or a newer version wrote.
 
 mod config;
 mod error;

@@ -1,5 +1,5 @@
-//! Random commands, made beside the model: few conversations and users, so that most are about something that is there.
-//! Must never look into the engine.
+//! Generates random commands from the model, without using the engine. Few conversations and users make most commands
+//! hit something that exists.
 
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use stentor_engine::command;

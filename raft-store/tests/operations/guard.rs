@@ -1,4 +1,4 @@
-//! What the manual says of permissions, bans, mutes and slow mode. Must never let a setting reach above who has made it.
+//! The manual's rules for permissions, bans, mutes and slow mode. No setting affects a role above its author's.
 
 use stentor_proto::{
     internal::{Actor, Restrict, SetPermissions, change_participant::Change},

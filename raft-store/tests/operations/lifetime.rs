@@ -1,5 +1,5 @@
-//! The operations by which messages come later and go again, on the same four replicas: schedules, vanishing, retention and the
-//! erasure of users, beside threads, mentions and the ways back in. The model is a plain list of messages.
+//! Scheduled and vanishing messages, retention and erasure on the same four replicas, mixed with threads, mentions and
+//! rejoining. The model is a plain list of messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,5 @@
-//! All operations of conversations together: random commands of several users, four replicas that live differently and must stay
-//! equal bit for bit, and a model that says what readers must see. A failed seed prints itself and the fewest commands that fail;
-//! `STENTOR_SEED=N` runs one seed alone. Must never wait by a clock.
+//! Applies random commands of several users to four replicas, which must stay identical and match a model of what
+//! readers see. A failing seed prints a minimized list of commands; `STENTOR_SEED=N` runs one seed.
 
 mod draw;
 mod guard;

@@ -1,5 +1,4 @@
-//! What conversations must be to those who read them, written from the manual: lists and maps, every event as it is shown now.
-//! Must never borrow a decision from the engine.
+//! The model of what readers see, written from the manual with plain lists and maps. It uses no engine logic.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Four replicas that get the same entries and live differently: one writes checkpoints, one never does, one is restarted, and
-//! one gets snapshots. Must never let one of them see more of the others than a snapshot.
+//! Four replicas that get the same entries: one writes checkpoints, one never does, one restarts, and one installs
+//! snapshots. They share nothing but snapshots.
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 

@@ -1,5 +1,5 @@
-//! What the manual says of each operation: who may, what speaks against it, and what is shown afterwards.
-//! Must never ask in which order the engine looks: any reason that holds is right.
+//! The manual's rules for each operation: who may call it, why it is refused, and what it changes. If several reasons
+//! for a refusal apply, any of them is accepted.
 
 use stentor_proto::{
     internal::{

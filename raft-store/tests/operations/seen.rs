@@ -1,5 +1,4 @@
-//! A conversation as nodes show it, put together from what a replica answers. Must never look at the model that it is compared
-//! with.
+//! Builds the reader's view of a conversation from a replica alone, without the model.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! What the store's tests share: one shard driven without openraft, and a command sequence that is a function of the
-//! log index, so that any state can be made again from nothing. Must never look inside the store.
+//! Shared test code: one shard driven through the public API without openraft, and commands that are a function of the
+//! log index, so that any state can be rebuilt.
 
 #![allow(dead_code, clippy::unwrap_used, clippy::panic, unreachable_pub)]
 

@@ -1,5 +1,5 @@
-//! What has its place by its seq: appends and linearizable reads. Their order must not contradict the order in which
-//! clients saw them happen. Must never fail to see a contradiction of any two: one sweep compares all pairs.
+//! Checks that the seq order of appends and linearizable reads agrees with the real-time order that clients observed.
+//! One sweep covers all pairs.
 
 use stentor_client::Reason;
 

@@ -1,5 +1,5 @@
-//! What was refused because of who is a participant: there must be a place for it, within its interval, where that was
-//! so. Places only ever have to grow with time, so the lowest that fits is the best for all that follow: no search.
+//! Checks refusals that depend on membership: each needs a position within its interval at which it was justified.
+//! Positions only grow with time, so choosing the lowest one that fits is optimal.
 
 use std::{
     cmp::Reverse,

@@ -1,5 +1,5 @@
-//! The simulated cluster: which hosts there are, what runs on them, and how it is started, killed and reached. Must never
-//! give a node anything that a real one would not have: its address, its disk, its certificate, its clock.
+//! The simulated cluster: starts, stops and crashes its hosts. A node gets only what a real one has: an address, a
+//! disk, a certificate and a clock.
 
 mod access;
 
