@@ -44,13 +44,9 @@ pub(crate) struct ApplyJob {
     pub(crate) done: oneshot::Sender<io::Result<()>>,
 }
 
-/// Runs between two entries of its shard.
-pub(crate) type Call = Box<dyn FnOnce(&mut ShardState) + Send>;
-
 /// What the apply thread is asked to do.
 pub(crate) enum Job {
     Apply(ApplyJob),
-    Call(Arc<ShardCore>, Call),
     /// The loader is through for a parked shard.
     Loaded(ShardId),
     Close(oneshot::Sender<()>),
@@ -81,7 +77,6 @@ type Asked = (Option<ApplyResponder<TypeConfig>>, Instant);
 struct Parked {
     job: ApplyJob,
     run: Box<EntryRun>,
-    calls: Vec<Call>,
 }
 
 enum Step {
@@ -120,7 +115,6 @@ impl ApplyThread {
         while let Some(job) = self.rx.recv().await {
             match job {
                 Job::Apply(job) => self.entries(job, None),
-                Job::Call(core, call) => self.call(&core, call),
                 Job::Loaded(shard) => self.resume(shard),
                 Job::Close(done) => {
                     self.rx.close();
@@ -131,32 +125,9 @@ impl ApplyThread {
         }
     }
 
-    fn call(&mut self, core: &ShardCore, call: Call) {
-        // Between two entries, never inside one: a parked shard is inside.
-        match self.parked.get_mut(&core.shard) {
-            Some(parked) if parked.calls.len() < limits::APPLY_PARKED_CALLS => parked.calls.push(call),
-            Some(_) => {
-                tracing::warn!(
-                    event = "read_refused",
-                    shard = %core.shard,
-                    "too many reads wait for a parked shard; one is refused"
-                )
-            }
-            None => call(&mut core.state.lock()),
-        }
-    }
-
     fn resume(&mut self, shard: ShardId) {
         let Some(parked) = self.parked.remove(&shard) else { return };
-        let core = parked.job.core.clone();
         self.entries(parked.job, Some(*parked.run));
-        match self.parked.get_mut(&shard) {
-            Some(again) => again.calls = parked.calls,
-            None => {
-                let mut state = core.state.lock();
-                parked.calls.into_iter().for_each(|call| call(&mut state));
-            }
-        }
     }
 
     fn entries(&mut self, mut job: ApplyJob, mut half: Option<EntryRun>) {
@@ -177,7 +148,7 @@ impl ApplyThread {
                     core.state.lock().cache.wait(true);
                     let request =
                         LoadRequest { core: core.clone(), keys: wanted(&core, key, &run, &job), resume: true };
-                    self.parked.insert(core.shard, Parked { job, run, calls: Vec::new() });
+                    self.parked.insert(core.shard, Parked { job, run });
                     self.loader.load(request);
                     return;
                 }

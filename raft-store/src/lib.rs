@@ -48,7 +48,7 @@ pub use machine::ShardMachine;
 pub use memory::{DiskError, DiskFaults, MemoryDisk, ReadFault};
 pub use open::{open, open_in_memory};
 pub use options::takes_direct_io;
-pub use reader::{AppliedView, ReadError, ShardReader};
+pub use reader::{ReadError, ShardReader};
 pub use snapshot::{RowChunk, SnapshotReceiver, SnapshotRows};
 pub use space::space;
 pub use store::{

@@ -99,8 +99,6 @@ pub const APPLY_QUEUE_JOBS: usize = 4_096;
 pub const APPLY_JOB_ENTRIES: usize = 64;
 /// Bytes of entries in one job.
 pub const APPLY_JOB_BYTES: usize = 512 * 1024;
-/// Reads queued behind a shard that is loading rows; further ones are refused.
-pub const APPLY_PARKED_CALLS: usize = 4_096;
 /// Rows per load for a waiting shard.
 pub const LOAD_KEYS: usize = 4_096;
 /// Prefetch hints queued for the loader; further ones are dropped.

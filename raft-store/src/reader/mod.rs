@@ -13,18 +13,17 @@ use stentor_engine::{
     apply,
     key::{Class, Entity, Kind, Parts as KeyParts, RowKey, prefix_end},
     limits,
-    rows::{NotLoaded, Row, Rows},
+    rows::Row,
 };
 use stentor_proto::{
     Bytes,
     ids::{Seq, StampMs},
 };
 use thiserror::Error;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 
 use self::events::{Last, Want, events, from_memory, last_events, last_from_memory};
 use crate::{
-    apply::Job,
     db::{Db, DbError, KeyRange},
     loader::LoadRequest,
     shard::ShardCore,
@@ -55,24 +54,6 @@ pub(crate) fn io_error(error: DbError) -> ReadError {
     match error {
         DbError::Corrupt(what) => ReadError::Damaged(what),
         DbError::Io(what) => ReadError::Io(what),
-    }
-}
-
-/// The applied state between two entries, on the apply thread. Reads only: writes go through the log.
-pub struct AppliedView<'a> {
-    pub(crate) rows: &'a mut dyn Rows,
-    pub(crate) applied: Option<RaftLogId>,
-}
-
-impl AppliedView<'_> {
-    /// A row, if it is in memory; a conversation's header row always is.
-    pub fn get(&mut self, key: &RowKey) -> Result<Option<&Row>, NotLoaded> {
-        self.rows.get(key)
-    }
-
-    /// The last applied entry.
-    pub fn applied(&self) -> Option<RaftLogId> {
-        self.applied
     }
 }
 
@@ -246,24 +227,6 @@ impl ShardReader {
     /// The stamp of the last applied entry that had one: a new leader's stamps go on from here.
     pub fn last_stamp(&self) -> StampMs {
         self.core.state.lock().progress.stamp
-    }
-
-    /// Runs `f` on the apply thread between two entries of this shard. Every shard waits for it: be short.
-    pub async fn on_apply_thread<R: Send + 'static>(
-        &self,
-        f: impl FnOnce(&mut AppliedView<'_>) -> R + Send + 'static,
-    ) -> Result<R, ReadError> {
-        let (done, wait) = oneshot::channel();
-        let call = Job::Call(
-            self.core.clone(),
-            Box::new(move |state| {
-                let applied = state.progress.applied;
-                // Whoever asked may be gone already.
-                let _ = done.send(f(&mut AppliedView { rows: &mut state.cache, applied }));
-            }),
-        );
-        self.parts.apply.send(call).await.map_err(|_| ReadError::Stopped)?;
-        wait.await.map_err(|_| ReadError::Stopped)
     }
 
     /// Hints that these encoded commands will be applied soon: rows that they need and that are not in memory are
