@@ -1,4 +1,4 @@
-//! The gateway's configuration as it stands in a TOML file. Must never take values that contradict each other.
+//! The gateway's TOML configuration and its validation.
 
 use std::path::{Path, PathBuf};
 

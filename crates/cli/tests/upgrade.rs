@@ -1,5 +1,5 @@
-//! An upgrade from each release, node by node, under load, with real processes of both builds: no send fails, the way
-//! back is open until the upgrade is finalized, and nothing is lost or doubled. `make upgrade-test` builds the old binaries.
+//! Tests a rolling upgrade from each release under load, with real processes of both builds: no send fails, rollback
+//! works until it is finalized, and nothing is lost or duplicated. `make upgrade-test` builds the old binaries.
 
 use std::{
     io::Write,
