@@ -20,7 +20,7 @@ use crate::replica::shard::HostedShard;
 
 pub(super) trait Access: Sized + Send {
     /// Checks the caller against the query's target.
-    fn check(context: Context<'_>, target: &str) -> impl Future<Output = Result<Self, NotRead>> + Send;
+    fn check(cx: Context<'_>, target: &str) -> impl Future<Output = Result<Self, NotRead>> + Send;
 }
 
 /// A current participant of the conversation, or an admin token. The view says which events the caller may see.
@@ -42,8 +42,8 @@ impl Access for Member {
 pub(super) struct Manager(pub(super) Entity);
 
 impl Access for Manager {
-    async fn check(context: Context<'_>, target: &str) -> Result<Self, NotRead> {
-        let caller = Standing::check(context, target).await?;
+    async fn check(cx: Context<'_>, target: &str) -> Result<Self, NotRead> {
+        let caller = Standing::check(cx, target).await?;
         caller.check_manager()?;
         Ok(Self(caller.entity))
     }
@@ -53,9 +53,9 @@ impl Access for Manager {
 pub(super) struct Inviter(pub(super) Entity);
 
 impl Access for Inviter {
-    async fn check(context: Context<'_>, target: &str) -> Result<Self, NotRead> {
-        let caller = Standing::check(context, target).await?;
-        caller.rights.may(Permission::Invite, context.now).map_err(|denied| NotRead::Refused(denied.refusal()))?;
+    async fn check(cx: Context<'_>, target: &str) -> Result<Self, NotRead> {
+        let caller = Standing::check(cx, target).await?;
+        caller.rights.may(Permission::Invite, cx.now).map_err(|denied| NotRead::Refused(denied.refusal()))?;
         Ok(Self(caller.entity))
     }
 }
@@ -117,7 +117,7 @@ impl Access for Caller {
 pub(super) struct Admin;
 
 impl Access for Admin {
-    async fn check(context: Context<'_>, _: &str) -> Result<Self, NotRead> {
-        if context.lookup.admin { Ok(Self) } else { Err(Reason::AdminOnly.into()) }
+    async fn check(cx: Context<'_>, _: &str) -> Result<Self, NotRead> {
+        if cx.lookup.admin { Ok(Self) } else { Err(Reason::AdminOnly.into()) }
     }
 }

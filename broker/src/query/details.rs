@@ -14,28 +14,20 @@ impl Query for ShowRequest {
     type Response = Conversation;
     type Access = Member;
 
-    fn target(&self) -> &str {
-        &self.conversation
-    }
-
     fn is_linearizable(&self) -> bool {
         self.linearizable
     }
 
-    async fn run(
-        &self,
-        Context { hosted, lookup, now }: Context<'_>,
-        Member { entity, view }: Member,
-    ) -> Result<Self::Response, NotRead> {
+    async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
         // The gateway derives the other conditions for writing from the description.
-        if lookup.writes && !lookup.admin && view.is_blocked() {
+        if cx.lookup.writes && !cx.lookup.admin && caller.view.is_blocked() {
             return Err(Reason::PermissionDenied.into());
         }
-        let (of, mut shown) = ((&entity, &view), view.show(&self.conversation)?);
-        add_details(hosted, of, lookup.read.is_some(), &mut shown).await?;
-        match lookup.read {
-            Some(read) => unread::add(hosted, of, (&lookup.user, Seq(read)), &mut shown).await?,
-            None => permissions::add(hosted, of, now, &mut shown).await?,
+        let (of, mut shown) = ((&caller.entity, &caller.view), caller.view.show(&self.conversation)?);
+        add_details(cx.hosted, of, cx.lookup.read.is_some(), &mut shown).await?;
+        match cx.lookup.read {
+            Some(read) => unread::add(cx.hosted, of, (&cx.lookup.user, Seq(read)), &mut shown).await?,
+            None => permissions::add(cx.hosted, of, cx.now, &mut shown).await?,
         }
         Ok(shown)
     }

@@ -21,10 +21,10 @@ impl Query for ListDevicesRequest {
     type Response = ListDevicesResponse;
     type Access = Caller;
 
-    async fn run(&self, Context { hosted, .. }: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+    async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
         let device =
             |(device, DeviceRow { session_no, registered_ms, .. })| Device { device, session_no, registered_ms };
-        Ok(ListDevicesResponse { devices: device_rows(hosted, &user).await?.into_iter().map(device).collect() })
+        Ok(ListDevicesResponse { devices: device_rows(cx.hosted, &user).await?.into_iter().map(device).collect() })
     }
 }
 
@@ -32,9 +32,9 @@ impl Query for LastPresence {
     type Response = LastPresenceDone;
     type Access = Caller;
 
-    async fn run(&self, Context { hosted, .. }: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
-        let used = device_rows(hosted, &user).await?.into_iter().map(|(_, row)| row.used_ms.max(row.registered_ms));
-        let status = match hosted.reader.row(&user::user_key(&user)).await? {
+    async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+        let used = device_rows(cx.hosted, &user).await?.into_iter().map(|(_, row)| row.used_ms.max(row.registered_ms));
+        let status = match cx.hosted.reader.row(&user::user_key(&user)).await? {
             Some(Row::User(user)) => user.status.map(|status| *status),
             _ => None,
         };

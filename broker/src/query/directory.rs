@@ -19,11 +19,11 @@ impl Query for FindConversationsRequest {
     type Response = UserState;
     type Access = Admin;
 
-    async fn run(&self, Context { hosted, lookup, .. }: Context<'_>, _: Admin) -> Result<Self::Response, NotRead> {
+    async fn run(&self, cx: Context<'_>, _: Admin) -> Result<Self::Response, NotRead> {
         let after = (!self.after.is_empty()).then(|| ConversationId::new(&self.after)).transpose().map_err(bad_id)?;
-        let after = after.map(|id| Entity::conversation(&lookup.app, id.as_str()).head());
-        let heads = hosted.reader.heads(after.as_ref(), limit(self.limit), |parts, _| {
-            parts.app == lookup.app.as_bytes() && parts.id.starts_with(self.prefix.as_bytes())
+        let after = after.map(|id| Entity::conversation(&cx.lookup.app, id.as_str()).head());
+        let heads = cx.hosted.reader.heads(after.as_ref(), limit(self.limit), |parts, _| {
+            parts.app == cx.lookup.app.as_bytes() && parts.id.starts_with(self.prefix.as_bytes())
         });
         let ids =
             heads.iter().filter_map(|(key, _)| Some(String::from_utf8_lossy(Parts::of(key.as_bytes())?.id).into()));

@@ -129,17 +129,17 @@ fn head_state(
 /// Runs the query in a lookup. `now` is the wall clock.
 pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, now: StampMs) -> Result<Done, NotRead> {
     UserId::check(lookup.user.as_bytes()).map_err(bad_id)?;
-    let context = Context { hosted, lookup, now };
+    let cx = Context { hosted, lookup, now };
     Ok(match lookup.what.as_ref().ok_or(Reason::Malformed)? {
         // Nodes use these themselves, so they have typed fields.
-        What::Show(query) => Done::Show(run(context, query).await?.into()),
-        What::Conversations(query) => Done::Conversations(run(context, query).await?),
-        What::Directory(query) => Done::Conversations(run(context, query).await?),
-        What::Presence(query) => Done::Presence(run(context, query).await?),
-        What::Traces(query) => Done::Traces(Box::pin(run(context, query)).await?.into()),
+        What::Show(query) => Done::Show(run(cx, Some(&query.conversation), query).await?.into()),
+        What::Conversations(query) => Done::Conversations(run(cx, None, query).await?),
+        What::Directory(query) => Done::Conversations(run(cx, None, query).await?),
+        What::Presence(query) => Done::Presence(run(cx, None, query).await?),
+        What::Traces(query) => Done::Traces(Box::pin(run(cx, None, query)).await?.into()),
         what => {
             let (path, request, done) = released_lookups::query(what).ok_or(Reason::Malformed)?;
-            done(run_public(context, path, request.clone()).await?)
+            done(run_public(cx, path, request.clone()).await?)
         }
     })
 }

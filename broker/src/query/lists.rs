@@ -36,22 +36,18 @@ impl Query for ListRequest {
     type Response = UserState;
     type Access = Caller;
 
-    async fn run(
-        &self,
-        Context { hosted, lookup, now }: Context<'_>,
-        Caller(user): Caller,
-    ) -> Result<Self::Response, NotRead> {
+    async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
         // Before the list: whatever changes while that is read has a higher seq.
-        let head = user_head(hosted, &user).await?.0;
-        let (listed, next) = page(hosted, &user, lookup, self).await?;
-        let device = DeviceId::check(lookup.device.as_bytes()).ok();
+        let head = user_head(cx.hosted, &user).await?.0;
+        let (listed, next) = page(cx.hosted, &user, cx.lookup, self).await?;
+        let device = DeviceId::check(cx.lookup.device.as_bytes()).ok();
         let mut keys: Vec<_> = device.map(|device| user::device_key(&user, device)).into_iter().collect();
         for (conversation, row) in &listed {
             keys.push(user::read_key(&user, conversation));
             keys.extend(device.map(|device| user.delivered(device, conversation)));
             keys.extend(row.view.as_ref().filter(|view| view.draft).map(|_| user::draft_key(&user, conversation)));
         }
-        let mut rows: VecDeque<Option<Row>> = hosted.reader.rows(keys).await?.into();
+        let mut rows: VecDeque<Option<Row>> = cx.hosted.reader.rows(keys).await?.into();
         let mut next_row = || rows.pop_front().flatten();
         let session_no = device.map(|_| match next_row() {
             Some(Row::Device(row)) => row.session_no,
@@ -63,7 +59,7 @@ impl Query for ListRequest {
             delivered: device.map_or(0, |_| cursor(next_row())),
             removed: row.removed,
             seq: row.seq,
-            view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), now.0)),
+            view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), cx.now.0)),
         };
         Ok(UserState { conversations: listed.into_iter().map(state).collect(), next, head, session_no })
     }
@@ -128,19 +124,15 @@ impl Query for ListBlockedRequest {
     type Response = ListBlockedResponse;
     type Access = Caller;
 
-    async fn run(
-        &self,
-        Context { hosted, lookup, .. }: Context<'_>,
-        Caller(user): Caller,
-    ) -> Result<Self::Response, NotRead> {
+    async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
         let is_blocked = |row: &Row| matches!(row, Row::Blocked(row) if !row.lifted);
-        if !lookup.only.is_empty() {
-            UserId::check(lookup.only.as_bytes()).map_err(bad_id)?;
-            let row = hosted.reader.row(&user::blocked_key(&user, &lookup.only)).await?;
-            let users = row.filter(is_blocked).map(|_| lookup.only.clone()).into_iter().collect();
+        if !cx.lookup.only.is_empty() {
+            UserId::check(cx.lookup.only.as_bytes()).map_err(bad_id)?;
+            let row = cx.hosted.reader.row(&user::blocked_key(&user, &cx.lookup.only)).await?;
+            let users = row.filter(is_blocked).map(|_| cx.lookup.only.clone()).into_iter().collect();
             return Ok(ListBlockedResponse { users, next: String::new() });
         }
-        let (rows, next) = paging::page(hosted, (&user, Kind::Blocked), &self.after, self.limit).await?;
+        let (rows, next) = paging::page(cx.hosted, (&user, Kind::Blocked), &self.after, self.limit).await?;
         let users = rows.into_iter().filter(|(_, row)| is_blocked(row)).map(|(user, _)| user);
         Ok(ListBlockedResponse { users: users.collect(), next })
     }
@@ -151,13 +143,13 @@ impl Query for GetProfilesRequest {
     type Response = GetProfilesResponse;
     type Access = Caller;
 
-    async fn run(&self, Context { hosted, lookup, .. }: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
+    async fn run(&self, cx: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
         if self.users.len() > PROFILES {
             return Err(Reason::TooManyParticipants.into());
         }
         self.users.iter().try_for_each(|user| UserId::check(user.as_bytes()).map(drop)).map_err(bad_id)?;
-        let key = |user: &String| user::profile_key(&Entity::user(&lookup.app, user));
-        let rows = hosted.reader.rows(self.users.iter().map(key).collect()).await?;
+        let key = |user: &String| user::profile_key(&Entity::user(&cx.lookup.app, user));
+        let rows = cx.hosted.reader.rows(self.users.iter().map(key).collect()).await?;
         let (mut told, mut bytes) = (GetProfilesResponse::default(), 0);
         for (user, row) in self.users.iter().cloned().zip(rows) {
             let profile = if let Some(Row::Profile(row)) = row { row.profile } else { None };

@@ -36,11 +36,12 @@ use crate::replica::shard::HostedShard;
 macro_rules! public_queries {
     ($($method:ty,)*) => {
         /// Answers the encoded request of a public method.
-        async fn run_public(context: Context<'_>, path: &str, request: Bytes) -> Result<Bytes, NotRead> {
+        async fn run_public(cx: Context<'_>, path: &str, request: Bytes) -> Result<Bytes, NotRead> {
             match path {
                 $(<$method>::PATH => {
                     let query = <$method as Method>::Request::decode(request).map_err(|_| Reason::Malformed)?;
-                    let response: <$method as Method>::Response = Box::pin(run(context, &query)).await?;
+                    let target = <$method>::conversation(&query);
+                    let response: <$method as Method>::Response = Box::pin(run(cx, target, &query)).await?;
                     Ok(response.encode_to_vec().into())
                 })*
                 _ => Err(NotRead::Refused(Reason::NotBuilt.with(format!("this broker has no query {path:.100}")))),
@@ -78,11 +79,6 @@ trait Query: Sync {
     /// Who may ask. [`Query::run`] gets what the check has read.
     type Access: Access;
 
-    /// The conversation that the query reads. Queries of a user's rows have none.
-    fn target(&self) -> &str {
-        ""
-    }
-
     /// Whether a quorum must confirm the leader, instead of its lease.
     fn is_linearizable(&self) -> bool {
         false
@@ -91,13 +87,14 @@ trait Query: Sync {
     /// Reads the response. Its size and the number of rows that it reads need a bound.
     fn run(
         &self,
-        context: Context<'_>,
-        access: Self::Access,
+        cx: Context<'_>,
+        caller: Self::Access,
     ) -> impl Future<Output = Result<Self::Response, NotRead>> + Send;
 }
 
-async fn run<Q: Query>(context: Context<'_>, query: &Q) -> Result<Q::Response, NotRead> {
-    reader::may_answer(context.hosted, query.is_linearizable()).await?;
-    let access = Q::Access::check(context, query.target()).await?;
-    query.run(context, access).await
+/// `target` is the conversation that the query reads: the request's `conversation` field, by which it was routed here.
+async fn run<Q: Query>(cx: Context<'_>, target: Option<&str>, query: &Q) -> Result<Q::Response, NotRead> {
+    reader::may_answer(cx.hosted, query.is_linearizable()).await?;
+    let caller = Q::Access::check(cx, target.unwrap_or_default()).await?;
+    query.run(cx, caller).await
 }

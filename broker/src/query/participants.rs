@@ -22,29 +22,21 @@ impl Query for ListParticipantsRequest {
     type Response = ListParticipantsResponse;
     type Access = Member;
 
-    fn target(&self) -> &str {
-        &self.conversation
-    }
-
-    async fn run(
-        &self,
-        Context { hosted, now, .. }: Context<'_>,
-        Member { entity, .. }: Member,
-    ) -> Result<Self::Response, NotRead> {
+    async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
         let limit = limit(self.limit);
-        let of = entity.key(Kind::Participant, &[]);
-        let mut after = (!self.after.is_empty()).then(|| entity.participant(&self.after));
+        let of = caller.entity.key(Kind::Participant, &[]);
+        let mut after = (!self.after.is_empty()).then(|| caller.entity.participant(&self.after));
         let mut page = ListParticipantsResponse::default();
         for _ in 0..SCANS {
             // Those who have left keep a row.
-            let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), SCAN_ROWS).await?;
+            let rows = cx.hosted.reader.scan(of.as_bytes(), after.as_ref(), SCAN_ROWS).await?;
             let last = rows.len() < SCAN_ROWS;
             for (key, row) in rows {
                 let Row::Participant(row) = row else { return Err(Reason::Internal.into()) };
                 if let (Some(role), Some(stay)) = (access::role(&row), row.stays.last()) {
                     let (user, (delivered, read)) = (sub(&key)?, receive::position(&row));
                     let (role, since_seq) = (role.into(), stay.from);
-                    let (muted, muted_until_ms) = rights::mute(row.muted_until_ms, now);
+                    let (muted, muted_until_ms) = rights::mute(row.muted_until_ms, cx.now);
                     page.participants.push(Participant {
                         user,
                         role,

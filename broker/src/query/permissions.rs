@@ -49,24 +49,16 @@ impl Query for ExplainRequest {
     type Response = ExplainResponse;
     type Access = Standing;
 
-    fn target(&self) -> &str {
-        &self.conversation
-    }
-
-    async fn run(
-        &self,
-        Context { hosted, lookup, now }: Context<'_>,
-        caller: Standing,
-    ) -> Result<Self::Response, NotRead> {
-        let is_own = self.user.is_empty() || self.user == lookup.user;
-        let user = if is_own { &lookup.user } else { &self.user };
+    async fn run(&self, cx: Context<'_>, caller: Standing) -> Result<Self::Response, NotRead> {
+        let is_own = self.user.is_empty() || self.user == cx.lookup.user;
+        let user = if is_own { &cx.lookup.user } else { &self.user };
         let subject = if is_own {
             caller
         } else {
             caller.check_manager()?;
-            Standing::read(hosted, (&lookup.app, &self.conversation), user, false).await?
+            Standing::read(cx.hosted, (&cx.lookup.app, &self.conversation), user, false).await?
         };
-        Ok(ExplainResponse { user: user.clone(), ..subject.rights.explain(subject.banned_until_ms, now) })
+        Ok(ExplainResponse { user: user.clone(), ..subject.rights.explain(subject.banned_until_ms, cx.now) })
     }
 }
 
@@ -74,16 +66,8 @@ impl Query for ListLinksRequest {
     type Response = ListLinksResponse;
     type Access = Inviter;
 
-    fn target(&self) -> &str {
-        &self.conversation
-    }
-
-    async fn run(
-        &self,
-        Context { hosted, .. }: Context<'_>,
-        Inviter(entity): Inviter,
-    ) -> Result<Self::Response, NotRead> {
-        match hosted.reader.row(&entity.links()).await? {
+    async fn run(&self, cx: Context<'_>, Inviter(entity): Inviter) -> Result<Self::Response, NotRead> {
+        match cx.hosted.reader.row(&entity.links()).await? {
             Some(Row::Links(row)) => Ok(ListLinksResponse { links: row.links.iter().map(guard::told).collect() }),
             _ => Ok(ListLinksResponse::default()),
         }
@@ -94,21 +78,13 @@ impl Query for ListBansRequest {
     type Response = ListBansResponse;
     type Access = Manager;
 
-    fn target(&self) -> &str {
-        &self.conversation
-    }
-
-    async fn run(
-        &self,
-        Context { hosted, now, .. }: Context<'_>,
-        Manager(entity): Manager,
-    ) -> Result<Self::Response, NotRead> {
-        let (rows, next) = paging::page(hosted, (&entity, Kind::Ban), &self.after, self.limit).await?;
+    async fn run(&self, cx: Context<'_>, Manager(entity): Manager) -> Result<Self::Response, NotRead> {
+        let (rows, next) = paging::page(cx.hosted, (&entity, Kind::Ban), &self.after, self.limit).await?;
         let mut bans = Vec::with_capacity(rows.len());
         for (user, row) in rows {
             let Row::Ban(row) = row else { return Err(Reason::Internal.into()) };
             // One that has ended stays until the user comes again.
-            if row.until_ms > now.0 {
+            if row.until_ms > cx.now.0 {
                 let by = String::from_utf8_lossy(&row.by).into_owned();
                 bans.push(Ban { user, since_ms: row.since_ms, until_ms: rights::end(row.until_ms), by });
             }
@@ -121,16 +97,8 @@ impl Query for ListApplicantsRequest {
     type Response = ListApplicantsResponse;
     type Access = Inviter;
 
-    fn target(&self) -> &str {
-        &self.conversation
-    }
-
-    async fn run(
-        &self,
-        Context { hosted, .. }: Context<'_>,
-        Inviter(entity): Inviter,
-    ) -> Result<Self::Response, NotRead> {
-        let (rows, next) = paging::page(hosted, (&entity, Kind::Applicant), &self.after, self.limit).await?;
+    async fn run(&self, cx: Context<'_>, Inviter(entity): Inviter) -> Result<Self::Response, NotRead> {
+        let (rows, next) = paging::page(cx.hosted, (&entity, Kind::Applicant), &self.after, self.limit).await?;
         let applicant = |(user, row)| match row {
             Row::Applicant(row) => Ok(Applicant { user, asked_ms: row.asked_ms, link: guard::link_name(&row.link) }),
             _ => Err(Reason::Internal.into()),

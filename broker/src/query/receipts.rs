@@ -17,28 +17,20 @@ impl Query for CountReceiptsRequest {
     type Response = CountReceiptsResponse;
     type Access = Member;
 
-    fn target(&self) -> &str {
-        &self.conversation
-    }
-
-    async fn run(
-        &self,
-        Context { hosted, .. }: Context<'_>,
-        Member { entity, view }: Member,
-    ) -> Result<Self::Response, NotRead> {
-        if !self.seqs.iter().all(|&seq| view.sees(Seq(seq))) {
+    async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
+        if !self.seqs.iter().all(|&seq| caller.view.sees(Seq(seq))) {
             return Err(Reason::UnknownEvent.into());
         }
         let mut counts: Vec<_> = self.seqs.iter().map(|&seq| ReceiptCount { seq, delivered: 0, read: 0 }).collect();
-        if view.is_channel() {
-            if let Some(Row::Tally(row)) = hosted.reader.row(&entity.tally()).await? {
+        if caller.view.is_channel() {
+            if let Some(Row::Tally(row)) = cx.hosted.reader.row(&caller.entity.tally()).await? {
                 counts.iter_mut().for_each(|count| *count = tally::count(&row, count.seq));
             }
             return Ok(CountReceiptsResponse { counts });
         }
-        let (of, mut after) = (entity.key(Kind::Participant, &[]), None);
+        let (of, mut after) = (caller.entity.key(Kind::Participant, &[]), None);
         loop {
-            let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
+            let rows = cx.hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
             let is_last = rows.len() < ROWS;
             for (key, row) in rows {
                 let Row::Participant(row) = row else { return Err(Reason::Internal.into()) };

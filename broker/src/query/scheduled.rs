@@ -21,20 +21,12 @@ impl Query for ListScheduledRequest {
     type Response = ListScheduledResponse;
     type Access = Member;
 
-    fn target(&self) -> &str {
-        &self.conversation
-    }
-
-    async fn run(
-        &self,
-        Context { hosted, lookup, .. }: Context<'_>,
-        Member { entity, .. }: Member,
-    ) -> Result<Self::Response, NotRead> {
-        let (of, mut bytes) = (entity.key(Kind::Due, &[]), 0);
-        let mut after = place(&self.after)?.map(|(at_ms, id)| entity.due(at_ms, id));
+    async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
+        let (of, mut bytes) = (caller.entity.key(Kind::Due, &[]), 0);
+        let mut after = place(&self.after)?.map(|(at_ms, id)| caller.entity.due(at_ms, id));
         let mut messages = Vec::new();
         loop {
-            let rows = hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
+            let rows = cx.hosted.reader.scan(of.as_bytes(), after.as_ref(), ROWS).await?;
             let is_last = rows.len() < ROWS;
             for (key, row) in rows {
                 if bytes >= BYTES {
@@ -49,7 +41,7 @@ impl Query for ListScheduledRequest {
                 let (Some(at_ms), Some(id), Row::Due(row)) = (number(0..8), number(8..16), row) else {
                     return Err(Reason::Internal.into());
                 };
-                let is_own = row.actor.as_ref().is_some_and(|actor| actor.user == lookup.user);
+                let is_own = row.actor.as_ref().is_some_and(|actor| actor.user == cx.lookup.user);
                 if let Some(item) = row.item.filter(|_| is_own) {
                     bytes += item.encoded_len();
                     let refusal = Reason::from_number(row.refused).map(|reason| reason.code().to_owned());

@@ -45,9 +45,10 @@ impl Query for ErasurePlace {
     type Response = Traces;
     type Access = Caller;
 
-    async fn run(&self, Context { hosted, lookup, .. }: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
-        let (app, user) = (AppId::new(&lookup.app).map_err(bad_id)?, UserId::new(&lookup.user).map_err(bad_id)?);
-        let (search, id) = (Search { hosted, app, user }, ConversationId::new(&self.conversation).map_err(bad_id));
+    async fn run(&self, cx: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
+        let (app, user) = (AppId::new(&cx.lookup.app).map_err(bad_id)?, UserId::new(&cx.lookup.user).map_err(bad_id)?);
+        let (search, id) =
+            (Search { hosted: cx.hosted, app, user }, ConversationId::new(&self.conversation).map_err(bad_id));
         match self.stage() {
             Stage::Search => search.conversation(id.ok()).await,
             Stage::Events => search.events(&id?, Seq(self.seq)).await,
