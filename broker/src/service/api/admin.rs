@@ -8,18 +8,12 @@ use stentor_engine::rules::ROOM;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::BrokerInfo,
+    method::{Method, admin},
     reason::Reason,
     v1::{
-        ChangeBrokerRequest, ChangeBrokerResponse, EraseUserRequest, EraseUserResponse, FindConversationsRequest,
-        FindConversationsResponse, HoldRequest, HoldResponse, InspectConversationRequest, InspectConversationResponse,
-        InspectUserRequest, InspectUserResponse, ListAppsRequest, ListAppsResponse, ListConnectedRequest,
-        ListConnectedResponse, MoveReplicaRequest, MoveReplicaResponse, NoteBackupRequest, NoteBackupResponse,
-        PreviewRequest, PreviewResponse, Problem, PutAppRequest, PutAppResponse, ReadShardRequest, RebalanceRequest,
-        RebalanceResponse, ReplicaReport, RestoreRequest, RestoreResponse, RetentionRequest, RetentionResponse,
-        RevokeRequest, RevokeResponse, RotateGossipKeyRequest, RotateGossipKeyResponse, ShardPosition, ShardsRequest,
-        ShardsResponse, StatusRequest, StatusResponse, TransferLeaderRequest, TransferLeaderResponse, UpgradeAction,
-        UpgradeRequest, UpgradeResponse, VerifyLocalRequest, VerifyLocalResponse, admin_client::AdminClient,
-        admin_server::Admin,
+        self, PreviewRequest, PreviewResponse, Problem, ReadShardRequest, Refusal, ReplicaReport, ShardPosition,
+        TransferLeaderRequest, TransferLeaderResponse, UpgradeAction, VerifyLocalRequest, VerifyLocalResponse,
+        admin_client::AdminClient, admin_server::Admin,
     },
 };
 use stentor_raft_store::ReadError;
@@ -46,25 +40,90 @@ const FORWARDED: &str = "stentor-forwarded";
 /// The longest that a verification waits for a position.
 const VERIFY_WAIT: Duration = Duration::from_secs(60);
 
-#[tonic::async_trait]
-impl Admin for Api {
-    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        self.admin(&request)?;
-        self.cluster_status(request.metadata()).await.map(Response::new)
-    }
+/// Implements the service from a table, so that every method checks for an admin token first. With `via`, the request
+/// goes to the broker that the named function returns, if there is one.
+macro_rules! admin_table {
+    (|$api:ident, $node:ident, $admin:ident, $metadata:ident, $request:ident|
+     $($name:ident($method:ident) $(via $other:ident)? => $handle:expr,)*) => {
+        #[tonic::async_trait]
+        #[allow(unused_variables, unused_mut, reason = "no method needs all of the arguments")]
+        impl Admin for Api {
+            $(async fn $name(
+                &self,
+                request: Request<<admin::$method as Method>::Request>,
+            ) -> Result<Response<<admin::$method as Method>::Response>, Status> {
+                let ($api, $node, $admin) = (self, &self.node, self.admin(&request)?);
+                let (mut $metadata, _, $request) = request.into_parts();
+                $(if let Some(mut other) = self.$other(&mut $metadata)? {
+                    return other.$name(Request::from_parts($metadata, Default::default(), $request)).await;
+                })?
+                let response: Result<_, Refusal> = $handle;
+                response.map(Response::new).map_err(refused)
+            })*
 
-    async fn shards(&self, request: Request<ShardsRequest>) -> Result<Response<ShardsResponse>, Status> {
-        self.admin(&request)?;
-        Ok(Response::new(ShardsResponse { shards: self.local_shards()?, time_ms: self.node.host.wall_ms() }))
-    }
+            type ReadShardStream = backup::Rows;
 
-    async fn transfer_leader(
+            async fn read_shard(&self, request: Request<ReadShardRequest>) -> Result<Response<backup::Rows>, Status> {
+                self.admin(&request)?;
+                let mut caller = caller(self, request.metadata())?;
+                // A large shard may take longer than a token lasts. Only a revocation ends it.
+                caller.claims.expires_s = u64::MAX;
+                let rows = backup::read(&self.node, request.get_ref()).await.map_err(refused)?;
+                Ok(Response::new(while_good(&self.handlers(), caller, rows)))
+            }
+        }
+    };
+}
+
+admin_table! { |api, node, admin, metadata, request|
+    status(Status) => Ok(api.cluster_status(&metadata).await?),
+    shards(Shards) => Ok(v1::ShardsResponse { shards: api.local_shards()?, time_ms: node.host.wall_ms() }),
+    transfer_leader(TransferLeader) => Ok(api.transfer(metadata, request).await?),
+    verify_local(VerifyLocal) => Ok(api.verify(request).await),
+    upgrade(Upgrade) => change_upgrade(node, request.action()).await,
+    list_apps(ListApps) => api.apps(metadata).await,
+    put_app(PutApp) via other_meta_leader =>
+        apps::put(node, &admin, request.app.unwrap_or_default()).await.map(|()| v1::PutAppResponse {}),
+    revoke(Revoke) => revoke::revoke(node, &admin, request).await,
+    rotate_gossip_key(RotateGossipKey) =>
+        gossip_key::rotate_key(node, &request.client_id).await.map(|()| v1::RotateGossipKeyResponse {}),
+    rebalance(Rebalance) via other_meta_leader => placement::rebalance(node, &request).await,
+    move_replica(MoveReplica) via other_meta_leader =>
+        moves::move_one(node, ShardId(request.shard), &request.from, &request.to).await.map(|()| v1::MoveReplicaResponse {}),
+    change_broker(ChangeBroker) via other_meta_leader => placement::change_broker(node, &request).await,
+    preview(Preview) => Ok(api.preview_at_leader(metadata, request).await?),
+    restore(Restore) => backup::restore(node, request.parts).await.map(|taken| v1::RestoreResponse { taken }),
+    note_backup(NoteBackup) => backup::note(node, request.begun_ms).await.map(|()| v1::NoteBackupResponse {}),
+    hold(Hold) => api.handlers().hold(&admin, request).await,
+    retention(Retention) => {
+        api.handlers().check_level(ROOM).map_err(refused)?;
+        apps::retention(node, &admin.app, request.retention_ms).await.map(|ms| v1::RetentionResponse { retention_ms: ms })
+    },
+    erase_user(EraseUser) => {
+        api.handlers().check_level(ROOM).map_err(refused)?;
+        erase::user(node, &admin, request).await
+    },
+    find_conversations(FindConversations) => inspect::find(api, &admin, request).await,
+    inspect_conversation(InspectConversation) => inspect::conversation(api, &admin, &metadata, &request).await,
+    inspect_user(InspectUser) => inspect::user(api, &admin, request).await,
+    list_connected(ListConnected) => Ok(inspect::connected(api, &admin)),
+}
+
+async fn change_upgrade(node: &Node, action: UpgradeAction) -> Result<v1::UpgradeResponse, Refusal> {
+    match action {
+        UpgradeAction::Unspecified => {}
+        UpgradeAction::Hold => upgrade::hold(node).await?,
+        UpgradeAction::Finalize => upgrade::finalize(node).await?,
+    }
+    Ok(upgrade::status(node).await)
+}
+
+impl Api {
+    async fn transfer(
         &self,
-        request: Request<TransferLeaderRequest>,
-    ) -> Result<Response<TransferLeaderResponse>, Status> {
-        self.admin(&request)?;
-        let metadata = request.metadata().clone();
-        let asked = request.into_inner();
+        metadata: MetadataMap,
+        asked: TransferLeaderRequest,
+    ) -> Result<TransferLeaderResponse, Status> {
         let view = self.node.meta.view().ok_or_else(|| because(Reason::Unavailable))?;
         let shard = ShardId(asked.shard);
         let Some(hosted) = self.node.replicas.get(shard) else {
@@ -84,44 +143,10 @@ impl Admin for Api {
         let unknown = || refused(Reason::Malformed.with(format!("shard {shard} has no voter `{}`", asked.broker)));
         let target = hosted.raft.voter_ids().find(|id| view.broker_name(id.broker) == asked.broker);
         transfer(&self.node, &hosted, target.ok_or_else(unknown)?).await?;
-        Ok(Response::new(TransferLeaderResponse { leader: asked.broker }))
+        Ok(TransferLeaderResponse { leader: asked.broker })
     }
 
-    async fn hold(&self, request: Request<HoldRequest>) -> Result<Response<HoldResponse>, Status> {
-        let admin = self.admin(&request)?;
-        let held = self.handlers().hold(&admin, request.into_inner()).await;
-        held.map(Response::new).map_err(refused)
-    }
-
-    async fn retention(&self, request: Request<RetentionRequest>) -> Result<Response<RetentionResponse>, Status> {
-        let admin = self.admin(&request)?;
-        self.handlers().check_level(ROOM).map_err(refused)?;
-        let retention_ms = apps::retention(&self.node, &admin.app, request.get_ref().retention_ms).await;
-        Ok(Response::new(RetentionResponse { retention_ms: retention_ms.map_err(refused)? }))
-    }
-
-    async fn erase_user(&self, request: Request<EraseUserRequest>) -> Result<Response<EraseUserResponse>, Status> {
-        let admin = self.admin(&request)?;
-        self.handlers().check_level(ROOM).map_err(refused)?;
-        erase::user(&self.node, &admin, request.into_inner()).await.map(Response::new).map_err(refused)
-    }
-
-    async fn upgrade(&self, request: Request<UpgradeRequest>) -> Result<Response<UpgradeResponse>, Status> {
-        self.admin(&request)?;
-        match request.into_inner().action() {
-            UpgradeAction::Unspecified => {}
-            UpgradeAction::Hold => upgrade::hold(&self.node).await.map_err(refused)?,
-            UpgradeAction::Finalize => upgrade::finalize(&self.node).await.map_err(refused)?,
-        }
-        Ok(Response::new(upgrade::status(&self.node).await))
-    }
-
-    async fn verify_local(
-        &self,
-        request: Request<VerifyLocalRequest>,
-    ) -> Result<Response<VerifyLocalResponse>, Status> {
-        self.admin(&request)?;
-        let asked = request.into_inner();
+    async fn verify(&self, asked: VerifyLocalRequest) -> VerifyLocalResponse {
         let wait = Duration::from_millis(asked.wait_ms.into()).min(VERIFY_WAIT);
         let deadline = tokio::time::Instant::now() + wait;
         let at: BTreeMap<u32, u64> =
@@ -156,155 +181,37 @@ impl Admin for Api {
                 what: "this broker has no replica of the shard".into(),
             });
         }
-        Ok(Response::new(response))
+        response
     }
 
-    async fn list_apps(&self, request: Request<ListAppsRequest>) -> Result<Response<ListAppsResponse>, Status> {
-        self.admin(&request)?;
-        // Whoever changes keys starts from this list, and a copy that lags would bring a removed one back.
-        let (mut metadata, extensions, asked) = request.into_parts();
+    /// Prefers the meta leader's list: key changes start from it, and a stale copy would bring a removed key back.
+    async fn apps(&self, mut metadata: MetadataMap) -> Result<v1::ListAppsResponse, Refusal> {
         if let Ok(Some(mut leader)) = self.other_meta_leader(&mut metadata) {
-            let asking = leader.list_apps(Request::from_parts(metadata, extensions, asked));
+            let asking = leader.list_apps(Request::from_parts(metadata, Default::default(), v1::ListAppsRequest {}));
             if let Ok(Ok(answer)) = tokio::time::timeout(LIST_PATIENCE, asking).await {
-                return Ok(answer);
+                return Ok(answer.into_inner());
             }
         }
-        let view = self.node.meta.view().ok_or_else(|| because(Reason::Unavailable))?;
-        Ok(Response::new(ListAppsResponse { apps: view.apps.iter().map(apps::told).collect() }))
+        let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+        Ok(v1::ListAppsResponse { apps: view.apps.iter().map(apps::told).collect() })
     }
 
-    async fn put_app(&self, request: Request<PutAppRequest>) -> Result<Response<PutAppResponse>, Status> {
-        let claims = self.admin(&request)?;
-        let (mut metadata, extensions, asked) = request.into_parts();
-        if let Some(mut leader) = self.other_meta_leader(&mut metadata)? {
-            return leader.put_app(Request::from_parts(metadata, extensions, asked)).await;
-        }
-        apps::put(&self.node, &claims, asked.app.unwrap_or_default()).await.map_err(refused)?;
-        Ok(Response::new(PutAppResponse {}))
-    }
-
-    async fn revoke(&self, request: Request<RevokeRequest>) -> Result<Response<RevokeResponse>, Status> {
-        let admin = self.admin(&request)?;
-        revoke::revoke(&self.node, &admin, request.into_inner()).await.map(Response::new).map_err(refused)
-    }
-
-    async fn rotate_gossip_key(
+    async fn preview_at_leader(
         &self,
-        request: Request<RotateGossipKeyRequest>,
-    ) -> Result<Response<RotateGossipKeyResponse>, Status> {
-        self.admin(&request)?;
-        gossip_key::rotate_key(&self.node, &request.get_ref().client_id).await.map_err(refused)?;
-        Ok(Response::new(RotateGossipKeyResponse {}))
+        mut metadata: MetadataMap,
+        asked: PreviewRequest,
+    ) -> Result<PreviewResponse, Status> {
+        let Some(mut leader) = self.other_meta_leader(&mut metadata)? else {
+            return placement::preview(&self.node, &asked).await.map_err(refused);
+        };
+        let answer = leader.preview(Request::from_parts(metadata, Default::default(), asked)).await;
+        answer.map(Response::into_inner).map_err(|status| match status::to_refusal(&status) {
+            Some(refusal) => refused(refusal),
+            None if status.code() == tonic::Code::Unimplemented => status,
+            None => because(Reason::Unavailable),
+        })
     }
 
-    async fn rebalance(&self, request: Request<RebalanceRequest>) -> Result<Response<RebalanceResponse>, Status> {
-        self.admin(&request)?;
-        let (mut metadata, extensions, asked) = request.into_parts();
-        match self.other_meta_leader(&mut metadata)? {
-            Some(mut leader) => leader.rebalance(Request::from_parts(metadata, extensions, asked)).await,
-            None => placement::rebalance(&self.node, &asked).await.map(Response::new).map_err(refused),
-        }
-    }
-
-    async fn move_replica(
-        &self,
-        request: Request<MoveReplicaRequest>,
-    ) -> Result<Response<MoveReplicaResponse>, Status> {
-        self.admin(&request)?;
-        let (mut metadata, extensions, asked) = request.into_parts();
-        if let Some(mut leader) = self.other_meta_leader(&mut metadata)? {
-            return leader.move_replica(Request::from_parts(metadata, extensions, asked)).await;
-        }
-        let MoveReplicaRequest { shard, from, to } = asked;
-        moves::move_one(&self.node, ShardId(shard), &from, &to).await.map_err(refused)?;
-        Ok(Response::new(MoveReplicaResponse {}))
-    }
-
-    async fn change_broker(
-        &self,
-        request: Request<ChangeBrokerRequest>,
-    ) -> Result<Response<ChangeBrokerResponse>, Status> {
-        self.admin(&request)?;
-        let (mut metadata, extensions, asked) = request.into_parts();
-        match self.other_meta_leader(&mut metadata)? {
-            Some(mut leader) => leader.change_broker(Request::from_parts(metadata, extensions, asked)).await,
-            None => placement::change_broker(&self.node, &asked).await.map(Response::new).map_err(refused),
-        }
-    }
-
-    async fn preview(&self, request: Request<PreviewRequest>) -> Result<Response<PreviewResponse>, Status> {
-        self.admin(&request)?;
-        let (mut metadata, extensions, asked) = request.into_parts();
-        match self.other_meta_leader(&mut metadata)? {
-            Some(mut leader) => {
-                let answer = leader.preview(Request::from_parts(metadata, extensions, asked)).await;
-                answer.map_err(|status| match status::to_refusal(&status) {
-                    Some(refusal) => refused(refusal),
-                    None if status.code() == tonic::Code::Unimplemented => status,
-                    None => because(Reason::Unavailable),
-                })
-            }
-            None => placement::preview(&self.node, &asked).await.map(Response::new).map_err(refused),
-        }
-    }
-
-    async fn find_conversations(
-        &self,
-        request: Request<FindConversationsRequest>,
-    ) -> Result<Response<FindConversationsResponse>, Status> {
-        let admin = self.admin(&request)?;
-        inspect::find(self, &admin, request.into_inner()).await.map(Response::new).map_err(refused)
-    }
-
-    async fn inspect_conversation(
-        &self,
-        request: Request<InspectConversationRequest>,
-    ) -> Result<Response<InspectConversationResponse>, Status> {
-        let admin = self.admin(&request)?;
-        let told = inspect::conversation(self, &admin, request.metadata(), request.get_ref());
-        told.await.map(Response::new).map_err(refused)
-    }
-
-    async fn inspect_user(
-        &self,
-        request: Request<InspectUserRequest>,
-    ) -> Result<Response<InspectUserResponse>, Status> {
-        let admin = self.admin(&request)?;
-        inspect::user(self, &admin, request.into_inner()).await.map(Response::new).map_err(refused)
-    }
-
-    async fn list_connected(
-        &self,
-        request: Request<ListConnectedRequest>,
-    ) -> Result<Response<ListConnectedResponse>, Status> {
-        Ok(Response::new(inspect::connected(self, &self.admin(&request)?)))
-    }
-
-    type ReadShardStream = backup::Rows;
-
-    async fn read_shard(&self, request: Request<ReadShardRequest>) -> Result<Response<backup::Rows>, Status> {
-        self.admin(&request)?;
-        let mut caller = caller(self, request.metadata())?;
-        // A large shard may take longer than a token lasts. Only a revocation ends it.
-        caller.claims.expires_s = u64::MAX;
-        let rows = backup::read(&self.node, request.get_ref()).await.map_err(refused)?;
-        Ok(Response::new(while_good(&self.handlers(), caller, rows)))
-    }
-
-    async fn restore(&self, request: Request<RestoreRequest>) -> Result<Response<RestoreResponse>, Status> {
-        self.admin(&request)?;
-        let taken = backup::restore(&self.node, request.into_inner().parts).await.map_err(refused)?;
-        Ok(Response::new(RestoreResponse { taken }))
-    }
-
-    async fn note_backup(&self, request: Request<NoteBackupRequest>) -> Result<Response<NoteBackupResponse>, Status> {
-        self.admin(&request)?;
-        backup::note(&self.node, request.get_ref().begun_ms).await.map_err(refused)?;
-        Ok(Response::new(NoteBackupResponse {}))
-    }
-}
-
-impl Api {
     pub(super) fn peer_api(&self, peer: &BrokerInfo) -> Option<AdminClient<grpc::Channel>> {
         let addr: Address = peer.api.parse().ok()?;
         Some(AdminClient::new(self.node.host.channel(addr, &self.node.tls.api).ok()?))
@@ -334,17 +241,15 @@ impl Api {
         &self,
         leader: BrokerId,
         asked: TransferLeaderRequest,
-        metadata: MetadataMap,
-    ) -> Result<Response<TransferLeaderResponse>, Status> {
+        mut metadata: MetadataMap,
+    ) -> Result<TransferLeaderResponse, Status> {
         let unavailable = || because(Reason::Unavailable);
-        if metadata.contains_key(FORWARDED) {
+        if metadata.insert(FORWARDED, MetadataValue::from_static("1")).is_some() {
             return Err(unavailable());
         }
-        let mut metadata = metadata;
-        metadata.insert(FORWARDED, MetadataValue::from_static("1"));
         let mut client = self.api_of(leader)?;
         let answer = client.transfer_leader(Request::from_parts(metadata, Default::default(), asked)).await;
-        answer.map_err(|status| match status::to_refusal(&status) {
+        answer.map(Response::into_inner).map_err(|status| match status::to_refusal(&status) {
             None if status::may_have_happened(&status) => because(Reason::OutcomeUnknown),
             None => unavailable(),
             Some(refusal) => refused(refusal),
