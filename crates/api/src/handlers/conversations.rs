@@ -92,15 +92,7 @@ impl Handlers {
             expect_version: request.expect_version,
             client_key: Some(client_key(self.cluster.host(), &request.client_id, 0)),
         };
-        match self
-            .propose(&claims.app, &conversation, &command::change_details(&claims.app, &conversation, change))
-            .await?
-        {
-            Outcome::Accepted { seq, version, repeat, .. } => {
-                Ok(UpdateResponse { seq: seq.0, version: version.0, repeat })
-            }
-            _ => Err(Reason::Internal.refusal()),
-        }
+        self.change_settings(claims, &conversation, command::change_details(&claims.app, &conversation, change)).await
     }
 
     /// Begins or ends a legal hold; for an admin.
@@ -150,8 +142,7 @@ impl Handlers {
     ) -> Result<ListResponse, Refusal> {
         request.limit = if request.limit == 0 { limits::LIST_PAGE } else { request.limit.min(limits::LIST_PAGE) };
         let archived = request.archived;
-        let found = self.lookup(claims, claims.user.as_str(), lookup::What::Conversations(request)).await?;
-        let lookup_done::Result::Conversations(state) = found else { return Err(Reason::Internal.refusal()) };
+        let state = self.own_list(claims, request, "").await?;
         // A broker of an earlier release tells of all, and none is archived then.
         let is_wanted = |listed: &UserConversationState| {
             let is_archived = listed.view.as_ref().is_some_and(|view| view.archived);

@@ -34,7 +34,7 @@ impl Handlers {
         let conversation = conversation_id(&conversation)?;
         let client_key = Some(client_key(self.cluster.host(), &client_id, 0));
         let set = SetPermissions { actor: Some(actor(claims)), permissions, expect_version, client_key };
-        self.change_access(claims, &conversation, command::set_permissions(&claims.app, &conversation, set)).await
+        self.change_settings(claims, &conversation, command::set_permissions(&claims.app, &conversation, set)).await
     }
 
     /// Bans or mutes somebody, or lifts that.
@@ -49,7 +49,7 @@ impl Handlers {
             for_ms,
             client_key: Some(client_key(self.cluster.host(), &client_id, 0)),
         };
-        self.change_access(claims, &conversation, command::restrict(&claims.app, &conversation, restrict)).await
+        self.change_settings(claims, &conversation, command::restrict(&claims.app, &conversation, restrict)).await
     }
 
     /// Makes a link by which users join.
@@ -111,7 +111,7 @@ impl Handlers {
             client_key,
             ..ChangeLink::default()
         };
-        self.change_access(claims, &conversation, command::change_link(&claims.app, &conversation, link)).await
+        self.change_settings(claims, &conversation, command::change_link(&claims.app, &conversation, link)).await
     }
 
     /// Lets the caller into the conversation that the token names, or notes that he asks.
@@ -171,10 +171,10 @@ impl Handlers {
             client_key: Some(client_key(self.cluster.host(), &request.client_id, 0)),
             ..Join::default()
         };
-        self.change_access(claims, &conversation, command::join(&claims.app, &conversation, join)).await
+        self.change_settings(claims, &conversation, command::join(&claims.app, &conversation, join)).await
     }
 
-    async fn change_access(
+    pub(super) async fn change_settings(
         &self,
         claims: &Claims,
         conversation: &ConversationId,

@@ -15,15 +15,15 @@ mod watch;
 
 pub use watch::PresenceChanges;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use stentor_engine::{command, effect::Outcome};
+use stentor_engine::{command, effect::Outcome, limits};
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, BadId, ConversationId, ShardId, UserId},
-    internal::{Actor, ClientKey, Command, Heads, Lookup, lookup, lookup_done},
+    internal::{Actor, ClientKey, Command, Heads, Lookup, UserState, lookup, lookup_done},
     reason::Reason,
-    v1::{ConversationState, Gateway, LocateRequest, LocateResponse, Refusal},
+    v1::{ConversationState, Gateway, ListRequest, LocateRequest, LocateResponse, Refusal},
 };
 use stentor_transport::{Host, token::Claims};
 
@@ -75,25 +75,45 @@ impl Handlers {
         }
     }
 
+    /// Where conversations stand for the caller, by their ids. With a device, the states have its send numbers.
+    async fn states(
+        &self,
+        claims: &Claims,
+        device: &str,
+        ids: Vec<String>,
+    ) -> Result<BTreeMap<String, ConversationState>, Refusal> {
+        let mut by_shard: BTreeMap<ShardId, Vec<String>> = BTreeMap::new();
+        for id in ids {
+            by_shard.entry(self.shard_of(&claims.app, &id)?).or_default().push(id);
+        }
+        let mut states = BTreeMap::new();
+        for (shard, ids) in by_shard {
+            for batch in ids.chunks(limits::HEADS_PER_QUERY) {
+                let (app, user, device) = (claims.app.to_string(), claims.user.to_string(), device.to_owned());
+                let heads = Heads { id: 0, shard: shard.0, app, user, device, conversations: batch.to_vec() };
+                states.extend(self.cluster.heads(heads).await?.into_iter().map(|it| (it.conversation.clone(), it)));
+            }
+        }
+        Ok(states)
+    }
+
     /// Where a conversation stands for the caller.
     async fn state(&self, claims: &Claims, conversation: &ConversationId) -> Result<ConversationState, Refusal> {
-        let heads = Heads {
-            id: 0,
-            shard: self.shard_of(&claims.app, conversation.as_str())?.0,
-            app: claims.app.to_string(),
-            user: claims.user.to_string(),
-            device: device(claims),
-            conversations: vec![conversation.to_string()],
-        };
-        let state = self.cluster.heads(heads).await?.into_iter().next().ok_or_else(|| Reason::Internal.refusal())?;
+        let state = self.states(claims, &device(claims), vec![conversation.to_string()]).await?.into_values().next();
+        let state = state.ok_or_else(|| Reason::Internal.refusal())?;
         match state.refusal {
             Some(refusal) => Err(refusal),
             None => Ok(state),
         }
     }
 
-    async fn lookup(&self, claims: &Claims, of: &str, what: lookup::What) -> Result<lookup_done::Result, Refusal> {
-        self.cluster.lookup(self.question(claims, of, what)?).await
+    /// A page of the caller's own list, as the user's shard has it; with `only`, just that conversation.
+    async fn own_list(&self, claims: &Claims, page: ListRequest, only: &str) -> Result<UserState, Refusal> {
+        let question = self.question(claims, claims.user.as_str(), lookup::What::Conversations(page))?;
+        match self.cluster.lookup(Lookup { only: only.into(), ..question }).await? {
+            lookup_done::Result::Conversations(state) => Ok(state),
+            _ => Err(Reason::Internal.refusal()),
+        }
     }
 
     /// What is asked of the shard of a conversation or a user.

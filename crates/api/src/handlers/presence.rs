@@ -1,14 +1,14 @@
 //! Reads and sets presence. A caller sees only users with whom they share a conversation, and only what those users
 //! have chosen to show.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use futures_util::{StreamExt, stream};
 use stentor_engine::{command, effect::Outcome, gossip::Seen};
 use stentor_proto::{
     Bytes,
-    ids::{ConversationId, ShardId, UserId},
-    internal::{Heads, LastPresence, LastPresenceDone, SetStatus, lookup, lookup_done},
+    ids::{ConversationId, UserId},
+    internal::{Command, LastPresence, LastPresenceDone, SetStatus, lookup, lookup_done},
     method::conversations::ListParticipants,
     reason::Reason,
     v1::{
@@ -59,16 +59,16 @@ impl Handlers {
         let (state, text) = (state.into(), Bytes::from(text));
         let status = SetStatus { state, text, until_ms, hidden, last_seen_hidden };
         let made = command::set_status(&claims.app, &claims.user, status);
-        if command::since(&made) > self.cluster.level() {
-            return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
-        }
-        match self.propose_to_user(claims, &made).await? {
-            Outcome::StatusSet(status) => {
-                self.cluster.gossip().set(claims.app.as_str(), claims.user.as_str(), &status);
-                Ok(SetPresenceResponse {})
-            }
-            other => Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
-        }
+        self.change_status(claims, &made).await.map(|()| SetPresenceResponse {})
+    }
+
+    /// Proposes a command that changes the caller's status, and publishes the new one to whoever watches.
+    pub(super) async fn change_status(&self, claims: &Claims, made: &Command) -> Result<(), Refusal> {
+        let Outcome::StatusSet(status) = self.change_own(claims, made).await? else {
+            return Err(Reason::Internal.refusal());
+        };
+        self.cluster.gossip().set(claims.app.as_str(), claims.user.as_str(), &status);
+        Ok(())
     }
 
     /// The users that a request is about, if the caller may see all of them.
@@ -142,25 +142,12 @@ impl Handlers {
                 }
             }
         }
-        let mut by_shard: BTreeMap<ShardId, Vec<(String, UserId)>> = BTreeMap::new();
-        for user in left {
-            let id = ConversationId::direct(&claims.user, &user).to_string();
-            by_shard.entry(self.shard_of(&claims.app, &id)?).or_default().push((id, user));
+        let direct = |user: &UserId| ConversationId::direct(&claims.user, user).to_string();
+        let states = self.states(claims, "", left.iter().map(direct).collect()).await?;
+        match left.iter().find(|user| states.get(&direct(user)).is_none_or(|state| state.refusal.is_some())) {
+            Some(user) => Err(Reason::NotAParticipant.with(format!("you have no conversation with {user}"))),
+            None => Ok(()),
         }
-        for (shard, pairs) in by_shard {
-            let (app, user) = (claims.app.to_string(), claims.user.to_string());
-            for pairs in pairs.chunks(stentor_engine::limits::HEADS_PER_QUERY) {
-                let conversations = pairs.iter().map(|(id, _)| id.clone()).collect();
-                let (app, user, device) = (app.clone(), user.clone(), String::new());
-                let states =
-                    self.cluster.heads(Heads { id: 0, shard: shard.0, app, user, device, conversations }).await?;
-                let is_there = |id: &str| states.iter().any(|s| s.conversation == id && s.refusal.is_none());
-                if let Some((_, user)) = pairs.iter().find(|(id, _)| !is_there(id)) {
-                    return Err(Reason::NotAParticipant.with(format!("you have no conversation with {user}")));
-                }
-            }
-        }
-        Ok(())
     }
 
     /// The user, if he is in this conversation.
@@ -194,7 +181,7 @@ impl Handlers {
         if !seen.is_here() {
             let of = Claims { user: user.clone(), device: None, ..claims.clone() };
             let what = lookup::What::Presence(LastPresence {});
-            match self.lookup(&of, user.as_str(), what).await {
+            match self.cluster.lookup(self.question(&of, user.as_str(), what)?).await {
                 Ok(lookup_done::Result::Presence(last)) => remember(&mut seen, last),
                 Ok(_) => return Err(Reason::Internal.refusal()),
                 // A broker of an earlier release does not know.

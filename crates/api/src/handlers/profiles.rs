@@ -43,14 +43,9 @@ impl Handlers {
 
     /// Proposes a change that only concerns the caller; refusals of `apply` are errors here.
     pub(super) async fn change_own(&self, claims: &Claims, made: &Command) -> Result<Outcome, Refusal> {
-        if command::since(made) > self.cluster.level() {
-            return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
-        }
+        self.check_level(command::since(made))?;
         let outcome = self.propose_to_user(claims, made).await?;
-        match outcome.refusal() {
-            Some(refusal) => Err(refusal),
-            None => Ok(outcome),
-        }
+        outcome.refusal().map_or(Ok(outcome), Err)
     }
 
     /// Tells the profiles of some users, as far as an answer of so many bytes has room for them.
@@ -91,14 +86,7 @@ impl Handlers {
     pub async fn block(&self, claims: &Claims, request: BlockRequest) -> Result<BlockResponse, Refusal> {
         let other = user_id(&request.user)?;
         let made = command::block(&claims.app, &claims.user, &other, request.remove);
-        match self.change_own(claims, &made).await? {
-            Outcome::StatusSet(status) => {
-                // Whoever watches him looks again.
-                self.cluster.gossip().set(claims.app.as_str(), claims.user.as_str(), &status);
-                Ok(BlockResponse {})
-            }
-            _ => Err(Reason::Internal.refusal()),
-        }
+        self.change_status(claims, &made).await.map(|()| BlockResponse {})
     }
 
     /// Whether a user of the caller's app blocks another one.

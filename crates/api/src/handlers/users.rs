@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use stentor_engine::{command, effect::Outcome, limits};
 use stentor_proto::{
-    ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
-    internal::{Command, Heads, UserConversationState, lookup, lookup_done},
+    ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, UserId},
+    internal::{Command, UserConversationState},
     method::users::ListDevices,
     reason::Reason,
     v1::{
@@ -60,21 +60,8 @@ impl Handlers {
 
     /// Those that end where their conversation does or before, and why not the others.
     async fn within_heads(&self, claims: &Claims, all: Vec<Move>) -> Result<(Vec<Move>, Vec<CursorRefused>), Refusal> {
-        let mut by_shard: BTreeMap<ShardId, Vec<String>> = BTreeMap::new();
-        for (conversation, ..) in &all {
-            let shard = self.shard_of(&claims.app, conversation.as_str())?;
-            by_shard.entry(shard).or_default().push(conversation.to_string());
-        }
-        let mut states: BTreeMap<String, ConversationState> = BTreeMap::new();
-        for (shard, conversations) in by_shard {
-            for asked in conversations.chunks(limits::HEADS_PER_QUERY) {
-                let (app, user) = (claims.app.to_string(), claims.user.to_string());
-                let conversations = asked.to_vec();
-                let heads = Heads { id: 0, shard: shard.0, app, user, device: String::new(), conversations };
-                let told = self.cluster.heads(heads).await?;
-                states.extend(told.into_iter().map(|state| (state.conversation.clone(), state)));
-            }
-        }
+        let states =
+            self.states(claims, "", all.iter().map(|(conversation, ..)| conversation.to_string()).collect()).await?;
         let (mut fine, mut refused) = (Vec::new(), Vec::new());
         for (conversation, seq, of_device) in all {
             let refusal = match states.get(conversation.as_str()) {
@@ -168,12 +155,8 @@ impl Handlers {
     /// Whether a user was ever in a conversation, or has a device.
     async fn exists(&self, app: &AppId, user: UserId) -> Result<bool, Refusal> {
         let claims = Claims { app: app.clone(), user, device: None, admin: false, expires_s: 0 };
-        let list = lookup::What::Conversations(ListRequest { limit: 1, ..ListRequest::default() });
-        match self.lookup(&claims, claims.user.as_str(), list).await? {
-            lookup_done::Result::Conversations(state) if state.head > 0 || !state.conversations.is_empty() => Ok(true),
-            lookup_done::Result::Conversations(_) => Ok(!self.devices(&claims).await?.devices.is_empty()),
-            _ => Err(Reason::Internal.refusal()),
-        }
+        let list = self.own_list(&claims, ListRequest { limit: 1, ..ListRequest::default() }, "").await?;
+        Ok(list.head > 0 || !list.conversations.is_empty() || !self.devices(&claims).await?.devices.is_empty())
     }
 
     /// Forgets a device and its cursors.
@@ -212,9 +195,7 @@ impl Handlers {
         let (mut cursors, mut after) = (Vec::new(), String::new());
         loop {
             let page = ListRequest { after: after.clone(), limit: limits::LIST_PAGE, ..ListRequest::default() };
-            let list = lookup::What::Conversations(page);
-            let found = self.lookup(claims, claims.user.as_str(), list).await?;
-            let lookup_done::Result::Conversations(state) = found else { return Err(Reason::Internal.refusal()) };
+            let state = self.own_list(claims, page, "").await?;
             let has_cursor = |listed: &UserConversationState| listed.delivered > 0;
             for listed in state.conversations.into_iter().filter(has_cursor) {
                 cursors.push(ConversationId::new(listed.conversation).map_err(bad_id)?);

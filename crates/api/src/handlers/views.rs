@@ -10,7 +10,7 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes, Message,
     ids::ConversationId,
-    internal::{Lookup, SetView, lookup, lookup_done},
+    internal::SetView,
     reason::Reason,
     v1::{ConversationView, ListRequest, ListResponse, Refusal, SetViewRequest, SetViewResponse},
 };
@@ -70,16 +70,10 @@ impl Handlers {
         claims: &Claims,
         conversation: &ConversationId,
     ) -> Result<Option<ConversationView>, Refusal> {
-        let list = lookup::What::Conversations(ListRequest { limit: 1, ..ListRequest::default() });
-        let question = self.question(claims, claims.user.as_str(), list)?;
-        match self.cluster.lookup(Lookup { only: conversation.to_string(), ..question }).await? {
-            lookup_done::Result::Conversations(state) => {
-                // A broker of an earlier release tells another one.
-                let listed = state.conversations.into_iter().find(|it| it.conversation == conversation.as_str());
-                Ok(listed.and_then(|listed| listed.view))
-            }
-            _ => Err(Reason::Internal.refusal()),
-        }
+        let page = ListRequest { limit: 1, ..ListRequest::default() };
+        let list = self.own_list(claims, page, conversation.as_str()).await?.conversations;
+        // A broker of the first release ignores `only` and returns another one.
+        Ok(list.into_iter().find(|it| it.conversation == conversation.as_str()).and_then(|listed| listed.view))
     }
 }
 
