@@ -1,13 +1,10 @@
 //! Reads a process's CPU time, memory, context switches and bytes written from `/proc`, without disturbing it. A value
 //! that cannot be read is left out.
 
-use std::{
-    collections::BTreeMap,
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeMap, io};
 
 use nix::{sys::time::TimeValLike, time::clock_getcpuclockid, unistd::Pid};
+use procfs::{ProcResult, process::Process};
 use serde::{Deserialize, Serialize};
 
 /// A process at one moment; counters are since its start.
@@ -51,35 +48,28 @@ pub struct Spent {
 impl Usage {
     /// Of a process by its number; an error when there is none, or it may not be read.
     pub fn of(pid: u32) -> io::Result<Self> {
-        Self::read(&PathBuf::from(format!("/proc/{pid}")))
+        Self::read(pid).map_err(io::Error::other)
     }
 
     /// Of this process.
     pub fn own() -> io::Result<Self> {
-        Self::read(Path::new("/proc/self"))
+        Self::of(std::process::id())
     }
 
-    fn read(proc_dir: &Path) -> io::Result<Self> {
-        let stat = fs::read_to_string(proc_dir.join("stat"))?;
-        let (user_ticks, system_ticks) = ticks(&stat).ok_or_else(|| unreadable(proc_dir, "stat"))?;
-        let status = fs::read_to_string(proc_dir.join("status"))?;
-        let io = fs::read_to_string(proc_dir.join("io")).ok();
-        let (mut voluntary_switches, mut involuntary_switches) = (0, 0);
-        for task in fs::read_dir(proc_dir.join("task"))? {
-            // A thread may end while we look.
-            let Ok(status) = fs::read_to_string(task?.path().join("status")) else { continue };
-            voluntary_switches += field(&status, "voluntary_ctxt_switches:").unwrap_or(0);
-            involuntary_switches += field(&status, "nonvoluntary_ctxt_switches:").unwrap_or(0);
-        }
+    fn read(pid: u32) -> ProcResult<Self> {
+        let process = Process::new(pid as i32)?;
+        let (stat, status) = (process.stat()?, process.status()?);
+        // A thread may end meanwhile.
+        let threads: Vec<_> = process.tasks()?.filter_map(|task| task.ok()?.status().ok()).collect();
         Ok(Self {
-            cpu_us: clock_us(proc_dir).unwrap_or((user_ticks + system_ticks) * tick_us()),
-            system_us: system_ticks * tick_us(),
+            cpu_us: clock_us(process.pid).unwrap_or((stat.utime + stat.stime) * tick_us()),
+            system_us: stat.stime * tick_us(),
             // A process that is ending has none.
-            rss_kib: field(&status, "VmRSS:").unwrap_or(0),
-            anonymous_kib: field(&status, "RssAnon:").unwrap_or(0),
-            voluntary_switches,
-            involuntary_switches,
-            write_bytes: io.and_then(|io| field(&io, "write_bytes:")),
+            rss_kib: status.vmrss.unwrap_or(0),
+            anonymous_kib: status.rssanon.unwrap_or(0),
+            voluntary_switches: threads.iter().filter_map(|thread| thread.voluntary_ctxt_switches).sum(),
+            involuntary_switches: threads.iter().filter_map(|thread| thread.nonvoluntary_ctxt_switches).sum(),
+            write_bytes: process.io().ok().map(|io| io.write_bytes),
         })
     }
 
@@ -121,15 +111,13 @@ impl Spent {
 }
 
 /// What a process and all its threads have used, also those that have ended.
-fn clock_us(proc_dir: &Path) -> Option<u64> {
-    // `self` is a link to the number.
-    let pid = fs::canonicalize(proc_dir).ok()?.file_name()?.to_str()?.parse().ok()?;
+fn clock_us(pid: i32) -> Option<u64> {
     let clock = clock_getcpuclockid(Pid::from_raw(pid)).ok()?;
     u64::try_from(clock.now().ok()?.num_microseconds()).ok()
 }
 
 fn tick_us() -> u64 {
-    1_000_000 / rustix::param::clock_ticks_per_second().max(1)
+    1_000_000 / procfs::ticks_per_second().max(1)
 }
 
 /// The kind of tokio's worker threads.
@@ -139,14 +127,10 @@ const RUNTIME: &str = "tokio_rt_worker";
 /// thread that ends takes its time along. The main thread counts as one of the runtime: with a single thread, it is.
 pub fn threads(pid: u32) -> BTreeMap<String, u64> {
     let mut all = BTreeMap::new();
-    let Ok(tasks) = fs::read_dir(format!("/proc/{pid}/task")) else { return all };
-    for task in tasks.flatten() {
-        let read = |file| fs::read_to_string(task.path().join(file)).ok();
-        let (Some(name), Some(stat)) = (read("comm"), read("stat")) else { continue };
-        let (user, system) = ticks(&stat).unwrap_or_default();
-        let is_main = task.file_name().to_str().is_some_and(|id| id.parse() == Ok(pid));
-        let kind = if is_main { RUNTIME.into() } else { kind(&name) };
-        *all.entry(kind).or_default() += (user + system) * tick_us();
+    let Ok(tasks) = Process::new(pid as i32).and_then(|process| process.tasks()) else { return all };
+    for stat in tasks.filter_map(|task| task.ok()?.stat().ok()) {
+        let kind = if stat.pid as u32 == pid { RUNTIME.into() } else { kind(&stat.comm) };
+        *all.entry(kind).or_default() += (stat.utime + stat.stime) * tick_us();
     }
     all
 }
@@ -157,33 +141,9 @@ fn kind(comm: &str) -> String {
     name.chars().map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '_' }).collect()
 }
 
-/// User and system time of a `stat` line. The name in it may contain anything, also blanks and brackets.
-fn ticks(stat: &str) -> Option<(u64, u64)> {
-    let after_name = &stat[stat.rfind(')')? + 1..];
-    let mut fields = after_name.split_ascii_whitespace().skip(11);
-    Some((fields.next()?.parse().ok()?, fields.next()?.parse().ok()?))
-}
-
-/// A number behind a name at the start of a line.
-fn field(text: &str, name: &str) -> Option<u64> {
-    let line = text.lines().find_map(|line| line.strip_prefix(name))?;
-    line.split_ascii_whitespace().next()?.parse().ok()
-}
-
-fn unreadable(proc_dir: &Path, file: &str) -> io::Error {
-    io::Error::other(format!("{}/{file} is not as expected", proc_dir.display()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_name_with_brackets_does_not_shift_the_times() {
-        let stat = "7 (a) b (c)) S 1 7 7 0 -1 4194560 100 0 0 0 250 40 0 0 20 0 3 0 5 1000 10";
-        assert_eq!(ticks(stat), Some((250, 40)));
-        assert_eq!(ticks("nonsense"), None);
-    }
 
     #[test]
     fn threads_are_summed_by_the_kind_of_their_name() {
@@ -206,13 +166,6 @@ mod tests {
         drop(stop);
         busy.unwrap().join().unwrap();
         assert!(threads(u32::MAX).is_empty());
-    }
-
-    #[test]
-    fn a_field_is_found_by_its_whole_name() {
-        let status = "VmRSS:\t    1234 kB\nnonvoluntary_ctxt_switches:\t9\nvoluntary_ctxt_switches:\t5\n";
-        assert_eq!((field(status, "VmRSS:"), field(status, "voluntary_ctxt_switches:")), (Some(1_234), Some(5)));
-        assert_eq!(field(status, "RssAnon:"), None);
     }
 
     #[test]
