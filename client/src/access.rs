@@ -1,154 +1,115 @@
-//! Who may do what in a conversation, and who gets in.
+//! Calls about access to a conversation: permissions, bans, mutes, join links and join requests.
 
 use std::time::Duration;
 
 use stentor_proto::{
-    ids::{ConversationId, Seq, UserId, Version},
-    v1::{
-        self, CreateLinkResponse, ExplainResponse, JoinLink, JoinResponse, ListApplicantsResponse, ListBansResponse,
-        Permissions, Restriction, request::Call, response,
-    },
+    method::{Method, conversations},
+    v1::{self, Restriction},
 };
 
 use crate::{
-    Client, ClientError, Create, Sent,
-    content::Content,
-    requests::{Repeat, other_answer},
+    Client, ClientError, ConversationId, Create, CreateLinkResponse, ExplainResponse, JoinLink, JoinResponse,
+    ListApplicantsResponse, ListBansResponse, Permissions, Sent, Seq, UserId, Version, content::Content,
+    released::list, rpc::default,
 };
 
-/// What a link is made with.
+/// The settings of a new join link.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct NewLink {
-    /// It ends after this; `None`: it does not.
+    /// How long the link is valid. `None` means indefinitely.
     pub lasts: Option<Duration>,
-    /// So many users can join by it; 0: any number.
+    /// How many users can join by it. 0 means unlimited.
     pub max_uses: u32,
-    /// Users who have it ask, and somebody lets them in.
+    /// Using the link creates a join request, which needs approval.
     pub approval: bool,
 }
 
+/// The methods that return `Option<Seq>` return the seq of the event that records the change, or `None` if nothing changed.
 impl Client {
-    /// Changes which role is needed for what, and slow mode: only what `permissions` has. Refused if `expected` is not the
-    /// conversation's version. The event that tells it; `None`: nothing has changed, here and in the calls below.
+    /// Updates the fields that are set in `permissions`. Refused if `expected` differs from the conversation's version.
     pub async fn set_permissions(
         &self,
         conversation: &ConversationId,
         permissions: Permissions,
         expected: Option<Version>,
     ) -> Result<Option<Seq>, ClientError> {
-        self.change_access(Call::SetPermissions(v1::SetPermissionsRequest {
-            conversation: conversation.as_str().into(),
-            permissions: Some(permissions),
-            expect_version: expected.map(|version| version.0),
-            client_id: self.own_key("permissions"),
-        }))
-        .await
+        let (conversation, permissions) = (conversation.to_string(), Some(permissions.into()));
+        let expect_version = expected.map(|version| version.0);
+        let request = v1::SetPermissionsRequest { conversation, permissions, expect_version, ..default() };
+        self.change::<conversations::SetPermissions>(request).await
     }
 
-    /// Removes a user and lets him in no more, for so long or until [`Client::unban`].
+    /// Removes a user and prevents rejoining, for `lasts` or until [`Client::unban`].
     pub async fn ban(
         &self,
         conversation: &ConversationId,
         user: &UserId,
         lasts: Option<Duration>,
     ) -> Result<Option<Seq>, ClientError> {
-        self.restrict(conversation, user, Restriction::Ban, lasts, false).await
+        self.change::<conversations::Restrict>(restrict(conversation, user, Restriction::Ban, lasts)).await
     }
 
-    /// Lifts a ban. He is not let in by that.
+    /// Lifts a ban. This does not add the user again.
     pub async fn unban(&self, conversation: &ConversationId, user: &UserId) -> Result<Option<Seq>, ClientError> {
-        self.restrict(conversation, user, Restriction::Ban, None, true).await
+        self.change::<conversations::Restrict>(lift(conversation, user, Restriction::Ban)).await
     }
 
-    /// Lets a participant only read, for so long or until [`Client::unmute`].
+    /// Prevents a participant from writing, for `lasts` or until [`Client::unmute`].
     pub async fn mute(
         &self,
         conversation: &ConversationId,
         user: &UserId,
         lasts: Option<Duration>,
     ) -> Result<Option<Seq>, ClientError> {
-        self.restrict(conversation, user, Restriction::Mute, lasts, false).await
+        self.change::<conversations::Restrict>(restrict(conversation, user, Restriction::Mute, lasts)).await
     }
 
-    /// Lets him write again.
+    /// Lifts a mute.
     pub async fn unmute(&self, conversation: &ConversationId, user: &UserId) -> Result<Option<Seq>, ClientError> {
-        self.restrict(conversation, user, Restriction::Mute, None, true).await
+        self.change::<conversations::Restrict>(lift(conversation, user, Restriction::Mute)).await
     }
 
-    async fn restrict(
-        &self,
-        conversation: &ConversationId,
-        user: &UserId,
-        restriction: Restriction,
-        lasts: Option<Duration>,
-        lift: bool,
-    ) -> Result<Option<Seq>, ClientError> {
-        self.change_access(Call::Restrict(v1::RestrictRequest {
-            conversation: conversation.as_str().into(),
-            user: user.as_str().into(),
-            restriction: restriction.into(),
-            for_ms: ms(lasts),
-            lift,
-            client_id: self.own_key("restrict"),
-        }))
-        .await
-    }
-
-    /// Who is banned; a page at a time, as of [`Client::list`].
+    /// Lists the banned users, paged like [`Client::list`].
     pub async fn bans(
         &self,
         conversation: &ConversationId,
         after: &str,
         limit: u32,
     ) -> Result<ListBansResponse, ClientError> {
-        let call = v1::ListBansRequest { conversation: conversation.as_str().into(), after: after.into(), limit };
-        match self.call(Call::ListBans(call), Repeat::Read).await? {
-            response::Result::Bans(page) => Ok(page),
-            _ => Err(other_answer()),
-        }
+        let (conversation, after) = (conversation.to_string(), after.into());
+        let request = v1::ListBansRequest { conversation, after, limit, ..default() };
+        self.request::<conversations::ListBans>(request).await.map(Into::into)
     }
 
-    /// Makes a link by which users join. Its token is told once.
+    /// Creates a join link. Only this response contains its token.
     pub async fn create_link(
         &self,
         conversation: &ConversationId,
         link: NewLink,
     ) -> Result<CreateLinkResponse, ClientError> {
-        let NewLink { lasts, max_uses, approval } = link;
-        let conversation = conversation.as_str().into();
-        let call = v1::CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, ..Default::default() };
-        match self.call(Call::CreateLink(call), Repeat::Never).await? {
-            response::Result::Link(made) => Ok(made),
-            _ => Err(other_answer()),
-        }
+        let (conversation, NewLink { lasts, max_uses, approval }) = (conversation.to_string(), link);
+        let request = v1::CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, ..default() };
+        self.request::<conversations::CreateLink>(request).await.map(Into::into)
     }
 
-    /// The links of a conversation, without their tokens.
+    /// Lists the join links of a conversation, without their tokens.
     pub async fn links(&self, conversation: &ConversationId) -> Result<Vec<JoinLink>, ClientError> {
-        let call = v1::ListLinksRequest { conversation: conversation.as_str().into() };
-        match self.call(Call::ListLinks(call), Repeat::Read).await? {
-            response::Result::Links(told) => Ok(told.links),
-            _ => Err(other_answer()),
-        }
+        let request = v1::ListLinksRequest { conversation: conversation.to_string(), ..default() };
+        Ok(list(self.request::<conversations::ListLinks>(request).await?.links))
     }
 
-    /// Nobody joins any more by the link of this name.
+    /// Revokes the join link with this name.
     pub async fn revoke_link(&self, conversation: &ConversationId, link: &str) -> Result<Option<Seq>, ClientError> {
-        let conversation = conversation.as_str().into();
-        self.change_access(Call::RevokeLink(v1::RevokeLinkRequest {
-            conversation,
-            link: link.into(),
-            ..Default::default()
-        }))
-        .await
+        let request = v1::RevokeLinkRequest { conversation: conversation.to_string(), link: link.into(), ..default() };
+        self.change::<conversations::RevokeLink>(request).await
     }
 
-    /// Joins the conversation that a link's token names, or asks to be let in.
+    /// Joins a conversation with a link's token, or asks to join if the link needs approval.
     pub async fn join(&self, token: &str) -> Result<JoinResponse, ClientError> {
-        self.enter(v1::JoinRequest { token: token.into(), ..v1::JoinRequest::default() }).await
+        self.request::<conversations::Join>(v1::JoinRequest { token: token.into(), ..default() }).await.map(Into::into)
     }
 
-    /// Sends a user a link for one use, in the direct conversation with him. He joins by it, or does not.
+    /// Sends a single-use join link to a user, in the direct conversation with that user.
     pub async fn invite(
         &self,
         conversation: &ConversationId,
@@ -163,73 +124,70 @@ impl Client {
         self.send(&direct, invitation.message()?).await
     }
 
-    /// Joins a conversation that is open to a space in which this user takes part.
+    /// Joins a conversation that is open to a space of which the user is a participant.
     pub async fn join_from_space(
         &self,
         space: &ConversationId,
         conversation: &ConversationId,
     ) -> Result<JoinResponse, ClientError> {
-        let (space, conversation) = (space.to_string(), conversation.to_string());
-        self.enter(v1::JoinRequest { conversation, space, ..Default::default() }).await
+        let request = v1::JoinRequest { conversation: conversation.to_string(), space: space.to_string(), ..default() };
+        self.request::<conversations::Join>(request).await.map(Into::into)
     }
 
-    async fn enter(&self, request: v1::JoinRequest) -> Result<JoinResponse, ClientError> {
-        match self.call(Call::Join(request), Repeat::Harmless).await? {
-            response::Result::Joined(joined) => Ok(joined),
-            _ => Err(other_answer()),
-        }
-    }
-
-    /// Who has asked to join; a page at a time, as of [`Client::list`].
+    /// Lists the pending join requests, paged like [`Client::list`].
     pub async fn applicants(
         &self,
         conversation: &ConversationId,
         after: &str,
         limit: u32,
     ) -> Result<ListApplicantsResponse, ClientError> {
-        let conversation = conversation.as_str().into();
-        let call = v1::ListApplicantsRequest { conversation, after: after.into(), limit };
-        match self.call(Call::ListApplicants(call), Repeat::Read).await? {
-            response::Result::Applicants(page) => Ok(page),
-            _ => Err(other_answer()),
-        }
+        let (conversation, after) = (conversation.to_string(), after.into());
+        let request = v1::ListApplicantsRequest { conversation, after, limit, ..default() };
+        self.request::<conversations::ListApplicants>(request).await.map(Into::into)
     }
 
-    /// Lets somebody in who has asked, or does not.
+    /// Approves or refuses a join request.
     pub async fn answer_applicant(
         &self,
         conversation: &ConversationId,
         user: &UserId,
         is_let_in: bool,
     ) -> Result<Option<Seq>, ClientError> {
-        let (conversation, user) = (conversation.as_str().into(), user.as_str().into());
-        let answer = v1::AnswerApplicantRequest { conversation, user, refuse: !is_let_in, ..Default::default() };
-        self.change_access(Call::AnswerApplicant(answer)).await
+        let (conversation, user) = (conversation.to_string(), user.to_string());
+        let request = v1::AnswerApplicantRequest { conversation, user, refuse: !is_let_in, ..default() };
+        self.change::<conversations::AnswerApplicant>(request).await
     }
 
-    /// What this user may do in a conversation, and why not; for admins and owners also what another one may.
+    /// Reports what the user may do in a conversation, with the reason for each denial. Admins and owners can ask about
+    /// another user.
     pub async fn explain(
         &self,
         conversation: &ConversationId,
         user: Option<&UserId>,
     ) -> Result<ExplainResponse, ClientError> {
-        let user = user.map(|user| user.as_str().to_owned()).unwrap_or_default();
-        let call = v1::ExplainRequest { conversation: conversation.as_str().into(), user };
-        match self.call(Call::Explain(call), Repeat::Read).await? {
-            response::Result::Explained(explained) => Ok(explained),
-            _ => Err(other_answer()),
-        }
+        let user = user.map(ToString::to_string).unwrap_or_default();
+        let request = v1::ExplainRequest { conversation: conversation.to_string(), user, ..default() };
+        self.request::<conversations::Explain>(request).await.map(Into::into)
     }
 
-    async fn change_access(&self, call: Call) -> Result<Option<Seq>, ClientError> {
-        match self.call(call, Repeat::Harmless).await? {
-            response::Result::Updated(told) => Ok((told.seq > 0).then_some(Seq(told.seq))),
-            _ => Err(other_answer()),
-        }
+    async fn change<M: Method<Response = v1::UpdateResponse>>(
+        &self,
+        it: M::Request,
+    ) -> Result<Option<Seq>, ClientError> {
+        self.request::<M>(it).await.map(|response| (response.seq > 0).then_some(Seq(response.seq)))
     }
 }
 
-/// 0 stands for no time, and none is as short.
+fn restrict(id: &ConversationId, user: &UserId, kind: Restriction, lasts: Option<Duration>) -> v1::RestrictRequest {
+    let (conversation, user) = (id.to_string(), user.to_string());
+    v1::RestrictRequest { conversation, user, restriction: kind.into(), for_ms: ms(lasts), ..default() }
+}
+
+fn lift(conversation: &ConversationId, user: &UserId, kind: Restriction) -> v1::RestrictRequest {
+    v1::RestrictRequest { lift: true, ..restrict(conversation, user, kind, None) }
+}
+
+/// A duration on the wire, where 0 means none. Shorter durations therefore become 1 ms.
 pub(crate) fn ms(lasts: Option<Duration>) -> u64 {
     lasts.map_or(0, |lasts| lasts.as_millis().max(1) as u64)
 }

@@ -9,16 +9,13 @@ use std::{
 
 use bytes::Bytes;
 use stentor_engine::{command::with_limit, limits};
-use stentor_proto::{
-    ids::{ConversationId, Seq},
-    reason::Reason,
-    v1::{self, Refusal},
-};
+use stentor_proto::{reason::Reason, v1};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::{
-    Builder, ClientError, Connection, From, Identity, Incoming, Message, SendOptions, Sent, access,
-    relations::check_entities,
+    Builder, ClientError, Connection, ConversationId, From, Identity, Incoming, Message, Refusal, SendOptions, Sent,
+    Seq, access,
+    relations::checked,
     shared::{Command, SendTicket, Shared},
 };
 
@@ -73,7 +70,7 @@ impl Client {
         options: SendOptions,
     ) -> Result<Sent, ClientError> {
         let SendOptions { reply_to, entities, vanish_after, vanish_from_read } = options;
-        check_entities(&entities, &message)?;
+        let entities = checked(entities, &message)?;
         let (reply_to, vanish_after_ms) = (reply_to.map_or(0, |seq| seq.0), access::ms(vanish_after));
         let send = v1::Send { reply_to, entities, vanish_after_ms, vanish_from_read, ..self.made(message) };
         self.queue(conversation, send).await?.await
@@ -134,7 +131,7 @@ impl Client {
     ) -> Result<(), ClientError> {
         let (conversation, content_type, body) = (conversation.as_str().to_owned(), content_type.into(), body.into());
         if content_type.len() + body.len() > limits::SIGNAL_BYTES {
-            return Err(ClientError::Refused(with_limit(Reason::BodyTooLarge.refusal(), limits::SIGNAL_BYTES)));
+            return Err(ClientError::Refused(with_limit(Reason::BodyTooLarge.refusal(), limits::SIGNAL_BYTES).into()));
         }
         self.command(Command::Signal { signal: Box::new(v1::Signal { conversation, content_type, body }) }).await
     }

@@ -12,11 +12,7 @@ use stentor_engine::{
     limits,
     session::client::{Config, DeviceSession, Full, Output, Start, Step, Vigil},
 };
-use stentor_proto::{
-    ids::{AppId, ConversationId, DeviceId, Seq, UserId},
-    reason::Reason,
-    v1::{self, Refusal},
-};
+use stentor_proto::v1;
 use tokio::{
     sync::{mpsc, oneshot},
     task::JoinHandle,
@@ -25,8 +21,10 @@ use tokio::{
 
 use self::moves::{Dialed, Dialing};
 use crate::{
-    Change, ClientError, CursorStore, From, Identity, Incoming,
+    AppId, Change, ClientError, ConversationId, CursorStore, DeviceId, From, Identity, Incoming, Reason, Refusal, Seq,
+    UserId,
     dial::{Dialer, Link},
+    released::list,
     shared::{Command, Reply, RequestTicket, SendTicket, Shared},
     token::TokenSource,
 };
@@ -418,7 +416,7 @@ impl Driver {
                 {
                     end = Some(End::Lost(refusal.reason));
                 }
-                Output::Final(refusal) => end = Some(End::Final(refusal)),
+                Output::Final(refusal) => end = Some(End::Final(refusal.into())),
                 Output::Welcome(welcome) => {
                     self.batch.push((Incoming::Connected { gateway: welcome.gateway.clone() }, 0));
                     self.welcomed = Some(welcome);
@@ -427,17 +425,19 @@ impl Driver {
                     self.batch.push((Incoming::State { conversation, head, delivered, read }, 0));
                 }
                 Output::UpToDate => self.batch.push((Incoming::UpToDate, 0)),
-                Output::Presence(users) => self.batch.push((Incoming::Presence { users }, 0)),
-                Output::PresenceEnded(refusal) => self.batch.push((Incoming::PresenceEnded { refusal }, 0)),
+                Output::Presence(users) => self.batch.push((Incoming::Presence { users: list(users) }, 0)),
+                Output::PresenceEnded(refusal) => {
+                    self.batch.push((Incoming::PresenceEnded { refusal: refusal.into() }, 0))
+                }
                 Output::Ended { conversation, refusal } => {
-                    self.batch.push((Incoming::Ended { conversation, refusal }, 0));
+                    self.batch.push((Incoming::Ended { conversation, refusal: refusal.into() }, 0));
                 }
                 Output::CursorsMoved(moved) => self.batch.push((cursors_moved(moved), 0)),
                 Output::Received { conversation, positions } => {
-                    self.batch.push((Incoming::Received { conversation, positions }, 0));
+                    self.batch.push((Incoming::Received { conversation, positions: list(positions) }, 0));
                 }
                 Output::ViewChanged { conversation, view } => {
-                    self.batch.push((Incoming::ViewChanged { conversation, view }, 0));
+                    self.batch.push((Incoming::ViewChanged { conversation, view: view.into() }, 0));
                 }
                 Output::Signaled { conversation, signaled } => {
                     self.batch.push((Incoming::Signal { conversation, signal: signaled.into() }, 0));
@@ -555,7 +555,7 @@ fn cursors_moved(moved: v1::CursorsMoved) -> Incoming {
         good.collect()
     };
     let refused = moved.refused.into_iter().filter_map(|refused| {
-        Some((ConversationId::new(&refused.conversation).ok()?, refused.refusal.unwrap_or_default()))
+        Some((ConversationId::new(&refused.conversation).ok()?, refused.refusal.unwrap_or_default().into()))
     });
     Incoming::CursorsMoved {
         refused: refused.collect(),

@@ -2,10 +2,9 @@
 //! that may have been carried out.
 
 use stentor_engine::session::client::Full;
-use stentor_proto::v1::Refusal;
 use thiserror::Error;
 
-use crate::StoreError;
+use crate::{Refusal, StoreError};
 
 /// Why a call failed.
 #[derive(Debug, Error)]

@@ -28,42 +28,38 @@
 //! [`Client::next`] must be called for events to flow: what waits is bounded, and the gateway keeps the rest.
 
 #![forbid(unsafe_code)]
+#![allow(clippy::needless_update, reason = "protocol messages gain fields")]
 
 mod access;
 mod builder;
 mod client;
 mod connection;
 pub mod content;
+mod conversations;
 mod cursors;
 mod dial;
 mod driver;
 mod error;
 mod message;
-mod own;
 mod relations;
-mod requests;
+mod released;
+pub mod rpc;
 mod shared;
 mod token;
+mod users;
 
 pub use access::NewLink;
 pub use builder::Builder;
 pub use client::{Client, SendHandle};
 pub use connection::Connection;
+pub use conversations::{Create, Created, History, HistoryPage, Item, ParticipantChanged, SendState};
 pub use cursors::{Change, CursorStore, FileCursors, Identity, MemoryCursors, StoreError};
 pub use error::ClientError;
 pub use message::{About, Event, From, Hidden, Incoming, Message, Related, SendOptions, Sent, Signal, Text};
-pub use own::View;
-pub use requests::{Create, Created, History, HistoryPage, Item, ParticipantChanged, SendState, Status};
+pub use released::*;
 pub use stentor_engine::session::client::{Backoff, Full};
-pub use stentor_proto::{
-    ids::{AppId, ClientId, ConversationId, DeviceId, Epoch, SendNo, Seq, SessionNo, StampMs, UserId, Version},
-    reason::Reason,
-    v1::{
-        AccessChange, Applicant, Ban, Conversation, ConversationKind, ConversationView, CreateLinkResponse, Details,
-        EntityKind, EventKind, ExplainResponse, Explanation, HiddenReason, JoinLink, JoinResponse,
-        ListApplicantsResponse, ListBansResponse, ListBlockedResponse, ListParticipantsResponse, ListResponse,
-        Participant, Permission, Permissions, PollResult, PresenceState, Profile, Reaction, ReceiptCount,
-        ReceivedPosition, Refusal, Restriction, Role, ScheduledMessage, TextEntity, UserPresence, UserProfile,
-    },
+pub use stentor_proto::ids::{
+    AppId, ClientId, ConversationId, DeviceId, Epoch, SendNo, Seq, SessionNo, StampMs, UserId, Version,
 };
 pub use stentor_transport::{Host, tls::ClientTls};
+pub use users::{Status, View};

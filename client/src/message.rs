@@ -7,13 +7,13 @@ use stentor_proto::{
     Message as _,
     ids::{ClientId, ConversationId, Epoch, SendNo, Seq, StampMs, Version},
     record,
-    v1::{
-        self, AccessChange, ConversationKind, ConversationView, Details, EventKind, HiddenReason, PollResult, Reaction,
-        ReceivedPosition, Refusal, Relation, Role, TextEntity, UserPresence,
-    },
+    v1::{self, Relation},
 };
 
-use crate::StoreError;
+use crate::{
+    AccessChange, ConversationKind, ConversationView, Details, EventKind, HiddenReason, PollResult, Reaction,
+    ReceivedPosition, Refusal, Role, StoreError, TextEntity, UserPresence, released::list,
+};
 
 /// A message on its way out.
 #[derive(Debug, Clone)]
@@ -287,7 +287,8 @@ impl std::convert::From<record::Event> for Event {
     fn from(event: record::Event) -> Self {
         let (shown_ms, about) = (event.header.shown_ms(), About::of(&event));
         let header = event.header;
-        let (kind, role, conversation_kind) = (header.kind(), header.role(), header.conversation_kind());
+        let (kind, role, conversation_kind) =
+            (header.kind().into(), header.role().into(), header.conversation_kind().into());
         let client_id = match (&header.client_id[..], header.send_no) {
             ([], 0) => Bytes::new(),
             ([], n) => format!("{}-{n}", Text(header.device.clone())).into(),
@@ -320,7 +321,7 @@ impl std::convert::From<record::Event> for Event {
             deleted: header.erased,
             vanishes: Some(StampMs(header.vanishes_ms)).filter(|at| at.0 > 0 && is_said),
             vanishes_after_read: Some(header.vanish_after_read_ms).filter(|&ms| ms > 0).map(Duration::from_millis),
-            entities: header.entities,
+            entities: list(header.entities),
             related: None,
         }
     }
@@ -359,7 +360,7 @@ pub struct Hidden {
 
 impl std::convert::From<v1::Hidden> for Hidden {
     fn from(hidden: v1::Hidden) -> Self {
-        Self { from: Seq(hidden.from), to: Seq(hidden.to), reason: hidden.reason() }
+        Self { from: Seq(hidden.from), to: Seq(hidden.to), reason: hidden.reason().into() }
     }
 }
 

@@ -1,57 +1,46 @@
-//! What an application does about earlier messages, and about a conversation as a whole. Each may be repeated without being done
-//! twice.
+//! Calls about single messages: reactions, edits, deletions, pins, polls, threads, receipts and scheduled messages.
 
 use stentor_engine::conversation::entities;
 use stentor_proto::{
-    ids::{ConversationId, Seq, Version},
-    v1::{self, Details, ReceiptCount, TextEntity, request::Call, response},
+    method::{Method, messages},
+    v1,
 };
 
 use crate::{
-    Client, ClientError, Message, ParticipantChanged,
-    requests::{Repeat, other_answer},
+    Client, ClientError, ConversationId, Message, ReceiptCount, ScheduledMessage, Seq, TextEntity, released::list,
+    rpc::default,
 };
 
-/// Too many would not fit into a frame.
-pub(crate) fn check_entities(marked: &[TextEntity], message: &Message) -> Result<(), ClientError> {
-    entities::check(marked, &message.body).map_err(|reason| ClientError::Refused(reason.refusal()))
+/// Validates entities before they are sent, since too many would not fit into a frame.
+pub(crate) fn checked(entities: Vec<TextEntity>, message: &Message) -> Result<Vec<v1::TextEntity>, ClientError> {
+    let entities = list(entities);
+    entities::check(&entities, &message.body).map_err(|reason| ClientError::Refused(reason.refusal().into()))?;
+    Ok(entities)
 }
 
+/// The methods that return `Option<Seq>` return the seq of the event that records the change, or `None` if nothing changed.
 impl Client {
-    /// Adds this user's reaction to an event, an emoji for example. The event that tells it; `None`: nothing has changed, here
-    /// and in the calls below.
+    /// Adds the user's reaction, such as an emoji, to an event.
     pub async fn react(
         &self,
         conversation: &ConversationId,
         to: Seq,
         reaction: &str,
     ) -> Result<Option<Seq>, ClientError> {
-        self.change_reaction(conversation, to, reaction, false).await
+        self.relate::<messages::React>(react(conversation, to, reaction)).await
     }
 
-    /// Takes a reaction back.
+    /// Removes the user's reaction from an event.
     pub async fn unreact(
         &self,
         conversation: &ConversationId,
         to: Seq,
         reaction: &str,
     ) -> Result<Option<Seq>, ClientError> {
-        self.change_reaction(conversation, to, reaction, true).await
+        self.relate::<messages::React>(v1::ReactRequest { remove: true, ..react(conversation, to, reaction) }).await
     }
 
-    async fn change_reaction(
-        &self,
-        conversation: &ConversationId,
-        to: Seq,
-        reaction: &str,
-        remove: bool,
-    ) -> Result<Option<Seq>, ClientError> {
-        let (conversation, reaction, client_id) =
-            (conversation.as_str().into(), reaction.into(), self.own_key("react"));
-        self.relate(Call::React(v1::ReactRequest { conversation, seq: to.0, reaction, remove, client_id })).await
-    }
-
-    /// Puts another content in the place of one that this user has sent. Only body and content type of the message count.
+    /// Replaces the content of one of the user's messages. It uses the body, content type and client id of `message`.
     pub async fn edit(
         &self,
         conversation: &ConversationId,
@@ -61,7 +50,7 @@ impl Client {
         self.edit_with(conversation, seq, message, Vec::new()).await
     }
 
-    /// As [`Client::edit`], with the entities of the new text.
+    /// Like [`Client::edit`], with the entities of the new text.
     pub async fn edit_with(
         &self,
         conversation: &ConversationId,
@@ -69,155 +58,106 @@ impl Client {
         message: Message,
         entities: Vec<TextEntity>,
     ) -> Result<Option<Seq>, ClientError> {
-        check_entities(&entities, &message)?;
-        self.relate(Call::Edit(v1::EditRequest {
-            entities,
-            conversation: conversation.as_str().into(),
-            seq: seq.0,
-            content_type: message.content_type,
-            text: String::new(),
-            body: message.body,
-            client_id: message.client_id.map_or_else(|| self.own_key("edit"), |id| id.as_str().to_owned()),
-        }))
-        .await
+        let (conversation, entities) = (conversation.to_string(), checked(entities, &message)?);
+        let v1::Send { content_type, body, client_id, .. } = message.into_send(0);
+        let request =
+            v1::EditRequest { conversation, seq: seq.0, content_type, body, client_id, entities, ..default() };
+        self.relate::<messages::Edit>(request).await
     }
 
-    /// Takes the content of a message away from everybody. Others' messages can be deleted by admins and owners of a group or
-    /// channel.
+    /// Deletes the content of a message for everyone. Admins and owners of a group or channel can delete those of others.
     pub async fn delete(&self, conversation: &ConversationId, seq: Seq) -> Result<Option<Seq>, ClientError> {
-        let (conversation, client_id) = (conversation.as_str().into(), self.own_key("delete"));
-        self.relate(Call::Delete(v1::DeleteRequest { conversation, seq: seq.0, client_id })).await
+        let request = v1::DeleteRequest { conversation: conversation.to_string(), seq: seq.0, ..default() };
+        self.relate::<messages::Delete>(request).await
     }
 
-    /// Pins a message, or takes the pin off.
+    /// Pins or unpins a message.
     pub async fn pin(
         &self,
         conversation: &ConversationId,
         seq: Seq,
         is_pinned: bool,
     ) -> Result<Option<Seq>, ClientError> {
-        let (conversation, client_id) = (conversation.as_str().into(), self.own_key("pin"));
-        self.relate(Call::Pin(v1::PinRequest { conversation, seq: seq.0, remove: !is_pinned, client_id })).await
+        let (conversation, remove) = (conversation.to_string(), !is_pinned);
+        self.relate::<messages::Pin>(v1::PinRequest { conversation, seq: seq.0, remove, ..default() }).await
     }
 
-    /// Chooses in a poll, by places in its options from 0, instead of what this user has chosen before.
+    /// Votes in a poll, replacing the user's earlier vote. `choices` are zero-based indexes of its options.
     pub async fn vote(
         &self,
         conversation: &ConversationId,
         poll: Seq,
         choices: &[u32],
     ) -> Result<Option<Seq>, ClientError> {
-        let (conversation, choices, client_id) = (conversation.as_str().into(), choices.to_vec(), self.own_key("vote"));
-        self.relate(Call::Vote(v1::VoteRequest { conversation, seq: poll.0, choices, client_id })).await
+        let (conversation, choices) = (conversation.to_string(), choices.to_vec());
+        self.relate::<messages::Vote>(v1::VoteRequest { conversation, seq: poll.0, choices, ..default() }).await
     }
 
     /// Ends a poll.
     pub async fn end_poll(&self, conversation: &ConversationId, poll: Seq) -> Result<Option<Seq>, ClientError> {
-        let (conversation, client_id) = (conversation.as_str().into(), self.own_key("end-poll"));
-        self.relate(Call::EndPoll(v1::EndPollRequest { conversation, seq: poll.0, client_id })).await
+        let request = v1::EndPollRequest { conversation: conversation.to_string(), seq: poll.0, ..default() };
+        self.relate::<messages::EndPoll>(request).await
     }
 
-    /// This user has read the replies to an event up to this one; without one, all.
+    async fn relate<M: Method<Response = v1::RelateResponse>>(
+        &self,
+        it: M::Request,
+    ) -> Result<Option<Seq>, ClientError> {
+        self.request::<M>(it).await.map(|response| (response.seq > 0).then_some(Seq(response.seq)))
+    }
+
+    /// Marks the replies to the event `of` as read, up to `upto` or all of them.
     pub async fn read_thread(
         &self,
         conversation: &ConversationId,
         of: Seq,
         upto: Option<Seq>,
     ) -> Result<(), ClientError> {
-        let (conversation, upto_seq) = (conversation.as_str().into(), upto.map_or(0, |seq| seq.0));
-        let call = Call::ReadThread(v1::ReadThreadRequest { conversation, seq: of.0, upto_seq });
-        match self.call(call, Repeat::Harmless).await? {
-            response::Result::ThreadRead(_) => Ok(()),
-            _ => Err(other_answer()),
-        }
+        let (conversation, upto_seq) = (conversation.to_string(), upto.map_or(0, |seq| seq.0));
+        let request = v1::ReadThreadRequest { conversation, seq: of.0, upto_seq, ..default() };
+        self.request::<messages::ReadThread>(request).await.map(drop)
     }
 
-    /// How many participants have received and read each of up to 100 events.
+    /// Counts the participants who have received and read each of up to 100 events.
     pub async fn receipts(&self, conversation: &ConversationId, of: &[Seq]) -> Result<Vec<ReceiptCount>, ClientError> {
-        let (conversation, seqs) = (conversation.as_str().into(), of.iter().map(|seq| seq.0).collect());
-        match self.call(Call::CountReceipts(v1::CountReceiptsRequest { conversation, seqs }), Repeat::Read).await? {
-            response::Result::Receipts(told) => Ok(told.counts),
-            _ => Err(other_answer()),
-        }
+        let (conversation, seqs) = (conversation.to_string(), of.iter().map(|seq| seq.0).collect());
+        let request = v1::CountReceiptsRequest { conversation, seqs, ..default() };
+        Ok(list(self.request::<messages::CountReceipts>(request).await?.counts))
     }
 
-    async fn relate(&self, call: Call) -> Result<Option<Seq>, ClientError> {
-        match self.call(call, Repeat::Harmless).await? {
-            response::Result::Related(told) => Ok((told.seq > 0).then_some(Seq(told.seq))),
-            _ => Err(other_answer()),
-        }
-    }
-
-    /// Changes title, description, picture or fields of a conversation: only what `details` has. Refused if `expected` is not
-    /// the conversation's version.
-    pub async fn update(
-        &self,
-        conversation: &ConversationId,
-        details: Details,
-        expected: Option<Version>,
-    ) -> Result<ParticipantChanged, ClientError> {
-        let call = Call::Update(v1::UpdateRequest {
-            conversation: conversation.as_str().into(),
-            details: Some(details),
-            expect_version: expected.map(|version| version.0),
-            client_id: self.own_key("update"),
-        });
-        match self.call(call, Repeat::Harmless).await? {
-            response::Result::Updated(told) => {
-                Ok(ParticipantChanged { seq: Seq(told.seq), version: Version(told.version), repeat: told.repeat })
-            }
-            _ => Err(other_answer()),
-        }
-    }
-
-    /// Sends a message later, also while no device of this user is there. Its id, by which it can be taken back.
+    /// Schedules a message, which the server sends at `at_ms` even if the user is offline. Returns its id.
     pub async fn schedule(
         &self,
         conversation: &ConversationId,
         message: Message,
         at_ms: u64,
     ) -> Result<u64, ClientError> {
-        let send = message.into_send(self.shared.host.wall_ms());
-        let message = Some(v1::Send { conversation: conversation.as_str().into(), ..send });
-        // Again, it would be sent twice.
-        match self
-            .call(Call::Schedule(v1::ScheduleRequest { message, at_ms, ..Default::default() }), Repeat::Never)
-            .await?
-        {
-            response::Result::Scheduled(told) => Ok(told.id),
-            _ => Err(other_answer()),
-        }
+        let send = v1::Send { conversation: conversation.to_string(), ..message.into_send(self.shared.host.wall_ms()) };
+        let request = v1::ScheduleRequest { message: Some(send), at_ms, ..default() };
+        Ok(self.request::<messages::Schedule>(request).await?.id)
     }
 
-    /// Takes back that a message would be sent.
+    /// Cancels a scheduled message.
     pub async fn unschedule(&self, conversation: &ConversationId, at_ms: u64, id: u64) -> Result<(), ClientError> {
-        let call =
-            v1::UnscheduleRequest { conversation: conversation.as_str().into(), at_ms, id, ..Default::default() };
-        match self.call(Call::Unschedule(call), Repeat::Never).await? {
-            response::Result::Unscheduled(_) => Ok(()),
-            _ => Err(other_answer()),
-        }
+        let request = v1::UnscheduleRequest { conversation: conversation.to_string(), at_ms, id, ..default() };
+        self.request::<messages::Unschedule>(request).await.map(drop)
     }
 
-    /// What this user has written to be sent later.
-    pub async fn scheduled(&self, conversation: &ConversationId) -> Result<Vec<v1::ScheduledMessage>, ClientError> {
-        let (mut messages, mut after) = (Vec::new(), String::new());
+    /// Lists all of the user's scheduled messages in a conversation.
+    pub async fn scheduled(&self, conversation: &ConversationId) -> Result<Vec<ScheduledMessage>, ClientError> {
+        let (mut all, mut after) = (Vec::new(), String::new());
         loop {
-            let call = v1::ListScheduledRequest { conversation: conversation.as_str().into(), after };
-            let response::Result::ScheduledMessages(told) = self.call(Call::Scheduled(call), Repeat::Read).await?
-            else {
-                return Err(other_answer());
-            };
-            messages.extend(told.messages);
-            if told.next.is_empty() {
-                return Ok(messages);
+            let request = v1::ListScheduledRequest { conversation: conversation.to_string(), after, ..default() };
+            let page = self.request::<messages::ListScheduled>(request).await?;
+            all.extend(page.messages);
+            if page.next.is_empty() {
+                return Ok(list(all));
             }
-            after = told.next;
+            after = page.next;
         }
     }
+}
 
-    /// What goes again after a lost answer must not undo what another device has done since.
-    pub(crate) fn own_key(&self, what: &str) -> String {
-        format!("{what}-{:032x}", self.shared.host.random::<u128>())
-    }
+fn react(conversation: &ConversationId, to: Seq, reaction: &str) -> v1::ReactRequest {
+    v1::ReactRequest { conversation: conversation.to_string(), seq: to.0, reaction: reaction.into(), ..default() }
 }

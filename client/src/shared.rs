@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use stentor_engine::session::client::{DeviceSession, Full, SendAnswer};
 use stentor_proto::{
     ids::{ConversationId, Seq},
-    v1::{self, Refusal, request::Call, response},
+    v1::{self, request::Call, response},
 };
 use stentor_transport::Host;
 use tokio::{
@@ -22,7 +22,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{ClientError, Connection, From, Identity, Incoming, Sent, connection::ConnectionState};
+use crate::{ClientError, Connection, From, Identity, Incoming, Refusal, Sent, connection::ConnectionState};
 
 /// Items that cost no credit are left out, or kept once of each kind, when so many items wait.
 const HINTS_BELOW: usize = 4_096;
@@ -54,7 +54,7 @@ impl SendTicket {
     pub(crate) fn decide(self, answer: SendAnswer) {
         let result = match answer {
             SendAnswer::Sent { send_no, seq, stamp, repeat } => Ok(Sent { seq, stamp_ms: stamp, repeat, send_no }),
-            SendAnswer::Refused(refusal) => Err(ClientError::Refused(refusal)),
+            SendAnswer::Refused(refusal) => Err(ClientError::Refused(refusal.into())),
             SendAnswer::Unknown(refusal) => Err(ClientError::Unknown(refusal.message)),
         };
         self.fail_or(result);
@@ -70,7 +70,7 @@ impl SendTicket {
 #[allow(clippy::large_enum_variant, reason = "answers are the rule")]
 #[derive(Debug)]
 pub(crate) enum Reply {
-    Answer(Result<response::Result, Refusal>),
+    Answer(Result<response::Result, v1::Refusal>),
     /// The connection ended before its answer, or the session did.
     Lost {
         maybe_done: bool,

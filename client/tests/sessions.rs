@@ -9,10 +9,11 @@ use std::{sync::Arc, time::Duration};
 use futures_util::FutureExt;
 use stentor_client::{
     ClientError, ClientId, ConversationId, Create, CursorStore, FileCursors, From, History, Incoming, Item,
-    MemoryCursors, Message, Reason, Role, SendNo, Seq, UserId,
+    MemoryCursors, Message, Role, SendNo, Seq, UserId, rpc,
 };
 use stentor_proto::{
     frame::ClientFrame,
+    reason::Reason,
     v1::{self, request::Call, response},
 };
 use stentor_transport::quic::QuicError;
@@ -647,4 +648,46 @@ async fn a_session_outlives_its_token_when_somebody_gives_fresh_ones() {
     let again = hello(&mut gateway.accept().await).await;
     assert_eq!((again.token.as_str(), again.session_nonce), ("token-2", first.session_nonce));
     assert!(client.ended().is_none());
+}
+
+#[tokio::test]
+async fn a_keyed_call_is_repeated_over_a_reconnect_with_the_same_key() {
+    let gateway = Gateway::new();
+    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let mut request = rpc::CreateRequest::default();
+    request.set_kind(rpc::ConversationKind::Group);
+    let (created, _peer) = tokio::join!(soon("the call", client.call::<rpc::conversations::Create>(request)), async {
+        let (_, first) = peer.request().await;
+        let Call::Create(create) = &first else { panic!("{first:?}") };
+        assert!(!create.client_id.is_empty() && create.first_try_ms > 0, "{create:?}");
+        assert_eq!(create.kind(), v1::ConversationKind::Group);
+        peer.cut();
+        let (mut peer, _) = gateway.welcome().await;
+        let (id, second) = peer.request().await;
+        assert_eq!(second, first);
+        let created = v1::CreateResponse { conversation: "c".into(), seq: 1, repeat: true };
+        peer.respond(id, response::Result::Create(created)).await;
+        peer
+    });
+    let created = created.unwrap();
+    assert_eq!((created.conversation.as_str(), created.repeat), ("c", true));
+}
+
+#[tokio::test]
+async fn a_method_without_a_frame_field_is_called_by_its_path() {
+    let gateway = Gateway::new();
+    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let devices = v1::ListDevicesResponse { devices: vec![Default::default(); 2] };
+    for (bytes, expected) in [(prost::Message::encode_to_vec(&devices), Some(2)), (vec![0xff], None)] {
+        let call = client.call::<rpc::users::ListDevices>(rpc::ListDevicesRequest::default());
+        let (listed, ()) = tokio::join!(soon("the call", call), async {
+            let (id, Call::Rpc(rpc)) = peer.request().await else { panic!("another call") };
+            assert_eq!(rpc.method, "/stentor.v1.Users/ListDevices");
+            peer.respond(id, response::Result::Rpc(bytes.into())).await;
+        });
+        match expected {
+            Some(count) => assert_eq!(listed.unwrap().devices.len(), count),
+            None => assert!(matches!(listed, Err(ClientError::Damaged(_))), "{listed:?}"),
+        }
+    }
 }

@@ -10,9 +10,8 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use chrono::{Local, TimeZone};
 use serde::Serialize;
 use serde_json::{Value, json};
-use stentor_client::{
-    About, AccessChange, Details, Event, EventKind, Hidden, Permissions, PollResult, Related, Restriction, Role,
-};
+use stentor_client::{About, AccessChange, Event, EventKind, Hidden, Related, Restriction, Role};
+use stentor_proto::v1::{Details, Permissions, PollResult};
 
 use self::parts::{DetailsLine, EntityLine};
 use crate::{
@@ -87,7 +86,7 @@ fn about(about: &About) -> BTreeMap<&'static str, Value> {
         About::Opened { from, to, vanish } => {
             [("opens", json!({ "from": from.0, "to": to.0, "vanishes_ms": vanish.0 }))].into()
         }
-        About::Details(changed) => [("details", details(changed))].into(),
+        About::Details(changed) => [("details", details(&(**changed).clone().into()))].into(),
         About::Access(changed) => access(changed),
         _ => BTreeMap::new(),
     }
@@ -97,7 +96,7 @@ fn about(about: &About) -> BTreeMap<&'static str, Value> {
 fn access(changed: &AccessChange) -> BTreeMap<&'static str, Value> {
     let restriction = short(changed.restriction().as_str_name(), "RESTRICTION_");
     match (&changed.permissions, &changed.link) {
-        (Some(set), _) => [("permissions", permissions(set))].into(),
+        (Some(set), _) => [("permissions", permissions(&(*set).into()))].into(),
         (None, Some(link)) => [("link", json!(link.link)), ("revoked", json!(changed.revoked))].into(),
         _ if changed.restriction() == Restriction::Unspecified => [("asks_to_join", json!(!changed.refused))].into(),
         _ if changed.lifted => [("lifts", json!(restriction))].into(),
@@ -182,10 +181,10 @@ pub fn print(output: Output, conversation: &str, event: &Event) -> Result<(), Fa
         deleted: event.deleted,
         vanishes_ms: event.vanishes.map(|at| at.0),
         pinned: related.is_some_and(|related| related.pinned),
-        poll: related.and_then(|related| related.poll.as_ref()).map(poll),
+        poll: related.and_then(|related| related.poll.clone()).map(|votes| poll(&votes.into())),
         unread_replies: related.map(|related| related.unread_replies).filter(|&unread| unread > 0),
         vanish_after_read_ms: event.vanishes_after_read.map(|after| after.as_millis() as u64),
-        entities: event.entities.iter().map(EntityLine::from).collect(),
+        entities: event.entities.iter().map(|entity| EntityLine::from(&entity.clone().into())).collect(),
     })
 }
 

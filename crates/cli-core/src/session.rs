@@ -83,7 +83,7 @@ pub async fn somebody_listens(gateways: &[Address]) -> Result<(), Failure> {
 /// What the SDK's errors mean for the caller. A time-out stays what it is: nobody knows.
 pub fn failure(error: ClientError) -> Failure {
     match error {
-        ClientError::Refused(refusal) | ClientError::Ended(refusal) => Failure::Refused(refusal),
+        ClientError::Refused(refusal) | ClientError::Ended(refusal) => Failure::Refused(refusal.into()),
         ClientError::Config(what) => Failure::Misuse(what),
         other => Failure::failed(other),
     }

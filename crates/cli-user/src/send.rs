@@ -16,12 +16,10 @@ use stentor_cli_core::{
     session,
     wait_notice::WaitNotice,
 };
-use stentor_client::{Client, ClientError, Connection, Message, SendHandle};
+use stentor_client::{Client, ClientError, Connection, EventKind, Message, Reason, SendHandle};
 use stentor_proto::{
     ids::{ClientId, ConversationId},
-    reason::Reason,
     record::MAX_BODY_BYTES,
-    v1::EventKind,
 };
 use tokio::{
     sync::mpsc,
@@ -223,7 +221,8 @@ async fn print_answers(
             }
             Err(ClientError::Refused(refusal)) => {
                 tally.refused += 1;
-                let value = json!({ "line": number, "client_id": client_id, "error": error_value(&refusal) });
+                let value =
+                    json!({ "line": number, "client_id": client_id, "error": error_value(&refusal.clone().into()) });
                 match output.json() {
                     true => output.value(&value)?,
                     false => output.text(&format!("{number:>7}  refused: {} ({})", refusal.message, refusal.reason))?,

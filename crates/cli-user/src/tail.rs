@@ -61,7 +61,7 @@ pub(crate) async fn run(args: TailArgs, output: Output) -> Result<(), Failure> {
                 }
                 session.client.delivered(&conversation, hidden.to);
             }
-            Some(Incoming::Ended { refusal, .. }) => return Err(Failure::Refused(refusal)),
+            Some(Incoming::Ended { refusal, .. }) => return Err(Failure::Refused(refusal.into())),
             Some(Incoming::Disconnected { .. }) => output.news("disconnected; connecting again"),
             Some(_) => {}
             None => return Err(ended(&session.client)),
@@ -74,7 +74,7 @@ pub(crate) async fn run(args: TailArgs, output: Output) -> Result<(), Failure> {
 
 fn ended(client: &Client) -> Failure {
     match client.ended() {
-        Some(refusal) => Failure::Refused(refusal.clone()),
+        Some(refusal) => Failure::Refused(refusal.clone().into()),
         None => Failure::failed("the session has ended"),
     }
 }

@@ -11,11 +11,8 @@ use std::{
 };
 
 use stentor_cli_core::{failure::Failure, session, unix_time};
-use stentor_client::{Client, ClientTls, Event, From, Incoming, MemoryCursors};
-use stentor_proto::{
-    ids::{ConversationId, Seq},
-    v1::EventKind,
-};
+use stentor_client::{Client, ClientTls, Event, EventKind, From, Incoming, MemoryCursors};
+use stentor_proto::ids::{ConversationId, Seq};
 use tokio::sync::{Notify, Semaphore, mpsc, watch};
 
 use super::proof::{Arrival, NOT_LIVE, fingerprint};

@@ -12,11 +12,10 @@ use std::{
 
 use futures_util::{StreamExt, stream};
 use stentor_cli_core::{cluster_file::ClusterFile, context, failure::Failure, output::Output, session};
-use stentor_client::{Client, ClientError, ClientTls, Create, Message, Role, SendHandle};
+use stentor_client::{Client, ClientError, ClientTls, Create, Details, EventKind, Message, Role, SendHandle};
 use stentor_proto::{
     ids::{ConversationId, DeviceId, Seq, UserId},
     reason::Reason,
-    v1::{Details, EventKind},
 };
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, mpsc};
 

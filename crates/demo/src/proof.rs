@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use stentor_proto::{ids::Seq, v1::EventKind};
+use stentor_client::{EventKind, Seq};
 use twox_hash::XxHash3_64;
 
 /// Marks an arrival that says nothing about latency: the device was catching up.

@@ -87,7 +87,7 @@ async fn execute(args: ChatArgs, output: Output) -> Result<(), Failure> {
     ended?;
     let waiting = model.waiting() + model.unknown();
     if let Some(refusal) = model.ended {
-        return Err(Failure::Refused(refusal));
+        return Err(Failure::Refused(refusal.into()));
     }
     session.client.close().await;
     match waiting {

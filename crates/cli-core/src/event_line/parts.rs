@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use stentor_client::{Details, EntityKind, TextEntity};
+use stentor_proto::v1::{Details, EntityKind, TextEntity};
 
 use super::short;
 

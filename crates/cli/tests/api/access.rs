@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use stentor_client::{Client, NewLink, UserId};
+use stentor_client::{AccessChange, Client, NewLink, Restriction, UserId};
 use stentor_proto::{
     ids::Version,
-    v1::{self, AccessChange, Relation, Restriction},
+    v1::{self, Relation},
 };
 
-use super::ways::{Answer, checked, id, named, read, refused};
+use super::ways::{Answer, checked, id, list_of, named, read, refused};
 
 /// The calls that it has.
 pub(super) const CALLS: [&str; 9] = [
@@ -55,7 +55,7 @@ pub(super) async fn call(client: &Client, call: &str, request: &Value) -> Answer
         }
         "ListLinks" => {
             let links = refused(client.links(&conversation).await)?;
-            return Ok(named(&v1::ListLinksResponse { links }));
+            return Ok(named(&v1::ListLinksResponse { links: list_of(links) }));
         }
         "CreateLink" => {
             let v1::CreateLinkRequest { for_ms, max_uses, approval, .. } = read(request);
@@ -64,11 +64,13 @@ pub(super) async fn call(client: &Client, call: &str, request: &Value) -> Answer
         }
         "SetPermissions" => {
             let v1::SetPermissionsRequest { permissions, expect_version, .. } = read(request);
-            client.set_permissions(&conversation, permissions.unwrap_or_default(), expect_version.map(Version)).await
+            client
+                .set_permissions(&conversation, permissions.unwrap_or_default().into(), expect_version.map(Version))
+                .await
         }
         "Restrict" => {
             let asked: v1::RestrictRequest = read(request);
-            match (asked.restriction(), asked.lift) {
+            match (Restriction::from(asked.restriction()), asked.lift) {
                 (Restriction::Ban, false) => client.ban(&conversation, &user()?, lasts(asked.for_ms)).await,
                 (Restriction::Ban, true) => client.unban(&conversation, &user()?).await,
                 (_, false) => client.mute(&conversation, &user()?, lasts(asked.for_ms)).await,

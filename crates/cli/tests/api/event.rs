@@ -4,7 +4,7 @@
 use stentor_client::{About, Event, Hidden, Item};
 use stentor_proto::v1::{self, Relation, event::Content};
 
-use super::access;
+use super::{access, ways::list_of};
 
 /// One step of a history.
 pub(super) fn event(item: Item) -> v1::Event {
@@ -37,20 +37,20 @@ fn named(event: Event) -> v1::Event {
         relation: relation.into(),
         about_seq,
         deleted: event.deleted,
-        reactions: related.reactions,
+        reactions: list_of(related.reactions),
         replies: related.replies,
         unread_replies: related.unread_replies,
-        entities: event.entities.clone(),
+        entities: list_of(event.entities.clone()),
         vanish_after_read_ms: event.vanishes_after_read.unwrap_or_default().as_millis() as u64,
         pinned: related.pinned,
-        poll: related.poll,
+        poll: related.poll.map(Into::into),
         ..v1::Event::default()
     };
     match event.about {
         Some(About::Reaction(_, reaction) | About::ReactionRemoved(_, reaction)) => told.reaction = reaction.into(),
         Some(About::Vote(_, choices)) => told.choices = choices.into(),
-        Some(About::Details(details)) => told.details = Some(details),
-        Some(About::Access(change)) => told.access = Some(change),
+        Some(About::Details(details)) => told.details = Some(Box::new((*details).into())),
+        Some(About::Access(change)) => told.access = Some(Box::new((*change).into())),
         Some(About::Opened { from, .. }) => told.from_seq = from.0,
         _ => {}
     }

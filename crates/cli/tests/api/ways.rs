@@ -7,12 +7,14 @@ use std::time::Duration;
 use http_body_util::{BodyExt, Full};
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, ReflectMessage, prost::Message as _};
 use serde_json::{Value, json};
-use stentor_client::{Client, ClientError, Create, History, Message, SendOptions, Seq, Status as Shown, View};
+use stentor_client::{
+    Client, ClientError, Create, EventKind, History, Message, SendOptions, Seq, Status as Shown, View,
+};
 use stentor_proto::{
     DESCRIPTORS,
     ids::{BadId, ClientId, ConversationId, Epoch, UserId, Version},
     reason::Reason,
-    v1::{self, EventKind},
+    v1,
 };
 use stentor_transport::{grpc::Channel, status};
 use tonic::{
@@ -142,13 +144,18 @@ pub(crate) mod v1_named {
     }
 
     macro_rules! named {
-        ($($name:ident)*) => {
-            $(impl Named for v1::$name { const NAME: &'static str = concat!("stentor.v1.", stringify!($name)); })*
+        ($from:ident: $($name:ident)*) => {
+            $(impl Named for $from::$name { const NAME: &'static str = concat!("stentor.v1.", stringify!($name)); })*
         };
     }
 
     named! {
-        CreateRequest CreateResponse ParticipantRequest ParticipantResponse ShowRequest Conversation ListRequest
+        stentor_client: Conversation ListResponse ListParticipantsResponse ListBansResponse CreateLinkResponse JoinResponse
+        ListApplicantsResponse ListBlockedResponse
+    }
+
+    named! {
+        v1: CreateRequest CreateResponse ParticipantRequest ParticipantResponse ShowRequest Conversation ListRequest
         ListResponse Send Sent HistoryRequest SendStateRequest SendStateResponse GetPresenceRequest
         GetPresenceResponse SetPresenceRequest SetPresenceResponse ReactRequest EditRequest DeleteRequest PinRequest VoteRequest EndPollRequest RelateResponse
         UpdateRequest UpdateResponse HistoryResponse
@@ -211,6 +218,11 @@ impl Decoder for Dynamic {
     }
 }
 
+/// Converts between the SDK's types and those of the protocol.
+pub(super) fn list_of<A: Into<B>, B>(values: Vec<A>) -> Vec<B> {
+    values.into_iter().map(Into::into).collect()
+}
+
 pub(super) fn refused<T>(result: Result<T, ClientError>) -> Result<T, String> {
     result.map_err(|error| error.refusal().map_or_else(|| error.to_string(), |refusal| refusal.reason.clone()))
 }
@@ -242,7 +254,7 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
             let asked: v1::CreateRequest = read(request);
             let create = Create {
                 conversation: if asked.conversation.is_empty() { None } else { Some(id(&asked.conversation)?) },
-                kind: asked.kind(),
+                kind: asked.kind().into(),
                 participants: users(&asked.participants)?,
                 history_full: asked.history_full,
                 client_id: client_id(&asked.client_id)?,
@@ -255,8 +267,10 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
             let asked: v1::ParticipantRequest = read(request);
             let (conversation, user) = (id(&asked.conversation)?, checked(UserId::new(&asked.user))?);
             let told = match call.ends_with("/AddParticipant") {
-                true => client.add(&conversation, &user, asked.role()).await,
-                false if call.ends_with("/ChangeRole") => client.change_role(&conversation, &user, asked.role()).await,
+                true => client.add(&conversation, &user, asked.role().into()).await,
+                false if call.ends_with("/ChangeRole") => {
+                    client.change_role(&conversation, &user, asked.role().into()).await
+                }
                 false => client.remove(&conversation, &user).await,
             };
             refused(told).map(changed)
@@ -277,7 +291,7 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
         | "Messages/EndPoll" => relate(client, call, request).await,
         "Conversations/Update" => {
             let asked: v1::UpdateRequest = read(request);
-            let (details, expected) = (asked.details.unwrap_or_default(), asked.expect_version.map(Version));
+            let (details, expected) = (asked.details.unwrap_or_default().into(), asked.expect_version.map(Version));
             let told = refused(client.update(&id(&asked.conversation)?, details, expected).await)?;
             Ok(named(&v1::UpdateResponse { seq: told.seq.0, version: told.version.0, repeat: told.repeat }))
         }
@@ -322,7 +336,7 @@ async fn reading(client: &Client, call: &str, request: &Value) -> Answer {
     let v1::CountReceiptsRequest { conversation, seqs } = read(request);
     let seqs: Vec<_> = seqs.into_iter().map(Seq).collect();
     refused(client.receipts(&id(&conversation)?, &seqs).await)
-        .map(|counts| named(&v1::CountReceiptsResponse { counts }))
+        .map(|counts| named(&v1::CountReceiptsResponse { counts: list_of(counts) }))
 }
 
 async fn list(client: &Client, request: &Value) -> Answer {
@@ -337,7 +351,7 @@ async fn list(client: &Client, request: &Value) -> Answer {
 async fn send(client: &Client, request: &Value) -> Answer {
     let mut asked: v1::Send = read(request);
     let message = Message {
-        kind: if asked.kind() == EventKind::Unspecified { EventKind::Message } else { asked.kind() },
+        kind: if asked.kind() == v1::EventKind::Unspecified { EventKind::Message } else { asked.kind().into() },
         client_id: client_id(&asked.client_id)?,
         first_try_ms: asked.first_try_ms,
         expect_version: asked.expect_version.map(Version),
@@ -347,7 +361,7 @@ async fn send(client: &Client, request: &Value) -> Answer {
     let conversation = id(&asked.conversation)?;
     let options = SendOptions {
         reply_to: (asked.reply_to > 0).then_some(Seq(asked.reply_to)),
-        entities: asked.entities,
+        entities: list_of(asked.entities),
         vanish_after: (asked.vanish_after_ms > 0).then(|| Duration::from_millis(asked.vanish_after_ms)),
         vanish_from_read: asked.vanish_from_read,
     };
@@ -372,7 +386,7 @@ async fn relate(client: &Client, call: &str, request: &Value) -> Answer {
             let v1::EditRequest { content_type, text, body, client_id: key, entities, .. } = read(request);
             let body = if body.is_empty() { text.into() } else { body };
             let words = Message { client_id: client_id(&key)?, ..Message::bytes(content_type, body) };
-            client.edit_with(&conversation, seq, words, entities).await
+            client.edit_with(&conversation, seq, words, list_of(entities)).await
         }
         "Messages/Delete" => client.delete(&conversation, seq).await,
         "Messages/Pin" => client.pin(&conversation, seq, !read::<v1::PinRequest>(request).remove).await,
@@ -386,7 +400,7 @@ async fn presence(client: &Client, call: &str, request: &Value) -> Answer {
     if call == "Presence/Set" {
         let asked: v1::SetPresenceRequest = read(request);
         let lasts = (asked.for_ms > 0).then(|| Duration::from_millis(asked.for_ms));
-        let (state, hidden, last_seen_hidden) = (asked.state(), asked.hidden, asked.last_seen_hidden);
+        let (state, hidden, last_seen_hidden) = (asked.state().into(), asked.hidden, asked.last_seen_hidden);
         refused(client.set_presence(Shown { state, text: asked.text, lasts, hidden, last_seen_hidden }).await)?;
         return Ok(named(&v1::SetPresenceResponse {}));
     }
@@ -394,7 +408,7 @@ async fn presence(client: &Client, call: &str, request: &Value) -> Answer {
     let conversations =
         asked.conversations.iter().map(|conversation| id(conversation)).collect::<Result<Vec<_>, _>>()?;
     let users = refused(client.presence(&conversations, &users(&asked.users)?).await)?;
-    Ok(named(&v1::GetPresenceResponse { users }))
+    Ok(named(&v1::GetPresenceResponse { users: list_of(users) }))
 }
 
 /// What belongs to the user himself.
@@ -402,14 +416,14 @@ async fn own(client: &Client, call: &str, request: &Value) -> Answer {
     match call {
         "Users/UpdateProfile" => {
             let asked: v1::UpdateProfileRequest = read(request);
-            refused(client.update_profile(asked.profile.unwrap_or_default()).await)?;
+            refused(client.update_profile(asked.profile.unwrap_or_default().into()).await)?;
             Ok(named(&v1::UpdateProfileResponse {}))
         }
         "Users/GetProfiles" => {
             let asked: v1::GetProfilesRequest = read(request);
             let users: Vec<_> = asked.users.iter().map(|user| UserId::new(user).unwrap()).collect();
             let profiles = refused(client.profiles(&users).await)?;
-            Ok(named(&v1::GetProfilesResponse { profiles, left: Vec::new() }))
+            Ok(named(&v1::GetProfilesResponse { profiles: list_of(profiles), left: Vec::new() }))
         }
         "Users/SetView" => {
             let asked: v1::SetViewRequest = read(request);

@@ -12,13 +12,12 @@ use std::collections::BTreeMap;
 
 use brokers::{Caller, Cluster, eventually, with_token};
 use proxy::Proxy;
-use stentor_client::{Client, From, Incoming};
+use stentor_client::{Client, EventKind, From, Incoming};
 use stentor_gateway::{BrokerAddress, Gateway, GatewayConfig, GatewayLimits};
 use stentor_proto::{
     ids::{ConversationId, Seq},
     v1::{
-        EventKind, ParticipantRequest, TransferLeaderRequest, admin_client::AdminClient,
-        conversations_client::ConversationsClient,
+        ParticipantRequest, TransferLeaderRequest, admin_client::AdminClient, conversations_client::ConversationsClient,
     },
 };
 use stentor_transport::Address;
