@@ -12,7 +12,7 @@ use stentor_chaos::{
 };
 use stentor_engine::planted::{Bug, plant};
 use stentor_raft_store::DiskFaults;
-use stentor_transport::memory::Death;
+use stentor_transport::sim::Death;
 
 /// Seeds that are tried, as far as the first that finds it: where a fault strikes is chance.
 const SEEDS: std::ops::Range<u64> = 0..100;

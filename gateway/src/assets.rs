@@ -3,9 +3,9 @@
 
 use stentor_gossip::Gossip;
 use stentor_transport::{
+    assets::{self, File},
     grpc::Routes,
     origins::Origins,
-    pages::{self, File},
 };
 
 use crate::{ConfigError, GatewayConfig, config::Pages};
@@ -14,7 +14,7 @@ use crate::{ConfigError, GatewayConfig, config::Pages};
 pub(crate) fn beside(routes: Routes, assets: &[File], on: Pages, origins: &Origins) -> Routes {
     let is_off = |path: &str| path.starts_with("/chat/") && !on.chat || path.starts_with("/console/") && !on.console;
     let files: Vec<File> = assets.iter().filter(|file| !is_off(file.path)).copied().collect();
-    pages::beside(routes, &files, on.chat.then_some("/chat/"), origins)
+    assets::beside(routes, &files, on.chat.then_some("/chat/"), origins)
 }
 
 /// The pages that may call and connect.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use stentor_api::{Handlers, Health};
 use stentor_transport::{
-    Listener, credentials::Credentials, grpc, origins::Origins, pages::File, plain::Plain, quic::webtransport,
+    Listener, assets::File, credentials::Credentials, grpc, origins::Origins, plain::Plain, quic::webtransport,
     websocket,
 };
 use tokio::task::JoinSet;

@@ -35,10 +35,10 @@ use stentor_proto::internal::NodeCard;
 use stentor_telemetry::{BadEndpoint, Traces};
 use stentor_transport::{
     Host, Listener,
+    assets::File,
     bind::BindError,
     credentials::Credentials,
     origins::Origins,
-    pages::File,
     probes::{Probes, serve_probes},
     quic::{QuicLimits, QuicListener, gateway_number},
     role::{Allowed, Role},

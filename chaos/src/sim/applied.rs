@@ -7,7 +7,7 @@ use stentor_broker::Observer;
 use stentor_engine::effect::Applied;
 use stentor_proto::ids::{ReplicaId, ShardId};
 use stentor_raft_store::{ApplyHook, types::RaftLogId};
-use stentor_transport::memory::Trace;
+use stentor_transport::sim::Transcript;
 use twox_hash::XxHash3_64;
 
 /// Disagreements that are told; more would say the same.
@@ -18,7 +18,7 @@ type Result = (u64, u64);
 
 /// Watches all replicas of all brokers.
 pub(super) struct Agreement {
-    trace: Trace,
+    transcript: Transcript,
     known: Mutex<Known>,
 }
 
@@ -39,8 +39,8 @@ impl Known {
 }
 
 impl Agreement {
-    pub(super) fn new(trace: Trace) -> Self {
-        Self { trace, known: Mutex::default() }
+    pub(super) fn new(transcript: Transcript) -> Self {
+        Self { transcript, known: Mutex::default() }
     }
 
     /// How many entries were applied somewhere.
@@ -57,7 +57,7 @@ impl ApplyHook for Agreement {
     fn applied(&self, shard: ShardId, log_id: RaftLogId, applied: &mut Applied) {
         let text = format!("{:?} {:?}", applied.outcomes, applied.effects);
         let result = (log_id.leader_id.term, XxHash3_64::oneshot(text.as_bytes()));
-        self.trace.note("applied", &[shard.0.into(), log_id.index, result.0, result.1], &[]);
+        self.transcript.note("applied", &[shard.0.into(), log_id.index, result.0, result.1], &[]);
         let mut known = self.known.lock();
         let first = *known.results.entry((shard, log_id.index)).or_insert(result);
         if first != result {
@@ -85,7 +85,7 @@ mod tests {
 
     #[test]
     fn one_leader_in_a_term() {
-        let (agreement, shard) = (Agreement::new(Trace::new(false)), ShardId(1));
+        let (agreement, shard) = (Agreement::new(Transcript::new(false)), ShardId(1));
         let replica = |broker| ReplicaId { broker: BrokerId(broker), incarnation: Incarnation(1) };
         agreement.leads(shard, replica(1), 3);
         agreement.leads(shard, replica(1), 3);

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 
 use rand::{Rng, rngs::StdRng, seq::IndexedRandom};
 use stentor_raft_store::DiskError;
-use stentor_transport::memory::{Death, Latency, stream_of};
+use stentor_transport::sim::{Death, Latency, stream_of};
 use tokio::{task::JoinSet, time::Instant};
 
 use super::cluster::Cluster;
@@ -230,7 +230,7 @@ impl Schedule {
         let (began, mut running) = (Instant::now(), JoinSet::new());
         for Step { at, fault } in &self.0 {
             tokio::time::sleep_until(began + *at).await;
-            cluster.network().trace().note("fault", &[], format!("{fault:?}").as_bytes());
+            cluster.network().transcript().note("fault", &[], format!("{fault:?}").as_bytes());
             running.spawn(fault.clone().happen(cluster.clone()));
         }
         while running.join_next().await.is_some() {}

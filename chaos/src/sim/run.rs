@@ -7,7 +7,7 @@ use futures_util::future::OptionFuture;
 use stentor_broker::StoreTuning;
 use stentor_client::{Client, ConversationId, Create, MemoryCursors, Message};
 use stentor_raft_store::DiskFaults;
-use stentor_transport::memory::Trace;
+use stentor_transport::sim::Transcript;
 use tokio::{
     runtime::{Builder, RngSeed},
     time::{Instant, timeout},
@@ -58,7 +58,7 @@ pub struct Plan {
     pub workload: workload::Plan,
     /// Whether other users block, schedule, let messages vanish and expire, and are erased meanwhile.
     pub background: bool,
-    /// Keep every note of the trace, to see where two runs part.
+    /// Keep every note of the transcript, to see where two runs part.
     pub lines: bool,
 }
 
@@ -97,7 +97,7 @@ pub struct Report {
     pub schedule: Schedule,
     /// Simulated time.
     pub simulated: Duration,
-    /// Notes of the trace: packets, draws, applied entries.
+    /// Notes of the transcript: packets, draws, applied entries.
     pub notes: u64,
     /// Entries that were applied.
     pub entries: usize,
@@ -154,13 +154,13 @@ pub fn run(seed: u64, plan: &Plan) -> Report {
 }
 
 async fn scenario(seed: u64, plan: &Plan) -> Report {
-    let (began, trace) = (Instant::now(), Trace::new(plan.lines));
+    let (began, transcript) = (Instant::now(), Transcript::new(plan.lines));
     let schedule = plan.schedule.clone();
     let schedule = schedule.unwrap_or_else(|| Schedule::draw(seed, plan.brokers, plan.gateways, plan.chaos));
     let recorder = Recorder::new();
     let mut violations = Vec::new();
     let mut entries = 0;
-    match Cluster::start(seed, plan, trace.clone()).await {
+    match Cluster::start(seed, plan, transcript.clone()).await {
         Err(error) => violations.push(format!("L: {error}")),
         Ok(cluster) => {
             if let Err(error) = chaos(seed, plan, &schedule, &cluster, &recorder, &mut violations).await {
@@ -171,19 +171,19 @@ async fn scenario(seed: u64, plan: &Plan) -> Report {
         }
     }
     let history = recorder.history();
-    trace.note("history", &[], format!("{history:?}").as_bytes());
+    transcript.note("history", &[], format!("{history:?}").as_bytes());
     let Verdict { violations: broken, judged, .. } = judge(&history);
     violations.extend(broken.into_iter().map(|v| format!("{}: {}: {}", v.invariant, v.conversation, v.what)));
     Report {
         seed,
-        hash: trace.hash(),
+        hash: transcript.hash(),
         schedule,
         simulated: began.elapsed(),
-        notes: trace.notes(),
+        notes: transcript.notes(),
         entries,
         judged,
         violations,
-        lines: trace.take_lines(),
+        lines: transcript.take_lines(),
     }
 }
 

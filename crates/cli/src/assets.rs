@@ -1,7 +1,7 @@
 //! Embeds `web/dist` for gateways to serve. It is embedded in the last crate, so that an edit of the web chat
 //! recompiles only this one.
 
-use stentor_transport::pages::File;
+use stentor_transport::assets::File;
 
 macro_rules! built {
     ($path:literal) => {

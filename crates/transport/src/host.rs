@@ -1,5 +1,5 @@
 //! What a node has of the machine under it: network, wall clock, randomness. The real machine, or a host of a simulated
-//! network (`memory`); whoever is given a [`Host`] cannot tell. Must never decide anything, nor mix the two.
+//! network (`sim`); whoever is given a [`Host`] cannot tell. Must never decide anything, nor mix the two.
 
 use std::{
     net::{SocketAddr, TcpListener},
@@ -15,14 +15,14 @@ use crate::{
     datagram::Datagrams,
     grpc::{self, Channel},
     line::{Dialler, Way},
-    memory,
     quic::{self, QuicConnection, QuicError, QuicLimits, QuicListener},
+    sim,
     tls::{ClientTls, ServerTls, TlsError},
 };
 
 /// A machine; clones are the same one.
 #[derive(Debug, Clone, Default)]
-pub struct Host(Option<Arc<memory::Host>>);
+pub struct Host(Option<Arc<sim::Host>>);
 
 impl Host {
     /// The machine that this process runs on: its sockets, its clock, its source of randomness.
@@ -30,12 +30,12 @@ impl Host {
         Self(None)
     }
 
-    pub(crate) fn simulated(host: memory::Host) -> Self {
+    pub(crate) fn simulated(host: sim::Host) -> Self {
         Self(Some(Arc::new(host)))
     }
 
     #[cfg(test)]
-    pub(crate) fn memory(&self) -> Option<Arc<memory::Host>> {
+    pub(crate) fn memory(&self) -> Option<Arc<sim::Host>> {
         self.0.clone()
     }
 
@@ -149,7 +149,7 @@ pub struct Listener(pub(crate) Inner);
 #[derive(Debug)]
 pub(crate) enum Inner {
     Real(TcpListener),
-    Memory(memory::StreamListener),
+    Memory(sim::StreamListener),
 }
 
 impl From<TcpListener> for Listener {

@@ -4,42 +4,21 @@
 
 #![forbid(unsafe_code)]
 
-mod accept;
 mod address;
-mod authority;
+mod auth;
 pub mod bind;
-mod certificate;
 pub mod config;
-pub mod connect;
-pub mod credentials;
 pub mod datagram;
-pub mod examine;
-pub mod fetch;
-pub mod grpc;
 mod host;
-pub mod join_token;
-pub mod jwks;
+mod http;
 pub mod line;
-pub mod memory;
-pub mod origins;
-pub mod pages;
-mod pinned;
-pub mod pki;
-pub mod plain;
-pub mod probe;
-pub mod probes;
 pub mod quic;
-mod revoked;
-pub mod role;
 mod sealed;
-mod signed;
-pub mod status;
-pub mod tickets;
+pub mod sim;
 pub mod tls;
-pub mod token;
-mod trust;
-pub mod websocket;
 
 pub use address::{Address, BadAddress};
+pub use auth::{join_token, jwks, revoked::erased_name, token};
 pub use host::{Host, Listener};
-pub use revoked::erased_name;
+pub use http::{assets, connect, fetch, grpc, origins, plain, probe, probes, status, websocket};
+pub use tls::{credentials, examine, pki, role, tickets};

@@ -25,7 +25,7 @@ use tokio::{
 use tokio_rustls::{TlsConnector, TlsStream};
 use tokio_util::either::Either;
 
-use crate::{Address, grpc, memory, role::Allowed, tls::ClientTls};
+use crate::{Address, grpc, role::Allowed, sim, tls::ClientTls};
 
 /// Whoever has said nothing for so long gives a sign of life…
 const SIGN_EVERY: Duration = Duration::from_secs(2);
@@ -63,7 +63,7 @@ pub enum LineError {
 }
 
 /// A connection of whichever network.
-pub(crate) type Io = Either<Box<TlsStream<TcpStream>>, memory::Stream>;
+pub(crate) type Io = Either<Box<TlsStream<TcpStream>>, sim::Stream>;
 
 /// One end of a line.
 pub struct Line {
@@ -346,7 +346,7 @@ pub struct Dialler {
 #[derive(Clone)]
 pub(crate) enum Way {
     Tls(ClientTls),
-    Memory(Arc<memory::Host>),
+    Memory(Arc<sim::Host>),
 }
 
 impl Dialler {

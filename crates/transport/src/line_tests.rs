@@ -14,9 +14,9 @@ use super::*;
 use crate::{
     Host,
     grpc::{Routes, serve_with},
-    memory::{Network, Trace},
     pki::Pki,
     role::{Allowed, Role},
+    sim::{Network, Transcript},
     tls::{ClientTls, ServerTls, TlsFiles},
 };
 
@@ -102,12 +102,12 @@ async fn only_nodes_of_the_cluster_that_name_a_protocol_are_served() {
 
 /// What a reader says of these bytes.
 async fn heard(bytes: &[u8]) -> Result<Option<PeerError>, LineError> {
-    let network = Network::new(1, 0, Trace::new(false));
+    let network = Network::new(1, 0, Transcript::new(false));
     let carrying = tokio::spawn(network.clone().run());
     let [a, b] = [1, 2].map(|n| network.boot(IpAddr::V4(Ipv4Addr::new(10, 0, 0, n))).memory().unwrap());
     let addr = SocketAddr::new(b.ip, 7);
     let listener = b.listen(addr).unwrap();
-    let (dialled, accepted) = tokio::join!(memory::connect_stream(&a, addr), listener.accept());
+    let (dialled, accepted) = tokio::join!(sim::connect_stream(&a, addr), listener.accept());
     let mut dialled = dialled.unwrap();
     dialled.write_all(bytes).await.unwrap();
     dialled.shutdown().await.unwrap();
@@ -133,7 +133,7 @@ async fn bytes_that_are_no_message_end_the_line() {
 async fn who_takes_nothing_is_given_up() {
     let dir = tempfile::tempdir().unwrap();
     let files = node(dir.path());
-    let network = Network::new(1, 1_800_000_000_000, Trace::new(false));
+    let network = Network::new(1, 1_800_000_000_000, Transcript::new(false));
     tokio::spawn(network.clone().run());
     let [caller, server] = [1, 2].map(|n| network.boot(IpAddr::V4(Ipv4Addr::new(10, 0, 0, n))));
     let deaf = Lines::default().with(ECHO, async |line: Line| {
@@ -159,7 +159,7 @@ fn a_silent_line_lives_as_long_as_its_peer() {
     runtime.block_on(async {
         let dir = tempfile::tempdir().unwrap();
         let files = node(dir.path());
-        let network = Network::new(1, 1_800_000_000_000, Trace::new(false));
+        let network = Network::new(1, 1_800_000_000_000, Transcript::new(false));
         tokio::spawn(network.clone().run());
         let [a, b] = [1, 2].map(|n| IpAddr::V4(Ipv4Addr::new(10, 0, 0, n)));
         let (caller, server) = (network.boot(a), network.boot(b));

@@ -27,7 +27,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     Address,
-    pages::File,
+    assets::File,
     pki::Pki,
     tls::ClientTls,
     token::{Claims, generate_key, mint},

@@ -15,7 +15,7 @@ use stentor_gateway::Gateway;
 use stentor_raft_store::{DiskError, MemoryDisk};
 use stentor_transport::{
     Host,
-    memory::{Death, Network, Trace},
+    sim::{Death, Network, Transcript},
     token,
 };
 
@@ -77,8 +77,8 @@ impl Cluster {
     ///
     /// # Errors
     /// What is not ready within a simulated minute.
-    pub(super) async fn start(seed: u64, plan: &Plan, trace: Trace) -> Result<Self, String> {
-        let network = Network::new(seed, WALL_MS, trace.clone());
+    pub(super) async fn start(seed: u64, plan: &Plan, transcript: Transcript) -> Result<Self, String> {
+        let network = Network::new(seed, WALL_MS, transcript.clone());
         tokio::spawn(network.clone().run());
         let (private_key, public_key) = token::key_of_seed([7; 32]).map_err(|e| e.to_string())?;
         let place = |n: usize| BrokerPlace {
@@ -91,7 +91,7 @@ impl Cluster {
         };
         let cluster = Self(Arc::new(Inner {
             network,
-            agreement: Arc::new(Agreement::new(trace)),
+            agreement: Arc::new(Agreement::new(transcript)),
             founders: plan.brokers - plan.joining.min(plan.brokers - 1),
             replace_after_ms: plan.replace_after.as_millis() as u64,
             shards: plan.shards,
@@ -191,7 +191,7 @@ impl Cluster {
     }
 
     fn problem(&self, what: String) {
-        self.0.network.trace().note("problem", &[], what.as_bytes());
+        self.0.network.transcript().note("problem", &[], what.as_bytes());
         self.0.problems.lock().push(what);
     }
 

@@ -8,7 +8,7 @@ use thiserror::Error;
 use super::{FrameReader, FrameWriter, driver, frames, listener::canonical};
 use crate::{
     address::NoAnswer,
-    memory::{self, Gone},
+    sim::{self, Gone},
     tls::NOT_SIGNED,
 };
 
@@ -119,15 +119,15 @@ pub struct QuicConnection {
 #[derive(Debug, Clone)]
 enum Inner {
     Wire(driver::Connection),
-    Memory(Arc<memory::Side>),
+    Memory(Arc<sim::Side>),
 }
 
 /// As the real one's (`client::connect`).
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Connects over a simulated network.
-pub(crate) async fn simulated_connect(host: &memory::Host, addr: SocketAddr) -> Result<QuicConnection, QuicError> {
-    let connecting = memory::connect_quic(host, addr);
+pub(crate) async fn simulated_connect(host: &sim::Host, addr: SocketAddr) -> Result<QuicConnection, QuicError> {
+    let connecting = sim::connect_quic(host, addr);
     let side = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await.map_err(|_| QuicError::TimedOut)??;
     Ok(QuicConnection::simulated(side))
 }
@@ -137,7 +137,7 @@ impl QuicConnection {
         Self { inner: Inner::Wire(inner) }
     }
 
-    pub(super) fn simulated(side: Arc<memory::Side>) -> Self {
+    pub(super) fn simulated(side: Arc<sim::Side>) -> Self {
         Self { inner: Inner::Memory(side) }
     }
 

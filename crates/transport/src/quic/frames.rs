@@ -12,7 +12,7 @@ use super::{
     QuicError,
     driver::{ReceiveHalf, SendHalf, Unreadable, Unwritable},
 };
-use crate::memory::{self, Stopped};
+use crate::sim::{self, Stopped};
 
 /// Packets of about 1.4 kB come as a chunk each; taking several at once costs one lock for all. Not more: the places for
 /// them are part of every idle reader.
@@ -63,14 +63,14 @@ pub enum WriteError {
 #[derive(Debug)]
 enum Receive {
     Wire(ReceiveHalf),
-    Memory(memory::Receiver),
+    Memory(sim::Receiver),
     Pipe(mpsc::Receiver<Bytes>),
 }
 
 #[derive(Debug)]
 enum Send {
     Wire(SendHalf),
-    Memory(memory::Sender),
+    Memory(sim::Sender),
     /// Nothing once it is finished.
     Pipe(Option<mpsc::Sender<Bytes>>),
 }
@@ -85,7 +85,7 @@ pub(super) fn begun(stream: (SendHalf, ReceiveHalf), buffer: BytesMut) -> (Frame
     (writer, FrameReader { buffer, ..reader })
 }
 
-pub(super) fn simulated((send, receive): (memory::Sender, memory::Receiver)) -> (FrameWriter, FrameReader) {
+pub(super) fn simulated((send, receive): (sim::Sender, sim::Receiver)) -> (FrameWriter, FrameReader) {
     (FrameWriter::new(Send::Memory(send)), FrameReader::new(Receive::Memory(receive)))
 }
 
@@ -288,7 +288,7 @@ async fn piped_write(send: Option<&mpsc::Sender<Bytes>>, pending: &mut VecDeque<
     Ok(())
 }
 
-async fn simulated_write(send: &mut memory::Sender, pending: &mut VecDeque<Bytes>) -> Result<(), WriteError> {
+async fn simulated_write(send: &mut sim::Sender, pending: &mut VecDeque<Bytes>) -> Result<(), WriteError> {
     let Some(front) = pending.front_mut() else { return Ok(()) };
     let written = send.write(front).await;
     if front.is_empty() {

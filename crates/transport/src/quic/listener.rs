@@ -22,7 +22,7 @@ use super::{
     ids::GatewayIds,
     rare_acknowledgements,
 };
-use crate::{bind, memory, tls::ServerTls};
+use crate::{bind, sim, tls::ServerTls};
 
 /// What connections may cost the listener. The defaults are the measured ones (docs/internals/decisions.md).
 #[derive(Debug, Clone)]
@@ -70,7 +70,7 @@ pub struct QuicListener(Inner);
 #[derive(Debug)]
 enum Inner {
     Wire(Wire),
-    Memory(memory::QuicListener),
+    Memory(sim::QuicListener),
 }
 
 #[derive(Debug)]
@@ -99,7 +99,7 @@ impl QuicListener {
         Ok(Self(Inner::Wire(Wire { endpoint, addr, limits, handshakes: Arc::default() })))
     }
 
-    pub(crate) fn simulated(listener: memory::QuicListener) -> Self {
+    pub(crate) fn simulated(listener: sim::QuicListener) -> Self {
         Self(Inner::Memory(listener))
     }
 
@@ -191,7 +191,7 @@ pub struct QuicIncoming(Knock);
 #[derive(Debug)]
 enum Knock {
     Wire(Unproven),
-    Memory(memory::Incoming),
+    Memory(sim::Incoming),
 }
 
 #[derive(Debug)]

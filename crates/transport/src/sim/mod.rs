@@ -10,7 +10,7 @@ mod host;
 mod packet;
 mod quic;
 mod stream;
-mod trace;
+mod transcript;
 mod wire;
 
 #[cfg(test)]
@@ -31,7 +31,7 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 use tokio::{sync::Notify, time::Instant};
 use twox_hash::XxHash3_64;
 
-pub use self::trace::Trace;
+pub use self::transcript::Transcript;
 pub(crate) use self::{
     host::Host,
     quic::{Incoming, Listener as QuicListener, Receiver, Sender, Side, connect as connect_quic},
@@ -81,7 +81,7 @@ pub(crate) struct Shared {
     pub(crate) state: Mutex<NetworkState>,
     /// An event was added that may be the next one.
     wake: Notify,
-    pub(crate) trace: Trace,
+    pub(crate) transcript: Transcript,
     seed: u64,
     started: Instant,
     /// The wall clock of a host without skew, when the network began, in ms since the Unix epoch.
@@ -119,7 +119,7 @@ const EPHEMERAL: u16 = 32_768;
 impl Network {
     /// A network without hosts. `seed` decides all latencies and all that its hosts draw; `wall_ms` is where their wall
     /// clocks begin, in ms since the Unix epoch. Must be called within a runtime whose time is paused.
-    pub fn new(seed: u64, wall_ms: u64, trace: Trace) -> Self {
+    pub fn new(seed: u64, wall_ms: u64, transcript: Transcript) -> Self {
         let state = NetworkState {
             random: stream_of(seed, "network", 0),
             latency: Latency::default(),
@@ -133,7 +133,7 @@ impl Network {
             listeners: BTreeMap::new(),
         };
         let (state, wake, started) = (Mutex::new(state), Notify::new(), Instant::now());
-        Self(Arc::new(Shared { state, wake, trace, seed, started, wall_ms }))
+        Self(Arc::new(Shared { state, wake, transcript, seed, started, wall_ms }))
     }
 
     /// Carries packets until it is dropped: spawn it once.
@@ -169,7 +169,7 @@ impl Network {
             machine.up = true;
             std::mem::take(&mut machine.missed)
         };
-        self.0.trace.note("boot", &[ip_number(ip)], &[]);
+        self.0.transcript.note("boot", &[ip_number(ip)], &[]);
         missed.into_iter().for_each(|event| self.0.again(event));
         let life = self.0.state.lock().machines.get(&ip).map_or(0, |machine| machine.life);
         let random = stream_of(self.0.seed, &format!("host {ip}"), life);
@@ -178,7 +178,7 @@ impl Network {
 
     /// Ends a host's present life: its listeners and connections are gone, its handles good for nothing.
     pub fn kill(&self, ip: IpAddr, death: Death) {
-        self.0.trace.note("kill", &[ip_number(ip), u64::from(death == Death::Power)], &[]);
+        self.0.transcript.note("kill", &[ip_number(ip), u64::from(death == Death::Power)], &[]);
         let (wires, life) = {
             let mut state = self.0.state.lock();
             let Some(machine) = state.machines.get_mut(&ip) else { return };
@@ -209,13 +209,13 @@ impl Network {
 
     /// From now on nothing gets from one host to the other. The way back is not touched.
     pub fn cut(&self, from: IpAddr, to: IpAddr) {
-        self.0.trace.note("cut", &[ip_number(from), ip_number(to)], &[]);
+        self.0.transcript.note("cut", &[ip_number(from), ip_number(to)], &[]);
         self.0.state.lock().cuts.entry((from, to)).or_default();
     }
 
     /// Ends one cut; what waited comes a little later.
     pub fn heal(&self, from: IpAddr, to: IpAddr) {
-        self.0.trace.note("heal", &[ip_number(from), ip_number(to)], &[]);
+        self.0.transcript.note("heal", &[ip_number(from), ip_number(to)], &[]);
         let held = self.0.state.lock().cuts.remove(&(from, to)).unwrap_or_default();
         held.into_iter().for_each(|event| self.0.again(event));
     }
@@ -228,7 +228,7 @@ impl Network {
 
     /// Resets every byte stream and connection between two hosts, both ends told.
     pub fn reset(&self, one: IpAddr, other: IpAddr) {
-        self.0.trace.note("reset", &[ip_number(one), ip_number(other)], &[]);
+        self.0.transcript.note("reset", &[ip_number(one), ip_number(other)], &[]);
         let wires: Vec<_> = self.0.state.lock().wires.iter().filter_map(Weak::upgrade).collect();
         for wire in wires {
             let ips = [wire.ends[0].ip(), wire.ends[1].ip()];
@@ -246,13 +246,13 @@ impl Network {
 
     /// By how much a host's wall clock is wrong from now on, in ms.
     pub fn set_wall_skew(&self, ip: IpAddr, skew_ms: i64) {
-        self.0.trace.note("skew", &[ip_number(ip), skew_ms as u64], &[]);
+        self.0.transcript.note("skew", &[ip_number(ip), skew_ms as u64], &[]);
         self.0.state.lock().machines.entry(ip).or_default().skew_ms = skew_ms;
     }
 
     /// What happened so far.
-    pub fn trace(&self) -> &Trace {
-        &self.0.trace
+    pub fn transcript(&self) -> &Transcript {
+        &self.0.transcript
     }
 }
 
@@ -357,7 +357,7 @@ impl Shared {
             machine.life == wire.lives[*to_side].load(Ordering::Relaxed)
         };
         let (what, numbers, bytes) = packet.describe();
-        self.trace.note(what, &[wire.id, *to_side as u64, numbers], bytes);
+        self.transcript.note(what, &[wire.id, *to_side as u64, numbers], bytes);
         match packet {
             Packet::Dial => self.dialled(wire),
             Packet::Reset | Packet::Refused => {

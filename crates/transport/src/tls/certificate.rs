@@ -17,8 +17,8 @@ use rustls::{
 use rustls_pki_types::{ServerName, UnixTime};
 
 use crate::{
-    authority::{Authority, Complaint, LOOK_EVERY, NotShown},
     examine::Certificates,
+    tls::authority::{Authority, Complaint, LOOK_EVERY, NotShown},
     tls::{self, TlsError},
 };
 

@@ -10,10 +10,10 @@ use rustls_pki_types::PrivateKeyDer;
 
 use crate::{
     Host,
-    authority::{Authority, LOOK_EVERY},
-    certificate::Certificate,
-    pinned::Pinned,
     role::Allowed,
+    tls::authority::{Authority, LOOK_EVERY},
+    tls::certificate::Certificate,
+    tls::pinned::Pinned,
     tls::{self, ClientTls, PublicFiles, ServerTls, TlsError, TlsFiles},
 };
 

@@ -90,7 +90,8 @@ mod tests {
 
     #[test]
     fn the_proto_file_has_the_code_and_the_status_of_every_reason() {
-        let (comment, _) = include_str!("../../../../proto/proto/stentor/v1/api.proto").split_once("syntax").unwrap();
+        let (comment, _) =
+            include_str!("../../../../../proto/proto/stentor/v1/api.proto").split_once("syntax").unwrap();
         for reason in Reason::ALL {
             let (code, http) = name(status::from_refusal(&reason.refusal()).code());
             let listed = comment.split("// - ").find(|it| it.starts_with(&format!("{code}, {}:", http.as_u16())));

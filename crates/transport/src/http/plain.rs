@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{service::Routes, transport::server::Connected};
 use tower::Service;
 
-use crate::{accept, connect::Refused, origins};
+use crate::{connect::Refused, http::accept, origins};
 
 /// The first byte of every TLS connection (RFC 8446, section 5.1), and of no HTTP request.
 const TLS_HANDSHAKE: u8 = 22;

@@ -18,9 +18,9 @@ use rustls_pki_types::{CertificateDer, DnsName, ServerName, UnixTime};
 use stentor_proto::reason::Reason;
 
 use crate::{
-    authority::{Authority, Trust},
     role::Allowed,
     tls::SERVER_NAME,
+    tls::authority::{Authority, Trust},
 };
 
 /// A cluster has one authority, or two while one takes the other's place. A list of all public ones would make a first

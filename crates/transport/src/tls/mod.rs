@@ -1,6 +1,16 @@
 //! TLS for every kind of connection: mTLS between nodes, server-side TLS for callers and devices, all on ring. A
 //! connection without a checked certificate never exists.
 
+pub(crate) mod authority;
+pub(crate) mod certificate;
+pub mod credentials;
+pub mod examine;
+mod pinned;
+pub mod pki;
+pub mod role;
+pub mod tickets;
+mod trust;
+
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -19,14 +29,14 @@ use thiserror::Error;
 
 use crate::{
     Address,
-    authority::{Authority, Trust},
-    certificate::{Certificate, Two},
     config::beside,
     credentials::Credentials,
-    pinned::ByProtocol,
     role::Allowed,
     tickets::{AnyGateway, Tickets},
-    trust::{Nodes, OfCluster},
+    tls::authority::{Authority, Trust},
+    tls::certificate::{Certificate, Two},
+    tls::pinned::ByProtocol,
+    tls::trust::{Nodes, OfCluster},
 };
 
 /// The DNS name that stands in every node's certificate: nodes are known by the CA that signed them, whatever their hosts

@@ -4,7 +4,7 @@
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use stentor_proto::{ids::ConversationId, internal::Salt};
 
-use crate::signed::Signed;
+use super::signed::Signed;
 
 /// Bytes of the secret, which the conversation's id follows.
 const SECRET_BYTES: usize = 16;

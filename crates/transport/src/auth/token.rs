@@ -19,7 +19,7 @@ use stentor_proto::{
 };
 use thiserror::Error;
 
-use crate::{Host, revoked::Revoked, signed::Signed};
+use crate::{Host, auth::revoked::Revoked, auth::signed::Signed};
 
 /// No honest token is longer; a longer one is refused before anything is decoded.
 pub const MAX_TOKEN_BYTES: usize = 4 * 1024;

@@ -33,7 +33,7 @@ impl Host {
 
     pub(crate) fn draw(&self) -> u64 {
         let drawn = self.random.lock().next_u64();
-        self.network.0.trace.note("draw", &[super::ip_number(self.ip), drawn], &[]);
+        self.network.0.transcript.note("draw", &[super::ip_number(self.ip), drawn], &[]);
         drawn
     }
 

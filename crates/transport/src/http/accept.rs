@@ -19,7 +19,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::{Listener, host::Inner, memory};
+use crate::{Listener, host::Inner, sim};
 
 /// How long connections may take to end their calls after a shutdown began; then they are cut.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
@@ -31,7 +31,7 @@ const AFTER_A_FAILURE: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(crate) enum ByteStream {
     Tcp(TcpStream),
-    Memory(memory::Stream),
+    Memory(sim::Stream),
 }
 
 impl AsyncRead for ByteStream {
@@ -86,7 +86,7 @@ impl AsyncWrite for ByteStream {
 
 enum Accepting {
     Tcp(tokio::net::TcpListener),
-    Memory(memory::StreamListener),
+    Memory(sim::StreamListener),
 }
 
 impl Accepting {

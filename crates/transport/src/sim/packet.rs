@@ -43,7 +43,7 @@ pub(crate) enum Packet {
 }
 
 impl Packet {
-    /// For the trace: a word, a number, bytes.
+    /// For the transcript: a word, a number, bytes.
     pub(crate) fn describe(&self) -> (&'static str, u64, &[u8]) {
         match self {
             Self::Dial => ("dial", 0, &[]),

@@ -27,7 +27,7 @@ use tower::Service;
 pub use crate::grpc::ServeError;
 use crate::{
     Listener,
-    accept::{self, ByteStream},
+    http::accept::{self, ByteStream},
 };
 
 /// An orchestrator, a scraper, a person with curl; nobody needs more.

@@ -30,11 +30,11 @@ use tower::Service;
 
 use crate::{
     Address, Listener,
-    accept::{self, ByteStream},
+    http::accept::{self, ByteStream},
     line::{self, Lines},
-    memory,
     plain::{self, Plain},
     role::Allowed,
+    sim,
     status::from_refusal,
     tls::{ClientTls, NOT_SIGNED, ServerTls, TlsError},
 };
@@ -184,7 +184,7 @@ async fn serve_connection(
 }
 
 /// A simulated caller says first which protocol he wants, as a real one does within TLS.
-async fn serve_memory(mut stream: memory::Stream, (routes, lines): (Routes, Lines), stop: CancellationToken) {
+async fn serve_memory(mut stream: sim::Stream, (routes, lines): (Routes, Lines), stop: CancellationToken) {
     let named = async {
         let mut name = vec![0; stream.read_u8().await?.into()];
         stream.read_exact(&mut name).await.map(|_| name)
@@ -257,7 +257,7 @@ pub fn channel(to: impl Into<Address>, tls: &ClientTls) -> Result<Channel, TlsEr
 }
 
 /// The same over a simulated network, which has no TLS.
-pub(crate) fn memory_channel(to: Address, host: Arc<memory::Host>) -> Result<Channel, TlsError> {
+pub(crate) fn memory_channel(to: Address, host: Arc<sim::Host>) -> Result<Channel, TlsError> {
     let endpoint = endpoint(&to)?;
     let dial = tower::service_fn(move |_: Uri| {
         let (to, host) = (to.clone(), host.clone());
@@ -267,9 +267,9 @@ pub(crate) fn memory_channel(to: Address, host: Arc<memory::Host>) -> Result<Cha
 }
 
 /// Dials over a simulated network; without a name for gRPC.
-pub(crate) async fn memory_dial(host: &memory::Host, addr: SocketAddr, name: &str) -> io::Result<memory::Stream> {
+pub(crate) async fn memory_dial(host: &sim::Host, addr: SocketAddr, name: &str) -> io::Result<sim::Stream> {
     let connect = async {
-        let mut stream = memory::connect_stream(host, addr).await?;
+        let mut stream = sim::connect_stream(host, addr).await?;
         stream.write_u8(u8::try_from(name.len()).map_err(io::Error::other)?).await?;
         stream.write_all(name.as_bytes()).await.map(|()| stream)
     };

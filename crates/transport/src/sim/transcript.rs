@@ -12,10 +12,10 @@ const LINE_BYTES: usize = 2_048;
 
 /// A running hash over everything that is noted; clones share it.
 #[derive(Debug, Clone)]
-pub struct Trace(Arc<Mutex<TraceState>>);
+pub struct Transcript(Arc<Mutex<TranscriptState>>);
 
 #[derive(Debug)]
-struct TraceState {
+struct TranscriptState {
     started: Instant,
     hash: u64,
     notes: u64,
@@ -23,11 +23,11 @@ struct TraceState {
     lines: Option<Vec<String>>,
 }
 
-impl Trace {
-    /// An empty trace that begins now. `lines`: keep every note for [`Self::take_lines`].
+impl Transcript {
+    /// An empty transcript that begins now. `lines`: keep every note for [`Self::take_lines`].
     pub fn new(lines: bool) -> Self {
         let lines = lines.then(Vec::new);
-        Self(Arc::new(Mutex::new(TraceState { started: Instant::now(), hash: 0, notes: 0, lines })))
+        Self(Arc::new(Mutex::new(TranscriptState { started: Instant::now(), hash: 0, notes: 0, lines })))
     }
 
     /// Takes `what`, `numbers` and `bytes` in, with the virtual time.

@@ -32,11 +32,11 @@ fn simulate<T>(seed: u64, run: impl AsyncFnOnce(Network) -> T) -> (T, u64) {
     let builder = &mut Builder::new_current_thread();
     let runtime = builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
     runtime.build().unwrap().block_on(async {
-        let network = Network::new(seed, 1_800_000_000_000, Trace::new(false));
+        let network = Network::new(seed, 1_800_000_000_000, Transcript::new(false));
         let task = tokio::spawn(network.clone().run());
         let result = run(network.clone()).await;
         task.abort();
-        (result, network.trace().hash())
+        (result, network.transcript().hash())
     })
 }
 
