@@ -1,9 +1,11 @@
 //! Public keys as others publish them: JSON Web Key Sets (RFC 7517) and PEM. Must never take a key that is meant for something
 //! else than signatures.
 
-use base64::{
-    Engine,
-    prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD},
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
+use ed25519_dalek::pkcs8::PublicKeyBytes;
+use rsa::{
+    BigUint, RsaPublicKey,
+    pkcs8::{EncodePublicKey, LineEnding::LF},
 };
 use serde::Deserialize;
 use stentor_proto::internal::SigningKey;
@@ -12,17 +14,6 @@ use crate::token;
 
 /// Algorithms of tokens.
 const ALGORITHMS: [&str; 3] = ["EdDSA", "ES256", "RS256"];
-/// What stands before the key's own bytes in X.509: the algorithm, and a bit string's beginning (RFC 8410, RFC 5480).
-const ED25519: &[u8] = &[0x30, 0x2a, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 3, 0x21, 0];
-const P256: &[u8] = &[
-    0x30, 0x59, 0x30, 0x13, 6, 7, 0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1, 6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7, 3,
-    0x42, 0, 4,
-];
-/// The algorithm alone (RFC 3279).
-const RSA: &[u8] = &[0x30, 0x0d, 6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, 1, 5, 0];
-const SEQUENCE: u8 = 0x30;
-const INTEGER: u8 = 2;
-const BIT_STRING: u8 = 3;
 
 #[derive(Deserialize)]
 struct Set {
@@ -78,57 +69,26 @@ fn of_key(key: Key) -> Option<SigningKey> {
         return None;
     }
     let bytes = |text: &str| BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok();
-    let (algorithm, der) = match (key.kty.as_str(), key.crv.as_str()) {
-        ("OKP", "Ed25519") => ("EdDSA", [ED25519, &bytes(&key.x)?].concat()),
-        ("EC", "P-256") => ("ES256", [P256, &bytes(&key.x)?, &bytes(&key.y)?].concat()),
-        ("RSA", _) => ("RS256", rsa(&bytes(&key.n)?, &bytes(&key.e)?)),
+    let number = |text: &str| bytes(text).map(|bytes| BigUint::from_bytes_be(&bytes));
+    let (algorithm, pem) = match (key.kty.as_str(), key.crv.as_str()) {
+        ("OKP", "Ed25519") => ("EdDSA", PublicKeyBytes(bytes(&key.x)?.try_into().ok()?).to_public_key_pem(LF)),
+        ("EC", "P-256") => {
+            // SEC 1: an uncompressed point begins with 4.
+            let point = [vec![4], bytes(&key.x)?, bytes(&key.y)?].concat();
+            ("ES256", p256::PublicKey::from_sec1_bytes(&point).ok()?.to_public_key_pem(LF))
+        }
+        ("RSA", _) => ("RS256", RsaPublicKey::new(number(&key.n)?, number(&key.e)?).ok()?.to_public_key_pem(LF)),
         _ => return None,
     };
     // RFC 9864 gives the one curve that we know a name of its own.
     if key.alg.is_some_and(|alg| alg != algorithm && (algorithm, alg.as_str()) != ("EdDSA", "Ed25519")) {
         return None;
     }
-    of_pem(&key.kid, &pem(&der)).filter(|key| key.algorithm == algorithm)
-}
-
-fn rsa(modulus: &[u8], exponent: &[u8]) -> Vec<u8> {
-    let numbers = [unsigned(modulus), unsigned(exponent)].concat();
-    let key = [&[0], &item(SEQUENCE, &numbers)[..]].concat();
-    item(SEQUENCE, &[RSA, &item(BIT_STRING, &key)].concat())
-}
-
-/// A number that is not negative, as DER has it.
-fn unsigned(bytes: &[u8]) -> Vec<u8> {
-    let first = bytes.iter().position(|&byte| byte != 0).unwrap_or(bytes.len());
-    let digits = bytes.get(first..).unwrap_or_default();
-    let sign: &[u8] = if digits.first().is_none_or(|&byte| byte >= 0x80) { &[0] } else { &[] };
-    item(INTEGER, &[sign, digits].concat())
-}
-
-fn item(tag: u8, content: &[u8]) -> Vec<u8> {
-    let length = content.len().to_be_bytes();
-    let digits = length.iter().position(|&byte| byte != 0).map_or(&[][..], |first| &length[first..]);
-    let head = match content.len() {
-        short @ 0..=0x7f => vec![tag, short as u8],
-        _ => [&[tag, 0x80 | digits.len() as u8], digits].concat(),
-    };
-    [&head[..], content].concat()
-}
-
-fn pem(der: &[u8]) -> String {
-    let (text, mut pem) = (BASE64_STANDARD.encode(der), String::from("-----BEGIN PUBLIC KEY-----\n"));
-    let mut rest = text.as_str();
-    while !rest.is_empty() {
-        let (line, more) = rest.split_at(rest.len().min(64));
-        pem.extend([line, "\n"]);
-        rest = more;
-    }
-    pem + "-----END PUBLIC KEY-----\n"
+    of_pem(&key.kid, &pem.ok()?).filter(|key| key.algorithm == algorithm)
 }
 
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
     use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, PublicKeyData};
     use serde_json::json;
 
@@ -201,21 +161,5 @@ mod tests {
         let (private, public) = token::generate_key().unwrap();
         assert_eq!(of_pem("k", &public).unwrap().algorithm, "EdDSA");
         assert!(of_pem("k", &private).is_none() && of_pem("k", "").is_none());
-    }
-
-    proptest! {
-        #[test]
-        fn numbers_of_any_length_are_der(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-            let der = unsigned(&bytes);
-            let (length, digits) = match der[1] {
-                short @ 0..=0x7f => (usize::from(short), &der[2..]),
-                0x81 => (usize::from(der[2]), &der[3..]),
-                _ => (usize::from(der[2]) << 8 | usize::from(der[3]), &der[4..]),
-            };
-            prop_assert_eq!((der[0], length), (INTEGER, digits.len()));
-            prop_assert!(digits[0] < 0x80, "it is not negative");
-            let without_zeros = |bytes: &[u8]| bytes.iter().copied().skip_while(|&byte| byte == 0).collect::<Vec<_>>();
-            prop_assert_eq!(without_zeros(digits), without_zeros(&bytes));
-        }
     }
 }

@@ -8,8 +8,9 @@ use std::{
 };
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
+use ed25519_dalek::pkcs8::KeypairBytes;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header};
-use rcgen::{KeyPair, PKCS_ED25519};
+use rsa::pkcs8::{self, EncodePrivateKey, EncodePublicKey, LineEnding::LF};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 use stentor_proto::{
     ids::{AppId, DeviceId, UserId},
@@ -425,13 +426,11 @@ pub fn generate_key() -> Result<(String, String), KeyError> {
 
 /// The Ed25519 key that a seed stands for: (private PEM in PKCS#8, public PEM). Who knows the seed has the key.
 pub fn key_of_seed(seed: [u8; 32]) -> Result<(String, String), KeyError> {
-    /// RFC 8410: version 0, Ed25519, and the seed as an octet string in an octet string. Version 1, which key
-    /// generators also write, is not understood by every verifier's library.
-    const PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
-    let der = [&PREFIX[..], &seed].concat();
-    let pair = KeyPair::from_pkcs8_der_and_sign_algo(&der.into(), &PKCS_ED25519)
-        .map_err(|e| KeyError::Failed(e.to_string()))?;
-    Ok((pair.serialize_pem(), pair.public_key_pem()))
+    let failed = |error: pkcs8::Error| KeyError::Failed(error.to_string());
+    // Without the public key this is PKCS#8 version 1. Some JWT libraries cannot read version 2.
+    let private = KeypairBytes { secret_key: seed, public_key: None }.to_pkcs8_pem(LF).map_err(failed)?;
+    let public = ed25519_dalek::SigningKey::from_bytes(&seed).verifying_key().to_public_key_pem(LF);
+    Ok((private.to_string(), public.map_err(|error| failed(error.into()))?))
 }
 
 #[cfg(test)]

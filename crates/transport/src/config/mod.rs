@@ -183,7 +183,7 @@ impl Written {
         if is_unknown(&message) {
             let mut words = quoted(&message);
             let key = words.next().unwrap_or_default();
-            let nearest = words.map(|known| (edits(key, known), known)).min();
+            let nearest = words.map(|known| (strsim::levenshtein(key, known), known)).min();
             let nearest = nearest.filter(|&(edits, known)| edits <= known.len().max(key.len()) / 2);
             let nearest = nearest.map(|(_, known)| known.into());
             return ConfigError::UnknownKey { place: self.place(&span), key: key.into(), nearest };
@@ -278,25 +278,6 @@ fn key_before(text: &str) -> Option<&str> {
     Some(key.trim_matches('"'))
 }
 
-/// How many single-byte edits lie between two keys, which are short.
-fn edits(a: &str, b: &str) -> usize {
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.bytes().enumerate() {
-        let mut diagonal = i;
-        let mut left = i + 1;
-        for (y, cell) in b.bytes().zip(row.iter_mut().skip(1)) {
-            let up = *cell;
-            left = (left + 1).min(up + 1).min(diagonal + usize::from(x != y));
-            diagonal = up;
-            *cell = left;
-        }
-        if let Some(first) = row.first_mut() {
-            *first = i + 1;
-        }
-    }
-    row.last().copied().unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use serde::Deserialize;
@@ -370,7 +351,6 @@ mod tests {
         let misspelt = told("name = \"a\"\napi_lisen = \"a:1\"");
         assert_eq!(misspelt, "line 2: unknown key `api_lisen`; did you mean `api_listen`?");
         assert_eq!(told("name = \"a\"\nzzzzzzzzzzzzzz = 1"), "line 2: unknown key `zzzzzzzzzzzzzz`");
-        assert_eq!((edits("kitten", "sitting"), edits("", "ab"), edits("same", "same")), (3, 2, 0));
     }
 
     #[test]

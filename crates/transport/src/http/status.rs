@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, error::Error, io};
 
 use prost::Message;
+use prost_types::Any;
 use stentor_proto::{reason::Reason, v1::Refusal};
 use tonic::{Code, Status};
 
@@ -23,16 +24,7 @@ struct RpcStatus {
     details: Vec<Any>,
 }
 
-/// `google.protobuf.Any`.
-#[derive(Clone, PartialEq, Message)]
-struct Any {
-    #[prost(string, tag = "1")]
-    type_url: String,
-    #[prost(bytes = "vec", tag = "2")]
-    value: Vec<u8>,
-}
-
-/// `google.rpc.ErrorInfo`.
+/// `google.rpc.ErrorInfo`. That of `tonic-types` has a `HashMap`, whose random order would make simulations differ.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct ErrorInfo {
     #[prost(string, tag = "1")]

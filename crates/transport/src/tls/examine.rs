@@ -14,9 +14,6 @@ use crate::{
     tls::{self, TlsError},
 };
 
-/// Later than any certificate ends (the year 9999).
-const END_OF_TIME_S: u64 = 253_402_300_800;
-
 /// Some certificates: a node's own and those that lead to its authority, or authorities.
 #[derive(Debug, Clone)]
 pub struct Certificates(Vec<CertificateDer<'static>>);
@@ -53,12 +50,8 @@ impl Certificates {
 
     /// When the first one ends, in seconds since the Unix epoch. `None` if it is damaged.
     pub fn ends_s(&self) -> Option<u64> {
-        match self.verified(&RootCertStore::empty(), END_OF_TIME_S) {
-            Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
-                Some(not_after.as_secs())
-            }
-            _ => None,
-        }
+        let (_, own) = x509_parser::parse_x509_certificate(self.0.first()?).ok()?;
+        own.validity().not_after.timestamp().try_into().ok()
     }
 
     /// Whether one of these authorities has signed the first one for servers and for clients, as nodes are both, and it is good
@@ -99,7 +92,6 @@ impl Certificates {
         let (own, others) = self.0.split_first().ok_or(CertificateError::BadEncoding)?;
         let own = ParsedCertificate::try_from(own)?;
         let algorithms = tls::provider().signature_verification_algorithms.all;
-        // Its dates are looked at first.
         verify_server_cert_signed_by_trust_anchor(&own, roots, others, at(at_s), algorithms)
     }
 }
