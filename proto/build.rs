@@ -39,6 +39,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.LookupDone.result.show")
         // The transport crate owns sockets; generated clients take any tower service.
         .build_transport(false)
+        .build_client(cfg!(feature = "server"))
+        .build_server(cfg!(feature = "server"))
         .compile_fds(descriptors)?;
     Ok(())
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use stentor_engine::{command::with_limit, limits};
+use stentor_engine::limits::{self, with_limit};
 use stentor_proto::{reason::Reason, v1};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 

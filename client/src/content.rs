@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use stentor_engine::conversation::{entities::is_link, relate::poll::OPTIONS};
+use stentor_engine::entities::{POLL_OPTIONS, is_link};
 
 use crate::{ClientError, Message};
 
@@ -134,7 +134,7 @@ impl Content {
         let (holds, rule) = match self {
             Self::Poll { question, options, choices, .. } => (
                 says(question)
-                    && (1..=OPTIONS as usize).contains(&options.len())
+                    && (1..=POLL_OPTIONS as usize).contains(&options.len())
                     && options.iter().all(says)
                     && *choices > 0,
                 "a poll has a question, 1 to 100 options that say something, and at least one choice",

@@ -4,7 +4,11 @@ use std::{io, sync::Arc, time::Duration};
 
 use rand::{Rng, RngCore};
 use stentor_engine::session::client::{Backoff, Draws};
-use stentor_proto::v1::{LocateRequest, gateways_client::GatewaysClient};
+use stentor_proto::{
+    Message,
+    method::{Method, gateways::Locate},
+    v1::LocateResponse,
+};
 use stentor_transport::{
     Address, BadAddress, Host,
     quic::{FrameReader, FrameWriter, QuicConnection, QuicError},
@@ -194,9 +198,8 @@ async fn connect(host: &Host, gateway: &str, tls: &ClientTls) -> Result<Link, No
 /// Asks a node of the cluster, or what stands before all of them, which gateways to try.
 async fn locate(host: &Host, locator: &str, tls: &ClientTls) -> Result<Vec<String>, NoLink> {
     let address: Address = locator.parse().map_err(|bad: BadAddress| bad.to_string())?;
-    let channel = host.channel(address, tls).map_err(|error| error.to_string())?;
-    let asked = GatewaysClient::new(channel).locate(LocateRequest::default()).await;
-    let found = asked.map_err(|status| status.message().to_owned())?.into_inner();
+    let response = host.call_once(&address, tls, Locate::PATH, &[]).await.map_err(|error| error.to_string())?;
+    let found = LocateResponse::decode(response).map_err(|error| error.to_string())?;
     Ok(found.gateways.into_iter().map(|gateway| gateway.address).collect())
 }
 

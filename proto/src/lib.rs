@@ -11,6 +11,7 @@ pub mod ids;
 pub mod method;
 pub mod reason;
 pub mod record;
+#[cfg(feature = "server")]
 pub mod released_lookups;
 pub mod text;
 
@@ -18,8 +19,9 @@ pub mod text;
 #[allow(missing_docs, clippy::all, clippy::too_many_lines, unreachable_pub)]
 mod stentor {
     pub mod v1 {
-        tonic::include_proto!("stentor.v1");
+        include!(concat!(env!("OUT_DIR"), "/stentor.v1.rs"));
     }
+    #[cfg(feature = "server")]
     pub mod internal {
         pub mod v1 {
             tonic::include_proto!("stentor.internal.v1");
@@ -28,8 +30,10 @@ mod stentor {
 }
 
 /// Messages and services between nodes; not a public API.
+#[cfg(feature = "server")]
 pub use stentor::internal::v1 as internal;
 /// The protocols of the lines on the peer port, negotiated by ALPN.
+#[cfg(feature = "server")]
 pub mod line {
     use crate::internal::{AttachHello, GatewayFrame, Heads, gateway_frame::Frame};
 

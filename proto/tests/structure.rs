@@ -8,6 +8,7 @@ use std::{
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
+    process::Command,
 };
 
 use toml::{Table, Value};
@@ -89,8 +90,33 @@ const ENGINE: &[&str] = &[
     "hashbrown",
     "foldhash",
     "foca",
+    "cfg-if",
     "rand_core",
     "serde",
+];
+
+/// Libraries of servers, which an application with the Rust SDK must not link.
+const SERVER_ONLY: &[&str] = &[
+    "axum",
+    "ed25519-dalek",
+    "flate2",
+    "foca",
+    "hyper",
+    "hyper-util",
+    "jsonwebtoken",
+    "openraft",
+    "p256",
+    "prost-reflect",
+    "rcgen",
+    "reqwest",
+    "rocksdb",
+    "rsa",
+    "toml",
+    "tonic",
+    "tower",
+    "tower-http",
+    "web-transport-proto",
+    "x509-parser",
 ];
 
 /// What opens a socket; only transport may.
@@ -218,6 +244,20 @@ fn each_library_of_one_crate_is_used_by_that_crate_alone() {
 fn the_engine_uses_nothing_that_acts() {
     let used = dependencies("engine", SHIPPED).into_iter().map(|(name, _)| name);
     none(used.filter(|name| !ENGINE.contains(&&**name)).map(|name| format!("engine must not use {name}")));
+}
+
+#[test]
+fn the_sdk_alone_has_no_server_code() {
+    let arguments = "tree --frozen --package stentor-client --edges normal --prefix none --format {p},{f}".split(' ');
+    let tree = Command::new(env!("CARGO")).args(arguments).current_dir(root()).output().unwrap();
+    assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
+    let tree = String::from_utf8(tree.stdout).unwrap();
+    assert!(tree.contains("\nstentor-transport "), "{tree}");
+    let is_server = |line: &&str| {
+        let has_feature = line.starts_with("stentor-") && line.split([',', ' ']).any(|word| word == "server");
+        has_feature || SERVER_ONLY.contains(&line.split(' ').next().unwrap())
+    };
+    none(tree.lines().filter(is_server).map(|line| format!("the SDK must not depend on {line}")));
 }
 
 #[test]

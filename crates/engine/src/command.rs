@@ -6,7 +6,6 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ClientId, DeviceId, Slot, UserId, key_crc},
     internal::{Actor, ClientKey, Command, command::Op},
     reason::Reason,
-    v1::Refusal,
 };
 
 use crate::{
@@ -33,6 +32,7 @@ pub use crate::{
         schedule::schedule,
         send::{checked_item, send, send_run},
     },
+    limits::with_limit,
     meta::{
         change_broker::{put_broker_state, put_zone},
         join_broker::join_broker,
@@ -90,14 +90,6 @@ pub fn actor(user: &UserId, device: Option<&DeviceId>, admin: bool) -> Actor {
 /// An idempotency key. `first_try_ms` is 0 if the caller gave none.
 pub fn client_key(client_id: &ClientId, first_try_ms: u64) -> ClientKey {
     ClientKey { client_id: bytes(client_id.as_str()), first_try_ms }
-}
-
-/// Adds this node's body limit to the message of a `BODY_TOO_LARGE` refusal.
-pub fn with_limit(refusal: Refusal, max_body_bytes: usize) -> Refusal {
-    match refusal.reason == Reason::BodyTooLarge.code() {
-        true => Refusal { message: format!("the body is over the limit of {max_body_bytes} bytes"), ..refusal },
-        false => refusal,
-    }
 }
 
 /// How many outcomes a command has.

@@ -3,37 +3,45 @@
 
 #![forbid(unsafe_code)]
 
-pub mod access;
-pub mod apply;
-pub mod batch;
-pub mod command;
-pub mod conversation;
-pub mod dedup;
-pub mod delivery;
-pub mod effect;
-pub mod gossip;
-pub mod health;
-pub mod join;
-pub mod key;
+pub mod entities;
+// Outside `cfg_if!`, because its exported macro is used by path.
+#[cfg(feature = "server")]
 pub mod kinds;
 pub mod limits;
-pub mod membership;
-pub mod meta;
-mod operation;
-pub mod parking;
-pub mod placement;
-pub mod planner;
-#[cfg(feature = "planted")]
-pub mod planted;
 pub mod rate;
-pub mod receipts;
-pub mod related;
-pub mod rights;
-pub mod route;
-pub mod rows;
-pub mod rules;
 pub mod session;
-pub mod stamp;
-mod state;
-pub mod upgrade;
-pub mod user;
+
+cfg_if::cfg_if! {
+    if #[cfg(feature = "server")] {
+        pub mod access;
+        pub mod apply;
+        pub mod batch;
+        pub mod command;
+        pub mod conversation;
+        pub mod dedup;
+        pub mod delivery;
+        pub mod effect;
+        pub mod gossip;
+        pub mod health;
+        pub mod join;
+        pub mod key;
+        pub mod membership;
+        pub mod meta;
+        mod operation;
+        pub mod parking;
+        pub mod placement;
+        pub mod planner;
+        #[cfg(feature = "planted")]
+        pub mod planted;
+        pub mod receipts;
+        pub mod related;
+        pub mod rights;
+        pub mod route;
+        pub mod rows;
+        pub mod rules;
+        pub mod stamp;
+        mod state;
+        pub mod upgrade;
+        pub mod user;
+    }
+}

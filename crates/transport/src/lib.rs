@@ -3,22 +3,34 @@
 //! the network's twin for simulation. It moves bytes and knows nothing of conversations; it must never decide anything.
 
 #![forbid(unsafe_code)]
+#![cfg_attr(not(feature = "server"), allow(dead_code, unused_imports, reason = "shared modules serve both sides"))]
 
 mod address;
-mod auth;
 pub mod bind;
-pub mod config;
-pub mod datagram;
 mod host;
 mod http;
-pub mod line;
 pub mod quic;
-mod sealed;
 pub mod sim;
 pub mod tls;
 
-pub use address::{Address, BadAddress};
-pub use auth::{join_token, jwks, revoked::erased_name, token};
-pub use host::{Host, Listener};
-pub use http::{assets, connect, fetch, grpc, origins, plain, probe, probes, status, websocket};
-pub use tls::{credentials, examine, pki, role, tickets};
+pub use self::{
+    address::{Address, BadAddress},
+    host::Host,
+    http::websocket,
+    tls::role,
+};
+
+cfg_if::cfg_if! {
+    if #[cfg(feature = "server")] {
+        mod auth;
+        pub mod config;
+        pub mod datagram;
+        pub mod line;
+        mod sealed;
+
+        pub use self::auth::{join_token, jwks, revoked::erased_name, token};
+        pub use self::host::server::Listener;
+        pub use self::http::{assets, connect, fetch, grpc, origins, plain, probe, probes, status};
+        pub use self::tls::{credentials, examine, pki, tickets};
+    }
+}

@@ -25,7 +25,7 @@ use tokio::{
 use tokio_rustls::{TlsConnector, TlsStream};
 use tokio_util::either::Either;
 
-use crate::{Address, grpc, role::Allowed, sim, tls::ClientTls};
+use crate::{Address, http::dial, role::Allowed, sim, tls::ClientTls};
 
 /// Whoever has said nothing for so long gives a sign of life…
 const SIGN_EVERY: Duration = Duration::from_secs(2);
@@ -360,7 +360,7 @@ impl Dialler {
             Way::Tls(tls) => {
                 let mut config = ClientConfig::clone(&tls.grpc());
                 config.alpn_protocols = protocol.versions().map(|(_, name)| name.into_bytes()).collect();
-                let stream = grpc::dial(&self.to, &TlsConnector::from(Arc::new(config))).await;
+                let stream = dial::dial(&self.to, &TlsConnector::from(Arc::new(config))).await;
                 let stream = stream.map_err(|error| explain(error, &self.to, protocol))?;
                 let agreed = stream.get_ref().1.alpn_protocol();
                 let version = protocol.versions().find(|(_, name)| Some(name.as_bytes()) == agreed);
@@ -370,7 +370,7 @@ impl Dialler {
             // Simulated nodes are of one build.
             Way::Memory(host) => {
                 let name = format!("{}/{}", protocol.name, protocol.newest);
-                let stream = self.to.connect(|addr| grpc::memory_dial(host, addr, &name)).await?;
+                let stream = self.to.connect(|addr| dial::memory_dial(host, addr, &name)).await?;
                 (Io::Right(stream), protocol.newest)
             }
         };

@@ -104,7 +104,7 @@ async fn only_nodes_of_the_cluster_that_name_a_protocol_are_served() {
 async fn heard(bytes: &[u8]) -> Result<Option<PeerError>, LineError> {
     let network = Network::new(1, 0, Transcript::new(false));
     let carrying = tokio::spawn(network.clone().run());
-    let [a, b] = [1, 2].map(|n| network.boot(IpAddr::V4(Ipv4Addr::new(10, 0, 0, n))).memory().unwrap());
+    let [a, b] = [1, 2].map(|n| network.boot(IpAddr::V4(Ipv4Addr::new(10, 0, 0, n))).0.unwrap());
     let addr = SocketAddr::new(b.ip, 7);
     let listener = b.listen(addr).unwrap();
     let (dialled, accepted) = tokio::join!(sim::connect_stream(&a, addr), listener.accept());

@@ -17,6 +17,7 @@ use crate::{
     command,
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
+    entities::fits,
     key::{Entity, RowKey},
     operation::{Operation, Scope, check_actor, check_client_key},
     rights::{Denied, Rights},
@@ -106,12 +107,6 @@ impl Operation for ChangeDetails {
 
 fn encoded(details: Option<&Details>) -> Bytes {
     details.map(Message::encode_to_vec).unwrap_or_default().into()
-}
-
-/// Whether a text is short enough and steers nothing that shows it.
-pub(crate) fn fits(text: &str, bytes: usize, may_have_lines: bool) -> bool {
-    let steers = |c: char| c.is_control() && !(may_have_lines && matches!(c, '\n' | '\r' | '\t'));
-    text.len() <= bytes && !text.contains(steers)
 }
 
 /// Whether an application may have these fields.

@@ -6,7 +6,6 @@ pub mod change_details;
 pub(crate) mod change_participant;
 pub(crate) mod create;
 pub(crate) mod due;
-pub mod entities;
 pub mod erase;
 pub mod expire;
 pub mod forget;
@@ -24,6 +23,8 @@ pub(crate) mod schedule;
 pub(crate) mod send;
 pub mod tally;
 mod vanish;
+
+pub use crate::entities;
 
 use bytes::Bytes;
 use stentor_proto::{

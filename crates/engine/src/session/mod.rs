@@ -1,8 +1,13 @@
 //! The device's and the gateway's side of the session protocol, as state machines without I/O or clocks.
 
-pub mod activity;
 pub mod client;
-pub mod frames;
-pub mod lifetime;
-pub mod listing;
-pub mod server;
+
+cfg_if::cfg_if! {
+    if #[cfg(feature = "server")] {
+        pub mod activity;
+        pub mod frames;
+        pub mod lifetime;
+        pub mod listing;
+        pub mod server;
+    }
+}

@@ -14,10 +14,11 @@ use crate::{
     apply::{ApplyError, Call},
     command,
     conversation::{
-        change_details::{FIELDS, TEXT_BYTES, are_fields, change_fields, change_text, fits},
+        change_details::{FIELDS, TEXT_BYTES, are_fields, change_fields, change_text},
         send::crc_of,
     },
     effect::Outcome,
+    entities::fits,
     key::{Entity, RowKey},
     operation::{Operation, Scope},
     rows::Rows,

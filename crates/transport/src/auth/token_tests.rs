@@ -1,6 +1,6 @@
 //! What is taken for a token, and for how long.
 
-use rcgen::PKCS_ECDSA_P256_SHA256;
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use serde_json::json;
 
 use super::*;

@@ -19,7 +19,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::{Listener, host::Inner, sim};
+use crate::{Listener, host::server::Inner, sim};
 
 /// How long connections may take to end their calls after a shutdown began; then they are cut.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);

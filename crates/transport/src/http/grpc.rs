@@ -1,7 +1,7 @@
 //! gRPC over our own TCP and TLS: the server's side for given routes, which also speaks HTTP/1.1, and channels that dial
 //! again by themselves. Must never retry a call: only callers know whether a second try is harmless.
 
-use std::{future::Future, io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
+use std::{future::Future, io, pin::pin, sync::Arc, time::Duration};
 
 use hyper::{Request, body::Incoming, service::service_fn};
 use hyper_util::{
@@ -12,11 +12,10 @@ use rustls::ServerConfig;
 use stentor_proto::reason::Reason;
 use thiserror::Error;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
-    net::TcpStream,
+    io::{AsyncRead, AsyncReadExt, AsyncWrite},
     time::{Instant, timeout, timeout_at},
 };
-use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream, client};
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use tokio_util::sync::CancellationToken;
 use tonic::{
     Status,
@@ -31,12 +30,13 @@ use tower::Service;
 use crate::{
     Address, Listener,
     http::accept::{self, ByteStream},
+    http::dial::{dial, memory_dial},
     line::{self, Lines},
     plain::{self, Plain},
     role::Allowed,
     sim,
     status::from_refusal,
-    tls::{ClientTls, NOT_SIGNED, ServerTls, TlsError},
+    tls::{ClientTls, ServerTls, TlsError},
 };
 
 /// Per connection; the default of 64 KiB costs a round trip per 64 KiB.
@@ -54,9 +54,6 @@ const MAX_CONNECTIONS: usize = 8_192;
 
 /// From the first byte to the end of TLS, on the server.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// From dialling to the end of TLS, on the client: a call to a dead node must fail soon, so that the caller can ask
-/// another one.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A client asks its server for a sign of life this often…
 const CLIENT_PING_EVERY: Duration = Duration::from_secs(2);
 /// …and gives the connection up after this long without one. Longer than a bad fsync, shorter than a patience.
@@ -266,16 +263,6 @@ pub(crate) fn memory_channel(to: Address, host: Arc<sim::Host>) -> Result<Channe
     Ok(endpoint.connect_with_connector_lazy(dial))
 }
 
-/// Dials over a simulated network; without a name for gRPC.
-pub(crate) async fn memory_dial(host: &sim::Host, addr: SocketAddr, name: &str) -> io::Result<sim::Stream> {
-    let connect = async {
-        let mut stream = sim::connect_stream(host, addr).await?;
-        stream.write_u8(u8::try_from(name.len()).map_err(io::Error::other)?).await?;
-        stream.write_all(name.as_bytes()).await.map(|()| stream)
-    };
-    timeout(CONNECT_TIMEOUT, connect).await.unwrap_or_else(|_| Err(silent(addr)))
-}
-
 fn endpoint(to: &Address) -> Result<Endpoint, TlsError> {
     let uri = |scheme| format!("{scheme}://{to}");
     let origin = Uri::try_from(uri("https")).map_err(|_| TlsError::Address(to.clone()))?;
@@ -292,45 +279,23 @@ fn endpoint(to: &Address) -> Result<Endpoint, TlsError> {
     Ok(endpoint)
 }
 
-fn silent(addr: SocketAddr) -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, format!("{addr} does not answer"))
-}
-
-/// A certificate of another authority is [`io::ErrorKind::InvalidData`].
-pub(crate) async fn dial(to: &Address, connector: &TlsConnector) -> io::Result<client::TlsStream<TcpStream>> {
-    to.connect(|addr| async move {
-        let named = |error: io::Error| io::Error::new(error.kind(), format!("{addr}: {error}"));
-        let connect = async {
-            let stream = TcpStream::connect(addr).await.map_err(named)?;
-            stream.set_nodelay(true)?;
-            connector.connect(to.server_name(), stream).await.map_err(|error| explain(addr, error))
-        };
-        timeout(CONNECT_TIMEOUT, connect).await.unwrap_or_else(|_| Err(silent(addr)))
-    })
-    .await
-}
-
-fn explain(addr: SocketAddr, error: io::Error) -> io::Error {
-    use rustls::{CertificateError as Bad, Error::InvalidCertificate};
-    match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-        // The latter where only the authority's key is another one.
-        Some(InvalidCertificate(Bad::UnknownIssuer | Bad::BadSignature)) => {
-            io::Error::new(io::ErrorKind::InvalidData, format!("{addr}: {NOT_SIGNED}"))
-        }
-        _ => error,
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::{net::Ipv4Addr, path::Path};
+    use std::{
+        net::{Ipv4Addr, SocketAddr},
+        path::Path,
+    };
 
     use tokio::sync::oneshot;
     use tonic::{Code, Request, service::interceptor::InterceptedService};
     use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient};
 
     use super::*;
-    use crate::{bind, pki::Pki, tls::TlsFiles};
+    use crate::{
+        Host, bind,
+        pki::Pki,
+        tls::{NOT_SIGNED, TlsFiles},
+    };
 
     const ANY: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
@@ -399,6 +364,22 @@ mod tests {
         let server = start(ANY, &ServerTls::api(&files).unwrap(), false);
         let channel = channel(server.addr, &ClientTls::public(&files.ca).unwrap()).unwrap();
         assert_eq!(check(&mut HealthClient::new(channel)).await.map_err(|s| s.code()), SERVING);
+    }
+
+    #[tokio::test]
+    async fn a_single_call_without_tonic_returns_the_response_or_the_error_message() {
+        let dir = tempfile::tempdir().unwrap();
+        let files = node(dir.path());
+        let server = start(ANY, &ServerTls::api(&files).unwrap(), false);
+        let (to, tls) = (server.addr.into(), ClientTls::public(&files.ca).unwrap());
+        let call = async |path, request| soon(Host::real().call_once(&to, &tls, path, request)).await;
+        let check = "/grpc.health.v1.Health/Check";
+        assert_eq!(call(check, b"".as_slice()).await.unwrap(), [8, ServingStatus::Serving as u8].as_slice());
+        assert_eq!(call(check, b"\x0a\x01x").await.unwrap_err().to_string(), "service not registered");
+        assert!(call("/no.Service/Method", b"").await.is_err());
+        server.task.abort();
+        let _ = server.task.await;
+        assert_eq!(call(check, b"").await.unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
     }
 
     #[tokio::test]

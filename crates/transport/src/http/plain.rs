@@ -128,7 +128,7 @@ mod tests {
         let answer = ask(TcpStream::connect(start(Plain::Refused).0).await.unwrap(), HEAD).await;
         assert!(answer.contains(" 403 ") && answer.contains("use https://"), "{answer}");
         for (addr, tls) in [Plain::Refused, Plain::OnLoopback].map(start) {
-            assert!(ask(grpc::dial(&addr.into(), &tls).await.unwrap(), HEAD).await.ends_with("served"));
+            assert!(ask(crate::http::dial::dial(&addr.into(), &tls).await.unwrap(), HEAD).await.ends_with("served"));
         }
     }
 

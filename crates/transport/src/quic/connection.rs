@@ -5,7 +5,7 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use quinn_proto::{ConnectError, ConnectionError, TransportErrorCode};
 use thiserror::Error;
 
-use super::{FrameReader, FrameWriter, driver, frames, listener::canonical};
+use super::{FrameReader, FrameWriter, driver, frames};
 use crate::{
     address::NoAnswer,
     sim::{self, Gone},
@@ -197,4 +197,9 @@ impl QuicConnection {
             Inner::Memory(side) => side.closed().await.into(),
         }
     }
+}
+
+/// IPv4 callers of a dual-stack socket come as `::ffff:1.2.3.4`.
+pub(super) fn canonical(addr: SocketAddr) -> SocketAddr {
+    SocketAddr::new(addr.ip().to_canonical(), addr.port())
 }

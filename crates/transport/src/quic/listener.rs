@@ -16,6 +16,7 @@ use quinn_proto::{
 
 use super::{
     BindError, IDLE_TIMEOUT_MS, Neighbours, QuicConnection, QuicError,
+    connection::canonical,
     driver::{self, Endpoint, Socket},
     few_probes,
     handshake::Handshakes,
@@ -289,9 +290,4 @@ fn endpoint_config(tls: &ServerTls, gateway: u32) -> EndpointConfig {
     config.min_reset_interval(RESET_EVERY);
     config.cid_generator(move || Box::new(GatewayIds { gateway }));
     config
-}
-
-/// IPv4 callers of a dual-stack socket come as `::ffff:1.2.3.4`.
-pub(super) fn canonical(addr: SocketAddr) -> SocketAddr {
-    SocketAddr::new(addr.ip().to_canonical(), addr.port())
 }

@@ -6,13 +6,9 @@ mod connection;
 mod detour;
 mod driver;
 mod frames;
-mod handshake;
 mod ids;
-mod listener;
-mod padding;
 #[cfg(test)]
 mod tests;
-pub mod webtransport;
 
 pub use client::connect;
 pub(crate) use connection::simulated_connect;
@@ -20,9 +16,19 @@ pub use connection::{QuicConnection, QuicError};
 pub use detour::Neighbours;
 pub use frames::{FrameReader, FrameWriter, ReadError, WriteError, piped};
 pub use ids::gateway_number;
-pub use listener::{QuicIncoming, QuicLimits, QuicListener, server_config};
 
 pub use crate::bind::BindError;
+
+cfg_if::cfg_if! {
+    if #[cfg(feature = "server")] {
+        mod handshake;
+        mod listener;
+        mod padding;
+        pub mod webtransport;
+
+        pub use listener::{QuicIncoming, QuicLimits, QuicListener, server_config};
+    }
+}
 
 /// Both sides end a connection on which nothing came for this long. A device that comes back from a tunnel resumes its
 /// session on a new one, so a longer life buys nothing.

@@ -13,7 +13,7 @@ use super::{
     Network, QuicListener, StreamListener,
     wire::{Backlog, Kind},
 };
-use crate::{bind::BindError, quic::QuicLimits};
+use crate::bind::BindError;
 
 #[derive(Debug)]
 pub(crate) struct Host {
@@ -42,9 +42,9 @@ impl Host {
         Ok(StreamListener::new(self.network.clone(), addr, backlog))
     }
 
-    pub(crate) fn listen_quic(&self, addr: SocketAddr, limits: &QuicLimits) -> Result<QuicListener, BindError> {
+    pub(crate) fn listen_quic(&self, addr: SocketAddr, max_connections: usize) -> Result<QuicListener, BindError> {
         let backlog = self.bind(addr, Kind::Quic)?;
-        Ok(QuicListener::new(self.network.clone(), addr, backlog, limits.max_connections))
+        Ok(QuicListener::new(self.network.clone(), addr, backlog, max_connections))
     }
 
     fn bind(&self, addr: SocketAddr, kind: Kind) -> Result<Arc<Backlog>, BindError> {

@@ -49,7 +49,7 @@ async fn pair(network: &Network) -> (Stream, Stream) {
 }
 
 fn inner(host: &crate::Host) -> Arc<Host> {
-    host.memory().unwrap()
+    host.0.clone().unwrap()
 }
 
 #[test]

@@ -15,10 +15,9 @@ use rustls::{
 };
 use rustls_pki_types::{CertificateDer, UnixTime};
 
-use crate::{
-    examine::Certificates,
-    tls::{self, TlsError},
-};
+#[cfg(feature = "server")]
+use crate::examine::Certificates;
+use crate::tls::{self, TlsError};
 
 /// How often, at most, files are read again: they are small.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -130,7 +129,10 @@ impl Authority {
         }
         state.trust.clone()
     }
+}
 
+#[cfg(feature = "server")]
+impl Authority {
     /// The one in the file that has signed a node's certificate.
     pub(crate) fn signer_of(&self, signed: &Certificates) -> Certificates {
         Certificates::of(&self.state.lock().listed).signer_of(signed, UnixTime::now().as_secs())
@@ -202,6 +204,7 @@ impl Trust {
 }
 
 /// Whether one of these has signed a node's certificate that is good now.
+#[cfg(feature = "server")]
 fn is_signed<'a>(chain: &Certificates, by: impl Iterator<Item = &'a CertificateDer<'static>>) -> bool {
     let by: Vec<_> = by.cloned().collect();
     chain.is_signed_by(&Certificates::of(&by), UnixTime::now().as_secs())

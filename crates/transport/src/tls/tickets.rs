@@ -7,23 +7,13 @@ use std::{fmt, sync::Arc};
 use bytes::Bytes;
 use parking_lot::RwLock;
 use rand::RngCore;
-use rustls::{
-    NamedGroup,
-    client::{ClientSessionMemoryCache, ClientSessionStore, Tls12ClientSessionValue, Tls13ClientSessionValue},
-    server::ProducesTickets,
-};
-use rustls_pki_types::ServerName;
+use rustls::server::ProducesTickets;
 
-use crate::{
-    sealed::{self, KEY_BYTES, SALT_BYTES, Sealer},
-    tls::SERVER_NAME,
-};
+use crate::sealed::{self, KEY_BYTES, SALT_BYTES, Sealer};
 
 const PURPOSE: &[u8] = b"stentor tickets 1";
 /// How long a ticket is good for, in s.
 const LIFETIME_S: u32 = 12 * 60 * 60;
-/// Servers whose tickets a process of devices keeps; there is one, which stands for all gateways, and rustls keeps its newest eight.
-const SERVERS: usize = 8;
 
 /// A gateway's tickets; clones are the same. Until it hears of the cluster's keys, they are good at this gateway only.
 #[derive(Clone)]
@@ -77,51 +67,6 @@ impl ProducesTickets for Tickets {
     fn decrypt(&self, cipher: &[u8]) -> Option<Vec<u8>> {
         let keys = self.0.keys.read().clone();
         sealed::open(PURPOSE, &keys, cipher).map(|plain| plain.to_vec())
-    }
-}
-
-/// Keeps a device's tickets for all gateways together: each takes those of the others, if it was dialled by the same name or by an
-/// IP address. One of another cluster cannot read them, and the handshake is a whole one.
-#[derive(Debug)]
-pub(crate) struct AnyGateway(ClientSessionMemoryCache);
-
-impl AnyGateway {
-    pub(crate) fn new() -> Self {
-        Self(ClientSessionMemoryCache::new(SERVERS))
-    }
-}
-
-fn any() -> ServerName<'static> {
-    ServerName::try_from(SERVER_NAME).unwrap_or(ServerName::IpAddress(std::net::Ipv4Addr::UNSPECIFIED.into()))
-}
-
-impl ClientSessionStore for AnyGateway {
-    fn set_kx_hint(&self, _: ServerName<'static>, group: NamedGroup) {
-        self.0.set_kx_hint(any(), group);
-    }
-
-    fn kx_hint(&self, _: &ServerName<'_>) -> Option<NamedGroup> {
-        self.0.kx_hint(&any())
-    }
-
-    fn set_tls12_session(&self, _: ServerName<'static>, value: Tls12ClientSessionValue) {
-        self.0.set_tls12_session(any(), value);
-    }
-
-    fn tls12_session(&self, _: &ServerName<'_>) -> Option<Tls12ClientSessionValue> {
-        self.0.tls12_session(&any())
-    }
-
-    fn remove_tls12_session(&self, _: &ServerName<'static>) {
-        self.0.remove_tls12_session(&any());
-    }
-
-    fn insert_tls13_ticket(&self, _: ServerName<'static>, value: Tls13ClientSessionValue) {
-        self.0.insert_tls13_ticket(any(), value);
-    }
-
-    fn take_tls13_ticket(&self, _: &ServerName<'static>) -> Option<Tls13ClientSessionValue> {
-        self.0.take_tls13_ticket(&any())
     }
 }
 

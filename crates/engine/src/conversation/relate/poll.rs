@@ -12,7 +12,7 @@ use super::{Also, By, Kind};
 use crate::{rights::Denied, rules::Rules};
 
 /// Options of a poll. This and the next are frozen: another value needs a new apply level.
-pub const OPTIONS: u32 = 100;
+pub const OPTIONS: u32 = crate::entities::POLL_OPTIONS;
 /// Votes in one poll, of all users together: each stands with its user's name in one row.
 const VOTES: usize = 20_000;
 

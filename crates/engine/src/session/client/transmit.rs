@@ -11,7 +11,7 @@ use stentor_proto::{
 };
 
 use super::{Config, DeviceSession, Output, Phase, Question, SendAnswer, Violation, outbox::Want, subscription};
-use crate::{command::with_limit, limits};
+use crate::limits::{self, with_limit};
 
 /// After the moment to leave has come, sends in flight get this long for their answers, in ms.
 const LEAVE_GRACE_MS: u64 = 1_000;

@@ -1,4 +1,5 @@
-//! Validates text entities (mentions, links, code): each must lie within its text, and a link needs a safe URL scheme.
+//! Content rules that both `apply` and the SDK check: text entities (mentions, links, code) and the size of polls. An entity
+//! must lie within its text, and a link must not have a scheme that a browser would execute.
 
 use stentor_proto::{
     Message,
@@ -7,14 +8,14 @@ use stentor_proto::{
     v1::{EntityKind, TextEntity},
 };
 
-use super::change_details::fits;
-
 /// Entities of one text. These are frozen: other values need a new apply level.
 const ENTITIES: usize = 100;
 /// Their bytes together: they stand in the event's header.
 const BYTES: usize = 2 * 1024;
 /// Bytes of the name of a programming language.
 const LANGUAGE_BYTES: usize = 32;
+/// The most options of a poll.
+pub const POLL_OPTIONS: u32 = 100;
 const SCHEMES: [&str; 4] = ["http", "https", "mailto", "tel"];
 
 /// Whether a body may have these entities.
@@ -47,6 +48,12 @@ pub fn is_link(address: &str) -> bool {
     let Some((scheme, rest)) = address.split_once(':') else { return false };
     let is_one_word = !rest.is_empty() && !rest.contains(|c: char| c.is_control() || c == ' ');
     is_one_word && SCHEMES.iter().any(|known| scheme.eq_ignore_ascii_case(known))
+}
+
+/// Whether a text is short enough and steers nothing that shows it.
+pub(crate) fn fits(text: &str, bytes: usize, may_have_lines: bool) -> bool {
+    let steers = |c: char| c.is_control() && !(may_have_lines && matches!(c, '\n' | '\r' | '\t'));
+    text.len() <= bytes && !text.contains(steers)
 }
 
 #[cfg(test)]

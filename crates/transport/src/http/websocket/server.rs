@@ -1,58 +1,27 @@
-//! Client frames over WebSocket, for browsers and for networks that let no UDP through. The bytes are those of a QUIC
-//! stream: each message of a gateway has whole frames, one of a device may be cut anywhere. Must never hold more of the
-//! other side than a message.
-
-use std::{convert::Infallible, future::pending, io, time::Duration};
+//! The gateway's WebSocket route: checks the origin, upgrades the request and serves its frames.
 
 use axum::{
     body::Body,
     http::{Request, Response, StatusCode},
     routing::get,
 };
-use bytes::Bytes;
-use futures_util::{SinkExt, StreamExt};
 use hyper_util::rt::TokioIo;
 use stentor_proto::{frame, reason::Reason};
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    sync::mpsc,
-    time::{Instant, interval_at, timeout},
-};
-use tokio_rustls::TlsConnector;
 use tokio_tungstenite::{
-    WebSocketStream, client_async_with_config,
-    tungstenite::{
-        Message,
-        handshake::server::create_response_with_body,
-        protocol::{Role, WebSocketConfig},
-    },
+    WebSocketStream,
+    tungstenite::{handshake::server::create_response_with_body, protocol::Role},
 };
 use tonic::service::Routes;
 
+use super::{PATH, frames, limits};
 use crate::{
-    Address,
     connect::Refused,
-    grpc::dial,
     origins::{self, Origins},
-    quic::{FrameReader, FrameWriter, piped},
-    tls::ClientTls,
+    quic::{FrameReader, FrameWriter},
 };
 
-/// Where devices connect; the protocol's name, as QUIC has it.
-pub const PATH: &str = "/stentor/1";
-
-/// Messages between the socket and the session, each way.
-const MESSAGES: usize = 4;
 /// The longest message that a device may send. A longer frame is cut into several.
 const MAX_MESSAGE_BYTES: usize = frame::DEFAULT_MAX_BYTES + frame::PREFIX_BYTES;
-/// The longest one of a gateway: a frame with an event of any size, and what is written with it.
-const MAX_ANSWER_BYTES: usize = 4 * 1024 * 1024;
-/// What is read at a time, and kept by each connection.
-const READ_BYTES: usize = 4 * 1024;
-/// The other side is asked for a sign of life this often…
-const PING_EVERY: Duration = Duration::from_secs(20);
-/// …and given up when none came for this long.
-const SILENCE: Duration = Duration::from_secs(60);
 
 /// Adds the way for devices to `routes`. Each connection is served until `serve` is done with its frames.
 pub fn beside<F, S>(routes: Routes, origins: Origins, serve: F) -> Routes
@@ -93,97 +62,26 @@ where
     Ok(response)
 }
 
-/// Connects to a gateway's port for callers. The connection ends when the writer is finished or dropped.
-///
-/// # Errors
-/// A certificate of another authority is [`io::ErrorKind::InvalidData`].
-pub async fn connect(to: &Address, tls: &ClientTls) -> io::Result<(FrameWriter, FrameReader)> {
-    let mut config = rustls::ClientConfig::clone(&tls.grpc());
-    // HTTP/2 has no WebSocket that everybody speaks.
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    let stream = dial(to, &TlsConnector::from(std::sync::Arc::new(config))).await?;
-    let uri = format!("wss://{to}{PATH}");
-    let connecting = client_async_with_config(uri, stream, Some(limits(MAX_ANSWER_BYTES)));
-    let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "the gateway does not answer");
-    let (socket, _) = timeout(SILENCE, connecting).await.map_err(silent)?.map_err(io::Error::other)?;
-    let (writer, reader, carry) = frames(socket);
-    tokio::spawn(carry);
-    Ok((writer, reader))
-}
-
-fn limits(message_bytes: usize) -> WebSocketConfig {
-    let config = WebSocketConfig::default().read_buffer_size(READ_BYTES);
-    config.max_message_size(Some(message_bytes)).max_frame_size(Some(message_bytes))
-}
-
-/// The frames of a socket, and what carries them until the writer is finished and all is written.
-fn frames<S>(socket: WebSocketStream<S>) -> (FrameWriter, FrameReader, impl Future<Output = ()> + Send)
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let (mut sink, mut stream) = socket.split();
-    let (output, mut written) = mpsc::channel(MESSAGES);
-    let (received, input) = mpsc::channel(MESSAGES);
-    let (writer, reader) = piped(output, input);
-    let send = async move {
-        // Also while much is written: a device that only receives shows with its answers that it is there.
-        let mut pings = interval_at(Instant::now() + PING_EVERY, PING_EVERY);
-        loop {
-            let message = tokio::select! {
-                chunk = written.recv() => match chunk {
-                    Some(chunk) => Message::Binary(chunk),
-                    None => break,
-                },
-                _ = pings.tick() => Message::Ping(Bytes::new()),
-            };
-            if sink.send(message).await.is_err() {
-                return;
-            }
-        }
-        // The other side may be gone; then there is nobody to tell.
-        let _ = sink.close().await;
-    };
-    let receive = async move {
-        while let Ok(Some(Ok(message))) = timeout(SILENCE, stream.next()).await {
-            let bytes = match message {
-                Message::Binary(bytes) => bytes,
-                // No frame looks like it, and the session says so.
-                Message::Text(text) => text.into(),
-                Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
-                Message::Close(_) => break,
-            };
-            if received.send(bytes).await.is_err() {
-                break;
-            }
-        }
-    };
-    let carry = async move {
-        // When nothing more comes the session ends, and its last words are written then.
-        let never = async {
-            receive.await;
-            pending::<Infallible>().await
-        };
-        tokio::select! {
-            () = send => {}
-            never = never => match never {},
-        }
-    };
-    (writer, reader, carry)
-}
-
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv4Addr;
+    use std::{future::pending, net::Ipv4Addr, time::Duration};
 
     use axum::http::header::{HeaderValue, ORIGIN};
+    use futures_util::StreamExt;
     use stentor_proto::{
         frame::{ClientFrame, ServerFrame},
         v1,
     };
+    use tokio::time::timeout;
     use tower::ServiceExt;
 
     use super::*;
-    use crate::{bind, grpc, pki::Pki, tls::ServerTls};
+    use crate::{
+        bind, grpc,
+        pki::Pki,
+        tls::{ClientTls, ServerTls},
+        websocket::connect,
+    };
 
     /// Answers each ping.
     async fn pong(mut writer: FrameWriter, mut reader: FrameReader) {

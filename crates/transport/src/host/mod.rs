@@ -1,0 +1,93 @@
+//! What a node has of the machine under it: network, wall clock, randomness. The real machine, or a host of a simulated
+//! network (`sim`); whoever is given a [`Host`] cannot tell. Must never decide anything, nor mix the two.
+
+#[cfg(feature = "server")]
+pub(crate) mod server;
+
+use std::{
+    sync::Arc,
+    time::{SystemTime, UNIX_EPOCH},
+};
+
+use rand::{Rng, RngCore, distr::StandardUniform, prelude::Distribution};
+
+use crate::{
+    Address,
+    quic::{self, QuicConnection, QuicError},
+    sim,
+    tls::ClientTls,
+};
+
+/// A machine; clones are the same one.
+#[derive(Debug, Clone, Default)]
+pub struct Host(pub(crate) Option<Arc<sim::Host>>);
+
+impl Host {
+    /// The machine that this process runs on: its sockets, its clock, its source of randomness.
+    pub fn real() -> Self {
+        Self(None)
+    }
+
+    pub(crate) fn simulated(host: sim::Host) -> Self {
+        Self(Some(Arc::new(host)))
+    }
+
+    /// Whether it is one of a simulated network.
+    pub fn is_simulated(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// The wall clock, in ms since the Unix epoch; 0 before it.
+    pub fn wall_ms(&self) -> u64 {
+        match &self.0 {
+            None => SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64),
+            Some(host) => host.wall_ms(),
+        }
+    }
+
+    /// A random value of the whole range of its type.
+    pub fn random<T>(&self) -> T
+    where
+        StandardUniform: Distribution<T>,
+    {
+        self.rng().random()
+    }
+
+    /// Randomness, for everything else that `rand::Rng` can draw.
+    pub fn rng(&self) -> impl RngCore + use<'_> {
+        HostRng(self)
+    }
+
+    /// Connects to a gateway, as [`quic::connect`] does.
+    pub async fn connect_quic(&self, to: impl Into<Address>, tls: &ClientTls) -> Result<QuicConnection, QuicError> {
+        match &self.0 {
+            None => quic::connect(to, tls).await,
+            Some(host) => to.into().connect(|addr| quic::simulated_connect(host, addr)).await,
+        }
+    }
+}
+
+struct HostRng<'a>(&'a Host);
+
+impl RngCore for HostRng<'_> {
+    fn next_u32(&mut self) -> u32 {
+        self.next_u64() as u32
+    }
+
+    fn next_u64(&mut self) -> u64 {
+        match &self.0.0 {
+            None => rand::rng().next_u64(),
+            Some(host) => host.draw(),
+        }
+    }
+
+    fn fill_bytes(&mut self, out: &mut [u8]) {
+        match &self.0.0 {
+            None => rand::rng().fill_bytes(out),
+            Some(host) => out.chunks_mut(8).for_each(|part| {
+                let drawn = host.draw().to_le_bytes();
+                part.copy_from_slice(&drawn[..part.len()]);
+            }),
+        }
+    }
+}
