@@ -2,7 +2,8 @@
 //! what comes out. All decisions are the session's. Must never wait while something else could be done, but for the
 //! end of the connection.
 
-mod moves;
+mod outputs;
+mod reconnect;
 
 use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
 
@@ -10,7 +11,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::{FutureExt, future::OptionFuture};
 use stentor_engine::{
     limits,
-    session::client::{Config, DeviceSession, Full, Output, Start, Step, Vigil},
+    session::client::{Config, DeviceSession, Full, Start, Vigil},
 };
 use stentor_proto::v1;
 use tokio::{
@@ -19,12 +20,10 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use self::moves::{Dialed, Dialing};
+use self::reconnect::{Dialed, Dialing};
 use crate::{
-    AppId, Change, ClientError, ConversationId, CursorStore, DeviceId, From, Identity, Incoming, Reason, Refusal, Seq,
-    UserId,
+    Change, ClientError, ConversationId, CursorStore, From, Incoming, Refusal, Seq,
     dial::{Dialer, Link},
-    released::list,
     shared::{Command, Reply, RequestTicket, SendTicket, Shared},
     token::TokenSource,
 };
@@ -382,103 +381,6 @@ impl Driver {
         self.began.elapsed().as_millis() as u64
     }
 
-    /// Hands on what the session gave out.
-    fn outputs(&mut self) -> Option<End> {
-        let mut end = None;
-        while let Some(output) = self.session.poll() {
-            match output {
-                Output::Step { conversation, step, credit_bytes } => {
-                    let item = match step {
-                        Step::Event(event) => Incoming::Event { conversation, event: event.into() },
-                        Step::Hidden(hidden) => Incoming::Hidden { conversation, hidden: hidden.into() },
-                    };
-                    self.batch.push((item, credit_bytes));
-                }
-                Output::Answered { ticket, answer } => {
-                    self.answered = true;
-                    if self.store.sync_interval().is_some() && !self.counted.contains(&ticket.conversation) {
-                        self.counted.insert(ticket.conversation.clone());
-                    }
-                    ticket.decide(answer);
-                }
-                Output::Response { ticket, result } => drop(ticket.send(Reply::Answer(result))),
-                Output::Lost { ticket, maybe_done } => drop(ticket.send(Reply::Lost { maybe_done })),
-                Output::Abandoned { ticket, maybe_accepted } => self.abandon(ticket, maybe_accepted),
-                Output::Gateways(others) => self.dialer.learn(others),
-                Output::GoAway => self.look_elsewhere(),
-                Output::Leave => end = Some(End::Leave("the gateway is going away")),
-                // A newer one may be good.
-                Output::Final(refusal)
-                    if [Reason::TokenExpired, Reason::TokenRevoked]
-                        .iter()
-                        .any(|reason| refusal.reason == reason.code())
-                        && self.token.gives_fresh_ones() =>
-                {
-                    end = Some(End::Lost(refusal.reason));
-                }
-                Output::Final(refusal) => end = Some(End::Final(refusal.into())),
-                Output::Welcome(welcome) => {
-                    self.batch.push((Incoming::Connected { gateway: welcome.gateway.clone() }, 0));
-                    self.welcomed = Some(welcome);
-                }
-                Output::State { conversation, head, delivered, read } => {
-                    self.batch.push((Incoming::State { conversation, head, delivered, read }, 0));
-                }
-                Output::UpToDate => self.batch.push((Incoming::UpToDate, 0)),
-                Output::Presence(users) => self.batch.push((Incoming::Presence { users: list(users) }, 0)),
-                Output::PresenceEnded(refusal) => {
-                    self.batch.push((Incoming::PresenceEnded { refusal: refusal.into() }, 0))
-                }
-                Output::Ended { conversation, refusal } => {
-                    self.batch.push((Incoming::Ended { conversation, refusal: refusal.into() }, 0));
-                }
-                Output::CursorsMoved(moved) => self.batch.push((cursors_moved(moved), 0)),
-                Output::Received { conversation, positions } => {
-                    self.batch.push((Incoming::Received { conversation, positions: list(positions) }, 0));
-                }
-                Output::ViewChanged { conversation, view } => {
-                    self.batch.push((Incoming::ViewChanged { conversation, view: view.into() }, 0));
-                }
-                Output::Signaled { conversation, signaled } => {
-                    self.batch.push((Incoming::Signal { conversation, signal: signaled.into() }, 0));
-                }
-            }
-        }
-        if self.first.is_none() {
-            self.shared.deliver(&mut self.batch);
-        }
-        end
-    }
-
-    fn abandon(&self, ticket: SendTicket, maybe_accepted: bool) {
-        let error = match self.shared.ended.get() {
-            _ if maybe_accepted => ClientError::Unknown("the session ended before the answer came".into()),
-            Some(refusal) => ClientError::Ended(refusal.clone()),
-            None => ClientError::Closed,
-        };
-        ticket.fail_or(Err(error));
-    }
-
-    /// A gateway took the session. An error here is the end: the store is another device's, or cannot be used.
-    fn welcome(&mut self, welcome: &v1::Welcome) -> Option<End> {
-        // First of all: whoever is told below that it is connected may look at once.
-        self.shared.connected(&welcome.gateway);
-        self.dialer.learn(welcome.gateways.clone());
-        if let Some(first) = self.first.take() {
-            let bound = identity(welcome).and_then(|identity| {
-                self.store.bind(&identity)?;
-                let _ = self.shared.identity.set(identity);
-                Ok(())
-            });
-            let failed = bound.is_err();
-            if first.send(bound).is_err() || failed {
-                return Some(End::Closed);
-            }
-        }
-        self.shared.deliver(&mut self.batch);
-        None
-    }
-
     /// Before a planned end: gathered moves go out, then nothing more.
     async fn last_words(&mut self, link: &mut Link, frames: &mut [Bytes; 1]) -> End {
         self.gather();
@@ -537,30 +439,6 @@ impl Driver {
             | Command::Away(_)
             | Command::WatchPresence(_) => {}
         }
-    }
-}
-
-fn identity(welcome: &v1::Welcome) -> Result<Identity, ClientError> {
-    let bad = |e: stentor_proto::ids::BadId| ClientError::Damaged(format!("the gateway's welcome: {e}"));
-    Ok(Identity {
-        app: AppId::new(&welcome.app).map_err(bad)?,
-        user: UserId::new(&welcome.user).map_err(bad)?,
-        device: DeviceId::new(&welcome.device).map_err(bad)?,
-    })
-}
-
-fn cursors_moved(moved: v1::CursorsMoved) -> Incoming {
-    let cursors = |cursors: Vec<v1::Cursor>| {
-        let good = cursors.into_iter().filter_map(|c| Some((ConversationId::new(&c.conversation).ok()?, Seq(c.seq))));
-        good.collect()
-    };
-    let refused = moved.refused.into_iter().filter_map(|refused| {
-        Some((ConversationId::new(&refused.conversation).ok()?, refused.refusal.unwrap_or_default().into()))
-    });
-    Incoming::CursorsMoved {
-        refused: refused.collect(),
-        delivered: cursors(moved.delivered),
-        read: cursors(moved.read),
     }
 }
 
