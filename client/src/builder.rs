@@ -1,4 +1,4 @@
-//! How a client is set up. Must never connect with a setting that cannot work: what is wrong is said at once.
+//! Configures and connects a [`Client`]. A setting that cannot work fails `connect` immediately.
 
 use std::{
     path::{Path, PathBuf},
@@ -19,12 +19,12 @@ use crate::{
     token::TokenSource,
 };
 
-/// Commands that wait for the client's task: enough to fill a write, few enough to cost an idle client little.
+/// The capacity of the command channel: enough to fill one write, small enough to keep an idle client cheap.
 const COMMANDS: usize = 64;
-/// The most unanswered sends of one client; the window of a connection is smaller.
+/// The upper bound of [`Builder::window`]. The window of a connection is smaller.
 const MAX_WINDOW: usize = 65_536;
 
-/// How to connect; see [`Client::builder`].
+/// The settings of a [`Client`]; see [`Client::builder`].
 pub struct Builder {
     gateways: Vec<String>,
     ca: Option<PathBuf>,
@@ -70,38 +70,37 @@ impl Builder {
         }
     }
 
-    /// Adds a gateway, `host:port` by name or IP address, or `wss://host:port` where the network lets no UDP through. With
-    /// several, the client begins at a random one and goes to the next when one fails.
+    /// Adds a gateway: `host:port` for QUIC, `wss://host:port` for WebSocket where UDP is blocked, or `https://host:port`
+    /// for a node that is asked for gateways. With several, the client starts at a random one and fails over to the next.
     #[must_use]
     pub fn gateway(mut self, address: impl ToString) -> Self {
         self.gateways.push(address.to_string());
         self
     }
 
-    /// The certificate authority that gateways must be certified by, a PEM file. Without one, the authorities that this
-    /// machine trusts: for gateways with a public certificate.
+    /// Sets the PEM file of the CA that signs the gateways' certificates. The default is the system's trust store.
     #[must_use]
     pub fn ca_file(mut self, path: impl AsRef<Path>) -> Self {
         self.ca = Some(path.as_ref().to_owned());
         self
     }
 
-    /// The same, read already: many clients of one process share it.
+    /// Like [`Builder::ca_file`], with a loaded configuration that many clients can share.
     #[must_use]
     pub fn tls(mut self, tls: ClientTls) -> Self {
         self.tls = Some(tls);
         self
     }
 
-    /// The JWT that names app, user and device.
+    /// Sets the JWT that identifies app, user and device.
     #[must_use]
     pub fn token(mut self, token: impl Into<String>) -> Self {
         self.token = TokenSource::Fixed(token.into().into());
         self
     }
 
-    /// Who is asked for a token before each connection, for a session that outlives its tokens: when one has expired the
-    /// gateway ends the connection, and the client comes back with the next. An error counts as a failed attempt.
+    /// Sets a callback that supplies a token before each connection. When a token expires, the gateway closes the connection
+    /// and the client reconnects with a new one. An error from the callback counts as a failed connection attempt.
     #[must_use]
     pub fn token_source<F, T>(mut self, source: F) -> Self
     where
@@ -112,90 +111,88 @@ impl Builder {
         self
     }
 
-    /// What this program calls itself, for the gateway's log.
+    /// Sets the program's name for the gateway's log.
     #[must_use]
     pub fn agent(mut self, agent: impl Into<String>) -> Self {
         self.config.agent = agent.into();
         self
     }
 
-    /// Where cursors are kept between runs; in memory unless told.
+    /// Sets where cursors are stored between runs. By default they are kept in memory.
     #[must_use]
     pub fn cursors(mut self, cursors: impl CursorStore) -> Self {
         self.cursors = Arc::new(cursors);
         self
     }
 
-    /// Begins a conversation's stream with the connection: all of them ride in its one resume frame, where
-    /// [`Client::subscribe`] sends a frame for each. The session refuses more than it can hold when it connects.
+    /// Subscribes to a conversation while connecting. These subscriptions share one frame, whereas [`Client::subscribe`]
+    /// sends a frame for each. [`Builder::connect`] fails if there are more than a session can hold.
     #[must_use]
     pub fn subscribe(mut self, conversation: &ConversationId, from: From) -> Self {
         self.streams.push((conversation.clone(), from));
         self
     }
 
-    /// Streams every conversation of the user, also those that were not subscribed to: from the cursor that the
-    /// server keeps for this device.
+    /// Also streams the user's conversations that have no subscription, from the cursors that the server stores for this
+    /// device.
     #[must_use]
     pub fn follow_all(mut self) -> Self {
         self.config.only_listed = false;
         self
     }
 
-    /// Unanswered sends of this client, 1 to 65,536; 256 unless told. [`Client::send_pipelined`] waits beyond it.
+    /// Sets how many sends may be unacknowledged before [`Client::send_pipelined`] waits: 1 to 65,536, by default 256.
     #[must_use]
     pub fn window(mut self, sends: usize) -> Self {
         self.window = sends.clamp(1, MAX_WINDOW);
         self
     }
 
-    /// Event bytes that may wait for [`Client::next`], at most 1 MiB; 256 KiB unless told.
+    /// Sets how many bytes of events may be buffered for [`Client::next`]: at most 1 MiB, by default 256 KiB.
     #[must_use]
     pub fn inbox_bytes(mut self, bytes: u64) -> Self {
         self.config.credit_bytes = bytes.clamp(1_024, limits::SESSION_MAX_CREDIT_BYTES);
         self
     }
 
-    /// How long a silent connection may be idle before it is pinged, at least 1 s; 30 s unless told. A gateway that
-    /// does not answer is given up 10 s later. Shorter is for programs that show the connection to somebody.
+    /// Sets how long a connection may be idle before it is pinged: at least 1 s, by default 30 s. The ping times out after
+    /// 10 s. A shorter interval suits programs that display the connection state.
     #[must_use]
     pub fn ping_idle(mut self, idle: Duration) -> Self {
         self.config.ping_idle_ms = (idle.as_millis() as u64).max(1_000);
         self
     }
 
-    /// Is told why an attempt or a connection has failed, each time: for programs that say what [`Builder::connect`] waits
-    /// for. Must return at once.
+    /// Sets a callback that receives the reason of each failed attempt and each lost connection. It must not block.
     #[must_use]
     pub fn on_failure(mut self, tell: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.on_failure = Some(Box::new(tell));
         self
     }
 
-    /// How long [`Builder::connect`] tries; 30 s unless told. Later reconnects are tried for ever.
+    /// Sets how long [`Builder::connect`] tries, by default 30 s. Later reconnects have no time limit.
     #[must_use]
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.connect_timeout = timeout;
         self
     }
 
-    /// How long requests (history, create, …) wait for their answer; 15 s unless told.
+    /// Sets the timeout of a call such as [`Client::history`], including its retries. The default is 15 s.
     #[must_use]
     pub fn request_timeout(mut self, timeout: Duration) -> Self {
         self.request_timeout = timeout;
         self
     }
 
-    /// The machine that the client runs on; the real one unless told. For simulations.
+    /// Replaces the real network, clock and randomness, for simulations.
     #[must_use]
     pub fn host(mut self, host: Host) -> Self {
         self.host = host;
         self
     }
 
-    /// Connects and greets. Returns when a gateway took the session, or with the reason why none did: at once where no
-    /// gateway has a certificate of the authority. Must be called within a tokio runtime with timers and IO; the client's
-    /// task runs there.
+    /// Connects and returns when a gateway has accepted the session. It fails without waiting for the timeout if no gateway
+    /// has a trusted certificate. The client's task is spawned on the current tokio runtime, which needs timers and IO.
     pub async fn connect(self) -> Result<Client, ClientError> {
         // One that can be dialled is enough, as it is when the others are down.
         match self.gateways.iter().map(|gateway| dial::address(gateway)).reduce(|any, next| any.or(next)) {

@@ -1,4 +1,4 @@
-//! The application's handle: cheap to clone, every method usable from any task. Must never block a thread.
+//! The application's handle to a session. It is cheap to clone and usable from any task, and no method blocks a thread.
 
 use std::{
     pin::Pin,
@@ -19,7 +19,7 @@ use crate::{
     shared::{Command, SendTicket, Shared},
 };
 
-/// A device's session. Clones share it; it ends when [`Client::close`] is called or the last clone is dropped.
+/// A device's session, shared by all clones. It ends when [`Client::close`] is called or the last clone is dropped.
 #[derive(Debug, Clone)]
 pub struct Client {
     pub(crate) shared: Arc<Shared>,
@@ -29,7 +29,7 @@ pub struct Client {
     pub(crate) request_timeout: Duration,
 }
 
-/// The answer to a pipelined send. Dropping it takes nothing back.
+/// The future result of a pipelined send. Dropping it does not cancel the send.
 #[derive(Debug)]
 pub struct SendHandle {
     answer: oneshot::Receiver<Result<Sent, ClientError>>,
@@ -46,23 +46,23 @@ impl Future for SendHandle {
 }
 
 impl Client {
-    /// How to connect.
+    /// Starts configuring a client.
     pub fn builder() -> Builder {
         Builder::new()
     }
 
-    /// Sends a message and waits for its answer, over reconnects if need be. Sends of one task keep their order.
-    /// Dropping the future after it was first polled may or may not take the send back.
+    /// Sends a message and waits for the result, retrying across reconnects. The sends of one task keep their order. If the
+    /// future is dropped after its first poll, the message may or may not be sent.
     pub async fn send(&self, conversation: &ConversationId, message: Message) -> Result<Sent, ClientError> {
         self.send_pipelined(conversation, message).await?.await
     }
 
-    /// As [`Client::send`], in answer to an earlier event of the conversation.
+    /// Like [`Client::send`], as a reply to an earlier event of the conversation.
     pub async fn reply(&self, conversation: &ConversationId, to: Seq, message: Message) -> Result<Sent, ClientError> {
         self.send_with(conversation, message, SendOptions { reply_to: Some(to), ..SendOptions::default() }).await
     }
 
-    /// As [`Client::send`], with entities, as a reply, or so that it vanishes.
+    /// Like [`Client::send`], with entities, a reply target or a lifetime.
     pub async fn send_with(
         &self,
         conversation: &ConversationId,
@@ -80,8 +80,8 @@ impl Client {
         message.into_send(self.shared.host.wall_ms())
     }
 
-    /// Queues a message behind those of the same conversation, waits only while the window is full, and returns a
-    /// future of the answer. An error means that nothing was queued.
+    /// Queues a message behind earlier ones of the same conversation and returns a future of its result. It waits only while
+    /// the send window is full. An error means that nothing was queued.
     pub async fn send_pipelined(
         &self,
         conversation: &ConversationId,
@@ -99,30 +99,30 @@ impl Client {
         Ok(SendHandle { answer })
     }
 
-    /// Waits until every send so far has its answer, or the session is over.
+    /// Waits until all sends so far have a result, or the session has ended.
     pub async fn flush(&self) {
         // All of the window is free exactly when nothing is unanswered.
         drop(self.window.acquire_many(self.window_sends).await);
     }
 
-    /// Begins a conversation's stream, or begins it anew elsewhere. Its events come by [`Client::next`].
+    /// Starts a conversation's stream, or restarts it at another position. [`Client::next`] returns its events.
     pub async fn subscribe(&self, conversation: &ConversationId, from: From) -> Result<(), ClientError> {
         let (reply, done) = oneshot::channel();
         self.command(Command::Subscribe { conversation: conversation.clone(), from, reply }).await?;
         Ok(done.await.map_err(|_| self.over())??)
     }
 
-    /// Ends a conversation's stream; what waits already still comes.
+    /// Stops a conversation's stream. Events that are already buffered are still returned.
     pub async fn unsubscribe(&self, conversation: &ConversationId) -> Result<(), ClientError> {
         self.command(Command::Unsubscribe { conversation: conversation.clone() }).await
     }
 
-    /// Tells whoever follows the conversation right now, and is not kept: "is typing", the setting up of a call. It comes
-    /// as [`Incoming::Signal`], at most once; it may be lost, and nothing says so. The device must follow the conversation
-    /// itself and be allowed to write there.
+    /// Sends an ephemeral message, such as a typing indicator, to the devices that currently follow the conversation. It
+    /// arrives as [`Incoming::Signal`] at most once, and a loss is not reported. This device must follow the conversation
+    /// and be allowed to write in it.
     ///
     /// # Errors
-    /// [`Reason::BodyTooLarge`](crate::Reason::BodyTooLarge) over 16 KiB.
+    /// [`Reason::BodyTooLarge`](crate::Reason::BodyTooLarge) above 16 KiB.
     pub async fn signal(
         &self,
         conversation: &ConversationId,
@@ -136,67 +136,66 @@ impl Client {
         self.command(Command::Signal { signal: Box::new(v1::Signal { conversation, content_type, body }) }).await
     }
 
-    /// Leaves the connection for a new one at once, with the same session: for applications that know of a better way to
-    /// the server (from mobile to Wi-Fi) before the old one has failed. Without a connection nothing changes.
+    /// Moves the session to a new connection immediately, for example after a switch from mobile data to Wi-Fi. It does
+    /// nothing while the client is offline.
     pub async fn reconnect(&self) -> Result<(), ClientError> {
         self.command(Command::Reconnect).await
     }
 
-    /// Says whether somebody looks at the application right now; false unless told. In the foreground a gateway that has died
-    /// is noticed after three seconds, for a packet a second while nothing else comes. In the background a phone sleeps
-    /// longer, and it may take half a minute. By WebSocket there is no difference. Others see a user as away whose devices
-    /// are all in the background.
+    /// Sets whether the application is in the foreground; the default is false. In the foreground, the client detects a dead
+    /// gateway within 3 s, at the cost of one packet per second on an idle connection. In the background, and always over
+    /// WebSocket, that takes up to 30 s. A user whose devices are all in the background is shown as away.
     pub fn set_foreground(&self, is_foreground: bool) {
         self.shared.set_foreground(is_foreground);
         // Without room a hundred other things are being said, and each of them shows that he is here.
         let _ = self.commands.try_send(Command::Away(!is_foreground));
     }
 
-    /// What comes next; `None` when the session is over (see [`Client::ended`]). Cancel-safe. Of several callers each
-    /// item goes to one.
+    /// Waits for the next item, or returns `None` once the session has ended (see [`Client::ended`]). It is cancel-safe.
+    /// With several callers, each item goes to one of them.
     pub async fn next(&self) -> Option<Incoming> {
         self.shared.next().await
     }
 
-    /// What has come already, without waiting.
+    /// Returns the next buffered item without waiting.
     pub fn try_next(&self) -> Option<Incoming> {
         self.shared.try_next().0
     }
 
-    /// The application has stored everything of the conversation up to `seq`: the device's delivered cursor moves
-    /// there, in the cursor store and on the server. Moves are gathered for 200 ms; one that is lost costs one more
-    /// delivery. It never passes what came, and never moves back.
+    /// Moves the device's delivered cursor to `seq`, in the cursor store and on the server. Call it after the application
+    /// has stored all events up to `seq`. Moves are batched for 200 ms, and a lost move causes a redelivery. The cursor
+    /// never moves back, and never past the last event received.
     pub fn delivered(&self, conversation: &ConversationId, seq: Seq) {
         self.shared.note_move(conversation, seq, Seq(0));
     }
 
-    /// The user has seen everything of the conversation up to `seq`: the read cursor of all his devices.
+    /// Moves the user's read cursor, which all of the user's devices share, to `seq`.
     pub fn read(&self, conversation: &ConversationId, seq: Seq) {
         self.shared.note_move(conversation, Seq(0), seq);
     }
 
-    /// Who this is, as the server said.
+    /// The app, user and device that the server reported.
     pub fn identity(&self) -> Option<&Identity> {
         self.shared.identity.get()
     }
 
-    /// Whether there is a connection right now. A hint: it may be gone already.
+    /// Whether the client is connected. The connection may have failed without being detected yet.
     pub fn is_connected(&self) -> bool {
         self.shared.is_connected()
     }
 
-    /// How the connection is right now, since when, and when the next attempt to connect begins.
+    /// The state of the connection, its age, and the time until the next connection attempt.
     pub fn connection(&self) -> Connection {
         self.shared.connection()
     }
 
-    /// Why the session was refused for good, if it was.
+    /// The refusal that ended the session permanently, if there was one.
     pub fn ended(&self) -> Option<&Refusal> {
         self.shared.ended.get()
     }
 
-    /// Ends the session: cursor moves are sent and made durable, the connection is closed. Sends without an answer are
-    /// given up ([`Client::flush`] waits for them).
+    /// Sends and persists pending cursor moves, then closes the connection and ends the session. Unacknowledged sends are
+    /// abandoned; call [`Client::flush`] first to wait for them.
     pub async fn close(&self) {
         let (done, closed) = oneshot::channel();
         if self.command(Command::Close { done }).await.is_ok() {
@@ -208,7 +207,7 @@ impl Client {
         self.commands.send(command).await.map_err(|_| self.over())
     }
 
-    /// Why nothing can be done any more.
+    /// The error for operations after the end of the session.
     pub(crate) fn over(&self) -> ClientError {
         self.shared.ended.get().map_or(ClientError::Closed, |refusal| ClientError::Ended(refusal.clone()))
     }

@@ -1,35 +1,34 @@
-//! How a client's connection is, for programs that show it to people. Must never be taken for a promise: a connection
-//! that is there may be gone already.
+//! The connection state, for display. It is a snapshot: the connection may have failed without being detected yet.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How the connection is right now; see [`Client::connection`](crate::Client::connection).
+/// The current state of the connection; see [`Client::connection`](crate::Client::connection).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Connection {
-    /// A gateway has the session.
+    /// The session is connected to a gateway.
     Online {
         /// The gateway's name.
         gateway: String,
-        /// Since when.
+        /// How long it has been connected.
         lasted: Duration,
     },
-    /// There is none; the client tries by itself, for ever.
+    /// The client is disconnected and keeps trying to reconnect.
     Offline {
-        /// Since when.
+        /// How long it has been disconnected.
         lasted: Duration,
-        /// When the next attempt begins; zero while one is under way.
+        /// The time until the next attempt; zero while one is in progress.
         retry_in: Duration,
-        /// Why the last attempt, or the last connection, failed.
+        /// Why the last attempt or connection failed.
         reason: Option<String>,
     },
 }
 
-/// The same by moments instead of durations.
+/// The state behind [`Connection`], with instants instead of durations.
 #[derive(Debug)]
 pub(crate) struct ConnectionState {
-    /// The gateway's name while there is a connection.
+    /// The gateway's name while connected.
     gateway: Option<String>,
     since: Instant,
     retry_at: Instant,
@@ -45,7 +44,7 @@ impl ConnectionState {
         (self.gateway, self.since) = (Some(gateway.to_owned()), now);
     }
 
-    /// Does nothing when there was no connection: the time without one goes on.
+    /// Does nothing if already offline, so that the offline time keeps counting.
     pub(crate) fn offline(&mut self, now: Instant) {
         if self.gateway.take().is_some() {
             (self.since, self.retry_at) = (now, now);

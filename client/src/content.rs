@@ -1,5 +1,5 @@
-//! Messages that are no text: polls, locations, contacts, stickers and cards, each as JSON under a content type of its own
-//! (docs/api.md, "Content types"). Must never give an application one that it cannot show, nor a link that a browser would run.
+//! Structured messages: polls, locations, contacts, stickers and cards. Each is JSON with its own content type (docs/api.md,
+//! "Content types"). Parsing rejects invalid content, including links with a scheme that a browser would execute.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -7,12 +7,12 @@ use stentor_engine::entities::{POLL_OPTIONS, is_link};
 
 use crate::{ClientError, Message};
 
-/// What stands around the name of a content in its content type.
+/// The prefix and suffix of a content type, around the content's name.
 const AROUND: [&str; 2] = ["application/vnd.stentor.", "+json"];
-/// Buttons of a card.
+/// The most buttons of a card.
 const BUTTONS: usize = 25;
 
-/// What a message of one of these types says. Texts that are left out are empty.
+/// The content of a structured message. Omitted texts are empty.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "name", content = "body", rename_all = "lowercase")]
 #[non_exhaustive]
@@ -21,33 +21,33 @@ pub enum Content {
     Poll {
         /// The question.
         question: String,
-        /// What one may choose, 100 at most.
+        /// The options, at most 100.
         options: Vec<String>,
-        /// How many of them.
+        /// How many options a voter may choose.
         #[serde(default = "one")]
         choices: u32,
-        /// When it ends by itself; 0: it does not.
+        /// When the poll ends automatically; 0 means never.
         #[serde(default)]
         ends_ms: u64,
     },
-    /// A place. Its sender moves a live one by editing the message.
+    /// A place. The sender updates a live location by editing the message.
     Location {
         /// Degrees north.
         latitude: f64,
         /// Degrees east.
         longitude: f64,
-        /// What is there.
+        /// The name of the place.
         #[serde(default)]
         name: String,
-        /// It follows its sender until then; 0: it is not live.
+        /// Until when the location is live; 0 means that it is static.
         #[serde(default)]
         live_until_ms: u64,
     },
-    /// Somebody's card.
+    /// A contact card.
     Contact {
         /// The name.
         name: String,
-        /// The id in this app.
+        /// The user id in this app.
         #[serde(default)]
         user: String,
         /// The telephone number.
@@ -57,49 +57,49 @@ pub enum Content {
         #[serde(default)]
         email: String,
     },
-    /// A picture of a set.
+    /// A sticker.
     Sticker {
-        /// An address, or an id that the application knows.
+        /// A URL or an application-defined id.
         picture: String,
-        /// What stands for it where it cannot be shown.
+        /// A fallback for clients that cannot show the picture.
         #[serde(default)]
         emoji: String,
     },
     /// A text with buttons.
     Card {
-        /// Its title.
+        /// The title.
         title: String,
-        /// What stands below.
+        /// The text below the title.
         #[serde(default)]
         text: String,
-        /// 25 at most.
+        /// The buttons, at most 25.
         #[serde(default)]
         buttons: Vec<Button>,
     },
-    /// A way into another conversation; see [`crate::Client::invite`].
+    /// An invitation to another conversation; see [`crate::Client::invite`].
     Invitation {
-        /// For [`crate::Client::join`].
+        /// The token for [`crate::Client::join`].
         token: String,
-        /// What its sender calls the conversation.
+        /// The conversation's title, as given by the sender.
         #[serde(default)]
         title: String,
     },
-    /// A button was pressed; it is sent as a reply to the card.
+    /// A button press, sent as a reply to the card.
     Press {
         /// The button's id.
         button: String,
     },
 }
 
-/// A button of a card. It has an id or an address.
+/// A button of a card. It has an id or a URL.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Button {
-    /// What stands on it.
+    /// The text on the button.
     pub label: String,
-    /// What a [`Content::Press`] names.
+    /// The id that [`Content::Press`] reports.
     pub id: String,
-    /// What it opens: http, https, mailto or tel.
+    /// The URL that the button opens: http, https, mailto or tel.
     pub url: String,
 }
 
@@ -108,7 +108,7 @@ fn one() -> u32 {
 }
 
 impl Content {
-    /// What an event says; `None` for any other content type, and for a body that is not what its type says.
+    /// Parses the content of an event. Returns `None` for other content types and for an invalid body.
     pub fn read(content_type: &str, body: &[u8]) -> Option<Self> {
         let content_type = content_type.to_ascii_lowercase();
         let name = content_type.strip_prefix(AROUND[0])?.strip_suffix(AROUND[1])?;
@@ -116,10 +116,10 @@ impl Content {
         Self::deserialize(json!({ "name": name, "body": body })).ok().filter(|content| content.check().is_ok())
     }
 
-    /// The message that says it.
+    /// Encodes the content as a message.
     ///
     /// # Errors
-    /// [`ClientError::Config`] with what is wrong.
+    /// [`ClientError::Config`] names the rule that the content breaks.
     pub fn message(&self) -> Result<Message, ClientError> {
         self.check().map_err(|rule| ClientError::Config(rule.into()))?;
         let (told, [before, behind]) = (json!(self), AROUND);

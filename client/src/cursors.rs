@@ -1,5 +1,5 @@
-//! What a device keeps between runs: its delivered cursors and its send counts. Must never claim more than the
-//! application said: a cursor that is too low costs one more delivery, one that is too high would lose an event.
+//! What a device stores between runs: delivered cursors and send numbers. A stored cursor must never be ahead of what the
+//! application confirmed: one that is too low causes a redelivery, but one that is too high would lose events.
 
 mod file;
 
@@ -11,7 +11,7 @@ use thiserror::Error;
 
 pub use self::file::FileCursors;
 
-/// Whose cursors.
+/// The device that a session or a cursor store belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     /// The tenant.
@@ -22,18 +22,18 @@ pub struct Identity {
     pub device: DeviceId,
 }
 
-/// Something to keep.
+/// A change for a [`CursorStore`] to save.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// The application has stored everything of the conversation up to here.
+    /// The application has stored the conversation's events up to this seq.
     Delivered(ConversationId, Seq),
-    /// The highest send number given, and up to where every send has its answer.
+    /// The device's send numbers in a conversation.
     Sends {
-        /// In which conversation.
+        /// The conversation.
         conversation: ConversationId,
-        /// The highest number given.
+        /// The highest send number assigned.
         last: SendNo,
-        /// Every send up to here has its answer.
+        /// All sends up to this number have a result.
         done: SendNo,
     },
 }
@@ -41,70 +41,70 @@ pub enum Change {
 /// Why a cursor store cannot be used.
 #[derive(Debug, Clone, Error)]
 pub enum StoreError {
-    /// Another process uses it.
+    /// Another process has locked the directory.
     #[error("{path} is in use by another process")]
     InUse {
         /// The directory.
         path: String,
     },
-    /// It belongs to another device; mixing them up would skip events.
+    /// The directory belongs to another device. Using its cursors would skip events.
     #[error("{path} holds the cursors of {found}, not of {wanted}")]
     OtherDevice {
         /// The directory.
         path: String,
-        /// Whose it is, as app/user/device.
+        /// The owner, as app/user/device.
         found: String,
-        /// Whose it should be.
+        /// The connecting device, in the same form.
         wanted: String,
     },
-    /// A newer version wrote it.
+    /// A newer version of the SDK wrote the file.
     #[error("{path} has the unknown format {format}")]
     Format {
         /// The file.
         path: String,
-        /// What it says.
+        /// The format number in the file.
         format: u8,
     },
-    /// It is no cursor file at all. Deleting it costs that everything is delivered again.
+    /// The file is not a cursor file. After deleting it, all events are delivered again.
     #[error("{path} is damaged: {what}")]
     Damaged {
         /// The file.
         path: String,
-        /// How.
+        /// What is wrong with it.
         what: &'static str,
     },
-    /// The disk failed.
+    /// An IO operation failed.
     #[error("{path}: {source}")]
     Io {
         /// The file.
         path: String,
-        /// What the system said.
+        /// The operating system's error.
         source: Arc<std::io::Error>,
     },
 }
 
-/// Keeps a device's cursors. Called by the client's task: none of these may wait for a disk but [`CursorStore::sync`],
-/// which is called on a thread for such things.
+/// Stores a device's cursors. The client's task calls these methods, so they must not wait for the disk. The exception is
+/// [`CursorStore::sync`], which runs on a blocking thread.
 pub trait CursorStore: Send + Sync + 'static {
-    /// Binds it to a device, once per client; a store that already has another one's cursors refuses.
+    /// Binds the store to a device, once per client. It must fail if the store holds the cursors of another device.
     fn bind(&self, identity: &Identity) -> Result<(), StoreError>;
 
     /// The delivered cursor of a conversation.
     fn delivered(&self, conversation: &ConversationId) -> Option<Seq>;
 
-    /// The highest send number given, and up to where every send had its answer. What is kept here may be behind, so
-    /// that it is never sent from without asking the server first.
+    /// The highest send number assigned, and the number up to which all sends have a result. These may be stale, so the
+    /// client always asks the server before its first send.
     fn sends(&self, conversation: &ConversationId) -> Option<(SendNo, SendNo)>;
 
-    /// Keeps changes; a delivered cursor never moves back.
+    /// Saves changes. A delivered cursor never moves back.
     fn save(&self, changes: &[Change]) -> Result<(), StoreError>;
 
-    /// How often what was saved should be made durable; `None` for a store that never is.
+    /// How often [`CursorStore::sync`] should be called; `None` for a store that is not durable.
     fn sync_interval(&self) -> Option<Duration> {
         None
     }
 
-    /// Makes what was saved durable. May block.
+    /// Makes the saved changes durable. It may block.
     fn sync(&self) -> Result<(), StoreError> {
         Ok(())
     }
@@ -136,14 +136,14 @@ impl<T: CursorStore + ?Sized> CursorStore for Arc<T> {
     }
 }
 
-/// What is kept of one conversation.
+/// The stored state of one conversation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Kept {
     delivered: Option<Seq>,
     sends: Option<(SendNo, SendNo)>,
 }
 
-/// All that is kept, however it is.
+/// The in-memory state of any store.
 #[derive(Debug, Default)]
 struct Table(HashMap<ConversationId, Kept>);
 
@@ -166,15 +166,14 @@ impl Table {
     }
 }
 
-/// Cursors that live as long as this value (share one in an [`Arc`] to outlive a client): for tests, and for programs
-/// that begin anew each time.
+/// Cursors in memory, for tests and for programs that start fresh each time. Share it in an [`Arc`] to outlive a client.
 #[derive(Debug, Default)]
 pub struct MemoryCursors {
     table: Mutex<Table>,
 }
 
 impl MemoryCursors {
-    /// None yet.
+    /// Creates an empty store.
     pub fn new() -> Self {
         Self::default()
     }

@@ -1,4 +1,5 @@
-//! Which gateway to try next, and after which wait. Must never let a crowd of clients come back in step.
+//! Chooses the next gateway and the delay before connecting. Delays have full jitter, so that many clients do not reconnect
+//! at the same moment.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -17,31 +18,31 @@ use stentor_transport::{
 };
 use tokio::time::{Instant, sleep_until};
 
-/// Waits between attempts, with full jitter.
+/// The backoff between connection attempts.
 const RECONNECT: Backoff = Backoff { first_ms: 200, max_ms: 10_000 };
-/// With another gateway to try, a silent one is given up sooner: this much, and as much again per failure.
-const IMPATIENCE: Duration = Duration::from_millis(1_500);
-/// A connection that lived so long was a success: the next failure begins with short waits again.
-pub(crate) const SUCCESS: Duration = Duration::from_secs(5);
+/// The connect timeout when there is another gateway to try. It grows by this much with each failure.
+const FAILOVER_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// A connection that lasted this long resets the backoff.
+pub(crate) const STABLE_AFTER: Duration = Duration::from_secs(5);
 
-/// What stands before the address of a gateway that is to be reached by WebSocket.
+/// The prefix of a gateway address that is reached by WebSocket.
 const WEBSOCKET: &str = "wss://";
-/// What stands before an address that is asked for gateways instead of being one.
+/// The prefix of an address that is asked for gateways.
 const LOCATOR: &str = "https://";
 
-/// A fresh connection.
+/// A new connection.
 pub(crate) struct Link {
-    /// A WebSocket ends with its writer.
+    /// `None` for a WebSocket, which closes with its writer.
     connection: Option<QuicConnection>,
     pub(crate) writer: FrameWriter,
     pub(crate) reader: FrameReader,
 }
 
-/// Why there is none.
+/// Why a connection attempt failed.
 #[derive(Debug)]
 pub(crate) struct NoLink {
     pub(crate) why: String,
-    /// Gateway and application do not trust each other: it will be the same the next time.
+    /// The TLS handshake was rejected, so a retry will fail too.
     pub(crate) is_stranger: bool,
 }
 
@@ -64,13 +65,13 @@ impl From<QuicError> for NoLink {
 }
 
 impl Link {
-    /// Asks the gateway for a sign of life, and tells how many packets have come so far and how long a round trip takes.
-    /// `None`: this kind of connection does not know.
+    /// Pings the gateway, and returns the number of packets received so far and the round-trip time. `None` unless this is
+    /// QUIC.
     pub(crate) fn probe(&self) -> Option<(u64, Duration)> {
         self.connection.as_ref()?.probe()
     }
 
-    /// Ends it, and tells the gateway why.
+    /// Closes the connection, with a reason for the gateway.
     pub(crate) fn close(&self, code: u32, reason: &str) {
         if let Some(connection) = &self.connection {
             connection.close(code, reason);
@@ -80,17 +81,17 @@ impl Link {
 
 #[derive(Debug)]
 pub(crate) struct Dialer {
-    /// As the application has named them.
+    /// The gateways that the application configured.
     named: Arc<[String]>,
-    /// Those that the last gateway has told of, the best first, and behind them the others that were named.
+    /// The gateways that the last one advertised, best first, followed by the remaining configured ones.
     gateways: Arc<[String]>,
-    /// How the last one was tried.
+    /// The prefix of the last address that was tried.
     way: &'static str,
     tls: ClientTls,
     host: Host,
     next: usize,
     failures: u32,
-    /// The next attempt needs no wait.
+    /// The next attempt skips the backoff.
     at_once: bool,
     draws: Draws,
 }
@@ -102,18 +103,18 @@ impl Dialer {
         Self { gateways: named.clone(), named, way: "", tls, host, next, failures: 0, at_once: true, draws }
     }
 
-    /// A session's nonce.
+    /// Generates a session nonce.
     pub(crate) fn nonce<const N: usize>(&self) -> [u8; N] {
         let mut nonce = [0; N];
         self.host.rng().fill_bytes(&mut nonce);
         nonce
     }
 
-    /// The next attempt, its wait included, as a future that borrows nothing, and when the wait is over.
+    /// Returns when the next attempt starts, and a future that waits until then and connects.
     pub(crate) fn attempt(&mut self) -> (Instant, impl Future<Output = Result<Link, NoLink>> + Send + use<>) {
         let at_once = std::mem::take(&mut self.at_once);
         let wait_ms = if at_once { 0 } else { RECONNECT.wait_ms(self.failures, &mut self.draws) };
-        let patience = (self.gateways.len() > 1).then(|| IMPATIENCE * (self.failures + 1).min(10));
+        let limit = (self.gateways.len() > 1).then(|| FAILOVER_TIMEOUT * (self.failures + 1).min(10));
         let gateways = Arc::clone(&self.gateways);
         let (at, tls, host) = (self.next % gateways.len().max(1), self.tls.clone(), self.host.clone());
         self.way = if gateways.get(at).is_some_and(|next| next.starts_with(WEBSOCKET)) { WEBSOCKET } else { "" };
@@ -122,10 +123,10 @@ impl Dialer {
             sleep_until(begins_at).await;
             let gateway = gateways.get(at).ok_or_else(|| "no gateway".to_owned())?;
             let connecting = connect(&host, gateway, &tls);
-            let linked = match patience {
-                Some(patience) => {
+            let linked = match limit {
+                Some(limit) => {
                     let late = |_| Err(NoLink::from("it does not answer".to_owned()));
-                    tokio::time::timeout(patience, connecting).await.unwrap_or_else(late)
+                    tokio::time::timeout(limit, connecting).await.unwrap_or_else(late)
                 }
                 None => connecting.await,
             };
@@ -134,7 +135,7 @@ impl Dialer {
         (begins_at, attempt)
     }
 
-    /// A gateway tells of others. They are reached in the way that led to it.
+    /// Adds the gateways that the current one advertised. They use the same transport as the current one.
     pub(crate) fn learn(&mut self, others: Vec<String>) {
         if others.is_empty() {
             return;
@@ -154,24 +155,24 @@ impl Dialer {
         self.gateways = all.into();
     }
 
-    /// How many gateways there are to try.
+    /// The number of gateways to try.
     pub(crate) fn gateways(&self) -> usize {
         self.gateways.len()
     }
 
-    /// The attempt, or a connection that lived only shortly, failed.
+    /// Records a failed attempt or a short-lived connection.
     pub(crate) fn failed(&mut self) {
         self.failures = self.failures.saturating_add(1);
         self.next = self.next.wrapping_add(1);
     }
 
-    /// A connection that had lived long enough ended.
+    /// Records the loss of a connection that had been stable.
     pub(crate) fn lost(&mut self) {
         self.failures = 0;
         self.next = self.next.wrapping_add(1);
     }
 
-    /// The gateway asked to leave, and the wait is over.
+    /// Records a planned move: the next attempt starts immediately.
     pub(crate) fn leave(&mut self) {
         self.lost();
         self.at_once = true;
@@ -186,7 +187,7 @@ async fn connect(host: &Host, gateway: &str, tls: &ClientTls) -> Result<Link, No
     let Some(locator) = gateway.strip_prefix(LOCATOR) else { return connect_to(host, gateway, tls).await };
     let mut last = NoLink::from("it knows no gateway".to_owned());
     for found in locate(host, locator, tls).await? {
-        match tokio::time::timeout(IMPATIENCE, connect_to(host, &found, tls)).await {
+        match tokio::time::timeout(FAILOVER_TIMEOUT, connect_to(host, &found, tls)).await {
             Ok(Ok(link)) => return Ok(link),
             Ok(Err(no_link)) => last = no_link,
             Err(_) => last = format!("{found} does not answer").into(),
@@ -195,7 +196,7 @@ async fn connect(host: &Host, gateway: &str, tls: &ClientTls) -> Result<Link, No
     Err(last)
 }
 
-/// Asks a node of the cluster, or what stands before all of them, which gateways to try.
+/// Asks a node, or a load balancer in front of the nodes, which gateways to try.
 async fn locate(host: &Host, locator: &str, tls: &ClientTls) -> Result<Vec<String>, NoLink> {
     let address: Address = locator.parse().map_err(|bad: BadAddress| bad.to_string())?;
     let response = host.call_once(&address, tls, Locate::PATH, &[]).await.map_err(|error| error.to_string())?;
@@ -214,7 +215,7 @@ async fn connect_to(host: &Host, gateway: &str, tls: &ClientTls) -> Result<Link,
     Ok(Link { connection: Some(connection), writer, reader })
 }
 
-/// Where a gateway is, whichever way it is to be reached.
+/// Parses a gateway's address, ignoring its prefix.
 pub(crate) fn address(gateway: &str) -> Result<Address, BadAddress> {
     [WEBSOCKET, LOCATOR].iter().find_map(|way| gateway.strip_prefix(way)).unwrap_or(gateway).parse()
 }
@@ -231,7 +232,7 @@ mod tests {
         Dialer::new(named.iter().map(|&name| name.to_owned()).collect(), tls, Host::real())
     }
 
-    /// The next that would be tried.
+    /// The gateway that would be tried next.
     fn next(dialer: &Dialer) -> &str {
         &dialer.gateways[dialer.next % dialer.gateways.len()]
     }

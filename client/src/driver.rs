@@ -1,6 +1,6 @@
-//! The client's one task: connects, feeds the session with frames and commands, writes what it wants written, hands on
-//! what comes out. All decisions are the session's. Must never wait while something else could be done, but for the
-//! end of the connection.
+//! The client's background task. It feeds frames and commands to the session, writes the session's frames, and delivers its
+//! outputs. The session makes all decisions. Except while closing, the task never waits for one source while another is
+//! ready.
 
 mod outputs;
 mod reconnect;
@@ -28,32 +28,32 @@ use crate::{
     token::TokenSource,
 };
 
-/// Cursor moves are gathered this long.
+/// Cursor moves are batched for this long.
 const GATHER: Duration = Duration::from_millis(200);
-/// Bytes of frames that are written at once.
+/// The most bytes of frames in one write.
 const WRITE_BYTES: usize = 64 * 1024;
-/// While a write is under way, due times are looked at this often.
-const WRITE_PATIENCE: Duration = Duration::from_millis(20);
-/// Frames and commands taken at once before something is written.
+/// The minimum timer interval while a write is pending.
+const WRITE_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The most frames or commands that are processed before the next write.
 const BURST: usize = 64;
-/// How often the application may run before what it said so far is written.
-const HEARINGS: usize = 8;
-/// And for how long.
+/// How often the task yields to the application before it writes pending sends.
+const MAX_YIELDS: usize = 8;
+/// The time limit for that yielding.
 const RUN_LINGER: Duration = Duration::from_millis(limits::RUN_LINGER_MS);
-/// Reading stops when so much more than the credit waits for the application, whatever the gateway sends.
+/// Reading stops when the inbox exceeds the credit by this much, even if the gateway ignores the credit.
 const HELD_SLACK_BYTES: u64 = 1024 * 1024;
-/// Bytes of a session nonce.
+/// The length of a session nonce.
 const NONCE_BYTES: usize = 16;
 
 /// Why a connection ended.
 enum End {
-    /// It failed; the next gateway is tried.
+    /// The connection failed; the next gateway is tried.
     Lost(String),
-    /// The gateway or the application asked for it.
+    /// The gateway or the application asked for a new connection.
     Leave(&'static str),
-    /// The session is refused for good.
+    /// The session was refused permanently.
     Final(Refusal),
-    /// The application wants no more.
+    /// The application closed the client.
     Closed,
 }
 
@@ -65,28 +65,28 @@ pub(crate) struct Driver {
     store: Arc<dyn CursorStore>,
     shared: Arc<Shared>,
     commands: mpsc::Receiver<Command>,
-    /// Until the first connection.
+    /// Receives the result of `connect`; `None` afterwards.
     first: Option<oneshot::Sender<Result<(), ClientError>>>,
     began: Instant,
     credit_bytes: u64,
-    /// When gathered cursor moves go on.
+    /// When the batched cursor moves are flushed.
     gather_at: Option<Instant>,
     sync_at: Option<Instant>,
     syncing: Option<JoinHandle<()>>,
-    /// Conversations whose send count changed.
+    /// Conversations whose send numbers changed since the last flush.
     counted: BTreeSet<ConversationId>,
     batch: Vec<(Incoming, u64)>,
     closing: Option<oneshot::Sender<()>>,
-    /// The application wants another connection.
+    /// The application asked for a new connection.
     leaving: bool,
     welcomed: Option<v1::Welcome>,
-    /// Sends had their answers, and the application has not run since.
+    /// Sends were acknowledged, and the application has not run since.
     answered: bool,
-    /// In the foreground: whether the gateway is still there.
+    /// Checks the gateway's liveness while in the foreground.
     vigil: Option<Vigil>,
-    /// The way to another gateway, while this one is going away.
+    /// A connection attempt to another gateway, while the current one drains.
     dialing: Option<Dialing>,
-    /// It is there.
+    /// The result of that attempt.
     next: Option<Box<Dialed>>,
 }
 
@@ -127,7 +127,7 @@ impl Driver {
         }
     }
 
-    /// One connection, from hello to its end.
+    /// Runs one connection, from `Hello` to its end.
     async fn online(&mut self, link: &mut Link, token: Arc<str>) -> End {
         (self.leaving, self.welcomed, self.vigil) = (false, None, None);
         link.reader.set_max_frame_bytes(limits::MAX_CLIENT_FRAME_BYTES);
@@ -169,7 +169,7 @@ impl Driver {
             let mut deadline = self.deadline();
             if writing {
                 // What is due to be written waits for the gateway to read.
-                deadline = deadline.max(Instant::now() + WRITE_PATIENCE);
+                deadline = deadline.max(Instant::now() + WRITE_POLL_INTERVAL);
             }
             if deadline < timer.deadline() || timer.is_elapsed() {
                 timer.as_mut().reset(deadline);
@@ -200,7 +200,7 @@ impl Driver {
         }
     }
 
-    /// In the foreground, looks from time to time whether anything comes from the gateway. False: it is gone.
+    /// In the foreground, checks periodically that packets arrive from the gateway. Returns false if it is silent.
     fn is_there(&mut self, link: &Link) -> bool {
         if !self.shared.is_foreground() {
             self.vigil = None;
@@ -214,7 +214,7 @@ impl Driver {
         self.vigil.get_or_insert_default().look(now, packets, round_trip.as_millis() as u64)
     }
 
-    /// Takes a frame and those that have come with it.
+    /// Handles one frame and any others that are already buffered.
     fn frames(
         &mut self,
         first: Result<Option<(u8, Bytes)>, stentor_transport::quic::ReadError>,
@@ -235,15 +235,15 @@ impl Driver {
         Ok(())
     }
 
-    /// A connection that breaks may have said before that the session is over.
+    /// The reason for a broken connection. A final refusal that arrived before the error takes precedence.
     fn ending(&mut self, reason: String) -> End {
         self.outputs().unwrap_or(End::Lost(reason))
     }
 
-    /// Sends were answered: lets the application run, since what it sends next had better go with what waits.
+    /// Yields to the application after acknowledgements, so that its next sends join the pending batch.
     async fn hear_application(&mut self) {
         let mut silent = 0;
-        for _ in 0..HEARINGS {
+        for _ in 0..MAX_YIELDS {
             tokio::task::yield_now().await;
             silent = if self.more_commands() { 0 } else { silent + 1 };
             if silent == 2 {
@@ -252,7 +252,7 @@ impl Driver {
         }
     }
 
-    /// Takes what has come; whether that was anything.
+    /// Handles the queued commands, and returns whether there were any.
     fn more_commands(&mut self) -> bool {
         for taken in 0..BURST {
             match self.commands.try_recv() {
@@ -303,7 +303,7 @@ impl Driver {
         }
     }
 
-    /// Begins a stream, now or with the next connection.
+    /// Starts a stream, now or with the next connection.
     pub(crate) fn subscribe(&mut self, conversation: &ConversationId, from: From) -> Result<(), Full> {
         let start = match from {
             From::Cursor => Start::After(self.store.delivered(conversation).unwrap_or_default()),
@@ -313,7 +313,7 @@ impl Driver {
         self.session.subscribe(conversation, start)
     }
 
-    /// Cursor moves and the store: what is due now.
+    /// Flushes cursor moves and syncs the store when they are due.
     fn housekeeping(&mut self) {
         let now = Instant::now();
         if self.gather_at.is_none() && (!self.counted.is_empty() || self.shared.has_moves()) {
@@ -338,7 +338,7 @@ impl Driver {
         }
     }
 
-    /// Hands gathered moves and counts to the session and the store.
+    /// Passes the batched cursor moves and send numbers to the session and the store.
     fn gather(&mut self) {
         self.gather_at = None;
         let now = self.now();
@@ -381,7 +381,7 @@ impl Driver {
         self.began.elapsed().as_millis() as u64
     }
 
-    /// Before a planned end: gathered moves go out, then nothing more.
+    /// Writes the pending cursor moves, and no other new frames, before a planned close.
     async fn last_words(&mut self, link: &mut Link, frames: &mut [Bytes; 1]) -> End {
         self.gather();
         let mut out = BytesMut::new();
@@ -392,7 +392,7 @@ impl Driver {
         End::Closed
     }
 
-    /// Everything without an answer is told so, the store is made durable and let go, and only then is it over.
+    /// Fails all pending operations, then syncs and releases the store, and only then marks the client as closed.
     async fn end(mut self, refusal: Option<Refusal>) {
         if let Some(refusal) = refusal {
             if let Some(first) = self.first.take() {

@@ -1,5 +1,4 @@
-//! What can go wrong, whose fault it is, and whether anything may have happened. Must never call something refused
-//! that may have been carried out.
+//! The SDK's error type. An operation that may have taken effect is reported as `Unknown`, never as `Refused`.
 
 use stentor_engine::session::client::Full;
 use thiserror::Error;
@@ -9,42 +8,43 @@ use crate::{Refusal, StoreError};
 /// Why a call failed.
 #[derive(Debug, Error)]
 pub enum ClientError {
-    /// The server refuses it; nothing changed. `retryable` says whether the same call may succeed later.
+    /// The server refused the call, and nothing changed. `retryable` says whether it may succeed later.
     #[error("{}: {}", .0.reason, .0.message)]
     Refused(Refusal),
-    /// It was transmitted and nobody can say what became of it: it may have been carried out or not.
+    /// The call was transmitted but has no result. It may or may not have taken effect.
     #[error("the outcome is unknown: {0}")]
     Unknown(String),
-    /// The client was closed before this was transmitted; nothing happened.
+    /// The client was closed before the call was transmitted. It had no effect.
     #[error("the client is closed")]
     Closed,
-    /// The session was refused for good (token, superseded by a newer one); nothing happened by this call.
+    /// The session was refused permanently, for example for its token or because a newer one replaced it. The call had no
+    /// effect.
     #[error("the session has ended: {}: {}", .0.reason, .0.message)]
     Ended(Refusal),
-    /// No gateway took the session in time, or none ever will. Nothing happened.
+    /// No gateway accepted the session within the timeout, or none has a trusted certificate.
     #[error("no gateway took the session: {0}")]
     Unreachable(String),
-    /// The caller has too much open at once; nothing happened by this call.
+    /// The session has too many subscriptions or pending calls. The call had no effect.
     #[error(transparent)]
     Full(#[from] Full),
-    /// The server's answer is not what it promised, or does not match its checksums: the server's fault or a disk's.
+    /// The server's response violates the protocol or fails its checksums.
     #[error("the server's answer is damaged: {0}")]
     Damaged(String),
-    /// What the builder was given cannot be used: the caller's fault.
+    /// A setting or an argument is invalid.
     #[error("{0}")]
     Config(String),
-    /// The cursor store failed: the disk's fault, or the directory is another device's.
+    /// The cursor store failed or belongs to another device.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
 impl ClientError {
-    /// Whether it may have been carried out all the same.
+    /// Whether the call may have taken effect despite the error.
     pub fn is_unknown(&self) -> bool {
         matches!(self, Self::Unknown(_))
     }
 
-    /// The server's own words, if it said any.
+    /// The server's refusal, if there was one.
     pub fn refusal(&self) -> Option<&Refusal> {
         match self {
             Self::Refused(refusal) | Self::Ended(refusal) => Some(refusal),

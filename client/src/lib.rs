@@ -1,5 +1,4 @@
-//! The Rust SDK of Stentor: sends with exactly-once answers, dense ordered streams, automatic resume. What bench,
-//! chaos, cli and users build on; it must never show an application an event twice, out of order, or with a gap.
+//! The Rust SDK of Stentor: exactly-once sends, ordered streams without gaps or duplicates, and automatic reconnects.
 //!
 //! ```no_run
 //! # async fn quick_start(token: &str) -> Result<(), Box<dyn std::error::Error>> {
@@ -20,12 +19,11 @@
 //! # Ok(()) }
 //! ```
 //!
-//! **Sends** keep their order per conversation and are repeated over reconnects until they have an answer:
-//! [`ClientError::Refused`] means that there is no event, [`ClientError::Unknown`] that nobody can say.
-//! [`Client::send_pipelined`] has many under way at once. **Streams** go on from where they were after every
-//! reconnect. **Cursors** move when the application says so ([`Client::delivered`]), never by themselves; after a
-//! restart a stream begins at the last one that was kept (see [`FileCursors`] for what a crash can cost).
-//! [`Client::next`] must be called for events to flow: what waits is bounded, and the gateway keeps the rest.
+//! - **Sends** keep their order within a conversation and are retried across reconnects. [`ClientError::Refused`] means that no
+//!   event was created, [`ClientError::Unknown`] that one may have been. [`Client::send_pipelined`] keeps many in flight.
+//! - **Streams** resume after a reconnect. Keep calling [`Client::next`]: the buffer is bounded, and the server holds the rest.
+//! - **Cursors** move only through [`Client::delivered`]. After a restart, a stream starts at the last stored cursor.
+//! - **Other methods**, and fields added after release 0.2, are available through [`Client::call`] and [`rpc`].
 
 #![forbid(unsafe_code)]
 #![allow(clippy::needless_update, reason = "protocol messages gain fields")]

@@ -1,4 +1,4 @@
-//! What an application sends and what it gets. Must never lose a byte of a body: bodies are bytes, not text.
+//! The messages that an application sends and the items that it receives. Bodies are opaque bytes and are never altered.
 
 use std::{fmt, ops::Deref, time::Duration};
 
@@ -15,39 +15,39 @@ use crate::{
     ReceivedPosition, Refusal, Role, StoreError, TextEntity, UserPresence, released::list,
 };
 
-/// A message on its way out.
+/// A message to send.
 #[derive(Debug, Clone)]
 pub struct Message {
     /// `Message` or `Action`.
     pub kind: EventKind,
     /// Empty means `text/plain; charset=utf-8`.
     pub content_type: String,
-    /// The content; at least one byte.
+    /// The content, at least one byte.
     pub body: Bytes,
-    /// A key of the caller's own: a later send under the same key returns the first result.
+    /// An idempotency key: a later send with the same key returns the first result.
     pub client_id: Option<ClientId>,
-    /// With `client_id`: the clock at the first attempt, part of every retry; 0 if unknown.
+    /// With `client_id`: the Unix time in ms of the first attempt, which every retry must repeat. 0 if unknown.
     pub first_try_ms: u64,
-    /// The sender's clock, for readers; 0 is filled in when the message is sent.
+    /// The sender's Unix time in ms, for display. 0 is replaced by the current time.
     pub sent_at_ms: u64,
-    /// Refused unless the conversation has this version.
+    /// The send is refused unless the conversation has this version.
     pub expect_version: Option<Version>,
-    /// Refused unless the conversation has this encryption epoch.
+    /// The send is refused unless the conversation has this encryption epoch.
     pub expect_epoch: Option<Epoch>,
 }
 
 impl Message {
-    /// Plain text.
+    /// A plain text message.
     pub fn text(text: impl Into<String>) -> Self {
         Self::bytes(String::new(), text.into())
     }
 
-    /// Something done rather than said ("/me waves").
+    /// An action, as in "/me waves".
     pub fn action(text: impl Into<String>) -> Self {
         Self { kind: EventKind::Action, ..Self::text(text) }
     }
 
-    /// Any bytes with their content type.
+    /// A message with any content type.
     pub fn bytes(content_type: impl Into<String>, body: impl Into<Bytes>) -> Self {
         Self {
             kind: EventKind::Message,
@@ -61,7 +61,7 @@ impl Message {
         }
     }
 
-    /// With a key of the caller's own.
+    /// Sets the idempotency key.
     pub fn client_id(self, client_id: ClientId) -> Self {
         Self { client_id: Some(client_id), ..self }
     }
@@ -81,33 +81,33 @@ impl Message {
     }
 }
 
-/// What a message can have besides its content.
+/// The options of [`Client::send_with`](crate::Client::send_with).
 #[derive(Debug, Clone, Default)]
 pub struct SendOptions {
-    /// The event that it answers.
+    /// The event that the message replies to.
     pub reply_to: Option<Seq>,
-    /// Marked parts of its text: mentions, links, code.
+    /// Marked ranges of the text, such as mentions, links and code.
     pub entities: Vec<TextEntity>,
-    /// It is deleted for everybody after this time, 5 s to a year; `None`: as the conversation says.
+    /// Deletes the message for everyone after this time, from 5 s to a year. `None` uses the conversation's setting.
     pub vanish_after: Option<Duration>,
-    /// That time counts from when another participant has read it.
+    /// Starts that time when another participant reads the message.
     pub vanish_from_read: bool,
 }
 
-/// A send that became an event.
+/// The result of an accepted send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sent {
-    /// The event's place in its conversation.
+    /// The event's position in its conversation.
     pub seq: Seq,
-    /// The event's time.
+    /// The event's timestamp.
     pub stamp_ms: StampMs,
-    /// An earlier attempt had been accepted already; this is its result.
+    /// An earlier attempt had already been accepted, and this is its result.
     pub repeat: bool,
-    /// The device's own count of it; 0 if it took none.
+    /// The device's send number for it, or 0 if it used none.
     pub send_no: SendNo,
 }
 
-/// Text that shares the memory of what it came in. Bytes that are no UTF-8 read as empty.
+/// A string that shares the buffer in which it arrived. Invalid UTF-8 reads as empty.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Text(Bytes);
 
@@ -149,106 +149,107 @@ impl PartialEq<&str> for Text {
     }
 }
 
-/// One event of a conversation; its bytes were checked against the checksums made where it entered the cluster. Its
-/// parts share the memory of the frame that brought them: an application that keeps many should copy what it keeps.
+/// An event of a conversation, verified against the checksums that were computed where it entered the cluster. Its fields
+/// share the buffer of the frame that carried it, so an application that retains many events should copy what it keeps.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Event {
-    /// Its place.
+    /// The position in the conversation.
     pub seq: Seq,
-    /// What it is.
+    /// The kind. Events other than messages and changes of participants are `Unspecified`; see `about`.
     pub kind: EventKind,
-    /// Whose doing.
+    /// The user who caused the event.
     pub sender: Text,
-    /// From which device; empty for a call without one.
+    /// The sender's device; empty for an API call without one.
     pub device: Text,
-    /// That device's count of it; 0 for what was not a numbered send.
+    /// The device's send number; 0 if the event was not a numbered send.
     pub send_no: SendNo,
-    /// The sender's own key, or `<device>-<send_no>`, or empty for what was not sent by a device.
+    /// The sender's idempotency key, or else `<device>-<send_no>`; empty if there is neither.
     pub client_id: Text,
-    /// What the body is.
+    /// The media type of the body.
     pub content_type: Text,
     /// The content, as sent.
     pub body: Bytes,
-    /// What the sender's clock said; good for showing, never for order.
+    /// The sender's clock. Use it for display, never for ordering.
     pub sent_at_ms: u64,
-    /// When it was accepted, by the cluster's wall clock: good for showing, never for order.
+    /// The cluster's wall clock when the event was accepted. Use it for display, never for ordering.
     pub stamp_ms: StampMs,
-    /// The participant that was added, removed or changed.
+    /// The participant who was added, removed or changed.
     pub subject: Text,
-    /// The subject's role from here on.
+    /// The subject's new role.
     pub role: Role,
-    /// Of a `created` event.
+    /// The conversation's kind, in a `Created` event.
     pub conversation_kind: ConversationKind,
-    /// The conversation's version after it.
+    /// The conversation's version after the event.
     pub version: Version,
     /// The conversation's encryption epoch.
     pub epoch: Epoch,
-    /// What it is to an earlier event.
+    /// How the event relates to an earlier event or to the conversation.
     pub about: Option<About>,
-    /// It had a content, which was deleted.
+    /// The content was deleted.
     pub deleted: bool,
-    /// Its content is deleted then, by the cluster's own time.
+    /// When the content will be deleted, in cluster time.
     pub vanishes: Option<StampMs>,
-    /// It vanishes earlier, so long after it was first read; [`About::Opened`] tells when.
+    /// The content is deleted this long after it is first read, if that is earlier. [`About::Opened`] reports the time.
     pub vanishes_after_read: Option<Duration>,
-    /// Marked parts of its text.
+    /// Marked ranges of the text.
     pub entities: Vec<TextEntity>,
-    /// In history: what later events say of it, if anything.
+    /// Only in history: the effects of later events on this one.
     pub related: Option<Box<Related>>,
 }
 
-/// What later events say of an earlier one.
+/// The accumulated effects of later events on an earlier one.
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Related {
-    /// The content is that of the last edit, where the answer had room for it.
+    /// The event was edited. Its content is that of the last edit, if that fitted into the response.
     pub edited: bool,
-    /// In the order in which they were first used.
+    /// The reactions, in the order of their first use.
     pub reactions: Vec<Reaction>,
-    /// How many messages answer it.
+    /// The number of replies.
     pub replies: u32,
-    /// How many of them this user has not read; see [`crate::Client::read_thread`].
+    /// The number of replies that the user has not read; see [`crate::Client::read_thread`].
     pub unread_replies: u32,
-    /// Whether it is pinned.
+    /// Whether the event is pinned.
     pub pinned: bool,
-    /// The votes, if it is a poll that has some, or has ended.
+    /// The result of a poll that has votes or has ended.
     pub poll: Option<PollResult>,
 }
 
-/// What an event is to an earlier one, or to its conversation. The kind of all but replies is unspecified.
+/// How an event relates to an earlier event, named by its seq, or to the conversation. Except for replies, such events have
+/// the kind `Unspecified`.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum About {
-    /// The answer to it.
+    /// A reply to the event.
     Reply(Seq),
-    /// Another content for it.
+    /// New content for the event.
     Edit(Seq),
-    /// Somebody reacts to it with this.
+    /// A reaction to the event was added.
     Reaction(Seq, Box<str>),
-    /// Somebody takes this reaction back.
+    /// A reaction to the event was removed.
     ReactionRemoved(Seq, Box<str>),
-    /// It has no content any more.
+    /// The event's content was deleted.
     Deletion(Seq),
-    /// It is pinned.
+    /// The event was pinned.
     Pin(Seq),
-    /// It is pinned no more.
+    /// The event was unpinned.
     Unpin(Seq),
-    /// What somebody chooses in this poll from now on: places in its options, from 0.
+    /// The sender's new choices in the poll, as zero-based indexes of its options.
     Vote(Seq, Box<[u32]>),
     /// The poll has ended.
     PollEnd(Seq),
-    /// Messages were read for the first time, and vanish therefore.
+    /// A range of messages was read for the first time, which starts their lifetime.
     Opened {
-        /// The first one.
+        /// The first message.
         from: Seq,
-        /// The last one.
+        /// The last message.
         to: Seq,
-        /// When they vanish.
+        /// When they will be deleted.
         vanish: StampMs,
     },
-    /// What has changed of the conversation's title and the like.
+    /// The conversation's details changed. Only the changed fields are set.
     Details(Box<Details>),
-    /// What has changed of who may do what, and who has asked to join. [`Event::subject`] is the user whom it concerns.
+    /// Permissions, restrictions, links or join requests changed. [`Event::subject`] is the affected user.
     Access(Box<AccessChange>),
 }
 
@@ -280,7 +281,7 @@ impl About {
     }
 }
 
-/// What `content_type` reads as when the sender gave none.
+/// The default `content_type`.
 const PLAIN_TEXT: &[u8] = b"text/plain; charset=utf-8";
 
 impl std::convert::From<record::Event> for Event {
@@ -327,16 +328,16 @@ impl std::convert::From<record::Event> for Event {
     }
 }
 
-/// A word that is not kept: somebody is typing, a call is being set up.
+/// An ephemeral message between devices, such as a typing indicator. It is not stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signal {
-    /// The user who signals.
+    /// The user who sent it.
     pub sender: String,
-    /// From which device.
+    /// The sender's device.
     pub device: String,
-    /// What the body is; the application's own words.
+    /// The application-defined type of the body.
     pub content_type: String,
-    /// The content; may be empty.
+    /// The content, which may be empty.
     pub body: Bytes,
 }
 
@@ -347,14 +348,14 @@ impl std::convert::From<v1::Signaled> for Signal {
     }
 }
 
-/// A stretch of a conversation that this reader does not get, both ends included.
+/// An inclusive range of events that is hidden from this reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hidden {
-    /// Its first seq.
+    /// The first seq.
     pub from: Seq,
-    /// Its last seq.
+    /// The last seq.
     pub to: Seq,
-    /// Why.
+    /// Why the range is hidden.
     pub reason: HiddenReason,
 }
 
@@ -364,111 +365,111 @@ impl std::convert::From<v1::Hidden> for Hidden {
     }
 }
 
-/// What comes to an application, in order. Per conversation, `Event` and `Hidden` together are dense from where the
-/// subscription began: nothing is missing and nothing comes twice.
+/// An item that [`Client::next`](crate::Client::next) returns. Within a conversation, `Event` and `Hidden` cover every seq
+/// from the start of the subscription, in order and exactly once. Items that are marked as hints are dropped when the
+/// application is far behind.
 #[derive(Debug)]
 #[non_exhaustive]
 #[allow(clippy::large_enum_variant, reason = "events are the rule; a box would cost each of them an allocation")]
 pub enum Incoming {
     /// The next event of a conversation.
     Event {
-        /// Which conversation.
+        /// The conversation.
         conversation: ConversationId,
         /// The event.
         event: Event,
     },
-    /// The next stretch of a conversation, which this reader does not get.
+    /// The next range of a conversation is hidden from this reader.
     Hidden {
-        /// Which conversation.
+        /// The conversation.
         conversation: ConversationId,
-        /// The stretch.
+        /// The range.
         hidden: Hidden,
     },
-    /// Where a conversation stands; comes when its stream begins. A hint: may be left out when the application is far
-    /// behind.
+    /// The state of a conversation when its stream starts. A hint.
     State {
-        /// Which conversation.
+        /// The conversation.
         conversation: ConversationId,
         /// The last seq that the reader may see.
         head: Seq,
-        /// The cursor that the server keeps for this device.
+        /// The delivered cursor that the server stores for this device.
         delivered: Seq,
         /// The user's read cursor.
         read: Seq,
     },
-    /// The server has these cursor moves now, or refuses them. A hint like `State`.
+    /// The server's response to cursor moves. A hint.
     CursorsMoved {
-        /// Of this device: conversation and seq.
+        /// The device's new delivered cursors.
         delivered: Vec<(ConversationId, Seq)>,
-        /// Of the user.
+        /// The user's new read cursors.
         read: Vec<(ConversationId, Seq)>,
-        /// Changed nothing, and why.
+        /// The moves that were refused and had no effect.
         refused: Vec<(ConversationId, Refusal)>,
     },
-    /// Another device signals (see [`crate::Client::signal`]). A hint like `State`.
+    /// A signal from another device; see [`crate::Client::signal`]. A hint.
     Signal {
-        /// Which conversation.
+        /// The conversation.
         conversation: ConversationId,
-        /// Who, and what.
+        /// The signal and its sender.
         signal: Signal,
     },
-    /// Participants have received or read more of a conversation than before: of one with at most 100 that the device
-    /// follows. A hint like `State`, and positions may come out of order: the highest counts.
+    /// Delivery and read receipts of a followed conversation with at most 100 participants. A hint. Positions may arrive out
+    /// of order, so keep the highest of each user.
     Received {
-        /// Which conversation.
+        /// The conversation.
         conversation: ConversationId,
-        /// Who, and up to where.
+        /// The participants whose positions moved.
         positions: Vec<ReceivedPosition>,
     },
-    /// The user has changed how he keeps a conversation, on whichever of his devices (see [`crate::Client::set_view`]). It comes
-    /// to clients that follow all conversations. After a reconnect, [`crate::Client::list`] has what was missed. A hint like
-    /// `State`.
+    /// One of the user's devices called [`crate::Client::set_view`]. Only clients that follow all conversations receive it.
+    /// A hint. After a reconnect, [`crate::Client::list`] returns the current views.
     ViewChanged {
-        /// Which conversation.
+        /// The conversation.
         conversation: ConversationId,
-        /// How he keeps it from now on.
+        /// The new view.
         view: ConversationView,
     },
-    /// Users whom [`crate::Client::watch_presence`] names: all of them at first and after a reconnect, then who has changed.
+    /// The presence of the users that [`crate::Client::watch_presence`] selects: all of them at first and after a reconnect,
+    /// and then those who changed.
     Presence {
-        /// As they are now.
+        /// Their current presence.
         users: Vec<UserPresence>,
     },
-    /// They are watched no more.
+    /// The presence watch has ended.
     PresenceEnded {
-        /// Why.
+        /// The reason.
         refusal: Refusal,
     },
-    /// Everything that moved while the device was away has come.
+    /// The client has received everything that happened while the device was offline.
     UpToDate,
-    /// No more comes of this conversation (removed, unknown).
+    /// A conversation's stream has ended, for example because the user was removed or the conversation does not exist.
     Ended {
-        /// Which conversation.
+        /// The conversation.
         conversation: ConversationId,
-        /// Why.
+        /// The reason.
         refusal: Refusal,
     },
-    /// A gateway took the session; nothing was missed.
+    /// A gateway accepted the session. No events were missed.
     Connected {
-        /// Its name.
+        /// The gateway's name.
         gateway: String,
     },
-    /// The connection is gone; the client connects again by itself.
+    /// The connection was lost. The client reconnects automatically.
     Disconnected {
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// The cursor store failed; the client goes on, but a restart may deliver again what was delivered.
+    /// The cursor store failed. The client continues, but events may be delivered again after a restart.
     StoreFailed(StoreError),
 }
 
-/// Where a subscription begins.
+/// Where a subscription starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum From {
-    /// After the delivered cursor of the cursor store; everything, if it has none.
+    /// After the delivered cursor in the cursor store, or at the first event if there is none.
     Cursor,
-    /// After this seq; `Seq(0)` is everything.
+    /// After this seq. `Seq(0)` starts at the first event.
     Seq(Seq),
-    /// After the head, as it is when the subscription is taken.
+    /// After the event that is the newest when the server accepts the subscription.
     Head,
 }

@@ -1,5 +1,5 @@
-//! What the application's side and the client's task share: the inbox, cursor moves that wait, the end. Must never
-//! hold a lock across an await, nor more in the inbox than the credit allows.
+//! The state that the application's handles and the client's task share: the inbox, pending cursor moves and the connection
+//! state. No lock is held across an await, and the credit bounds the inbox.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -24,10 +24,10 @@ use tokio::{
 
 use crate::{ClientError, Connection, From, Identity, Incoming, Refusal, Sent, connection::ConnectionState};
 
-/// Items that cost no credit are left out, or kept once of each kind, when so many items wait.
+/// Above this inbox length, items that cost no credit are dropped or reduced to one of each kind.
 const HINTS_BELOW: usize = 4_096;
 
-/// What the application asks of the task.
+/// A request from the application to the task.
 pub(crate) enum Command {
     Send { send: Box<v1::Send>, ticket: SendTicket },
     Subscribe { conversation: ConversationId, from: From, reply: oneshot::Sender<Result<(), Full>> },
@@ -41,12 +41,12 @@ pub(crate) enum Command {
     Close { done: oneshot::Sender<()> },
 }
 
-/// Who waits for a send, and its place in the window.
+/// The waiter of a send, and its slot in the send window.
 #[derive(Debug)]
 pub(crate) struct SendTicket {
     pub(crate) reply: oneshot::Sender<Result<Sent, ClientError>>,
     pub(crate) conversation: ConversationId,
-    /// Given back when the send is decided.
+    /// Released when the send has a result.
     pub(crate) _window: OwnedSemaphorePermit,
 }
 
@@ -66,12 +66,12 @@ impl SendTicket {
     }
 }
 
-/// What became of a request.
+/// The outcome of one attempt of a call.
 #[allow(clippy::large_enum_variant, reason = "answers are the rule")]
 #[derive(Debug)]
 pub(crate) enum Reply {
     Answer(Result<response::Result, v1::Refusal>),
-    /// The connection ended before its answer, or the session did.
+    /// The connection or the session ended before the response arrived.
     Lost {
         maybe_done: bool,
     },
@@ -80,20 +80,20 @@ pub(crate) enum Reply {
 
 pub(crate) type RequestTicket = oneshot::Sender<Reply>;
 
-/// A (delivered, read) pair that waits.
+/// Pending (delivered, read) cursor moves.
 pub(crate) type Moves = BTreeMap<ConversationId, (Seq, Seq)>;
 
 #[derive(Debug, Default)]
 struct Inbox {
     items: VecDeque<(Incoming, u64)>,
-    /// Credit of the items that wait.
+    /// The credit of the buffered items.
     held_bytes: u64,
-    /// Credit of the items that were taken since the task last looked.
+    /// The credit of the items consumed since the task last collected it.
     consumed_bytes: u64,
     is_closed: bool,
 }
 
-/// Whom failed attempts are told.
+/// The callback for connection failures.
 pub(crate) type OnFailure = Box<dyn Fn(&str) + Send + Sync>;
 
 pub(crate) struct Shared {
@@ -104,12 +104,12 @@ pub(crate) struct Shared {
     pub(crate) wake: Notify,
     connection: Mutex<ConnectionState>,
     on_failure: Option<OnFailure>,
-    /// Somebody looks at the application.
+    /// The application is in the foreground.
     is_foreground: AtomicBool,
     pub(crate) host: Host,
     pub(crate) identity: OnceLock<Identity>,
     pub(crate) ended: OnceLock<Refusal>,
-    /// The task is told of consumed credit in steps of this.
+    /// The task is woken when this much credit has been consumed.
     credit_step: u64,
 }
 
@@ -136,7 +136,7 @@ impl Shared {
         }
     }
 
-    /// The next item, or `None` when there is none now. The second value says whether there will be more.
+    /// The next buffered item, and whether more may arrive.
     pub(crate) fn try_next(&self) -> (Option<Incoming>, bool) {
         let mut inbox = self.inbox.lock();
         let Some((item, credit_bytes)) = inbox.items.pop_front() else { return (None, !inbox.is_closed) };
@@ -174,8 +174,8 @@ impl Shared {
         }
     }
 
-    /// Hands over what arrived. States and cursor moves are hints, so they are left out when too much waits; a
-    /// reconnect nobody looked at is not told, so that a flapping connection cannot fill the inbox.
+    /// Appends a batch to the inbox. Hints are dropped when the inbox is long, and reconnects that the application has not
+    /// seen are collapsed, so that a flapping connection cannot fill it.
     pub(crate) fn deliver(&self, batch: &mut Vec<(Incoming, u64)>) {
         if batch.is_empty() {
             return;
@@ -227,7 +227,7 @@ impl Shared {
         self.inbox.lock().is_closed
     }
 
-    /// Tells the session what was taken since the last call; returns the credit of what waits.
+    /// Returns consumed credit to the session. The result is the credit of the items that are still buffered.
     pub(crate) fn consumed_now<S, R>(&self, session: &mut DeviceSession<S, R>) -> u64 {
         let mut inbox = self.inbox.lock();
         if inbox.consumed_bytes > 0 {
@@ -236,7 +236,7 @@ impl Shared {
         inbox.held_bytes
     }
 
-    /// Notes a cursor move; the highest counts.
+    /// Records a cursor move, keeping the highest position.
     pub(crate) fn note_move(&self, conversation: &ConversationId, delivered: Seq, read: Seq) {
         let mut moves = self.moves.lock();
         let first = moves.is_empty();

@@ -1,17 +1,16 @@
-//! Where a client's tokens come from: one that never changes, or whoever is asked for a fresh one before each connection.
-//! Must never show one: tokens are secrets.
+//! The source of a client's tokens: a fixed one, or a callback before each connection. Tokens are secrets and are never
+//! logged.
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
 use tokio::time::timeout;
 
-/// How long a fresh token may take before the attempt to connect counts as failed: less than the 10 s for which a gateway
-/// waits for a hello on a new connection.
-const PATIENCE: Duration = Duration::from_secs(8);
+/// The timeout of the token callback. It is below the 10 s that a gateway waits for `Hello` on a new connection.
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(8);
 
 type Asked = Pin<Box<dyn Future<Output = Result<String, String>> + Send>>;
 
-/// See the module.
+/// A fixed token or a callback.
 #[derive(Clone)]
 pub(crate) enum TokenSource {
     Fixed(Arc<str>),
@@ -27,16 +26,16 @@ impl TokenSource {
         Self::Asked(Arc::new(move || Box::pin(source())))
     }
 
-    /// Whether an expired token can be followed by another one.
+    /// Whether an expired token can be replaced.
     pub(crate) fn gives_fresh_ones(&self) -> bool {
         matches!(self, Self::Asked(_))
     }
 
-    /// The token for the next connection, or why there is none.
+    /// The token for the next connection.
     pub(crate) async fn token(&self) -> Result<Arc<str>, String> {
         match self {
             Self::Fixed(token) => Ok(Arc::clone(token)),
-            Self::Asked(source) => match timeout(PATIENCE, source()).await {
+            Self::Asked(source) => match timeout(TOKEN_TIMEOUT, source()).await {
                 Ok(token) => Ok(token.map_err(|why| format!("no token: {why}"))?.into()),
                 Err(_) => Err("no token came in time".into()),
             },

@@ -1,17 +1,16 @@
-//! Cursors in a directory: an append-only log with a checksum per record, rewritten when most of it is history. Must
-//! never wait for the disk but in `sync`, and never believe a record that is torn or changed.
+//! Cursors in a directory: an append-only log with a checksum per record, compacted when most of it is obsolete. Only `sync`
+//! waits for the disk.
 //!
 //! ```text
 //! "STNC" │ u8 format = 1 │ record…        record: u32 LE length │ u32 LE CRC32(payload) │ payload
-//! payload: 1 │ app/user/device                                           before every other
+//! payload: 1 │ app/user/device                                           always the first record
 //!          2 │ u64 LE delivered │ conversation (the rest)
 //!          3 │ u64 LE last │ u64 LE done │ conversation (the rest)
 //! ```
 //!
-//! **What a crash can lose.** Whatever was saved since the last `sync` (1 s): delivered cursors are then too low, so
-//! the device gets again what it had, and the application drops it by `seq`, as it must anyway; send counts are then
-//! too low, which harms nothing, since a client asks the server for its count (`GetSendState`, `ConversationState`)
-//! before its first send. A torn or changed record ends the log there, with the same effect.
+//! A crash loses what was saved since the last `sync` (1 s). Delivered cursors are then too low, so events are delivered again
+//! and the application drops them by `seq`. Stale send numbers are harmless, because the client asks the server before its first
+//! send. A torn or corrupt record truncates the log, with the same effect.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -31,13 +30,13 @@ const MAGIC: &[u8; 4] = b"STNC";
 const FORMAT: u8 = 1;
 const HEADER_BYTES: usize = MAGIC.len() + 1;
 const RECORD_PREFIX_BYTES: usize = 8;
-/// No record is longer: the longest ids three times over.
+/// An upper bound: three times the longest ids.
 const MAX_RECORD_BYTES: usize = 1_024;
-/// No file of ours is longer; a longer one is not read.
+/// A larger file is not a cursor file and is not read.
 const MAX_FILE_BYTES: u64 = 256 * 1024 * 1024;
-/// The log is rewritten when it is longer than this and most of it is history.
+/// The log is compacted above this size, if most of its records are obsolete.
 const REWRITE_ABOVE_BYTES: u64 = 64 * 1024;
-/// What one conversation takes at most, both records with the longest id.
+/// The most bytes that one conversation needs: both records with the longest id.
 const CONTENT_BYTES: u64 = 640;
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -45,14 +44,15 @@ const IDENTITY: u8 = 1;
 const DELIVERED: u8 = 2;
 const SENDS: u8 = 3;
 
-/// Cursors in a directory of their own, locked for one process.
+/// Cursors in a directory that is locked for one process. They are synced every second, so a crash can cause the last second
+/// of events to be delivered again.
 #[derive(Debug)]
 pub struct FileCursors {
     dir: PathBuf,
-    /// One sync at a time; never held while a saver waits.
+    /// Serializes syncs. `save` never waits for it.
     syncing: Mutex<()>,
     log: Mutex<Log>,
-    /// Held until this is dropped.
+    /// Holds the directory's lock until drop.
     _lock: File,
 }
 
@@ -60,18 +60,18 @@ pub struct FileCursors {
 struct Log {
     file: File,
     bytes: u64,
-    /// As app/user/device; `None` in a new directory.
+    /// The owner as app/user/device; `None` in a new directory.
     identity: Option<String>,
     table: Table,
     dirty: bool,
-    /// While the log is rewritten: what was appended since its content was taken.
+    /// During a compaction: the records appended since its snapshot.
     since: Option<Vec<u8>>,
-    /// The file cannot be trusted any more (a failed write or sync) and must be replaced from memory.
+    /// A write or sync failed, so the file must be rewritten from memory.
     broken: bool,
 }
 
 impl FileCursors {
-    /// Opens a directory, made if it is not there, and locks it.
+    /// Opens and locks a directory, creating it if necessary.
     pub fn open(dir: impl AsRef<Path>) -> Result<Self, StoreError> {
         let dir = dir.as_ref().to_owned();
         fs::create_dir_all(&dir).map_err(|e| failed(&dir, e))?;
@@ -91,7 +91,7 @@ impl FileCursors {
         self.dir.join("cursors.log")
     }
 
-    /// Writes the content anew beside the log, without holding up savers, and swaps the two.
+    /// Writes a compacted log beside the current one without blocking `save`, then renames it into place.
     fn rewrite(&self) -> io::Result<()> {
         let content = {
             let mut log = self.log.lock();
@@ -226,7 +226,7 @@ impl Log {
         Ok(log)
     }
 
-    /// Takes in records up to the first that is torn or changed; returns where that is.
+    /// Applies records up to the first torn or corrupt one, and returns its offset.
     fn read(&mut self, bytes: &[u8]) -> usize {
         let mut at = HEADER_BYTES;
         while let Some(payload) = record(&bytes[at..]) {
@@ -307,7 +307,7 @@ fn file_header() -> Vec<u8> {
     out
 }
 
-/// The payload of the record at the front, if it is whole.
+/// The payload of the first record, if it is complete and its checksum matches.
 fn record(bytes: &[u8]) -> Option<&[u8]> {
     let mut at = bytes;
     let (len, crc) = (at.try_get_u32_le().ok()? as usize, at.try_get_u32_le().ok()?);

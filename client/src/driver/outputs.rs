@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl Driver {
-    /// Hands on what the session gave out.
+    /// Delivers the session's outputs. Returns `Some` if one of them ends the connection.
     pub(super) fn outputs(&mut self) -> Option<End> {
         let mut end = None;
         while let Some(output) = self.session.poll() {
@@ -88,7 +88,7 @@ impl Driver {
         ticket.fail_or(Err(error));
     }
 
-    /// A gateway took the session. An error here is the end: the store is another device's, or cannot be used.
+    /// Handles `Welcome`. The session ends if the cursor store is unusable or belongs to another device.
     pub(super) fn welcome(&mut self, welcome: &v1::Welcome) -> Option<End> {
         // First of all: whoever is told below that it is connected may look at once.
         self.shared.connected(&welcome.gateway);

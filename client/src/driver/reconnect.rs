@@ -1,5 +1,4 @@
-//! How a session gets from one connection to the next. Must never give up a connection that works before there is another one, if
-//! its gateway allows that.
+//! Moves a session from one connection to the next. While a gateway drains, its connection is kept until a new one is ready.
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
@@ -8,12 +7,12 @@ use tokio::time::{Instant, sleep_until};
 use super::{Driver, End};
 use crate::{
     ClientError, Incoming,
-    dial::{Link, NoLink, SUCCESS},
+    dial::{Link, NoLink, STABLE_AFTER},
 };
 
-/// A fresh connection and the token for it.
+/// A new connection and its token.
 pub(super) type Dialed = (Link, Arc<str>);
-/// Boxed: an idle client should not carry a handshake's state.
+/// Boxed, so that an idle client does not carry the state of a handshake.
 pub(super) type Dialing = Pin<Box<dyn Future<Output = Result<Dialed, NoLink>> + Send>>;
 
 impl Driver {
@@ -48,7 +47,7 @@ impl Driver {
                     link.close(1, &reason);
                     match self.next {
                         Some(_) => {}
-                        None if since.elapsed() >= SUCCESS => self.dialer.lost(),
+                        None if since.elapsed() >= STABLE_AFTER => self.dialer.lost(),
                         None => self.dialer.failed(),
                     }
                     self.disconnected(reason);
@@ -69,7 +68,7 @@ impl Driver {
         }
     }
 
-    /// Tries gateways until one takes a connection, serving the application meanwhile. `None`: it wants no more.
+    /// Tries gateways until one connects, and handles commands meanwhile. Returns `None` if the client is to end.
     async fn offline(&mut self) -> Option<Dialed> {
         let mut strangers = 0;
         loop {
@@ -109,7 +108,7 @@ impl Driver {
         }
     }
 
-    /// The next attempt, and when it begins.
+    /// Returns the start time and the future of the next attempt.
     fn dial(&mut self) -> (Instant, Dialing) {
         let ((begins_at, dialing), source) = (self.dialer.attempt(), self.token.clone());
         let attempt = async move {
@@ -119,7 +118,7 @@ impl Driver {
         (begins_at, Box::pin(attempt))
     }
 
-    /// The gateway is going away: looks for another one, and goes on here meanwhile.
+    /// Starts connecting to another gateway while the current one drains.
     pub(super) fn look_elsewhere(&mut self) {
         if self.dialing.is_none() && self.next.is_none() {
             self.dialer.leave();
@@ -127,7 +126,7 @@ impl Driver {
         }
     }
 
-    /// What came of it.
+    /// Handles the result of that attempt.
     pub(super) fn found(&mut self, dialed: Result<Dialed, NoLink>) {
         self.dialing = None;
         match dialed {

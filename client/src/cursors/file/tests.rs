@@ -1,4 +1,4 @@
-//! The file that keeps cursors: what survives a torn write, and what is found in a file that is none.
+//! Tests of the cursor file, including torn writes and corruption.
 
 use proptest::prelude::*;
 use stentor_proto::ids::{AppId, DeviceId, UserId};
