@@ -8,8 +8,8 @@ use stentor_proto::{
 };
 
 use crate::{
-    Client, ClientError, ConversationId, Create, CreateLinkResponse, ExplainResponse, JoinLink, JoinResponse,
-    ListApplicantsResponse, ListBansResponse, Permissions, Sent, Seq, UserId, Version, content::Content,
+    Client, ConversationId, Create, CreateLinkResponse, ExplainResponse, JoinLink, JoinResponse,
+    ListApplicantsResponse, ListBansResponse, Permissions, Sent, Seq, UserId, Version, content::Content, error::Result,
     released::list, rpc::default,
 };
 
@@ -32,7 +32,7 @@ impl Client {
         conversation: &ConversationId,
         permissions: Permissions,
         expected: Option<Version>,
-    ) -> Result<Option<Seq>, ClientError> {
+    ) -> Result<Option<Seq>> {
         let (conversation, permissions) = (conversation.to_string(), Some(permissions.into()));
         let expect_version = expected.map(|version| version.0);
         let request = v1::SetPermissionsRequest { conversation, permissions, expect_version, ..default() };
@@ -45,12 +45,12 @@ impl Client {
         conversation: &ConversationId,
         user: &UserId,
         lasts: Option<Duration>,
-    ) -> Result<Option<Seq>, ClientError> {
+    ) -> Result<Option<Seq>> {
         self.change::<conversations::Restrict>(restrict(conversation, user, Restriction::Ban, lasts)).await
     }
 
     /// Lifts a ban. This does not add the user again.
-    pub async fn unban(&self, conversation: &ConversationId, user: &UserId) -> Result<Option<Seq>, ClientError> {
+    pub async fn unban(&self, conversation: &ConversationId, user: &UserId) -> Result<Option<Seq>> {
         self.change::<conversations::Restrict>(lift(conversation, user, Restriction::Ban)).await
     }
 
@@ -60,62 +60,48 @@ impl Client {
         conversation: &ConversationId,
         user: &UserId,
         lasts: Option<Duration>,
-    ) -> Result<Option<Seq>, ClientError> {
+    ) -> Result<Option<Seq>> {
         self.change::<conversations::Restrict>(restrict(conversation, user, Restriction::Mute, lasts)).await
     }
 
     /// Lifts a mute.
-    pub async fn unmute(&self, conversation: &ConversationId, user: &UserId) -> Result<Option<Seq>, ClientError> {
+    pub async fn unmute(&self, conversation: &ConversationId, user: &UserId) -> Result<Option<Seq>> {
         self.change::<conversations::Restrict>(lift(conversation, user, Restriction::Mute)).await
     }
 
     /// Lists the banned users, paged like [`Client::list`].
-    pub async fn bans(
-        &self,
-        conversation: &ConversationId,
-        after: &str,
-        limit: u32,
-    ) -> Result<ListBansResponse, ClientError> {
+    pub async fn bans(&self, conversation: &ConversationId, after: &str, limit: u32) -> Result<ListBansResponse> {
         let (conversation, after) = (conversation.to_string(), after.into());
         let request = v1::ListBansRequest { conversation, after, limit, ..default() };
         self.request::<conversations::ListBans>(request).await.map(Into::into)
     }
 
     /// Creates a join link. Only this response contains its token.
-    pub async fn create_link(
-        &self,
-        conversation: &ConversationId,
-        link: NewLink,
-    ) -> Result<CreateLinkResponse, ClientError> {
+    pub async fn create_link(&self, conversation: &ConversationId, link: NewLink) -> Result<CreateLinkResponse> {
         let (conversation, NewLink { lasts, max_uses, approval }) = (conversation.to_string(), link);
         let request = v1::CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, ..default() };
         self.request::<conversations::CreateLink>(request).await.map(Into::into)
     }
 
     /// Lists the join links of a conversation, without their tokens.
-    pub async fn links(&self, conversation: &ConversationId) -> Result<Vec<JoinLink>, ClientError> {
+    pub async fn links(&self, conversation: &ConversationId) -> Result<Vec<JoinLink>> {
         let request = v1::ListLinksRequest { conversation: conversation.to_string(), ..default() };
         Ok(list(self.request::<conversations::ListLinks>(request).await?.links))
     }
 
     /// Revokes the join link with this name.
-    pub async fn revoke_link(&self, conversation: &ConversationId, link: &str) -> Result<Option<Seq>, ClientError> {
+    pub async fn revoke_link(&self, conversation: &ConversationId, link: &str) -> Result<Option<Seq>> {
         let request = v1::RevokeLinkRequest { conversation: conversation.to_string(), link: link.into(), ..default() };
         self.change::<conversations::RevokeLink>(request).await
     }
 
     /// Joins a conversation with a link's token, or asks to join if the link needs approval.
-    pub async fn join(&self, token: &str) -> Result<JoinResponse, ClientError> {
+    pub async fn join(&self, token: &str) -> Result<JoinResponse> {
         self.request::<conversations::Join>(v1::JoinRequest { token: token.into(), ..default() }).await.map(Into::into)
     }
 
     /// Sends a single-use join link to a user, in the direct conversation with that user.
-    pub async fn invite(
-        &self,
-        conversation: &ConversationId,
-        user: &UserId,
-        lasts: Duration,
-    ) -> Result<Sent, ClientError> {
+    pub async fn invite(&self, conversation: &ConversationId, user: &UserId, lasts: Duration) -> Result<Sent> {
         let title = self.show(conversation).await?.details.and_then(|details| details.title);
         let direct = self.create_conversation(Create::direct(user.clone())).await?.conversation;
         let token =
@@ -125,11 +111,7 @@ impl Client {
     }
 
     /// Joins a conversation that is open to a space of which the user is a participant.
-    pub async fn join_from_space(
-        &self,
-        space: &ConversationId,
-        conversation: &ConversationId,
-    ) -> Result<JoinResponse, ClientError> {
+    pub async fn join_from_space(&self, space: &ConversationId, conversation: &ConversationId) -> Result<JoinResponse> {
         let request = v1::JoinRequest { conversation: conversation.to_string(), space: space.to_string(), ..default() };
         self.request::<conversations::Join>(request).await.map(Into::into)
     }
@@ -140,7 +122,7 @@ impl Client {
         conversation: &ConversationId,
         after: &str,
         limit: u32,
-    ) -> Result<ListApplicantsResponse, ClientError> {
+    ) -> Result<ListApplicantsResponse> {
         let (conversation, after) = (conversation.to_string(), after.into());
         let request = v1::ListApplicantsRequest { conversation, after, limit, ..default() };
         self.request::<conversations::ListApplicants>(request).await.map(Into::into)
@@ -152,7 +134,7 @@ impl Client {
         conversation: &ConversationId,
         user: &UserId,
         is_let_in: bool,
-    ) -> Result<Option<Seq>, ClientError> {
+    ) -> Result<Option<Seq>> {
         let (conversation, user) = (conversation.to_string(), user.to_string());
         let request = v1::AnswerApplicantRequest { conversation, user, refuse: !is_let_in, ..default() };
         self.change::<conversations::AnswerApplicant>(request).await
@@ -160,20 +142,13 @@ impl Client {
 
     /// Reports what the user may do in a conversation, with the reason for each denial. Admins and owners can ask about
     /// another user.
-    pub async fn explain(
-        &self,
-        conversation: &ConversationId,
-        user: Option<&UserId>,
-    ) -> Result<ExplainResponse, ClientError> {
+    pub async fn explain(&self, conversation: &ConversationId, user: Option<&UserId>) -> Result<ExplainResponse> {
         let user = user.map(ToString::to_string).unwrap_or_default();
         let request = v1::ExplainRequest { conversation: conversation.to_string(), user, ..default() };
         self.request::<conversations::Explain>(request).await.map(Into::into)
     }
 
-    async fn change<M: Method<Response = v1::UpdateResponse>>(
-        &self,
-        it: M::Request,
-    ) -> Result<Option<Seq>, ClientError> {
+    async fn change<M: Method<Response = v1::UpdateResponse>>(&self, it: M::Request) -> Result<Option<Seq>> {
         self.request::<M>(it).await.map(|response| (response.seq > 0).then_some(Seq(response.seq)))
     }
 }

@@ -25,6 +25,7 @@ const COMMANDS: usize = 64;
 const MAX_WINDOW: usize = 65_536;
 
 /// The settings of a [`Client`]; see [`Client::builder`].
+#[must_use]
 pub struct Builder {
     gateways: Vec<String>,
     ca: Option<PathBuf>,
@@ -72,28 +73,24 @@ impl Builder {
 
     /// Adds a gateway: `host:port` for QUIC, `wss://host:port` for WebSocket where UDP is blocked, or `https://host:port`
     /// for a node that is asked for gateways. With several, the client starts at a random one and fails over to the next.
-    #[must_use]
     pub fn gateway(mut self, address: impl ToString) -> Self {
         self.gateways.push(address.to_string());
         self
     }
 
     /// Sets the PEM file of the CA that signs the gateways' certificates. The default is the system's trust store.
-    #[must_use]
     pub fn ca_file(mut self, path: impl AsRef<Path>) -> Self {
         self.ca = Some(path.as_ref().to_owned());
         self
     }
 
     /// Like [`Builder::ca_file`], with a loaded configuration that many clients can share.
-    #[must_use]
     pub fn tls(mut self, tls: ClientTls) -> Self {
         self.tls = Some(tls);
         self
     }
 
     /// Sets the JWT that identifies app, user and device.
-    #[must_use]
     pub fn token(mut self, token: impl Into<String>) -> Self {
         self.token = TokenSource::Fixed(token.into().into());
         self
@@ -101,7 +98,6 @@ impl Builder {
 
     /// Sets a callback that supplies a token before each connection. When a token expires, the gateway closes the connection
     /// and the client reconnects with a new one. An error from the callback counts as a failed connection attempt.
-    #[must_use]
     pub fn token_source<F, T>(mut self, source: F) -> Self
     where
         F: Fn() -> T + Send + Sync + 'static,
@@ -112,14 +108,12 @@ impl Builder {
     }
 
     /// Sets the program's name for the gateway's log.
-    #[must_use]
     pub fn agent(mut self, agent: impl Into<String>) -> Self {
         self.config.agent = agent.into();
         self
     }
 
     /// Sets where cursors are stored between runs. By default they are kept in memory.
-    #[must_use]
     pub fn cursors(mut self, cursors: impl CursorStore) -> Self {
         self.cursors = Arc::new(cursors);
         self
@@ -127,7 +121,6 @@ impl Builder {
 
     /// Subscribes to a conversation while connecting. These subscriptions share one frame, whereas [`Client::subscribe`]
     /// sends a frame for each. [`Builder::connect`] fails if there are more than a session can hold.
-    #[must_use]
     pub fn subscribe(mut self, conversation: &ConversationId, from: From) -> Self {
         self.streams.push((conversation.clone(), from));
         self
@@ -135,21 +128,18 @@ impl Builder {
 
     /// Also streams the user's conversations that have no subscription, from the cursors that the server stores for this
     /// device.
-    #[must_use]
     pub fn follow_all(mut self) -> Self {
         self.config.only_listed = false;
         self
     }
 
     /// Sets how many sends may be unacknowledged before [`Client::send_pipelined`] waits: 1 to 65,536, by default 256.
-    #[must_use]
     pub fn window(mut self, sends: usize) -> Self {
         self.window = sends.clamp(1, MAX_WINDOW);
         self
     }
 
     /// Sets how many bytes of events may be buffered for [`Client::next`]: at most 1 MiB, by default 256 KiB.
-    #[must_use]
     pub fn inbox_bytes(mut self, bytes: u64) -> Self {
         self.config.credit_bytes = bytes.clamp(1_024, limits::SESSION_MAX_CREDIT_BYTES);
         self
@@ -157,35 +147,30 @@ impl Builder {
 
     /// Sets how long a connection may be idle before it is pinged: at least 1 s, by default 30 s. The ping times out after
     /// 10 s. A shorter interval suits programs that display the connection state.
-    #[must_use]
     pub fn ping_idle(mut self, idle: Duration) -> Self {
         self.config.ping_idle_ms = (idle.as_millis() as u64).max(1_000);
         self
     }
 
     /// Sets a callback that receives the reason of each failed attempt and each lost connection. It must not block.
-    #[must_use]
     pub fn on_failure(mut self, tell: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.on_failure = Some(Box::new(tell));
         self
     }
 
     /// Sets how long [`Builder::connect`] tries, by default 30 s. Later reconnects have no time limit.
-    #[must_use]
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.connect_timeout = timeout;
         self
     }
 
     /// Sets the timeout of a call such as [`Client::history`], including its retries. The default is 15 s.
-    #[must_use]
     pub fn request_timeout(mut self, timeout: Duration) -> Self {
         self.request_timeout = timeout;
         self
     }
 
     /// Replaces the real network, clock and randomness, for simulations.
-    #[must_use]
     pub fn host(mut self, host: Host) -> Self {
         self.host = host;
         self
@@ -222,7 +207,7 @@ impl Builder {
             Ok(Err(_)) => return Err(ClientError::Unreachable("the client's task ended".into())),
             Err(_) => {
                 task.abort();
-                let why = shared.last_failure().unwrap_or_else(|| "none answered in time".into());
+                let why = shared.connection.lock().reason.take().unwrap_or_else(|| "none answered in time".into());
                 return Err(ClientError::Unreachable(why));
             }
         }

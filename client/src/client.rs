@@ -15,6 +15,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use crate::{
     Builder, ClientError, Connection, ConversationId, From, Identity, Incoming, Message, Refusal, SendOptions, Sent,
     Seq, access,
+    error::Result,
     relations::checked,
     shared::{Command, SendTicket, Shared},
 };
@@ -32,11 +33,11 @@ pub struct Client {
 /// The future result of a pipelined send. Dropping it does not cancel the send.
 #[derive(Debug)]
 pub struct SendHandle {
-    answer: oneshot::Receiver<Result<Sent, ClientError>>,
+    answer: oneshot::Receiver<Result<Sent>>,
 }
 
 impl Future for SendHandle {
-    type Output = Result<Sent, ClientError>;
+    type Output = Result<Sent>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         // Only a runtime that is being torn down drops a ticket without an answer.
@@ -53,12 +54,12 @@ impl Client {
 
     /// Sends a message and waits for the result, retrying across reconnects. The sends of one task keep their order. If the
     /// future is dropped after its first poll, the message may or may not be sent.
-    pub async fn send(&self, conversation: &ConversationId, message: Message) -> Result<Sent, ClientError> {
+    pub async fn send(&self, conversation: &ConversationId, message: Message) -> Result<Sent> {
         self.send_pipelined(conversation, message).await?.await
     }
 
     /// Like [`Client::send`], as a reply to an earlier event of the conversation.
-    pub async fn reply(&self, conversation: &ConversationId, to: Seq, message: Message) -> Result<Sent, ClientError> {
+    pub async fn reply(&self, conversation: &ConversationId, to: Seq, message: Message) -> Result<Sent> {
         self.send_with(conversation, message, SendOptions { reply_to: Some(to), ..SendOptions::default() }).await
     }
 
@@ -68,7 +69,7 @@ impl Client {
         conversation: &ConversationId,
         message: Message,
         options: SendOptions,
-    ) -> Result<Sent, ClientError> {
+    ) -> Result<Sent> {
         let SendOptions { reply_to, entities, vanish_after, vanish_from_read } = options;
         let entities = checked(entities, &message)?;
         let (reply_to, vanish_after_ms) = (reply_to.map_or(0, |seq| seq.0), access::ms(vanish_after));
@@ -82,15 +83,11 @@ impl Client {
 
     /// Queues a message behind earlier ones of the same conversation and returns a future of its result. It waits only while
     /// the send window is full. An error means that nothing was queued.
-    pub async fn send_pipelined(
-        &self,
-        conversation: &ConversationId,
-        message: Message,
-    ) -> Result<SendHandle, ClientError> {
+    pub async fn send_pipelined(&self, conversation: &ConversationId, message: Message) -> Result<SendHandle> {
         self.queue(conversation, self.made(message)).await
     }
 
-    async fn queue(&self, conversation: &ConversationId, send: v1::Send) -> Result<SendHandle, ClientError> {
+    async fn queue(&self, conversation: &ConversationId, send: v1::Send) -> Result<SendHandle> {
         let Ok(window) = Arc::clone(&self.window).acquire_owned().await else { return Err(self.over()) };
         let (reply, answer) = oneshot::channel();
         let send = Box::new(send);
@@ -106,14 +103,14 @@ impl Client {
     }
 
     /// Starts a conversation's stream, or restarts it at another position. [`Client::next`] returns its events.
-    pub async fn subscribe(&self, conversation: &ConversationId, from: From) -> Result<(), ClientError> {
+    pub async fn subscribe(&self, conversation: &ConversationId, from: From) -> Result<()> {
         let (reply, done) = oneshot::channel();
         self.command(Command::Subscribe { conversation: conversation.clone(), from, reply }).await?;
         Ok(done.await.map_err(|_| self.over())??)
     }
 
     /// Stops a conversation's stream. Events that are already buffered are still returned.
-    pub async fn unsubscribe(&self, conversation: &ConversationId) -> Result<(), ClientError> {
+    pub async fn unsubscribe(&self, conversation: &ConversationId) -> Result<()> {
         self.command(Command::Unsubscribe { conversation: conversation.clone() }).await
     }
 
@@ -128,7 +125,7 @@ impl Client {
         conversation: &ConversationId,
         content_type: impl Into<String>,
         body: impl Into<Bytes>,
-    ) -> Result<(), ClientError> {
+    ) -> Result<()> {
         let (conversation, content_type, body) = (conversation.as_str().to_owned(), content_type.into(), body.into());
         if content_type.len() + body.len() > limits::SIGNAL_BYTES {
             return Err(ClientError::Refused(with_limit(Reason::BodyTooLarge.refusal(), limits::SIGNAL_BYTES).into()));
@@ -138,7 +135,7 @@ impl Client {
 
     /// Moves the session to a new connection immediately, for example after a switch from mobile data to Wi-Fi. It does
     /// nothing while the client is offline.
-    pub async fn reconnect(&self) -> Result<(), ClientError> {
+    pub async fn reconnect(&self) -> Result<()> {
         self.command(Command::Reconnect).await
     }
 
@@ -181,12 +178,12 @@ impl Client {
 
     /// Whether the client is connected. The connection may have failed without being detected yet.
     pub fn is_connected(&self) -> bool {
-        self.shared.is_connected()
+        self.shared.connection.lock().is_online()
     }
 
     /// The state of the connection, its age, and the time until the next connection attempt.
     pub fn connection(&self) -> Connection {
-        self.shared.connection()
+        self.shared.connection.lock().at(tokio::time::Instant::now())
     }
 
     /// The refusal that ended the session permanently, if there was one.
@@ -203,7 +200,7 @@ impl Client {
         }
     }
 
-    pub(crate) async fn command(&self, command: Command) -> Result<(), ClientError> {
+    pub(crate) async fn command(&self, command: Command) -> Result<()> {
         self.commands.send(command).await.map_err(|_| self.over())
     }
 

@@ -31,8 +31,8 @@ pub(crate) struct ConnectionState {
     /// The gateway's name while connected.
     gateway: Option<String>,
     since: Instant,
-    retry_at: Instant,
-    reason: Option<String>,
+    pub(crate) retry_at: Instant,
+    pub(crate) reason: Option<String>,
 }
 
 impl ConnectionState {
@@ -49,18 +49,6 @@ impl ConnectionState {
         if self.gateway.take().is_some() {
             (self.since, self.retry_at) = (now, now);
         }
-    }
-
-    pub(crate) fn retry_at(&mut self, at: Instant) {
-        self.retry_at = at;
-    }
-
-    pub(crate) fn failed(&mut self, reason: String) {
-        self.reason = Some(reason);
-    }
-
-    pub(crate) fn reason(&self) -> Option<String> {
-        self.reason.clone()
     }
 
     pub(crate) fn is_online(&self) -> bool {
@@ -93,10 +81,10 @@ mod tests {
         let lasted = Duration::from_secs(4);
         assert_eq!(state.at(after(5)), Connection::Online { gateway: "gateway-1".into(), lasted });
         state.offline(after(5));
-        state.retry_at(after(6));
-        state.failed("refused".into());
+        state.retry_at = after(6);
+        state.reason = Some("refused".into());
         state.offline(after(6));
-        state.retry_at(after(10));
+        state.retry_at = after(10);
         let offline = Connection::Offline {
             lasted: Duration::from_secs(2),
             retry_in: Duration::from_secs(3),

@@ -11,8 +11,8 @@ use stentor_proto::{
 
 use crate::{
     About, Client, ClientError, ClientId, Conversation, ConversationId, ConversationKind, Details, Event, Hidden,
-    ListParticipantsResponse, ListResponse, Reason, Related, Role, SendNo, Seq, UserId, Version, released::list,
-    rpc::default, users::strings,
+    ListParticipantsResponse, ListResponse, Reason, Related, Role, SendNo, Seq, UserId, Version, error::Result,
+    released::list, rpc::default, users::strings,
 };
 
 /// Selects a page of a conversation's history.
@@ -147,17 +147,12 @@ pub struct SendState {
 
 impl Client {
     /// Reads a page of history. The client verifies each event's checksums and that the page has no gaps.
-    pub async fn history(&self, conversation: &ConversationId, which: History) -> Result<HistoryPage, ClientError> {
+    pub async fn history(&self, conversation: &ConversationId, which: History) -> Result<HistoryPage> {
         self.read_page(conversation, 0, which).await
     }
 
     /// Reads a page of at most 100 replies to the event `of`.
-    pub async fn thread(
-        &self,
-        conversation: &ConversationId,
-        of: Seq,
-        which: History,
-    ) -> Result<HistoryPage, ClientError> {
+    pub async fn thread(&self, conversation: &ConversationId, of: Seq, which: History) -> Result<HistoryPage> {
         if of == Seq(0) {
             return Err(ClientError::Refused(Reason::UnknownEvent.refusal()));
         }
@@ -167,7 +162,7 @@ impl Client {
         if page.items.iter().all(is_reply) { Ok(page) } else { Err(ClientError::Refused(Reason::NotBuilt.refusal())) }
     }
 
-    async fn read_page(&self, id: &ConversationId, thread: u64, which: History) -> Result<HistoryPage, ClientError> {
+    async fn read_page(&self, id: &ConversationId, thread: u64, which: History) -> Result<HistoryPage> {
         let request = v1::HistoryRequest {
             conversation: id.to_string(),
             after_seq: which.after_seq.map(|s| s.0),
@@ -185,7 +180,7 @@ impl Client {
     }
 
     /// Creates a conversation with the caller as its owner.
-    pub async fn create_conversation(&self, create: Create) -> Result<Created, ClientError> {
+    pub async fn create_conversation(&self, create: Create) -> Result<Created> {
         let request = v1::CreateRequest {
             conversation: create.conversation.map(|id| id.to_string()).unwrap_or_default(),
             kind: create.kind.into(),
@@ -200,12 +195,7 @@ impl Client {
     }
 
     /// Adds a participant.
-    pub async fn add(
-        &self,
-        conversation: &ConversationId,
-        user: &UserId,
-        role: Role,
-    ) -> Result<ParticipantChanged, ClientError> {
+    pub async fn add(&self, conversation: &ConversationId, user: &UserId, role: Role) -> Result<ParticipantChanged> {
         self.participant::<conversations::AddParticipant>(conversation, user, role).await
     }
 
@@ -215,25 +205,16 @@ impl Client {
         conversation: &ConversationId,
         user: &UserId,
         role: Role,
-    ) -> Result<ParticipantChanged, ClientError> {
+    ) -> Result<ParticipantChanged> {
         self.participant::<conversations::ChangeRole>(conversation, user, role).await
     }
 
     /// Removes a participant. To leave a conversation, pass the caller's own id.
-    pub async fn remove(
-        &self,
-        conversation: &ConversationId,
-        user: &UserId,
-    ) -> Result<ParticipantChanged, ClientError> {
+    pub async fn remove(&self, conversation: &ConversationId, user: &UserId) -> Result<ParticipantChanged> {
         self.participant::<conversations::RemoveParticipant>(conversation, user, Role::Unspecified).await
     }
 
-    async fn participant<M>(
-        &self,
-        id: &ConversationId,
-        user: &UserId,
-        role: Role,
-    ) -> Result<ParticipantChanged, ClientError>
+    async fn participant<M>(&self, id: &ConversationId, user: &UserId, role: Role) -> Result<ParticipantChanged>
     where
         M: Method<Request = v1::ParticipantRequest, Response = v1::ParticipantResponse>,
     {
@@ -249,7 +230,7 @@ impl Client {
         conversation: &ConversationId,
         details: Details,
         expected: Option<Version>,
-    ) -> Result<ParticipantChanged, ClientError> {
+    ) -> Result<ParticipantChanged> {
         let (conversation, expect_version) = (conversation.to_string(), expected.map(|version| version.0));
         let request = v1::UpdateRequest { conversation, details: Some(details.into()), expect_version, ..default() };
         let done = self.request::<conversations::Update>(request).await?;
@@ -257,20 +238,20 @@ impl Client {
     }
 
     /// Reads the state of a conversation, as far as it is visible to the user.
-    pub async fn show(&self, conversation: &ConversationId) -> Result<Conversation, ClientError> {
+    pub async fn show(&self, conversation: &ConversationId) -> Result<Conversation> {
         let request = v1::ShowRequest { conversation: conversation.to_string(), ..default() };
         self.request::<conversations::Show>(request).await.map(Into::into)
     }
 
     /// Lists a page of the user's conversations. `after` is empty for the first page, and otherwise the `next` of the
     /// previous page, which is empty on the last one. A `limit` of 0 means as many as fit into one response.
-    pub async fn list(&self, after: &str, limit: u32) -> Result<ListResponse, ClientError> {
+    pub async fn list(&self, after: &str, limit: u32) -> Result<ListResponse> {
         let request = v1::ListRequest { after: after.into(), limit, ..default() };
         self.request::<conversations::List>(request).await.map(Into::into)
     }
 
     /// Like [`Client::list`], with only the archived conversations or only the others.
-    pub async fn list_archived(&self, is_archived: bool, after: &str, limit: u32) -> Result<ListResponse, ClientError> {
+    pub async fn list_archived(&self, is_archived: bool, after: &str, limit: u32) -> Result<ListResponse> {
         let request = v1::ListRequest { after: after.into(), limit, archived: Some(is_archived), ..default() };
         self.request::<conversations::List>(request).await.map(Into::into)
     }
@@ -281,14 +262,14 @@ impl Client {
         conversation: &ConversationId,
         after: &str,
         limit: u32,
-    ) -> Result<ListParticipantsResponse, ClientError> {
+    ) -> Result<ListParticipantsResponse> {
         let (conversation, after) = (conversation.to_string(), after.into());
         let request = v1::ListParticipantsRequest { conversation, after, limit, ..default() };
         self.request::<conversations::ListParticipants>(request).await.map(Into::into)
     }
 
     /// Reads this device's send numbers in a conversation. Sending does not require this call.
-    pub async fn send_state(&self, conversation: &ConversationId) -> Result<SendState, ClientError> {
+    pub async fn send_state(&self, conversation: &ConversationId) -> Result<SendState> {
         let request = v1::SendStateRequest { conversation: conversation.to_string(), ..default() };
         let state = self.request::<messages::GetSendState>(request).await?;
         Ok(SendState { last: SendNo(state.last), done: SendNo(state.done_no) })
@@ -296,7 +277,7 @@ impl Client {
 }
 
 /// Decodes a page, checks the order of its items, and applies edits and other related data to its events.
-fn verify(page: v1::HistoryResponse, crc: u32, after: Option<Seq>, dense: bool) -> Result<HistoryPage, ClientError> {
+fn verify(page: v1::HistoryResponse, crc: u32, after: Option<Seq>, dense: bool) -> Result<HistoryPage> {
     let mut expected = after.map(|seq| seq.0.saturating_add(1));
     let mut items = Vec::with_capacity(page.items.len());
     for item in page.items {

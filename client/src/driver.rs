@@ -295,7 +295,7 @@ impl Driver {
             Some(Command::ReadAgain(conversation)) => self.session.read_again(&conversation),
             Some(Command::Away(away)) => self.session.set_away(away),
             Some(Command::WatchPresence(request)) => self.session.watch_presence(*request),
-            Some(Command::Reconnect) => self.leaving = self.shared.is_connected(),
+            Some(Command::Reconnect) => self.leaving = self.shared.connection.lock().is_online(),
             Some(Command::Close { done }) => {
                 self.closing = Some(done);
                 self.gather_at = Some(Instant::now());

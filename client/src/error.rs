@@ -5,6 +5,8 @@ use thiserror::Error;
 
 use crate::{Refusal, StoreError};
 
+pub(crate) type Result<T> = std::result::Result<T, ClientError>;
+
 /// Why a call failed.
 #[derive(Debug, Error)]
 pub enum ClientError {

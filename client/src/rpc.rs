@@ -30,6 +30,7 @@ use tokio::{
 pub use self::generated::*;
 use crate::{
     Client, ClientError,
+    error::Result,
     shared::{Command, Reply},
 };
 
@@ -58,12 +59,12 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Unknown`] if the call may have taken effect.
-    pub async fn call<M: Method>(&self, request: M::Input) -> Result<M::Output, ClientError> {
+    pub async fn call<M: Method>(&self, request: M::Input) -> Result<M::Output> {
         transcode(&self.request::<M>(transcode(&request)?).await?)
     }
 
     /// [`Client::call`] with the message types of `stentor-proto`, which must not appear in the SDK's interface.
-    pub(crate) async fn request<M: method::Method>(&self, mut request: M::Request) -> Result<M::Response, ClientError> {
+    pub(crate) async fn request<M: method::Method>(&self, mut request: M::Request) -> Result<M::Response> {
         let host = &self.shared.host;
         M::fill_key(&mut request, || format!("{:032x}", host.random::<u128>()), host.wall_ms());
         let result = self.attempt(M::into_call(request), M::RETRY).await?;
@@ -71,7 +72,7 @@ impl Client {
     }
 
     /// The retry loop. It is not generic, so that it is compiled once.
-    async fn attempt(&self, call: Call, class: RetryClass) -> Result<response::Result, ClientError> {
+    async fn attempt(&self, call: Call, class: RetryClass) -> Result<response::Result> {
         let until = Instant::now() + self.request_timeout;
         let mut draws = Draws::new(self.shared.host.random());
         let (once, mut in_doubt) = (class == RetryClass::Unspecified, false);
@@ -115,7 +116,7 @@ impl Client {
 }
 
 /// Converts between two types that were generated from the same message.
-fn transcode<B: Message + Default>(message: &impl Message) -> Result<B, ClientError> {
+fn transcode<B: Message + Default>(message: &impl Message) -> Result<B> {
     B::decode(Bytes::from(message.encode_to_vec())).map_err(|error| ClientError::Damaged(error.to_string()))
 }
 

@@ -22,7 +22,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{ClientError, Connection, From, Identity, Incoming, Refusal, Sent, connection::ConnectionState};
+use crate::{ClientError, From, Identity, Incoming, Refusal, Sent, connection::ConnectionState};
 
 /// Above this inbox length, items that cost no credit are dropped or reduced to one of each kind.
 const HINTS_BELOW: usize = 4_096;
@@ -102,7 +102,7 @@ pub(crate) struct Shared {
     moves: Mutex<Moves>,
     /// Wakes the task.
     pub(crate) wake: Notify,
-    connection: Mutex<ConnectionState>,
+    pub(crate) connection: Mutex<ConnectionState>,
     on_failure: Option<OnFailure>,
     /// The application is in the foreground.
     is_foreground: AtomicBool,
@@ -219,7 +219,7 @@ impl Shared {
 
     pub(crate) fn close(&self) {
         self.inbox.lock().is_closed = true;
-        self.disconnected();
+        self.connection.lock().offline(Instant::now());
         self.arrived.notify_one();
     }
 
@@ -264,23 +264,7 @@ impl Shared {
         if let Some(tell) = &self.on_failure {
             tell(&failure);
         }
-        self.connection.lock().failed(failure);
-    }
-
-    pub(crate) fn last_failure(&self) -> Option<String> {
-        self.connection.lock().reason()
-    }
-
-    pub(crate) fn connected(&self, gateway: &str) {
-        self.connection.lock().online(Instant::now(), gateway);
-    }
-
-    pub(crate) fn disconnected(&self) {
-        self.connection.lock().offline(Instant::now());
-    }
-
-    pub(crate) fn retry_at(&self, at: Instant) {
-        self.connection.lock().retry_at(at);
+        self.connection.lock().reason = Some(failure);
     }
 
     pub(crate) fn set_foreground(&self, is_foreground: bool) {
@@ -290,14 +274,6 @@ impl Shared {
 
     pub(crate) fn is_foreground(&self) -> bool {
         self.is_foreground.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn is_connected(&self) -> bool {
-        self.connection.lock().is_online()
-    }
-
-    pub(crate) fn connection(&self) -> Connection {
-        self.connection.lock().at(Instant::now())
     }
 }
 

@@ -9,7 +9,7 @@ use stentor_proto::{
 
 use crate::{
     Client, ClientError, ConversationId, ListBlockedResponse, PresenceState, Profile, Seq, UserId, UserPresence,
-    UserProfile, access::ms, released::list, rpc::default, shared::Command,
+    UserProfile, access::ms, error::Result, released::list, rpc::default, shared::Command,
 };
 
 /// The most users in one `GetProfiles` request.
@@ -53,13 +53,13 @@ pub struct Status {
 
 impl Client {
     /// Updates the fields of the user's profile that are set in `profile`. An empty text removes a value.
-    pub async fn update_profile(&self, profile: Profile) -> Result<(), ClientError> {
+    pub async fn update_profile(&self, profile: Profile) -> Result<()> {
         let request = v1::UpdateProfileRequest { profile: Some(profile.into()), ..default() };
         self.request::<users::UpdateProfile>(request).await.map(drop)
     }
 
     /// Reads the profiles of any number of users.
-    pub async fn profiles(&self, users: &[UserId]) -> Result<Vec<UserProfile>, ClientError> {
+    pub async fn profiles(&self, users: &[UserId]) -> Result<Vec<UserProfile>> {
         let mut profiles = Vec::with_capacity(users.len());
         for users in users.chunks(MAX_PROFILES) {
             let mut left = strings(users);
@@ -79,7 +79,7 @@ impl Client {
 
     /// Changes the user's private settings for a conversation. The user's devices that follow all conversations receive
     /// [`Incoming::ViewChanged`](crate::Incoming::ViewChanged).
-    pub async fn set_view(&self, conversation: &ConversationId, view: View) -> Result<(), ClientError> {
+    pub async fn set_view(&self, conversation: &ConversationId, view: View) -> Result<()> {
         let request = v1::SetViewRequest {
             conversation: conversation.to_string(),
             archived: view.archived,
@@ -97,18 +97,18 @@ impl Client {
     }
 
     /// Blocks a user. Neither can write in their direct conversation, and the blocked user sees this one as offline.
-    pub async fn block(&self, user: &UserId) -> Result<(), ClientError> {
+    pub async fn block(&self, user: &UserId) -> Result<()> {
         self.request::<users::Block>(v1::BlockRequest { user: user.to_string(), ..default() }).await.map(drop)
     }
 
     /// Unblocks a user.
-    pub async fn unblock(&self, user: &UserId) -> Result<(), ClientError> {
+    pub async fn unblock(&self, user: &UserId) -> Result<()> {
         let request = v1::BlockRequest { user: user.to_string(), remove: true, ..default() };
         self.request::<users::Block>(request).await.map(drop)
     }
 
     /// Lists the users whom this user blocks, paged like [`Client::list`].
-    pub async fn blocked(&self, after: &str, limit: u32) -> Result<ListBlockedResponse, ClientError> {
+    pub async fn blocked(&self, after: &str, limit: u32) -> Result<ListBlockedResponse> {
         let request = v1::ListBlockedRequest { after: after.into(), limit, ..default() };
         self.request::<users::ListBlocked>(request).await.map(Into::into)
     }
@@ -116,22 +116,18 @@ impl Client {
     /// Reads the presence of `users` and of the participants of `conversations`. Each of `users` must be in one of these
     /// conversations or have a direct one with the caller. Of a conversation with more than 500 participants, only those
     /// in `users` are reported.
-    pub async fn presence(
-        &self,
-        conversations: &[ConversationId],
-        users: &[UserId],
-    ) -> Result<Vec<UserPresence>, ClientError> {
+    pub async fn presence(&self, conversations: &[ConversationId], users: &[UserId]) -> Result<Vec<UserPresence>> {
         Ok(list(self.request::<presence::Get>(presence_of(conversations, users)).await?.users))
     }
 
     /// Like [`Client::presence`], but delivers the result and later changes as [`crate::Incoming::Presence`]. The watch
     /// replaces the previous one and survives reconnects. Empty lists end it.
-    pub async fn watch_presence(&self, conversations: &[ConversationId], users: &[UserId]) -> Result<(), ClientError> {
+    pub async fn watch_presence(&self, conversations: &[ConversationId], users: &[UserId]) -> Result<()> {
         self.command(Command::WatchPresence(Box::new(presence_of(conversations, users)))).await
     }
 
     /// Sets the user's presence, for all of the user's devices.
-    pub async fn set_presence(&self, status: Status) -> Result<(), ClientError> {
+    pub async fn set_presence(&self, status: Status) -> Result<()> {
         let Status { state, text, lasts, hidden, last_seen_hidden } = status;
         let (state, for_ms) = (state.into(), ms(lasts));
         let request = v1::SetPresenceRequest { state, text, for_ms, hidden, last_seen_hidden, ..default() };

@@ -2,6 +2,7 @@
 
 use stentor_engine::session::client::{Output, Step};
 use stentor_proto::v1;
+use tokio::time::Instant;
 
 use super::{Driver, End};
 use crate::{
@@ -36,40 +37,30 @@ impl Driver {
                 Output::Gateways(others) => self.dialer.learn(others),
                 Output::GoAway => self.look_elsewhere(),
                 Output::Leave => end = Some(End::Leave("the gateway is going away")),
-                // A newer one may be good.
-                Output::Final(refusal)
-                    if [Reason::TokenExpired, Reason::TokenRevoked]
-                        .iter()
-                        .any(|reason| refusal.reason == reason.code())
-                        && self.token.gives_fresh_ones() =>
-                {
-                    end = Some(End::Lost(refusal.reason));
-                }
+                Output::Final(refusal) if self.needs_new_token(&refusal) => end = Some(End::Lost(refusal.reason)),
                 Output::Final(refusal) => end = Some(End::Final(refusal.into())),
                 Output::Welcome(welcome) => {
-                    self.batch.push((Incoming::Connected { gateway: welcome.gateway.clone() }, 0));
+                    self.notify(Incoming::Connected { gateway: welcome.gateway.clone() });
                     self.welcomed = Some(welcome);
                 }
                 Output::State { conversation, head, delivered, read } => {
-                    self.batch.push((Incoming::State { conversation, head, delivered, read }, 0));
+                    self.notify(Incoming::State { conversation, head, delivered, read });
                 }
-                Output::UpToDate => self.batch.push((Incoming::UpToDate, 0)),
-                Output::Presence(users) => self.batch.push((Incoming::Presence { users: list(users) }, 0)),
-                Output::PresenceEnded(refusal) => {
-                    self.batch.push((Incoming::PresenceEnded { refusal: refusal.into() }, 0))
-                }
+                Output::UpToDate => self.notify(Incoming::UpToDate),
+                Output::Presence(users) => self.notify(Incoming::Presence { users: list(users) }),
+                Output::PresenceEnded(refusal) => self.notify(Incoming::PresenceEnded { refusal: refusal.into() }),
                 Output::Ended { conversation, refusal } => {
-                    self.batch.push((Incoming::Ended { conversation, refusal: refusal.into() }, 0));
+                    self.notify(Incoming::Ended { conversation, refusal: refusal.into() });
                 }
-                Output::CursorsMoved(moved) => self.batch.push((cursors_moved(moved), 0)),
+                Output::CursorsMoved(moved) => self.notify(cursors_moved(moved)),
                 Output::Received { conversation, positions } => {
-                    self.batch.push((Incoming::Received { conversation, positions: list(positions) }, 0));
+                    self.notify(Incoming::Received { conversation, positions: list(positions) });
                 }
                 Output::ViewChanged { conversation, view } => {
-                    self.batch.push((Incoming::ViewChanged { conversation, view: view.into() }, 0));
+                    self.notify(Incoming::ViewChanged { conversation, view: view.into() });
                 }
                 Output::Signaled { conversation, signaled } => {
-                    self.batch.push((Incoming::Signal { conversation, signal: signaled.into() }, 0));
+                    self.notify(Incoming::Signal { conversation, signal: signaled.into() });
                 }
             }
         }
@@ -77,6 +68,16 @@ impl Driver {
             self.shared.deliver(&mut self.batch);
         }
         end
+    }
+
+    /// Delivers an item that costs no credit.
+    fn notify(&mut self, item: Incoming) {
+        self.batch.push((item, 0));
+    }
+
+    fn needs_new_token(&self, refusal: &v1::Refusal) -> bool {
+        let reason = Reason::from_code(&refusal.reason);
+        matches!(reason, Some(Reason::TokenExpired | Reason::TokenRevoked)) && self.token.gives_fresh_ones()
     }
 
     pub(super) fn abandon(&self, ticket: SendTicket, maybe_accepted: bool) {
@@ -90,8 +91,8 @@ impl Driver {
 
     /// Handles `Welcome`. The session ends if the cursor store is unusable or belongs to another device.
     pub(super) fn welcome(&mut self, welcome: &v1::Welcome) -> Option<End> {
-        // First of all: whoever is told below that it is connected may look at once.
-        self.shared.connected(&welcome.gateway);
+        // This comes first, because the caller of `connect` may check the state as soon as it is woken.
+        self.shared.connection.lock().online(Instant::now(), &welcome.gateway);
         self.dialer.learn(welcome.gateways.clone());
         if let Some(first) = self.first.take() {
             let bound = identity(welcome).and_then(|identity| {

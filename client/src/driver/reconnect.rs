@@ -25,7 +25,7 @@ impl Driver {
             let Some((mut link, token)) = next else { break None };
             let since = Instant::now();
             let end = self.online(&mut link, token).await;
-            self.shared.disconnected();
+            self.shared.connection.lock().offline(Instant::now());
             self.session.disconnected();
             self.dialing = None;
             match end {
@@ -73,7 +73,7 @@ impl Driver {
         let mut strangers = 0;
         loop {
             let (begins_at, mut attempt) = self.dial();
-            self.shared.retry_at(begins_at);
+            self.shared.connection.lock().retry_at = begins_at;
             let dialed = loop {
                 let due = self.due().unwrap_or_else(|| Instant::now() + Duration::from_secs(3_600));
                 tokio::select! {

@@ -19,41 +19,23 @@ const BACKLOG: i32 = 1_024;
 
 /// A socket could not be had. The machine or its configuration is at fault; nothing was changed.
 #[derive(Debug, Error)]
+#[allow(missing_docs, reason = "each message explains its fields")]
 pub enum BindError {
     /// Somebody else listens there.
     #[error("{addr} is in use by another process")]
-    PortInUse {
-        /// The address that was asked for.
-        addr: SocketAddr,
-    },
+    PortInUse { addr: SocketAddr },
     /// No interface of this machine has the address.
     #[error("{addr} is not an address of this machine")]
-    NotAvailable {
-        /// The address that was asked for.
-        addr: SocketAddr,
-    },
+    NotAvailable { addr: SocketAddr },
     /// Ports below 1,024 need a right that this process lacks.
     #[error("this process may not bind {addr}")]
-    Denied {
-        /// The address that was asked for.
-        addr: SocketAddr,
-    },
+    Denied { addr: SocketAddr },
     /// The name that was asked for has no address.
     #[error("cannot listen on {name}: {source}")]
-    Unknown {
-        /// As it was written.
-        name: Address,
-        /// What the resolver said.
-        source: io::Error,
-    },
+    Unknown { name: Address, source: io::Error },
     /// Anything else that the kernel said.
     #[error("cannot bind {addr}: {source}")]
-    Io {
-        /// The address that was asked for.
-        addr: SocketAddr,
-        /// The kernel's answer.
-        source: io::Error,
-    },
+    Io { addr: SocketAddr, source: io::Error },
 }
 
 impl BindError {

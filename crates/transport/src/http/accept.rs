@@ -1,23 +1,15 @@
 //! The accept loop that every TCP server here shares: bounded connections, an orderly end, then a firm one. Must never
 //! end because one connection failed.
 
-use std::{
-    future::Future,
-    io,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll},
-    time::Duration,
-};
+use std::{future::Future, io, pin::Pin, sync::Arc, time::Duration};
 
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
     sync::Semaphore,
     task::JoinSet,
     time::{sleep, timeout},
 };
-use tokio_util::sync::CancellationToken;
+use tokio_util::{either::Either, sync::CancellationToken};
 
 use crate::{Listener, host::server::Inner, sim};
 
@@ -27,62 +19,8 @@ pub(crate) const GRACE: Duration = Duration::from_secs(2);
 /// Out of file descriptors or the like: others must end first, and a tight loop would not help them.
 const AFTER_A_FAILURE: Duration = Duration::from_millis(50);
 
-/// A byte stream, of whichever network.
-#[derive(Debug)]
-pub(crate) enum ByteStream {
-    Tcp(TcpStream),
-    Memory(sim::Stream),
-}
-
-impl AsyncRead for ByteStream {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, out: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Tcp(stream) => Pin::new(stream).poll_read(context, out),
-            Self::Memory(stream) => Pin::new(stream).poll_read(context, out),
-        }
-    }
-}
-
-impl AsyncWrite for ByteStream {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Tcp(stream) => Pin::new(stream).poll_write(context, bytes),
-            Self::Memory(stream) => Pin::new(stream).poll_write(context, bytes),
-        }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Tcp(stream) => Pin::new(stream).poll_flush(context),
-            Self::Memory(stream) => Pin::new(stream).poll_flush(context),
-        }
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Tcp(stream) => Pin::new(stream).poll_shutdown(context),
-            Self::Memory(stream) => Pin::new(stream).poll_shutdown(context),
-        }
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Tcp(stream) => Pin::new(stream).poll_write_vectored(context, bytes),
-            Self::Memory(stream) => Pin::new(stream).poll_write_vectored(context, bytes),
-        }
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        match self {
-            Self::Tcp(stream) => stream.is_write_vectored(),
-            Self::Memory(stream) => stream.is_write_vectored(),
-        }
-    }
-}
+/// A real or a simulated connection.
+pub(crate) type ByteStream = Either<TcpStream, sim::Stream>;
 
 enum Accepting {
     Tcp(tokio::net::TcpListener),
@@ -106,9 +44,9 @@ impl Accepting {
                 let (stream, _) = listener.accept().await?;
                 // Every write here is a whole answer; waiting for more would only delay it.
                 let _ = stream.set_nodelay(true);
-                Ok(ByteStream::Tcp(stream))
+                Ok(Either::Left(stream))
             }
-            Self::Memory(listener) => listener.accept().await.map(ByteStream::Memory),
+            Self::Memory(listener) => listener.accept().await.map(Either::Right),
         }
     }
 }

@@ -140,8 +140,8 @@ async fn serve_connection(
     stop: CancellationToken,
 ) {
     let stream = match stream {
-        ByteStream::Tcp(stream) => stream,
-        ByteStream::Memory(stream) => return serve_memory(stream, (routes, lines), stop).await,
+        ByteStream::Left(stream) => stream,
+        ByteStream::Right(stream) => return serve_memory(stream, (routes, lines), stop).await,
     };
     let deadline = Instant::now() + HANDSHAKE_TIMEOUT;
     if let Some(plain) = plain {

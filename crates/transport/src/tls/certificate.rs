@@ -18,8 +18,10 @@ use rustls_pki_types::{ServerName, UnixTime};
 
 use crate::{
     examine::Certificates,
-    tls::authority::{Authority, Complaint, LOOK_EVERY, NotShown},
-    tls::{self, TlsError},
+    tls::{
+        self, TlsError,
+        authority::{Authority, Complaint, LOOK_EVERY, NotShown},
+    },
 };
 
 /// A certificate, read again when its files change, so that renewing it needs no restart.

@@ -11,10 +11,12 @@ use rustls_pki_types::PrivateKeyDer;
 use crate::{
     Host,
     role::Allowed,
-    tls::authority::{Authority, LOOK_EVERY},
-    tls::certificate::Certificate,
-    tls::pinned::Pinned,
-    tls::{self, ClientTls, PublicFiles, ServerTls, TlsError, TlsFiles},
+    tls::{
+        self, ClientTls, PublicFiles, TlsError, TlsFiles,
+        authority::{Authority, LOOK_EVERY},
+        certificate::Certificate,
+        pinned::Pinned,
+    },
 };
 
 /// A certificate that ends within this time should be renewed.
@@ -80,24 +82,6 @@ impl Credentials {
         let public = self.public.as_ref().map(|public| ("public", public.shown()));
         let all = [("node", node), ("authority", authority)].into_iter().chain(public);
         all.filter_map(|(name, certificates)| Some((name, certificates.ends_s()?))).collect()
-    }
-
-    /// For other nodes: a client without a certificate of the cluster's authority is refused.
-    ///
-    /// # Errors
-    /// See [`TlsError`]; so for all of these.
-    pub fn peer_server(&self) -> Result<ServerTls, TlsError> {
-        ServerTls::for_nodes(self)
-    }
-
-    /// For callers, who show a token instead of a certificate.
-    pub fn api_server(&self) -> Result<ServerTls, TlsError> {
-        ServerTls::for_callers(self)
-    }
-
-    /// For devices, who show a token instead of a certificate.
-    pub fn quic_server(&self) -> Result<ServerTls, TlsError> {
-        ServerTls::for_devices(self)
     }
 
     /// For calling other nodes, and these only: shows the node's certificate.

@@ -53,47 +53,23 @@ static OURS: &[&SupportedProtocolVersion] = &[&rustls::version::TLS13];
 
 /// Keys that cannot be used: the configuration is at fault, nothing was started.
 #[derive(Debug, Error)]
+#[allow(missing_docs, reason = "each message explains its fields")]
 pub enum TlsError {
     /// A file is missing or unreadable.
     #[error("cannot read {path}: {source}")]
-    Read {
-        /// Which file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    Read { path: PathBuf, source: io::Error },
     /// A file has no certificate or key in it.
     #[error("{path} has no {what}")]
-    Empty {
-        /// Which file.
-        path: PathBuf,
-        /// What it should hold.
-        what: &'static str,
-    },
+    Empty { path: PathBuf, what: &'static str },
     /// A file's PEM is damaged.
     #[error("{path} is no PEM file: {reason}")]
-    Pem {
-        /// Which file.
-        path: PathBuf,
-        /// What the parser said.
-        reason: String,
-    },
+    Pem { path: PathBuf, reason: String },
     /// Certificate and key do not fit each other, or rustls refuses them.
     #[error("{path} cannot be used: {source}")]
-    Unusable {
-        /// Which file.
-        path: PathBuf,
-        /// What rustls said.
-        source: rustls::Error,
-    },
+    Unusable { path: PathBuf, source: rustls::Error },
     /// Peers cannot be verified by the authorities of the CA file.
     #[error("{path} cannot verify peers: {reason}")]
-    Verifier {
-        /// Which file.
-        path: PathBuf,
-        /// What rustls said.
-        reason: String,
-    },
+    Verifier { path: PathBuf, reason: String },
     /// An address of which no URI can be made.
     #[error("{0} is no address to connect to")]
     Address(Address),

@@ -33,15 +33,11 @@ const LOCAL: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 /// Keys could not be made or stored; the machine or the directory is at fault.
 #[derive(Debug, Error)]
+#[allow(missing_docs, reason = "each message explains its fields")]
 pub enum PkiError {
     /// A file or directory.
     #[error("{path}: {source}")]
-    Io {
-        /// Which one.
-        path: PathBuf,
-        /// What the system said.
-        source: io::Error,
-    },
+    Io { path: PathBuf, source: io::Error },
     /// The stored CA is damaged, or a name can stand in no certificate.
     #[error("cannot make a certificate: {0}")]
     Certificate(#[from] rcgen::Error),

@@ -84,32 +84,6 @@ impl ServerTls {
         Credentials::load(files)?.quic_server()
     }
 
-    pub(crate) fn for_nodes(of: &Credentials) -> Result<Self, TlsError> {
-        let verifier = Arc::new(Nodes(of.authority.clone()));
-        let mut tls = Self::new(of, OURS, ALPN_GRPC, |builder| builder.with_client_cert_verifier(verifier))?;
-        let config = Arc::make_mut(&mut tls.config);
-        // Who resumes a session shows no certificate: one of an authority that is gone would be good for another day.
-        config.session_storage = Arc::new(NoServerSessionStorage {});
-        config.send_tls13_tickets = 0;
-        Ok(tls)
-    }
-
-    pub(crate) fn for_callers(of: &Credentials) -> Result<Self, TlsError> {
-        let mut tls = Self::new(of, ANYBODY, ALPN_GRPC, |builder| builder.with_no_client_auth())?;
-        Arc::make_mut(&mut tls.config).alpn_protocols.push(ALPN_HTTP1.to_vec());
-        Ok(tls.with_public(of))
-    }
-
-    pub(crate) fn for_devices(of: &Credentials) -> Result<Self, TlsError> {
-        let mut tls = Self::new(of, OURS, ALPN_QUIC, |builder| builder.with_no_client_auth())?;
-        let config = Arc::make_mut(&mut tls.config);
-        // After a gateway's death all of its devices come at once: a resumed handshake costs no signature, and
-        // stateless tickets cost no memory.
-        config.ticketer = Arc::new(tls.tickets.clone());
-        config.send_tls13_tickets = 1;
-        Ok(tls.with_public(of).with_browsers(of))
-    }
-
     /// Speaks HTTP/3 to whoever does not know our own protocol, with a certificate that a browser takes.
     fn with_browsers(mut self, of: &Credentials) -> Self {
         let browsers: Arc<dyn ResolvesServerCert> = match &of.public {
@@ -150,6 +124,37 @@ impl ServerTls {
         let mut config = verify(builder).with_cert_resolver(of.certificate.clone());
         config.alpn_protocols = vec![alpn.to_vec()];
         Ok(Self { config: Arc::new(config), restart_secret: of.restart_secret, tickets: Tickets::default() })
+    }
+}
+
+impl Credentials {
+    /// For other nodes: a client needs a certificate of the cluster's CA.
+    pub fn peer_server(&self) -> Result<ServerTls, TlsError> {
+        let verifier = Arc::new(Nodes(self.authority.clone()));
+        let mut tls = ServerTls::new(self, OURS, ALPN_GRPC, |builder| builder.with_client_cert_verifier(verifier))?;
+        let config = Arc::make_mut(&mut tls.config);
+        // Who resumes a session shows no certificate: one of an authority that is gone would be good for another day.
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        Ok(tls)
+    }
+
+    /// For API callers, who present a token instead of a certificate.
+    pub fn api_server(&self) -> Result<ServerTls, TlsError> {
+        let mut tls = ServerTls::new(self, ANYBODY, ALPN_GRPC, |builder| builder.with_no_client_auth())?;
+        Arc::make_mut(&mut tls.config).alpn_protocols.push(ALPN_HTTP1.to_vec());
+        Ok(tls.with_public(self))
+    }
+
+    /// For devices, who present a token instead of a certificate.
+    pub fn quic_server(&self) -> Result<ServerTls, TlsError> {
+        let mut tls = ServerTls::new(self, OURS, ALPN_QUIC, |builder| builder.with_no_client_auth())?;
+        let config = Arc::make_mut(&mut tls.config);
+        // After a gateway's death all of its devices come at once: a resumed handshake costs no signature, and
+        // stateless tickets cost no memory.
+        config.ticketer = Arc::new(tls.tickets.clone());
+        config.send_tls13_tickets = 1;
+        Ok(tls.with_public(self).with_browsers(self))
     }
 }
 

@@ -19,8 +19,10 @@ use stentor_proto::reason::Reason;
 
 use crate::{
     role::Allowed,
-    tls::SERVER_NAME,
-    tls::authority::{Authority, Trust},
+    tls::{
+        SERVER_NAME,
+        authority::{Authority, Trust},
+    },
 };
 
 /// A cluster has one authority, or two while one takes the other's place. A list of all public ones would make a first
