@@ -1,5 +1,5 @@
-//! Where a node listens or is dialled: a host, by name or by IP address, and a port. Names are resolved anew at each
-//! attempt, off the threads that serve others. Must never remember what a name meant: a node may have moved.
+//! A `host:port` address to listen on or connect to. Names are resolved off the runtime's threads for each attempt and never
+//! cached, because a node may have moved.
 
 use std::{
     fmt,

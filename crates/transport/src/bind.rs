@@ -1,5 +1,5 @@
-//! Listening sockets, bound before anything is served, so that a taken port is a clear error at start. Must never
-//! share a port with another process: that would split traffic between them silently.
+//! Binds sockets at startup, so that a port in use is a clear error. A port is never shared with another process, which
+//! would silently split the traffic.
 
 use std::{
     io,

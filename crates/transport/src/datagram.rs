@@ -1,5 +1,5 @@
-//! Sealed datagrams between the nodes of a cluster (UDP). Must never hand on a byte that somebody without the cluster's key could
-//! have written, nor wait for a socket: what cannot go now is lost, as datagrams are.
+//! Encrypted and authenticated UDP datagrams between nodes. A datagram that was not sealed with the cluster's key is
+//! discarded. Sending never waits: a datagram that cannot be sent immediately is dropped.
 
 use std::{
     io,

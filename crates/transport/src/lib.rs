@@ -1,6 +1,6 @@
-//! The only crate that opens sockets: QUIC for devices, WebTransport, WebSocket and pages for browsers,
-//! gRPC between nodes, gRPC and HTTP for callers, plain HTTP for probes, and the keys that all of them rest on; and
-//! the network's twin for simulation. It moves bytes and knows nothing of conversations; it must never decide anything.
+//! The only crate that opens sockets: QUIC and WebTransport (`quic/`), gRPC, HTTP and WebSocket (`http/`), certificates
+//! (`tls/`), tokens (`auth/`) and a simulated network (`sim/`). It carries bytes and knows nothing about conversations.
+//! Without the feature `server`, only what the Rust SDK needs is compiled.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(not(feature = "server"), allow(dead_code, unused_imports, reason = "shared modules serve both sides"))]

@@ -1,6 +1,5 @@
-//! Lines: protobuf messages between nodes, both ways over a TLS connection of their own, each behind its length. What a gRPC
-//! stream would carry, without HTTP/2 and its tasks. Must never hold more of a message than its bound, nor wait for ever
-//! for a peer that is gone.
+//! Lines: bidirectional streams of length-prefixed protobuf messages between nodes, each on its own TLS connection, without
+//! the overhead of HTTP/2. Message size is bounded, and keep-alives detect a dead peer.
 
 use std::{
     future::Future,

@@ -1,5 +1,4 @@
-//! Lines over real TLS and over the simulated network. Must never pass because the peer was kind: what it says wrong is
-//! written byte by byte.
+//! Tests of lines over real TLS and the simulated network. Malformed input is written byte by byte.
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},

@@ -1,5 +1,5 @@
-//! Bytes that only who has the cluster's key can read or could have written. Each process seals with a key of its own, made of
-//! the cluster's key and its salt, and counts what it seals, so that no nonce is used twice.
+//! Authenticated encryption with the cluster's key. Each process derives its own key from that key and a salt, and counts its
+//! messages, so that no nonce is used twice.
 //!
 //! ```text
 //! u8 version (1) │ 16 bytes salt │ u64 LE count │ AES-256-GCM: ciphertext, 16 bytes tag

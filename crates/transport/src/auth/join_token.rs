@@ -1,5 +1,4 @@
-//! Tokens by which users join a conversation: whoever has one may use it, and no node keeps any. Must never tell two of them apart
-//! but by their hash.
+//! The tokens of join links. Anyone with a token can use it. Nodes store and compare only its hash.
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use stentor_proto::{ids::ConversationId, internal::Salt};

@@ -1,5 +1,4 @@
-//! Public keys as others publish them: JSON Web Key Sets (RFC 7517) and PEM. Must never take a key that is meant for something
-//! else than signatures.
+//! Reads public keys from JSON Web Key Sets (RFC 7517) and PEM. Keys for other purposes than signatures are ignored.
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use ed25519_dalek::pkcs8::PublicKeyBytes;

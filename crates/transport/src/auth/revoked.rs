@@ -1,5 +1,4 @@
-//! Tokens that are good no more though they have not expired. Must never take a token for a later one because it does not say
-//! when it was issued.
+//! Tokens that were revoked before their expiry. A token without an issue time counts as issued before any revocation.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Tokens whose signature was right, by their SHA-256. Must never remember more than it has room for.
+//! A bounded cache of the SHA-256 hashes of tokens whose signature was verified.
 
 use std::collections::HashSet;
 

@@ -1,5 +1,5 @@
-//! Tokens: JWTs in which an integrator's backend says which user on which device is calling. Verified against the keys
-//! of the token's own app; must never accept an algorithm that its key was not made for.
+//! The JWTs with which an integrator's backend identifies a user and a device. A token is verified against the keys of its
+//! own app, and only with the algorithm of the key.
 
 use std::{
     collections::BTreeMap,

@@ -1,4 +1,4 @@
-//! What is taken for a token, and for how long.
+//! Tests of token verification and expiry.
 
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use serde_json::json;

@@ -1,5 +1,5 @@
-//! Keys of a configuration that come from the environment: `STENTOR__STORE__CACHE_BYTES` is `cache_bytes` in `[store]`, and
-//! `STENTOR__PEERS__0__NAME` the `name` of the first of `[[peers]]`.
+//! Configuration keys from environment variables: `STENTOR__STORE__CACHE_BYTES` is `cache_bytes` in `[store]`, and
+//! `STENTOR__PEERS__0__NAME` is the `name` of the first `[[peers]]`.
 
 use std::{borrow::Cow, ffi::OsString, ops::Range};
 

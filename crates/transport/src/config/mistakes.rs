@@ -1,5 +1,5 @@
-//! All that is wrong with a configuration at once. A reader stops at the first mistake; here each is put right by an
-//! example, so that the next one shows.
+//! Reports all errors of a configuration at once. The parser stops at the first one, so each is replaced by an example value
+//! to reveal the next.
 
 use std::ops::Range;
 

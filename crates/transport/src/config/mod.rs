@@ -1,6 +1,5 @@
-//! What the configurations of all nodes have in common: how they are read from a file and from the environment, and what is
-//! said of a mistake. Must never guess: an unknown key is refused, naming the nearest known one, so that a misspelt option
-//! cannot silently mean its default.
+//! Reads a node's configuration from a file and the environment. An unknown key is an error that suggests the closest known
+//! one, so that a misspelt option cannot silently fall back to its default.
 
 mod environment;
 mod mistakes;

@@ -1,5 +1,5 @@
-//! What a node has of the machine under it: network, wall clock, randomness. The real machine, or a host of a simulated
-//! network (`sim`); whoever is given a [`Host`] cannot tell. Must never decide anything, nor mix the two.
+//! A node's network, wall clock and randomness. A [`Host`] is either the real machine or a host of the simulated network,
+//! never a mix of both, and its users behave the same on either.
 
 #[cfg(feature = "server")]
 pub(crate) mod server;

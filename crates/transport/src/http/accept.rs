@@ -1,5 +1,5 @@
-//! The accept loop that every TCP server here shares: bounded connections, an orderly end, then a firm one. Must never
-//! end because one connection failed.
+//! The accept loop of all TCP servers, with a connection limit and a graceful shutdown that has a deadline. A failed
+//! connection never ends the loop.
 
 use std::{future::Future, io, pin::Pin, sync::Arc, time::Duration};
 

@@ -1,5 +1,5 @@
-//! Files for browsers that are part of the binary, each under a content security policy. Must never let a page run or load
-//! anything but these files, nor connect to anybody but gateways.
+//! Serves the web assets that are embedded in the binary. Their content security policy lets a page load only these files
+//! and connect only to gateways.
 
 use std::{
     future::ready,

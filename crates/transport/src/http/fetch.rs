@@ -1,5 +1,5 @@
-//! HTTPS servers outside the cluster: documents, and calls of an orchestrator's API. Must never follow a server elsewhere, nor
-//! take more than was asked for.
+//! An HTTPS client for servers outside the cluster, such as key sets and an orchestrator's API. It follows no redirects and
+//! bounds the size of responses.
 
 use std::{
     error::Error,

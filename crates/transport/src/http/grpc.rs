@@ -1,5 +1,5 @@
-//! gRPC over our own TCP and TLS: the server's side for given routes, which also speaks HTTP/1.1, and channels that dial
-//! again by themselves. Must never retry a call: only callers know whether a second try is harmless.
+//! gRPC over our own TCP and TLS: a server that also speaks HTTP/1.1, and channels that reconnect. Calls are never retried
+//! here, because only the caller knows whether that is safe.
 
 use std::{future::Future, io, pin::pin, sync::Arc, time::Duration};
 

@@ -1,5 +1,5 @@
-//! Which web pages may call: browsers say where a page came from, and everybody else says nothing. Must never let a page in
-//! that is neither listed nor the cluster's own: it would act with the rights of whoever looks at it.
+//! Checks the `Origin` header, which only browsers send. A page is allowed only if it is listed or served by the cluster,
+//! because it acts with the rights of its visitor.
 
 use std::{fmt, sync::Arc, time::Duration};
 

@@ -1,5 +1,5 @@
-//! HTTP without TLS on a gateway's port for callers, for browsers that distrust a development authority. Must never serve
-//! another machine, nor a page that has come here under a foreign name (DNS rebinding).
+//! HTTP without TLS on a gateway's API port, for browsers that do not trust a development CA. It serves only loopback
+//! connections with a loopback `Host` header, which prevents DNS rebinding.
 
 use std::{future::ready, net::SocketAddr, pin::pin, time::Duration};
 

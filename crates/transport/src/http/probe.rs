@@ -1,5 +1,4 @@
-//! Asks a node's probes, as an orchestrator would: for tools that start nodes and wait for them. Must never wait longer
-//! than its deadline, nor read more than a node can have to say.
+//! A client for a node's probes, used by tools that start nodes and wait for them. Time and response size are bounded.
 
 use std::{
     io,

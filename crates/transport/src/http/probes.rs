@@ -1,5 +1,5 @@
-//! Plain HTTP for orchestrators and Prometheus: `/livez`, `/readyz`, `/startupz`, `/metrics`. Inside the cluster's own
-//! network only: it has no TLS, takes no input, and must never tell anything about users.
+//! Plain HTTP for orchestrators and Prometheus: `/livez`, `/readyz`, `/startupz` and `/metrics`. It is meant for the
+//! cluster's internal network: it has no TLS, takes no input, and must not expose user data.
 
 use std::{
     fmt,

@@ -1,5 +1,4 @@
-//! Refusals as gRPC tells them: a canonical code, and `google.rpc.ErrorInfo` with the stable reason in the details.
-//! Must never lose the reason: callers program against it.
+//! Converts between refusals and gRPC statuses. The stable reason, which callers rely on, travels in `google.rpc.ErrorInfo`.
 
 use std::{collections::BTreeMap, error::Error, io};
 

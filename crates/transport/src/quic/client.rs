@@ -1,5 +1,5 @@
-//! The device's side: connections from one shared socket per process and address family. Must never open a socket per
-//! connection: a load test has tens of thousands.
+//! The device's side of QUIC. Connections share one socket per process and address family, since a load test has tens of
+//! thousands.
 
 use std::{
     borrow::Cow,

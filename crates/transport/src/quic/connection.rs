@@ -1,4 +1,4 @@
-//! One QUIC connection, either side, and why connections end.
+//! A QUIC connection on either side, and its errors.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 

@@ -1,6 +1,6 @@
-//! Packets that take a detour: a load balancer that goes by addresses brings a device which has a new port to any gateway, and that
-//! one passes the packets on to the gateway of the connection. The answers go back the same way, since the device takes them only
-//! from where it sends. Must never keep a way that is not used any more, nor more of them than its bound.
+//! Forwards packets between gateways. A load balancer that hashes addresses may send a device with a new port to another
+//! gateway, which forwards its packets to the connection's owner. Replies take the same path, since the device accepts them
+//! only from the address that it sends to. Paths are bounded in number and expire when unused.
 
 use std::{
     collections::HashMap,

@@ -1,5 +1,5 @@
-//! Client frames on a QUIC stream, or on whatever else carries bytes in order, both ways. Neither half loses or repeats a byte when a call of it is cancelled; the
-//! reader never holds more than one frame and what the stream's window allows.
+//! Reads and writes client frames on a QUIC stream or another ordered byte stream. Both halves are cancel-safe. The reader
+//! buffers at most one frame plus the stream's window.
 
 use std::{collections::VecDeque, mem, time::Duration};
 

@@ -1,6 +1,6 @@
-//! TLS of the listener's connections: rustls does the handshake, and is let go when it is done. An idle connection keeps
-//! what its next keys are made of, and neither them nor what rustls remembers, which together were a sixth of its memory.
-//! Must never take handshake data afterwards: no client has anything more to say (RFC 9001, section 6).
+//! TLS for the listener's connections. The rustls session is dropped after the handshake, and only the secrets for key
+//! updates are kept, which saves a sixth of an idle connection's memory. Later handshake data is refused, since clients send
+//! none (RFC 9001, section 6).
 
 use std::{
     any::Any,

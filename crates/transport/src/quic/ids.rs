@@ -1,5 +1,5 @@
-//! Connection ids of a gateway. They begin with its number, so that a packet which a load balancer brings to another gateway is
-//! known there as somebody else's. Must never change within a connection's life: a number belongs to a gateway's name.
+//! A gateway's connection ids. They start with its number, so that another gateway can forward a misrouted packet. The number
+//! derives from the gateway's name and never changes during a connection.
 //!
 //! ```text
 //! 4 bytes number of the gateway │ 6 bytes random

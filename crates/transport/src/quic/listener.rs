@@ -1,5 +1,5 @@
-//! The gateway's side: one UDP socket, tuned for many idle connections that cost little. Must never give a caller whose
-//! address is not proven more than a handshake's worth of memory.
+//! The gateway's side of QUIC: one UDP socket, tuned for many idle connections. A client whose address is not validated gets
+//! no more memory than a handshake needs.
 
 use std::{
     net::SocketAddr,

@@ -1,5 +1,5 @@
-//! QUIC for devices: the gateway's listener, the device's connections, and client frames on their streams. Must never
-//! hold more for a connection than its windows allow, nor let one slow device delay another.
+//! QUIC for devices: the gateway's listener, the device's connections, and client frames on their streams. Flow control
+//! bounds the memory of each connection, and a slow device does not delay others.
 
 mod client;
 mod connection;

@@ -1,5 +1,5 @@
-//! Where a packet's padding begins. What answers a first packet is filled up to 1,200 bytes and a probe for the path's size to
-//! 1,452, and quinn-proto reads each of them as a frame of its own. Must never take away what could belong to a frame.
+//! Strips a packet's trailing padding, because quinn-proto parses each padding byte as a frame. Handshake packets are padded
+//! to 1,200 bytes and MTU probes to 1,452. Bytes that could belong to a frame are never removed.
 
 use bytes::BytesMut;
 use quinn_proto::crypto::{self, CryptoError};

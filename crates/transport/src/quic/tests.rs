@@ -1,4 +1,4 @@
-//! Both ends of a QUIC connection over loopback.
+//! Tests of both ends of a QUIC connection over loopback.
 
 use std::{
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},

@@ -1,5 +1,5 @@
-//! A simulated host as its node sees it: one life of it. Must never do anything for a node whose host was killed: its
-//! tasks may still run a little, and whatever they say is lost.
+//! One boot of a simulated host. After the host is killed, its tasks may run a little longer, but nothing that they send
+//! arrives.
 
 use std::{
     net::{IpAddr, SocketAddr},

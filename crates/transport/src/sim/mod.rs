@@ -1,10 +1,9 @@
-//! The network's twin for simulation: hosts with addresses, byte streams and QUIC-like connections between them, and the
-//! faults that a nemesis asks for. One seed, one thread, paused time: the same run again, bit for bit. Must never
-//! deliver what a real network could not: reordered within a stream, torn by a crash's author, or twice.
+//! A deterministic simulated network: hosts, byte streams, QUIC-like connections and injected faults. With one seed, one
+//! thread and paused time, a run repeats bit for bit. Like a real transport, it never reorders, corrupts or duplicates data
+//! within a stream.
 //!
-//! What TCP and QUIC hide stays hidden: a lost packet is a late one, so a cut link holds what is sent into it and gives
-//! it out when it heals. What they do not hide is here: a host that loses its power says nothing, and whoever talks to
-//! it learns of that by silence, or by a reset from its successor.
+//! Packet loss appears as delay, as it does over TCP and QUIC: a cut link holds its data and delivers it when it heals. A
+//! host that loses power sends nothing, so its peers notice by a timeout or by a reset from its next boot.
 
 mod host;
 mod packet;

@@ -1,5 +1,4 @@
-//! What travels on a simulated wire, and when it arrives. Must never compare equal times by anything but the order in
-//! which they were sent.
+//! Simulated packets and their arrival times. Packets with equal times arrive in the order in which they were sent.
 
 use std::{cmp::Ordering, sync::Arc, time::Duration};
 

@@ -1,6 +1,5 @@
-//! Connections of the simulated network, where devices and gateways have QUIC: streams with windows, an idle timer with
-//! keep-alive, closing with a code. Must never be cheaper than the real one where it counts: a reader that does not read
-//! stops its writer.
+//! Simulated QUIC connections: streams with flow control, an idle timeout with keep-alive, and close codes. A reader that
+//! stops reading blocks its writer, as in real QUIC.
 
 use std::{
     future::poll_fn,

@@ -1,5 +1,4 @@
-//! Byte streams of the simulated network, where real nodes have TCP. Must never show a reader the end of a stream that
-//! its writer did not end.
+//! Simulated TCP streams. A reader sees a clean end of stream only if the writer closed it.
 
 use std::{
     future::poll_fn,

@@ -1,4 +1,4 @@
-//! The simulated network against what its module promises, each in paused time.
+//! Tests of the simulated network's guarantees, in paused time.
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},

@@ -1,5 +1,5 @@
-//! What happened in a simulated run, as one number: two runs that have the same one did the same at the same virtual
-//! times. Must never take in anything of the real world: no address of memory, no real clock, no order of a random map.
+//! A hash of everything that happens in a simulated run. Runs with equal hashes did the same at the same virtual times. Its
+//! input must be deterministic: no memory addresses, real clocks or hash map order.
 
 use std::sync::Arc;
 

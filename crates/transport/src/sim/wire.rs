@@ -1,5 +1,5 @@
-//! One connection between two simulated hosts: byte streams with windows, and how it ends on either side. Side 0 has
-//! dialled. Must never let a writer run ahead of its reader by more than the window: back-pressure is real.
+//! One connection between two simulated hosts, of which side 0 dialled: its streams and how it ends on either side. A writer
+//! is never more than one window ahead of its reader.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -1,5 +1,5 @@
-//! Whom a node or a client trusts: the authorities of a PEM file, read again when it changes. Must never lose the last good
-//! ones to a bad file, nor forget an authority before the certificates that it signed can have been replaced everywhere.
+//! The trusted CAs of a PEM file, reloaded when it changes. A bad file keeps the last good set. A removed CA stays trusted
+//! until its certificates can have been replaced on all nodes.
 
 use std::{
     path::{Path, PathBuf},

@@ -1,5 +1,5 @@
-//! What a server or a node shows of itself. Must never show half of a renewal: the old certificate serves until certificate
-//! and key fit, and until other nodes know who signed the new one.
+//! A node's certificate, reloaded when its files change. The old one stays in use until the new certificate and key match
+//! and the other nodes can know its CA.
 
 use std::{
     path::{Path, PathBuf},

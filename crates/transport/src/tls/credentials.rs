@@ -1,5 +1,5 @@
-//! A node's keys as its files have them now: its certificate, and whom it trusts. All of its servers and clients are made of
-//! the same ones, so that they change together. Must never need a restart for a renewal.
+//! A node's certificate and trusted CAs. All of its servers and clients share them, so a renewal reaches all without a
+//! restart.
 
 use std::{
     sync::Arc,

@@ -1,4 +1,4 @@
-//! What can be said of certificates without a connection: when they end, who signed them, and whom they name.
+//! Inspects certificates offline: their expiry, their issuer and their names.
 
 use std::{path::Path, sync::Arc, time::Duration};
 

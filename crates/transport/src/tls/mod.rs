@@ -1,5 +1,5 @@
-//! TLS for every kind of connection: mTLS between nodes, server-side TLS for callers and devices, all on ring. A
-//! connection without a checked certificate never exists.
+//! TLS with rustls and ring: mutual between nodes, server-only for API callers and devices. Certificates are always
+//! verified.
 
 mod authority;
 mod client;

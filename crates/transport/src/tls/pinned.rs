@@ -1,5 +1,5 @@
-//! The certificate of WebTransport where there is no public one. Browsers take it by its hash, if it is of ECDSA P-256 and
-//! good for at most 14 days. Must never show one whose hash was not told for days before.
+//! The WebTransport certificate of a gateway without a public one. Browsers accept it by its hash if it uses ECDSA P-256 and
+//! is valid for at most 14 days. Each hash is published days before its certificate is used.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,5 +1,4 @@
-//! Certificate authorities of our own: they make the keys with which the nodes of a cluster talk TLS. An authority's key must
-//! never leave the place that it was made for.
+//! Creates CAs and issues the certificates of a cluster's nodes. A CA's private key stays where it was created.
 
 use std::{
     fs::{self, OpenOptions},

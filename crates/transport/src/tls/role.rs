@@ -1,5 +1,5 @@
-//! What a node may do, as its certificate says: DNS names like `broker.stentor` beside the others. Must never take a certificate
-//! without a role for one that has it.
+//! A node's role, which its certificate states as a DNS name such as `broker.stentor`. A certificate without a role has
+//! none.
 
 use rustls::{client::verify_server_name, server::ParsedCertificate};
 use rustls_pki_types::{CertificateDer, ServerName};

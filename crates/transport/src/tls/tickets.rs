@@ -1,6 +1,5 @@
-//! Tickets with which devices shorten their next handshake (TLS 1.3, RFC 8446, section 2.2), at any gateway of the cluster: after
-//! the death of one, all of its devices come to the others at once. Must never take a ticket that somebody without the cluster's
-//! key has made.
+//! TLS 1.3 session tickets (RFC 8446, section 2.2) that every gateway of the cluster accepts, so that the devices of a
+//! failed gateway reconnect cheaply. They are sealed with the cluster's key.
 
 use std::{fmt, sync::Arc};
 

@@ -1,5 +1,4 @@
-//! Whom a client takes for a node of its cluster, and a node for another one. Must never trust a certificate that none of the
-//! given authorities has signed.
+//! Verifies the certificates of cluster nodes, as servers and as clients, against the configured CAs only.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Messages as callers write and read them. JSON is protobuf's own mapping; an unknown field is refused by its name, since
-//! a misspelt one would otherwise mean its default.
+//! Converts messages from and to protobuf's JSON mapping. An unknown field is refused by name, because a misspelt one would
+//! otherwise mean its default.
 
 use bytes::Bytes;
 use prost_reflect::{DynamicMessage, MessageDescriptor, prost::Message};

@@ -1,5 +1,5 @@
-//! Messages in a stream of bytes: a byte of flags, the length in four, the message. gRPC and Connect have the same. Must
-//! never wait for more than the one message that it is asked for.
+//! The message framing of gRPC and Connect: a flag byte, a 4-byte length and the message. A read never waits for more than
+//! one message.
 
 use axum::{body::Body, http::Response};
 use bytes::{Buf, BufMut, Bytes, BytesMut};

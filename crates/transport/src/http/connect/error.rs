@@ -1,4 +1,4 @@
-//! Refusals as Connect tells them: a code in words, the HTTP status that fits, and the stable reason in the details.
+//! Refusals in the Connect protocol: a named code, the matching HTTP status, and the stable reason in the details.
 
 use axum::{
     body::Body,

@@ -1,6 +1,5 @@
-//! HTTP with JSON for every gRPC service, by the Connect protocol: a request is turned into the gRPC request of the same
-//! method, and its answer back, by the services' descriptors. Must never hold more of a request than its bound, nor let
-//! one pass that is not understood.
+//! HTTP with JSON for every gRPC service, using the Connect protocol. Requests and responses are translated by the services'
+//! descriptors. Request size is bounded, and a request that cannot be parsed is refused.
 
 mod codec;
 mod envelope;

@@ -1,5 +1,4 @@
-//! The services as an OpenAPI document, for clients that are generated from one and for people who look a call up. It is
-//! made of the same descriptors as the calls, with the comments of the proto files.
+//! Generates an OpenAPI document from the services' descriptors and the comments of the proto files.
 
 use std::collections::{BTreeMap, HashMap};
 

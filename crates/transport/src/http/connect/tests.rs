@@ -1,4 +1,4 @@
-//! Requests as callers send them, good and bad, to a service of gRPC's own.
+//! Tests of valid and invalid Connect requests against gRPC's health service.
 
 use std::{net::Ipv4Addr, path::Path};
 

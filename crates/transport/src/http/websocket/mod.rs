@@ -1,6 +1,5 @@
-//! Client frames over WebSocket, for browsers and for networks that let no UDP through. The bytes are those of a QUIC
-//! stream: each message of a gateway has whole frames, one of a device may be cut anywhere. Must never hold more of the
-//! other side than a message.
+//! Client frames over WebSocket, for browsers and networks that block UDP. The bytes are those of a QUIC stream. A gateway's
+//! messages contain whole frames, while a device may split frames anywhere. Message size is bounded.
 
 #[cfg(feature = "server")]
 mod server;

@@ -1,5 +1,5 @@
-//! One connection: quinn-proto's state machine behind a lock, and what drives it. Must never send more at once than its
-//! turn allows: what is left goes on in the endpoint's task, after everybody else's.
+//! One connection: quinn-proto's state machine behind a lock, and the code that drives it. Each turn sends a bounded amount,
+//! and the endpoint's task sends the rest after the other connections have had their turn.
 
 use std::{
     cell::Cell,

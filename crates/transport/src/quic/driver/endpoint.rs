@@ -1,5 +1,5 @@
-//! One UDP socket and its connections: who calls, who is called, where a datagram belongs. Must never hold anything for a
-//! caller who was neither accepted nor refused beyond what quinn-proto allows.
+//! One UDP socket and its connections: connects, accepts and routes datagrams. A pending handshake holds no more memory than
+//! quinn-proto allows.
 
 use std::{
     collections::VecDeque,

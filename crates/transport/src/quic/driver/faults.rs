@@ -1,4 +1,4 @@
-//! What a network may do to a socket's packets, for tests: refuse, lose and reorder them. Must be the same in every run.
+//! Deterministic fault injection for tests: refuses, drops and reorders a socket's packets.
 
 use std::sync::{
     Arc,

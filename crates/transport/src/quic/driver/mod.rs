@@ -1,10 +1,9 @@
-//! Our own driver of quinn-proto's state machines: one task for each socket, none for a connection. Whoever touches a
-//! connection sends its packets in the same call. Must never hold a lock across an await, nor wake anybody while it
-//! holds one.
+//! Drives quinn-proto's state machines with one task per socket and none per connection. The caller that changes a
+//! connection also sends its packets. No lock is held across an await or while waking a task.
 //!
-//! Locks, in the order in which they may be taken: a connection's `state`, then its endpoint's `routing` or `work`, never
-//! both of these. Nobody takes a connection's while he holds either, and nobody holds two connections'. Those of `detour` may
-//! be taken under any of them: nothing is done there but noting a packet, and waking the task that sends it.
+//! Lock order: a connection's `state`, then either its endpoint's `routing` or its `work`, never both. The locks of two
+//! connections are never held together. The locks of `detour` may be taken under any of these, because they only queue a
+//! packet and wake its sender.
 
 mod connection;
 mod endpoint;

@@ -1,5 +1,5 @@
-//! The UDP socket of an endpoint: receives in batches, sends at once or says that it cannot. Must never wait, nor fail
-//! for a packet that the network would not take: to QUIC that is a lost packet.
+//! An endpoint's UDP socket. It receives in batches and sends without waiting. A packet that the network rejects counts as
+//! lost, not as an error.
 
 use std::{
     io::{self, IoSliceMut},

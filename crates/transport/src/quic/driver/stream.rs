@@ -1,5 +1,4 @@
-//! The two halves of a stream. Must never lose or repeat a byte when a call is cancelled: a call either has done its work
-//! or nothing.
+//! The two halves of a stream. All calls are cancel-safe: a cancelled call neither loses nor repeats bytes.
 
 use std::{
     future::poll_fn,

@@ -1,5 +1,5 @@
-//! An endpoint's one task: receives, keeps time, and goes on with connections that could not send everything. Must give
-//! way to other tasks after a bounded piece of work, whatever comes in.
+//! An endpoint's task: receives packets, fires timers and resumes connections with unsent data. It yields after a bounded
+//! amount of work, whatever the load.
 
 use std::{
     future::Future,

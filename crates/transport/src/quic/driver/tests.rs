@@ -1,4 +1,4 @@
-//! The driver over loopback: many connections at once, sockets that refuse, lose and reorder, and how connections end.
+//! Tests of the driver over loopback: many connections, refused, lost and reordered packets, and closing.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},

@@ -1,8 +1,8 @@
-//! The timers of all connections of an endpoint, in a wheel of two levels. Must never fire late because there are many,
-//! and never hold much for a connection: at most a few numbers.
+//! A two-level timer wheel for all connections of an endpoint. Its accuracy does not depend on their number, and each costs
+//! a few words.
 //!
-//! An entry only says that its connection is to be looked at then. A deadline that moves later leaves its entry where it
-//! is; who finds nothing due puts a new one. So a connection that is busy touches the wheel some ten times in a second.
+//! An entry only means that its connection is polled at that time. When a deadline moves later, the entry stays, and the
+//! poll that finds nothing due inserts a new one. A busy connection therefore touches the wheel about ten times a second.
 
 use std::{
     mem,

@@ -1,5 +1,4 @@
-//! Who waits for a connection's streams. Must cost an idle connection no allocation: a session has one stream, one reader
-//! and one writer.
+//! The wakers of a connection's streams. The usual case of one stream with one reader and one writer needs no allocation.
 
 use std::task::Waker;
 

@@ -1,5 +1,5 @@
-//! Client frames over WebTransport, for browsers: one session on a connection of HTTP/3, and one stream in it. Behind its
-//! first bytes that is a QUIC stream like any device's. Must never close before the page could read its last frames.
+//! Client frames over WebTransport, for browsers: one session per HTTP/3 connection, with one stream. After its header, that
+//! is an ordinary QUIC stream. Closing waits until the page has had time to read the last frames.
 
 mod opening;
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! As much of HTTP/3 (RFC 9114) as leads to a WebTransport stream: settings both ways, one request, the stream's header.
-//! Must never hold more of a stranger than [`MAX_BYTES`] and a packet for each of his few streams.
+//! The part of HTTP/3 (RFC 9114) that opens a WebTransport stream: settings, one request and the stream's header. An
+//! unauthenticated client can make it buffer at most [`MAX_BYTES`] plus one packet for each of its few streams.
 
 use std::{pin::pin, task::Poll};
 

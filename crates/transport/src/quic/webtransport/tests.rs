@@ -1,4 +1,4 @@
-//! A listener on loopback, and quinn in the place of a browser.
+//! Tests of WebTransport on loopback, with quinn in the role of the browser.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
