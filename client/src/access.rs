@@ -76,7 +76,7 @@ impl Client {
         self.request::<conversations::ListBans>(request).await.map(Into::into)
     }
 
-    /// Creates a join link. Only this response contains its token.
+    /// Creates a join link. Its token cannot be read again later.
     pub async fn create_link(&self, conversation: &ConversationId, link: NewLink) -> Result<CreateLinkResponse> {
         let (conversation, NewLink { lasts, max_uses, approval }) = (conversation.to_string(), link);
         let request = v1::CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, ..default() };

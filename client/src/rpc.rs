@@ -96,11 +96,11 @@ impl Client {
                 Ok(Reply::Answer(Ok(result))) => return Ok(result),
                 Ok(Reply::Answer(Err(refusal))) => {
                     in_doubt |= refusal.reason == crate::Reason::OutcomeUnknown.code();
-                    if in_doubt && is_last {
-                        return Err(ClientError::Unknown(refusal.message));
-                    }
-                    if !refusal.retryable || is_last {
-                        return Err(ClientError::Refused(refusal.into()));
+                    // A refusal says nothing about an earlier attempt, which may even be its cause.
+                    match (refusal.retryable && !is_last, in_doubt) {
+                        (true, _) => {}
+                        (false, true) => return Err(ClientError::Unknown(refusal.message)),
+                        (false, false) => return Err(ClientError::Refused(refusal.into())),
                     }
                 }
                 Ok(Reply::Full(full)) => return Err(full.into()),

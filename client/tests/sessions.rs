@@ -265,21 +265,16 @@ async fn a_superseded_session_is_over_and_says_what_is_unknown() {
 }
 
 #[tokio::test]
-async fn reads_are_repeated_over_reconnects_and_changes_are_not() {
+async fn reads_are_repeated_over_reconnects() {
     let gateway = Gateway::new();
     let (client, mut peer) = gateway.connected(gateway.client()).await;
-    let (c, bob) = (id("c"), UserId::new("bob").unwrap());
+    let c = id("c");
     let history = async {
         let page = client.history(&c, History::after(Seq(4)).limit(10)).await.unwrap();
         assert_eq!((page.items.len(), page.head, page.more), (2, Seq(6), false));
         assert!(matches!(&page.items[1], Item::Event(e) if e.seq == Seq(6) && e.client_id == "laptop-46"));
     };
-    let add = async {
-        let error = client.add(&c, &bob, Role::Writer).await.unwrap_err();
-        assert!(error.is_unknown() && error.to_string().contains("connection ended"), "{error}");
-    };
     let server = async {
-        peer.request().await;
         peer.request().await;
         peer.cut();
         let (mut peer, _) = gateway.welcome().await;
@@ -295,7 +290,31 @@ async fn reads_are_repeated_over_reconnects_and_changes_are_not() {
         .await;
         peer
     };
-    soon("all of it", Box::pin(async { tokio::join!(history, add, server) })).await;
+    soon("all of it", Box::pin(async { tokio::join!(history, server) })).await;
+}
+
+#[tokio::test]
+async fn a_refusal_is_unknown_only_after_an_attempt_that_may_have_taken_effect() {
+    let gateway = Gateway::new();
+    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (c, bob) = (id("c"), UserId::new("bob").unwrap());
+    let already = || response::Result::Refusal(Reason::AlreadyParticipant.refusal());
+    let calls = async { [client.add(&c, &bob, Role::Writer).await, client.add(&c, &bob, Role::Writer).await] };
+    let server = async {
+        let (_, first) = peer.request().await;
+        peer.cut();
+        let (mut peer, _) = gateway.welcome().await;
+        let (asked, again) = peer.request().await;
+        assert_eq!(first, again);
+        assert!(matches!(again, Call::Add(add) if !add.client_id.is_empty()));
+        peer.respond(asked, already()).await;
+        let (asked, next) = peer.request().await;
+        assert_ne!(first, next, "each call has its own key");
+        peer.respond(asked, already()).await;
+        peer
+    };
+    let (results, _peer) = soon("both", Box::pin(async { tokio::join!(calls, server) })).await;
+    assert!(matches!(results, [Err(ClientError::Unknown(_)), Err(ClientError::Refused(_))]), "{results:?}");
 }
 
 #[tokio::test]
