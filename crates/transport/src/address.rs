@@ -126,9 +126,6 @@ impl Address {
 
     /// Binds the first of its addresses that this machine has. A port that is in use gets a moment to become free: its
     /// last owner may still be ending, or somebody looks whether it is free by taking it.
-    ///
-    /// # Errors
-    /// See [`BindError`].
     pub async fn bind<S>(&self, bind: impl Fn(SocketAddr) -> Result<S, BindError>) -> Result<S, BindError> {
         let unknown = |source| BindError::Unknown { name: self.clone(), source };
         let (deadline, mut last) = (Instant::now() + FREE_WITHIN, None);

@@ -102,9 +102,6 @@ impl Line {
     }
 
     /// Says what there is and hears what comes, in one task, until either side has finished or the line breaks.
-    ///
-    /// # Errors
-    /// See [`LineError`].
     pub async fn talk<M: Message + Default>(
         self,
         max_bytes: usize,

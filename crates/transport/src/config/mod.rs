@@ -103,9 +103,6 @@ impl Written {
     }
 
     /// Reads a node's configuration and checks it.
-    ///
-    /// # Errors
-    /// See [`ConfigError`].
     pub fn read<T: NodeConfig>(&self) -> Result<T, ConfigError> {
         let mut document = self.document()?;
         let config: T = self.deserialize(&mut document).map_err(|error| self.explain(&error))?;

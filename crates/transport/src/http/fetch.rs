@@ -67,9 +67,6 @@ pub struct Https {
 impl Https {
     /// Takes answers of at most so many bytes, within 10 s. `ca` has the authorities to trust; without it, those of this machine
     /// count.
-    ///
-    /// # Errors
-    /// See [`FetchError`].
     pub fn new(ca: Option<&Path>, max_bytes: usize) -> Result<Self, FetchError> {
         let client = Client::builder().tls_backend_preconfigured(trusting(ca)?);
         let client = client.https_only(true).redirect(Policy::none()).timeout(TIMEOUT).build()?;
@@ -101,9 +98,6 @@ impl Https {
 }
 
 /// Fetches a document; see [`Https::new`].
-///
-/// # Errors
-/// See [`FetchError`].
 pub async fn https(url: &str, ca: Option<&Path>, max_bytes: usize) -> Result<Vec<u8>, FetchError> {
     match Https::new(ca, max_bytes)?.call((Method::GET, url), &[], String::new()).await? {
         (StatusCode::OK, document) => Ok(document),

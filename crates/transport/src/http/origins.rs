@@ -45,9 +45,6 @@ impl fmt::Debug for Origins {
 
 impl Origins {
     /// Checks a list.
-    ///
-    /// # Errors
-    /// See [`BadOrigin`].
     pub fn new(origins: &[String]) -> Result<Self, BadOrigin> {
         let checked = origins.iter().map(|origin| {
             let uri = origin.parse::<Uri>().ok();

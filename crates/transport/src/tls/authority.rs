@@ -50,7 +50,6 @@ pub(crate) enum NotShown {
     Expired,
 }
 
-/// See the module.
 #[derive(Debug)]
 pub(crate) struct Authority {
     ca: PathBuf,

@@ -24,7 +24,7 @@ const ENDS_SOON: Duration = Duration::from_secs(14 * 24 * 3_600);
 /// How often that is said.
 const WARN_EVERY: Duration = Duration::from_secs(24 * 3_600);
 
-/// See the module; clones are the same.
+/// The loaded credentials. Clones share them.
 #[derive(Debug, Clone)]
 pub struct Credentials {
     pub(crate) certificate: Arc<Certificate>,
@@ -39,9 +39,6 @@ pub struct Credentials {
 
 impl Credentials {
     /// Reads the files.
-    ///
-    /// # Errors
-    /// See [`TlsError`].
     pub fn load(files: &TlsFiles) -> Result<Self, TlsError> {
         let authority = Arc::new(Authority::load(&files.ca)?);
         let certificate = Arc::new(Certificate::load(&files.cert, &files.key, Some(authority.clone()))?);
@@ -50,9 +47,6 @@ impl Credentials {
     }
 
     /// With another certificate for those who do not ask for the cluster's.
-    ///
-    /// # Errors
-    /// See [`TlsError`].
     pub fn with_public(self, files: Option<&PublicFiles>) -> Result<Self, TlsError> {
         let load = |files: &PublicFiles| Certificate::load(&files.cert, &files.key, None).map(Arc::new);
         Ok(Self { public: files.map(load).transpose()?, ..self })

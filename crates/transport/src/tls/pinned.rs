@@ -23,7 +23,7 @@ const TURN_S: u64 = 5 * DAY_S;
 /// It is good for so long before and after its turn, for browsers whose clocks are wrong.
 const MARGIN_S: u64 = 4 * DAY_S;
 
-/// See the module. Certificates are made when somebody asks, and their keys are in memory only.
+/// Creates the certificates on demand. Their keys exist only in memory.
 #[derive(Debug, Default)]
 pub(crate) struct Pinned(Mutex<Vec<(u64, Arc<CertifiedKey>)>>);
 

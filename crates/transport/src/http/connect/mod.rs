@@ -55,9 +55,6 @@ pub struct BadDescriptors(String);
 
 /// Puts the protocol in front of gRPC services. `descriptors` are encoded sets of files that have them all. `pages` are calls that
 /// are also a plain GET, with the path of each: its query has the fields of the request.
-///
-/// # Errors
-/// See [`BadDescriptors`].
 pub fn in_front_of(
     routes: Routes,
     descriptors: &[&[u8]],

@@ -23,7 +23,6 @@ pub(in crate::quic) struct Plan {
     pub(in crate::quic) lose_after: u64,
 }
 
-/// See the module.
 #[derive(Default)]
 pub(in crate::quic) struct Faults {
     plan: Plan,

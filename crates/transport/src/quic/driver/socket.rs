@@ -25,7 +25,6 @@ pub(super) enum Sent {
     Blocked,
 }
 
-/// See the module.
 pub(in crate::quic) struct Socket {
     io: UdpSocket,
     state: UdpSocketState,

@@ -26,7 +26,6 @@ const TURN_BATCHES: usize = 8;
 /// For how long a socket that reports an error is left alone.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// See the module.
 pub(super) struct Task {
     shared: Arc<Shared>,
     /// Room for a batch of datagrams.

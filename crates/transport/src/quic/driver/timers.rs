@@ -19,7 +19,6 @@ const NEAR: usize = 1_024;
 /// Slots of the coarse level, of [`NEAR`] ticks each. What is later than all of them is looked at on the way.
 const FAR: usize = 64;
 
-/// See the module.
 pub(super) struct Timers {
     began: Instant,
     /// Everything up to here has fired.

@@ -17,7 +17,6 @@ struct Waiter {
     waker: Waker,
 }
 
-/// See the module.
 #[derive(Default)]
 pub(super) struct Waiting {
     receiver: Option<Waiter>,
