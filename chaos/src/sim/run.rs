@@ -23,8 +23,8 @@ use crate::{
 const PROGRESS: Duration = Duration::from_secs(10);
 /// How long whatever is not there yet may take in the end.
 const SETTLE: Duration = Duration::from_secs(60);
-/// What is stamped by a clock that is ahead becomes due this much later, at most.
-const CLOCK_SKEW: Duration = Duration::from_secs(600);
+/// How far a fault can set a clock ahead.
+const CLOCK_SKEW_MS: i64 = 600_000;
 /// Conversations that are only there to show progress; by chance they lie in several shards.
 const PROBES: usize = 4;
 
@@ -213,8 +213,11 @@ async fn chaos(
     let settled = workload.settle(SETTLE).await;
     violations.extend(settled.missing.into_iter().map(|missing| format!("L: {missing}")));
     if let Some(background) = background {
-        let is_skewed = schedule.0.iter().any(|step| matches!(step.fault, Fault::Clock { .. }));
-        violations.extend(background.settle(if is_skewed { SETTLE + CLOCK_SKEW } else { SETTLE }).await);
+        // What was stamped while clocks were ahead is due that much later. Moving all clocks is cheaper than waiting.
+        if schedule.0.iter().any(|step| matches!(step.fault, Fault::Clock { .. })) {
+            (0..cluster.brokers()).for_each(|n| cluster.network().set_wall_skew(Cluster::broker_ip(n), CLOCK_SKEW_MS));
+        }
+        violations.extend(background.settle(SETTLE).await);
     }
     if let Err(error) = cluster.ready(PROGRESS).await {
         violations.push(format!("L: {error}"));
