@@ -89,7 +89,7 @@ impl Conversation {
 impl Naive {
     pub(super) fn set_permissions(&mut self, id: &str, op: &SetPermissions) -> Answer {
         let (actor, mut asked) = (op.actor.as_ref().unwrap(), op.permissions.unwrap());
-        self.keyed(id, (actor, op.client_key.as_ref()), format!("{asked:?}"), |there, now| {
+        self.keyed_change(id, (actor, op.client_key.as_ref()), format!("{asked:?}"), |there, now| {
             if there.shown.kind == ConversationKind::Direct {
                 return refused([Reason::DirectIsFixed]);
             }
@@ -125,7 +125,7 @@ impl Naive {
     pub(super) fn restrict(&mut self, id: &str, op: &Restrict) -> Answer {
         let actor = op.actor.as_ref().unwrap();
         let what = format!("{:?} {} {} {:?}", op.restriction(), op.lift, op.for_ms, op.user);
-        self.keyed(id, (actor, op.client_key.as_ref()), what, |there, now| {
+        self.keyed_change(id, (actor, op.client_key.as_ref()), what, |there, now| {
             if there.shown.kind == ConversationKind::Direct {
                 return refused([Reason::DirectIsFixed]);
             }

@@ -247,6 +247,20 @@ impl Naive {
         }
         answer
     }
+
+    /// The same for a change of participants, details or access, whose repeat reports the version that it first led to.
+    pub(super) fn keyed_change(
+        &mut self,
+        id: &str,
+        (actor, key): (&Actor, Option<&ClientKey>),
+        what: String,
+        act: impl FnOnce(&mut Conversation, u64) -> Answer,
+    ) -> Answer {
+        match key.and_then(|key| self.keys.get(&(id.to_owned(), text(&actor.user), text(&key.client_id)))) {
+            Some((first, answer @ Answer::Event { version, .. })) if *first == what => answer.again(*version, 0),
+            _ => self.keyed(id, (actor, key), what, act),
+        }
+    }
 }
 
 pub(super) fn bytes(text: &str) -> Bytes {

@@ -57,7 +57,7 @@ impl Naive {
     pub(super) fn change_participant(&mut self, id: &str, op: &ChangeParticipant) -> Answer {
         let actor = op.actor.as_ref().unwrap();
         let what = format!("{:?} {:?} {:?}", op.change(), op.role(), op.user);
-        self.keyed(id, (actor, op.client_key.as_ref()), what, |there, now| {
+        self.keyed_change(id, (actor, op.client_key.as_ref()), what, |there, now| {
             let (user, shown) = (text(&op.user), &there.shown);
             let has = shown.participants.get(&user).map(|participant| participant.role);
             let role = match (op.change(), op.role()) {
@@ -187,7 +187,7 @@ impl Naive {
 
     pub(super) fn change_details(&mut self, id: &str, op: &ChangeDetails) -> Answer {
         let (actor, change) = (op.actor.as_ref().unwrap(), op.details.as_ref().unwrap());
-        self.keyed(id, (actor, op.client_key.as_ref()), format!("{change:?}"), |there, now| {
+        self.keyed_change(id, (actor, op.client_key.as_ref()), format!("{change:?}"), |there, now| {
             let mut against = there.against(actor, Permission::ChangeDetails, now);
             let wrong_version = op.expect_version.is_some_and(|version| version != there.shown.version);
             against.extend(wrong_version.then_some(Reason::WrongVersion));
