@@ -6,7 +6,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
 use stentor_transport::Address;
-pub use time::{duration, duration_or_none, retention};
+pub use time::{duration, duration_or_none, retention, timestamp};
 
 /// Who acts, and on which cluster.
 #[derive(Debug, Clone, Default, Args)]

@@ -141,10 +141,10 @@ fn until(until_ms: u64) -> String {
 
 async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        LinkVerb::Create { conversation, lasts, uses, approval, .. } => {
+        LinkVerb::Create { conversation, lasts, uses, approval, client_id, .. } => {
             let (conversation, max_uses) = (checked(conversation)?, uses.unwrap_or_default());
-            let request =
-                CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, ..Default::default() };
+            let client_id = client_id.unwrap_or_default();
+            let request = CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, client_id };
             let made = api.call::<conversations::CreateLink>(request).await?;
             if !output.json() {
                 return output.text(&made.token);

@@ -92,12 +92,12 @@ async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
 
 async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        MessageVerb::Schedule { conversation, text, after, .. } => {
+        MessageVerb::Schedule { conversation, text, after, at, client_id, .. } => {
             let message = Some(Send { conversation: checked(conversation)?, text, ..Send::default() });
-            let request = ScheduleRequest { message, at_ms: from_now(after), ..Default::default() };
-            let id = api.call::<messages::Schedule>(request.clone()).await?.id;
+            let (at_ms, client_id) = (at.unwrap_or(from_now(after.unwrap_or_default())), client_id.unwrap_or_default());
+            let id = api.call::<messages::Schedule>(ScheduleRequest { message, at_ms, client_id }).await?.id;
             if output.json() {
-                return output.value(&json!({ "id": id, "at_ms": request.at_ms }));
+                return output.value(&json!({ "id": id, "at_ms": at_ms }));
             }
             output.text(&id.to_string())
         }

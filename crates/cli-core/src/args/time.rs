@@ -1,6 +1,6 @@
 //! Parses durations in options, such as `30m`.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 const YEAR: Duration = Duration::from_secs(366 * 24 * 3_600);
 
@@ -25,6 +25,12 @@ pub fn duration_or_none(text: &str) -> Result<Duration, String> {
 pub fn retention(text: &str) -> Result<Duration, String> {
     let time = any(text).filter(|&time| time <= 100 * YEAR);
     time.ok_or_else(|| "it is a number with s, m, h or d behind it, 100 years at most".into())
+}
+
+/// A point in time in UTC, as milliseconds since 1970.
+pub fn timestamp(text: &str) -> Result<u64, String> {
+    let since = humantime::parse_rfc3339_weak(text).ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    since.map(|since| since.as_millis() as u64).ok_or_else(|| "expected a time such as 2030-01-31T09:00:00Z".into())
 }
 
 #[cfg(test)]

@@ -173,6 +173,9 @@ pub enum LinkVerb {
         /// Who uses it asks, and is let in by `accept`
         #[arg(long)]
         approval: bool,
+        /// Make it only once; a repeat prints the same token. Use a random id
+        #[arg(long, value_name = "ID")]
+        client_id: Option<String>,
     },
     /// List them, without their tokens
     List {

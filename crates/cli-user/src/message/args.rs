@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use stentor_cli_core::args::{ContextArgs, duration};
+use stentor_cli_core::args::{ContextArgs, duration, timestamp};
 
 use crate::message::content::args::{ContentVerb, EntityArgs, InArgs};
 
@@ -91,8 +91,14 @@ pub enum MessageVerb {
         /// The message
         text: String,
         /// After this time
-        #[arg(long = "in", value_name = "TIME", value_parser = duration)]
-        after: Duration,
+        #[arg(long = "in", value_name = "TIME", value_parser = duration, required_unless_present = "at")]
+        after: Option<Duration>,
+        /// At this time in UTC: 2030-01-31T09:00:00Z
+        #[arg(long, value_name = "TIME", value_parser = timestamp, conflicts_with = "after")]
+        at: Option<u64>,
+        /// Schedule it only once; a repeat prints the same id with --at, and is refused with --in
+        #[arg(long, value_name = "ID")]
+        client_id: Option<String>,
     },
     /// Show what is to be sent later
     Scheduled {
