@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use stentor_engine::limits::{self, with_limit};
+use stentor_engine::limits;
 use stentor_proto::{reason::Reason, v1};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
@@ -127,9 +127,8 @@ impl Client {
         body: impl Into<Bytes>,
     ) -> Result<()> {
         let (conversation, content_type, body) = (conversation.as_str().to_owned(), content_type.into(), body.into());
-        if content_type.len() + body.len() > limits::SIGNAL_BYTES {
-            return Err(ClientError::Refused(with_limit(Reason::BodyTooLarge.refusal(), limits::SIGNAL_BYTES).into()));
-        }
+        let size = Reason::BodyTooLarge.at_most("body", content_type.len() + body.len(), limits::SIGNAL_BYTES, "bytes");
+        size.map_err(|refusal| ClientError::Refused(refusal.into()))?;
         self.command(Command::Signal { signal: Box::new(v1::Signal { conversation, content_type, body }) }).await
     }
 

@@ -14,7 +14,7 @@ use crate::{
 /// Validates entities before they are sent, since too many would not fit into a frame.
 pub(crate) fn checked(entities: Vec<TextEntity>, message: &Message) -> Result<Vec<v1::TextEntity>> {
     let entities = list(entities);
-    entities::check(&entities, &message.body).map_err(|reason| ClientError::Refused(reason.refusal().into()))?;
+    entities::check(&entities, &message.body).map_err(|refusal| ClientError::Refused(refusal.into()))?;
     Ok(entities)
 }
 
@@ -93,9 +93,13 @@ impl Client {
     }
 
     /// Schedules a message, which the server sends at `at_ms` even if the user is offline. Returns its id.
+    /// A repeat with the same [`Message::client_id`] returns the same id and schedules nothing.
     pub async fn schedule(&self, conversation: &ConversationId, message: Message, at_ms: u64) -> Result<u64> {
-        let send = v1::Send { conversation: conversation.to_string(), ..message.into_send(self.shared.host.wall_ms()) };
-        let request = v1::ScheduleRequest { message: Some(send), at_ms, ..default() };
+        // The caller's repeat must be the same request, so it cannot contain the current time.
+        let now_ms = if message.client_id.is_some() { 0 } else { self.shared.host.wall_ms() };
+        let mut send = v1::Send { conversation: conversation.to_string(), ..message.into_send(now_ms) };
+        let request =
+            v1::ScheduleRequest { client_id: std::mem::take(&mut send.client_id), message: Some(send), at_ms };
         Ok(self.request::<messages::Schedule>(request).await?.id)
     }
 

@@ -55,8 +55,15 @@ impl Push {
 pub(crate) enum Purpose {
     /// The only question of whoever waits for its answer.
     Alone,
-    /// So many sends in a row, the first with this number.
-    Sends { shard: ShardId, conversation: String, send_no: u64, count: usize, since: Instant },
+    /// So many sends in a row, the first with this number. `invalid` has the refusals of invalid ones, by place.
+    Sends {
+        shard: ShardId,
+        conversation: String,
+        send_no: u64,
+        count: usize,
+        invalid: Vec<(usize, v1::Refusal)>,
+        since: Instant,
+    },
     /// Cursor moves, to be confirmed to the device.
     Cursors { moves: Moves },
     /// Heads for cursor moves in conversations that have no stream here.

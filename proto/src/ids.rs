@@ -5,6 +5,8 @@ use std::{fmt, sync::Arc};
 
 use thiserror::Error;
 
+use crate::{reason::Reason, text::quoted, v1::Refusal};
+
 /// The number of hash slots. It can never change (docs/internals/architecture.md, "Slots and shards").
 pub const SLOTS: u16 = 16_384;
 /// Longest app name, in bytes.
@@ -61,6 +63,20 @@ macro_rules! text_id {
             /// Validates an id without allocating.
             pub fn check(id: &[u8]) -> Result<&str, BadId> {
                 check($what, id, $max, $slash)
+            }
+
+            /// As [`Self::new`], for a field of a request; the refusal names the field.
+            #[doc(hidden)]
+            pub fn from_field(field: &str, id: impl AsRef<[u8]>) -> Result<Self, Refusal> {
+                Self::check_field(field, id.as_ref()).map(|id| Self(id.into()))
+            }
+
+            /// As [`Self::check`], for a field of a request.
+            #[doc(hidden)]
+            pub fn check_field<'a>(field: &str, id: &'a [u8]) -> Result<&'a str, Refusal> {
+                let forbidden = if $slash { "control characters" } else { "control characters or `/`" };
+                let expected = || format!("1 to {} bytes of UTF-8 without {forbidden}", $max);
+                Self::check(id).map_err(|_| Reason::BadId.invalid(field, quoted(id), expected()))
             }
 
             /// The id's text.

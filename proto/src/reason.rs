@@ -1,5 +1,10 @@
 //! Refusal reasons: the stable error codes of the API (docs/api.md, "Refusal reasons"). Their numbers are stored in
 //! logs and state, so a number can never be reused or change its meaning.
+//!
+//! Invalid input is refused through [`Reason::invalid`] or [`Reason::at_most`], which name the field. `apply` returns
+//! only a reason, so the default texts state its frozen limits.
+
+use std::fmt::Display;
 
 use crate::{text, v1};
 
@@ -43,81 +48,81 @@ macro_rules! reasons {
 }
 
 reasons! {
-    Internal = 1, "INTERNAL", true, "the server failed; it is not your fault";
+    Internal = 1, "INTERNAL", true, "internal server error";
     Unavailable = 2, "UNAVAILABLE", true, "no leader can be reached right now";
-    Overloaded = 3, "OVERLOADED", true, "too much at once; try again shortly";
-    RateLimited = 4, "RATE_LIMITED", true, "over the rate that this caller may use";
-    OutcomeUnknown = 5, "OUTCOME_UNKNOWN", true, "no answer came; it may have happened or not, so ask again under the same number or key";
+    Overloaded = 3, "OVERLOADED", true, "the server is overloaded; try again shortly";
+    RateLimited = 4, "RATE_LIMITED", true, "the caller is over its rate limit";
+    OutcomeUnknown = 5, "OUTCOME_UNKNOWN", true, "no response arrived, so the call may or may not have taken effect; retry with the same send number or client id";
     UnknownConversation = 10, "UNKNOWN_CONVERSATION", false, "there is no such conversation";
     NotAParticipant = 11, "NOT_A_PARTICIPANT", false, "the user is not a participant of this conversation";
     PermissionDenied = 12, "PERMISSION_DENIED", false, "the user's role does not allow this";
-    AlreadyExists = 13, "ALREADY_EXISTS", false, "there is already something else under this id";
-    AlreadyParticipant = 14, "ALREADY_PARTICIPANT", false, "the user is a participant already";
-    TooManyParticipants = 15, "TOO_MANY_PARTICIPANTS", false, "the conversation is full";
-    LastOwner = 16, "LAST_OWNER", false, "a conversation keeps at least one owner";
-    DirectIsFixed = 17, "DIRECT_IS_FIXED", false, "a direct conversation has exactly its two users";
-    TooManyStays = 18, "TOO_MANY_STAYS", false, "the user was added and removed too often";
-    TooManyConversations = 19, "TOO_MANY_CONVERSATIONS", false, "the user has too many conversations";
-    BodyTooLarge = 20, "BODY_TOO_LARGE", false, "the body is over the limit";
+    AlreadyExists = 13, "ALREADY_EXISTS", false, "this id is already in use";
+    AlreadyParticipant = 14, "ALREADY_PARTICIPANT", false, "the user is already a participant";
+    TooManyParticipants = 15, "TOO_MANY_PARTICIPANTS", false, "the conversation is full: the limit is 10,000 participants in a group and 1,000,000 in a channel";
+    LastOwner = 16, "LAST_OWNER", false, "a conversation must keep at least one owner";
+    DirectIsFixed = 17, "DIRECT_IS_FIXED", false, "a direct conversation has exactly two users, and its participants and permissions cannot change";
+    TooManyStays = 18, "TOO_MANY_STAYS", false, "the user has been added to this conversation 64 times, which is the limit";
+    TooManyConversations = 19, "TOO_MANY_CONVERSATIONS", false, "the user has reached the limit of 100,000 conversations or 1,000,000 cursors";
+    BodyTooLarge = 20, "BODY_TOO_LARGE", false, "the body is over the size limit";
     EmptyBody = 21, "EMPTY_BODY", false, "the body is empty";
-    BadContentType = 22, "BAD_CONTENT_TYPE", false, "the content type is not a short printable text";
-    BadKind = 23, "BAD_KIND", false, "this kind cannot be sent or created";
-    BadId = 24, "BAD_ID", false, "an id is empty, too long, or has characters that ids cannot have";
-    Malformed = 25, "MALFORMED", false, "the request cannot be understood";
-    BadReaction = 26, "BAD_REACTION", false, "the reaction is not a short text";
-    UnknownEvent = 27, "UNKNOWN_EVENT", false, "there is no such event for this user";
-    TooManyReactions = 28, "TOO_MANY_REACTIONS", false, "the event has too many reactions";
+    BadContentType = 22, "BAD_CONTENT_TYPE", false, "the content type is too long or not printable ASCII";
+    BadKind = 23, "BAD_KIND", false, "the call does not support this kind of event or conversation";
+    BadId = 24, "BAD_ID", false, "an id is empty, too long, or contains a forbidden character";
+    Malformed = 25, "MALFORMED", false, "the request is malformed";
+    BadReaction = 26, "BAD_REACTION", false, "the reaction is empty, too long, or contains a control character";
+    UnknownEvent = 27, "UNKNOWN_EVENT", false, "the event does not exist or is not visible to this user";
+    TooManyReactions = 28, "TOO_MANY_REACTIONS", false, "the event has reached the limit of 1,000 reactions, 50 different reactions, or 20,000 votes";
     PollEnded = 29, "POLL_ENDED", false, "the poll has ended";
-    OutOfOrder = 30, "OUT_OF_ORDER", true, "a send before this one is missing; send again from `last` + 1";
-    DedupWindowPassed = 31, "DEDUP_WINDOW_PASSED", false, "this send is too old to say what became of it";
-    SendNoTaken = 32, "SEND_NO_TAKEN", true, "another send has this number; go on from `last`";
-    ClientIdReused = 33, "CLIENT_ID_REUSED", false, "the client id was used with another body; the first stays";
-    FirstTryInFuture = 34, "FIRST_TRY_IN_FUTURE", false, "first_try_ms is more than five minutes ahead";
-    TooManyOpenSends = 35, "TOO_MANY_OPEN_SENDS", true, "more than 1,024 sends without a stored answer";
-    TooManyPins = 36, "TOO_MANY_PINS", false, "the conversation has too many pinned messages";
-    BadVote = 37, "BAD_VOTE", false, "the poll has no such choice, or allows fewer of them";
-    BadDetails = 38, "BAD_DETAILS", false, "a title, description, picture or field is too long or has characters that it cannot have";
-    BadTime = 39, "BAD_TIME", false, "the time is past, or too far ahead";
+    OutOfOrder = 30, "OUT_OF_ORDER", true, "an earlier send is missing; resend from `last` + 1";
+    DedupWindowPassed = 31, "DEDUP_WINDOW_PASSED", false, "the send is too old for its result to be known";
+    SendNoTaken = 32, "SEND_NO_TAKEN", true, "another send has this number; continue from `last`";
+    ClientIdReused = 33, "CLIENT_ID_REUSED", false, "`clientId` was already used for a different request, whose result stands";
+    FirstTryInFuture = 34, "FIRST_TRY_IN_FUTURE", false, "`firstTryMs` is more than 5 minutes ahead of the cluster's clock";
+    TooManyOpenSends = 35, "TOO_MANY_OPEN_SENDS", true, "`sendNo` is more than 1,024 ahead of `doneNo`";
+    TooManyPins = 36, "TOO_MANY_PINS", false, "the conversation has reached the limit of 100 pinned messages";
+    BadVote = 37, "BAD_VOTE", false, "the poll has no such option, or allows fewer choices";
+    BadDetails = 38, "BAD_DETAILS", false, "a detail is invalid, or the conversation would exceed 64 `fields`, or 500 `conversations` or 24 KiB of them";
+    BadTime = 39, "BAD_TIME", false, "a time or duration is out of range";
     WrongVersion = 40, "WRONG_VERSION", false, "the conversation's version is not the expected one";
     WrongEpoch = 41, "WRONG_EPOCH", false, "the conversation's epoch is not the expected one";
     CursorBeyondHead = 42, "CURSOR_BEYOND_HEAD", false, "a cursor cannot pass the last event";
-    BehindRetention = 43, "BEHIND_RETENTION", false, "what was asked for has expired";
-    TooManyScheduled = 44, "TOO_MANY_SCHEDULED", false, "too many messages of the conversation wait to be sent";
-    BadEntity = 45, "BAD_ENTITY", false, "an entity lies outside of the text or has a wrong value, or there are too many";
-    TooManyReplies = 46, "TOO_MANY_REPLIES", false, "the event has too many replies";
-    LegalHold = 47, "LEGAL_HOLD", false, "a legal hold keeps the conversation as it is";
+    BehindRetention = 43, "BEHIND_RETENTION", false, "the requested events have expired";
+    TooManyScheduled = 44, "TOO_MANY_SCHEDULED", false, "the conversation has reached the limit of 1,000 scheduled messages";
+    BadEntity = 45, "BAD_ENTITY", false, "an entity is outside the text or has an invalid value, or there are too many entities";
+    TooManyReplies = 46, "TOO_MANY_REPLIES", false, "the event in `replyTo` has reached the limit of 10,000 replies";
+    LegalHold = 47, "LEGAL_HOLD", false, "the conversation is under a legal hold";
     SessionSuperseded = 50, "SESSION_SUPERSEDED", false, "a newer session of this device took over";
     UnknownDevice = 51, "UNKNOWN_DEVICE", false, "there is no such device";
-    TooManyDevices = 52, "TOO_MANY_DEVICES", false, "the user has too many devices";
+    TooManyDevices = 52, "TOO_MANY_DEVICES", false, "the user has reached the limit of 512 devices (256 below apply level 4)";
     Unauthenticated = 60, "UNAUTHENTICATED", false, "the token is missing, malformed or forged";
     TokenExpired = 61, "TOKEN_EXPIRED", false, "the token has expired";
     WrongApp = 62, "WRONG_APP", false, "the token is for another app";
     AdminOnly = 63, "ADMIN_ONLY", false, "only an admin token may do this";
     TokenRevoked = 64, "TOKEN_REVOKED", false, "the token was revoked";
-    TooManyRevocations = 65, "TOO_MANY_REVOCATIONS", false, "too many tokens are revoked; a new signing key ends them all";
-    UnsupportedVersion = 70, "UNSUPPORTED_VERSION", false, "no protocol version in common";
-    FrameTooLarge = 71, "FRAME_TOO_LARGE", false, "a frame is over the limit";
-    UnexpectedFrame = 72, "UNEXPECTED_FRAME", false, "this frame cannot come now";
-    TooManySubscriptions = 73, "TOO_MANY_SUBSCRIPTIONS", false, "the session has too many conversations";
-    Draining = 74, "DRAINING", true, "this gateway is going away; connect again";
+    TooManyRevocations = 65, "TOO_MANY_REVOCATIONS", false, "the cluster has reached the limit of 10,000 revocations; replacing the signing key invalidates all tokens";
+    UnsupportedVersion = 70, "UNSUPPORTED_VERSION", false, "client and server have no protocol version in common";
+    FrameTooLarge = 71, "FRAME_TOO_LARGE", false, "a frame is over the size limit";
+    UnexpectedFrame = 72, "UNEXPECTED_FRAME", false, "this frame is not allowed in the current state of the session";
+    TooManySubscriptions = 73, "TOO_MANY_SUBSCRIPTIONS", false, "the session has too many subscriptions";
+    Draining = 74, "DRAINING", true, "this gateway is shutting down; reconnect";
     WrongCluster = 80, "WRONG_CLUSTER", false, "this node belongs to another cluster";
     UnknownShard = 81, "UNKNOWN_SHARD", false, "there is no such shard";
-    NotBuilt = 82, "NOT_BUILT", false, "this version cannot do that yet";
+    NotBuilt = 82, "NOT_BUILT", false, "this version does not support the operation";
     Damaged = 83, "DAMAGED", false, "stored bytes do not match their checksum; the replica was stopped";
-    UnknownBroker = 84, "UNKNOWN_BROKER", false, "the cluster has no broker of this number";
-    BrokerInUse = 85, "BROKER_IN_USE", false, "a broker of this number lives, with another directory";
-    TooFewBrokers = 86, "TOO_FEW_BROKERS", false, "some shard's replicas would have no place";
-    MoveUnderWay = 87, "MOVE_UNDER_WAY", true, "the shard's members are changing already";
-    WrongRole = 88, "WRONG_ROLE", false, "the node's certificate does not have the role that this needs";
+    UnknownBroker = 84, "UNKNOWN_BROKER", false, "the cluster has no such broker";
+    BrokerInUse = 85, "BROKER_IN_USE", false, "a broker with this number is running with another data directory";
+    TooFewBrokers = 86, "TOO_FEW_BROKERS", false, "too few brokers would remain for the replicas of a shard";
+    MoveUnderWay = 87, "MOVE_UNDER_WAY", true, "the shard's members are already changing";
+    WrongRole = 88, "WRONG_ROLE", false, "the node's certificate lacks the required role";
     Banned = 90, "BANNED", false, "the user is banned from this conversation";
     Muted = 91, "MUTED", false, "the user is muted in this conversation";
-    SlowMode = 92, "SLOW_MODE", false, "slow mode keeps the user from sending";
+    SlowMode = 92, "SLOW_MODE", false, "slow mode prevents the user from sending";
     UnknownLink = 93, "UNKNOWN_LINK", false, "there is no such link, or it was revoked";
-    LinkEnded = 94, "LINK_ENDED", false, "the link has ended, or was used as often as it may be";
-    TooManyLinks = 95, "TOO_MANY_LINKS", false, "the conversation has too many links";
-    BadProfile = 100, "BAD_PROFILE", false, "the profile, or a name, picture or field of it, is too long or has characters that it cannot have";
-    TooManyBlocks = 101, "TOO_MANY_BLOCKS", false, "the user blocks too many others";
-    TooManySaved = 102, "TOO_MANY_SAVED", false, "the user has saved too many messages of the conversation";
+    LinkEnded = 94, "LINK_ENDED", false, "the link has expired or reached its maximum number of uses";
+    TooManyLinks = 95, "TOO_MANY_LINKS", false, "the conversation has reached the limit of 100 join links";
+    BadProfile = 100, "BAD_PROFILE", false, "a part of the profile is invalid, or the profile would exceed 64 `fields` or 32 KiB";
+    TooManyBlocks = 101, "TOO_MANY_BLOCKS", false, "the user has reached the limit of 10,000 blocked users";
+    TooManySaved = 102, "TOO_MANY_SAVED", false, "the user has reached the limit of 500 saved messages in this conversation";
 }
 
 impl Reason {
@@ -132,6 +137,16 @@ impl Reason {
         v1::Refusal { reason, message, retryable, ..v1::Refusal::default() }
     }
 
+    /// Refuses a field, named as in JSON. Pass a text through [`text::quoted`], and never a secret or a message's content.
+    pub fn invalid(self, field: &str, value: impl Display, expected: impl Display) -> v1::Refusal {
+        self.with(format!("`{field}` is {value}; expected {expected}"))
+    }
+
+    /// Refuses a field that has more than `max` bytes, entries or other units.
+    pub fn at_most(self, field: &str, count: usize, max: usize, unit: &str) -> Result<(), v1::Refusal> {
+        if count <= max { Ok(()) } else { Err(self.with(format!("`{field}` has {count} {unit}; the limit is {max}"))) }
+    }
+
     /// A refusal whose cause expires at `until_ms`; 0 means never.
     pub fn until(self, until_ms: u64) -> v1::Refusal {
         match until_ms {
@@ -141,9 +156,32 @@ impl Reason {
     }
 }
 
+impl From<Reason> for v1::Refusal {
+    fn from(reason: Reason) -> Self {
+        reason.refusal()
+    }
+}
+
+impl From<v1::Refusal> for Reason {
+    fn from(refusal: v1::Refusal) -> Self {
+        Self::from_code(&refusal.reason).unwrap_or(Self::Internal)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refusal_names_the_field_the_value_and_the_limit() {
+        assert_eq!(Reason::BadDetails.at_most("title", 256, 256, "bytes"), Ok(()));
+        let long = Reason::BadDetails.at_most("title", 257, 256, "bytes").unwrap_err();
+        assert_eq!(long.message, "`title` has 257 bytes; the limit is 256");
+        assert_eq!(Reason::from(long), Reason::BadDetails);
+        let hostile = crate::ids::UserId::from_field("user", "\u{1b}[2J\u{202e}\n".repeat(10_000)).unwrap_err().message;
+        assert!(hostile.starts_with("`user` is \"\\u{1b}[2J\\u{202e}\\n") && hostile.len() < 400, "{hostile}");
+        assert!(hostile.contains("(80000 bytes)") && hostile.contains("1 to 128 bytes"), "{hostile}");
+    }
 
     #[test]
     fn codes_and_numbers_are_unique_and_round_trip() {

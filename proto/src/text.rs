@@ -22,6 +22,13 @@ pub fn push_harmless(out: &mut String, c: char) {
     }
 }
 
+/// A caller's value for an error message: in quotes, escaped, and cut after 48 bytes.
+pub fn quoted(value: impl AsRef<[u8]>) -> String {
+    let value = value.as_ref();
+    let shown = String::from_utf8_lossy(&value[..value.len().min(48)]);
+    if value.len() <= 48 { format!("{shown:?}") } else { format!("{shown:?}… ({} bytes)", value.len()) }
+}
+
 /// Formats a time as RFC 3339 in UTC, rounded up to the second.
 pub fn utc(ms: u64) -> String {
     // It shows no later year.

@@ -7,12 +7,7 @@ use stentor_proto::{
     v1::FindConversationsRequest,
 };
 
-use super::{
-    Context, Query,
-    access::Admin,
-    paging::limit,
-    reader::{NotRead, bad_id},
-};
+use super::{Context, Query, access::Admin, paging::limit, reader::NotRead};
 
 /// Returns the ids in the order of their keys.
 impl Query for FindConversationsRequest {
@@ -20,7 +15,7 @@ impl Query for FindConversationsRequest {
     type Access = Admin;
 
     async fn run(&self, cx: Context<'_>, _: Admin) -> Result<Self::Response, NotRead> {
-        let after = (!self.after.is_empty()).then(|| ConversationId::new(&self.after)).transpose().map_err(bad_id)?;
+        let after = (!self.after.is_empty()).then(|| ConversationId::from_field("after", &self.after)).transpose()?;
         let after = after.map(|id| Entity::conversation(&cx.lookup.app, id.as_str()).head());
         let heads = cx.hosted.reader.heads(after.as_ref(), limit(self.limit), |parts, _| {
             parts.app == cx.lookup.app.as_bytes() && parts.id.starts_with(self.prefix.as_bytes())

@@ -53,6 +53,12 @@ impl From<Reason> for NotRead {
     }
 }
 
+impl From<Refusal> for NotRead {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
 impl From<ReadError> for NotRead {
     fn from(error: ReadError) -> Self {
         tracing::error!(event = "read_failed", %error, "a read failed");

@@ -7,7 +7,8 @@ use stentor_engine::{
 use stentor_proto::{
     Message,
     reason::Reason,
-    v1::{ListScheduledRequest, ListScheduledResponse, ScheduledMessage},
+    text::quoted,
+    v1::{ListScheduledRequest, ListScheduledResponse, Refusal, ScheduledMessage},
 };
 
 use super::{Context, Query, access::Member, reader::NotRead};
@@ -68,10 +69,11 @@ impl Query for ListScheduledRequest {
 }
 
 /// Behind which message a page begins.
-fn place(after: &str) -> Result<Option<(u64, u64)>, Reason> {
+fn place(after: &str) -> Result<Option<(u64, u64)>, Refusal> {
     let numbers = || {
         let (at_ms, id) = after.split_once('.')?;
         Some((at_ms.parse().ok()?, id.parse().ok()?))
     };
-    if after.is_empty() { Ok(None) } else { numbers().map(Some).ok_or(Reason::Malformed) }
+    let invalid = || Reason::Malformed.invalid("after", quoted(after), "the `next` of an earlier page");
+    if after.is_empty() { Ok(None) } else { numbers().map(Some).ok_or_else(invalid) }
 }

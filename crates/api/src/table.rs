@@ -99,8 +99,11 @@ impl Handlers {
     pub async fn request(&self, claims: &Claims, call: Option<Call>, max_bytes: usize) -> response::Result {
         let served = async {
             // The session itself serves `watch_presence`, which has no path.
-            let path = call.as_ref().and_then(method::path_of).ok_or_else(|| Reason::Malformed.refusal())?;
-            handler(path)?(self, claims, call.ok_or_else(|| Reason::Malformed.refusal())?, Via::Frame(max_bytes)).await
+            let path = call
+                .as_ref()
+                .and_then(method::path_of)
+                .ok_or_else(|| Reason::Malformed.with("`call` is missing or unknown"))?;
+            handler(path)?(self, claims, call.ok_or(Reason::Internal)?, Via::Frame(max_bytes)).await
         };
         served.await.unwrap_or_else(response::Result::Refusal)
     }

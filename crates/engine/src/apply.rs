@@ -98,8 +98,8 @@ pub fn apply_command(
     let command = Command::decode(command.clone()).map_err(|e| ApplyError::Damaged(format!("command: {e}")))?;
     command::checksums(&command).map_err(|what| ApplyError::Damaged(format!("command: checksum of its {what}")))?;
     let refused = |reason| std::iter::repeat_n(Outcome::refused(reason), command::outcomes(&command));
-    if let Err(reason) = operation::check(&command, ctx.rules()) {
-        out.outcomes.extend(refused(reason));
+    if let Err(refusal) = operation::check(&command, ctx.rules()) {
+        out.outcomes.extend(refused(refusal.into()));
         return Ok(());
     }
     #[cfg(feature = "planted")]

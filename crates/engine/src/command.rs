@@ -6,6 +6,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ClientId, DeviceId, Slot, UserId, key_crc},
     internal::{Actor, ClientKey, Command, command::Op},
     reason::Reason,
+    v1::Refusal,
 };
 
 use crate::{
@@ -30,9 +31,8 @@ pub use crate::{
         read_thread::read_thread,
         restore::restore,
         schedule::schedule,
-        send::{checked_item, send, send_run},
+        send::{BODY, check_numbers, checked_item, item_of, send, send_run, try_item},
     },
-    limits::with_limit,
     meta::{
         change_broker::{put_broker_state, put_zone},
         join_broker::join_broker,
@@ -121,9 +121,12 @@ pub fn target_shard_slot(command: &Command) -> Option<Slot> {
 /// # Errors
 /// The refusal reason; [`Reason::Damaged`] for a checksum mismatch.
 pub fn check(command: &Command) -> Result<(), Reason> {
-    if command.encoded_len() > limits::MAX_COMMAND_BYTES {
-        return Err(Reason::BodyTooLarge);
-    }
+    Ok(validate(command)?)
+}
+
+/// As [`check`], with a refusal for the caller that names the field.
+pub fn validate(command: &Command) -> Result<(), Refusal> {
+    Reason::BodyTooLarge.at_most("request", command.encoded_len(), limits::MAX_COMMAND_BYTES, "bytes")?;
     checksums(command).map_err(|_| Reason::Damaged)?;
     let rules = Rules::at(LEVEL);
     operation::check(command, rules)?;

@@ -5,7 +5,7 @@ use stentor_proto::{
     Message,
     ids::UserId,
     reason::Reason,
-    v1::{EntityKind, TextEntity},
+    v1::{EntityKind, Refusal, TextEntity},
 };
 
 /// Entities of one text. These are frozen: other values need a new apply level.
@@ -22,25 +22,41 @@ const SCHEMES: [&str; 4] = ["http", "https", "mailto", "tel"];
 ///
 /// # Errors
 /// [`Reason::BadEntity`].
-pub fn check(entities: &[TextEntity], body: &[u8]) -> Result<(), Reason> {
+pub fn check(entities: &[TextEntity], body: &[u8]) -> Result<(), Refusal> {
     if entities.is_empty() {
         return Ok(());
     }
-    let text = std::str::from_utf8(body).map_err(|_| Reason::BadEntity)?;
-    let are_few = entities.len() <= ENTITIES && entities.iter().map(Message::encoded_len).sum::<usize>() <= BYTES;
-    if are_few && entities.iter().all(|entity| is_sound(entity, text)) { Ok(()) } else { Err(Reason::BadEntity) }
+    let text = std::str::from_utf8(body).map_err(|_| Reason::BadEntity.with("`entities` need a `body` in UTF-8"))?;
+    Reason::BadEntity.at_most("entities", entities.len(), ENTITIES, "entries")?;
+    Reason::BadEntity.at_most("entities", entities.iter().map(Message::encoded_len).sum(), BYTES, "bytes")?;
+    entities.iter().enumerate().try_for_each(|(index, entity)| check_one(index, entity, text))
 }
 
-fn is_sound(entity: &TextEntity, text: &str) -> bool {
-    let part = text.get(entity.start as usize..).and_then(|rest| rest.get(..entity.length as usize));
-    let has_its_value = match entity.kind() {
-        EntityKind::Unspecified => false,
-        EntityKind::Mention => UserId::check(entity.value.as_bytes()).is_ok(),
-        EntityKind::Link => is_link(&entity.value),
-        EntityKind::Code => fits(&entity.value, LANGUAGE_BYTES, false),
-        _ => entity.value.is_empty(),
+/// A value is part of the message, so a refusal shows only its length.
+fn check_one(index: usize, entity: &TextEntity, text: &str) -> Result<(), Refusal> {
+    let TextEntity { kind, start, length, value } = entity;
+    let invalid = |part: &str, is: String, expected: &str| {
+        Err(Reason::BadEntity.invalid(&format!("entities[{index}]{part}"), is, expected))
     };
-    has_its_value && part.is_some_and(|part| !part.is_empty())
+    if text.get(*start as usize..).and_then(|rest| rest.get(..*length as usize)).is_none_or(str::is_empty) {
+        let expected = format!("whole characters within the {} bytes of the text", text.len());
+        return invalid("", format!("{length} bytes from {start}"), &expected);
+    }
+    let (is_valid, expected) = match entity.kind() {
+        EntityKind::Unspecified => return invalid(".kind", kind.to_string(), "an EntityKind"),
+        EntityKind::Mention => (UserId::check(value.as_bytes()).is_ok(), "a user id"),
+        EntityKind::Link => (is_link(value), "an http, https, mailto or tel URL without spaces"),
+        EntityKind::Code => return check_text(Reason::BadEntity, "entities[].value", value, LANGUAGE_BYTES, false),
+        _ => (value.is_empty(), "no value for this kind"),
+    };
+    if is_valid { Ok(()) } else { invalid(".value", format!("invalid ({} bytes)", value.len()), expected) }
+}
+
+/// Refuses a text that is too long or has a control character.
+pub(crate) fn check_text(reason: Reason, field: &str, text: &str, bytes: usize, lines: bool) -> Result<(), Refusal> {
+    reason.at_most(field, text.len(), bytes, "bytes")?;
+    let control = text.chars().find(|c| c.is_control() && !(lines && matches!(c, '\n' | '\r' | '\t')));
+    control.map_or(Ok(()), |c| Err(reason.with(format!("`{field}` cannot contain the control character {c:?}"))))
 }
 
 /// Whether it is an address that may be opened for a reader.
@@ -48,12 +64,6 @@ pub fn is_link(address: &str) -> bool {
     let Some((scheme, rest)) = address.split_once(':') else { return false };
     let is_one_word = !rest.is_empty() && !rest.contains(|c: char| c.is_control() || c == ' ');
     is_one_word && SCHEMES.iter().any(|known| scheme.eq_ignore_ascii_case(known))
-}
-
-/// Whether a text is short enough and steers nothing that shows it.
-pub(crate) fn fits(text: &str, bytes: usize, may_have_lines: bool) -> bool {
-    let steers = |c: char| c.is_control() && !(may_have_lines && matches!(c, '\n' | '\r' | '\t'));
-    text.len() <= bytes && !text.contains(steers)
 }
 
 #[cfg(test)]
@@ -67,7 +77,7 @@ mod tests {
         let entity = TextEntity { kind: EntityKind::Code.into(), start: 1, length: 1, value: "x".repeat(12) };
         let entities = vec![entity; ENTITIES];
         assert_eq!(check(&entities, b"ab"), Ok(()));
-        assert_eq!(check(&entities, b"a\xff"), Err(Reason::BadEntity));
+        assert_eq!(check(&entities, b"a\xff").map_err(Reason::from), Err(Reason::BadEntity));
         let [sender, device, client_id, content_type] = [128, 64, 64, 128].map(|bytes| Bytes::from(vec![b'x'; bytes]));
         let header = EventHeader { sender, device, client_id, content_type, entities, ..EventHeader::default() };
         assert!(header.encoded_len() < MAX_HEADER_BYTES - 1_024, "{}", header.encoded_len());

@@ -1,7 +1,7 @@
 //! Tuning values and resource limits of a node. Exceeding a limit causes a typed refusal or back-pressure, never the
 //! loss of acknowledged data. Nothing here may affect `apply`; its limits are in `rules`.
 
-use stentor_proto::{bundle, reason::Reason, v1::Refusal};
+use stentor_proto::bundle;
 
 use crate::rate::Rate;
 
@@ -268,11 +268,3 @@ pub const RECEIPTS_IN_FLIGHT: usize = 256;
 pub const RECEIPT_PATIENCE_MS: u64 = 2_000;
 /// The largest conversation, in participants, whose receipts are pushed live.
 pub const RECEIVED_PARTICIPANTS: u32 = 100;
-
-/// Adds this node's body limit to the message of a `BODY_TOO_LARGE` refusal.
-pub fn with_limit(refusal: Refusal, max_body_bytes: usize) -> Refusal {
-    match refusal.reason == Reason::BodyTooLarge.code() {
-        true => Refusal { message: format!("the body is over the limit of {max_body_bytes} bytes"), ..refusal },
-        false => refusal,
-    }
-}

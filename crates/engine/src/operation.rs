@@ -5,6 +5,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, BadId, ClientId, ConversationId, DeviceId, UserId},
     internal::{Actor, ClientKey, Command, command::Op},
     reason::Reason,
+    v1::Refusal,
 };
 
 use crate::{
@@ -54,12 +55,13 @@ pub(crate) trait Operation {
     }
 
     /// Validates the ids and structure that `apply` relies on to build keys. A command that fails changes nothing.
-    fn check(&self, _command: &Command, _rules: &Rules) -> Result<(), Reason> {
-        Ok(())
+    /// The error is a [`Refusal`] that names the field if a caller can cause it, and otherwise a bare [`Reason`].
+    fn check(&self, _command: &Command, _rules: &Rules) -> Result<(), impl Into<Refusal>> {
+        Ok::<(), Reason>(())
     }
 
     /// Validates user content before the command is proposed. A failure is final and consumes a send's number.
-    fn check_content(&self, _rules: &Rules) -> Result<(), Reason> {
+    fn check_content(&self, _rules: &Rules) -> Result<(), Refusal> {
         Ok(())
     }
 
@@ -97,12 +99,12 @@ macro_rules! operations {
         }
 
         /// See [`Operation::check`].
-        fn check_one(op: &Op, command: &Command, rules: &Rules) -> Result<(), Reason> {
-            match op { $(Op::$name(op) => op.check(command, rules),)* }
+        fn check_one(op: &Op, command: &Command, rules: &Rules) -> Result<(), Refusal> {
+            match op { $(Op::$name(op) => op.check(command, rules).map_err(Into::into),)* }
         }
 
         /// See [`Operation::check_content`].
-        pub(crate) fn check_content(op: &Op, rules: &Rules) -> Result<(), Reason> {
+        pub(crate) fn check_content(op: &Op, rules: &Rules) -> Result<(), Refusal> {
             match op { $(Op::$name(op) => op.check_content(rules),)* }
         }
 
@@ -150,11 +152,11 @@ operations! {
 }
 
 /// Validates a command's app and target, then its operation.
-pub(crate) fn check(command: &Command, rules: &Rules) -> Result<(), Reason> {
+pub(crate) fn check(command: &Command, rules: &Rules) -> Result<(), Refusal> {
     let op = command.op.as_ref().ok_or(Reason::Malformed)?;
     match kind(op).0 {
         Scope::Meta if command.app.is_empty() && command.target.is_empty() => {}
-        Scope::Meta => return Err(Reason::Malformed),
+        Scope::Meta => return Err(Reason::Malformed.into()),
         Scope::Conversation => {
             id(AppId::check(&command.app))?;
             id(ConversationId::check(&command.target))?;
@@ -195,9 +197,9 @@ pub(crate) fn check_actor(actor: Option<&Actor>) -> Result<&Actor, Reason> {
 }
 
 /// Validates the idempotency key, if there is one.
-pub(crate) fn check_client_key(key: Option<&ClientKey>) -> Result<(), Reason> {
+pub(crate) fn check_client_key(key: Option<&ClientKey>) -> Result<(), Refusal> {
     match key {
-        Some(key) if !key.client_id.is_empty() => id(ClientId::check(&key.client_id)).map(drop),
+        Some(key) if !key.client_id.is_empty() => ClientId::check_field("clientId", &key.client_id).map(drop),
         _ => Ok(()),
     }
 }

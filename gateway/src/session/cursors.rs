@@ -30,8 +30,8 @@ impl Session {
         let all = delivered.chain(moves.read.iter().map(|cursor| (CursorKind::Read, cursor)));
         let now_ms = self.core.now_ms();
         for (kind, cursor) in all {
-            let Ok(conversation) = ConversationId::new(&cursor.conversation) else {
-                refused.push(refused_cursor(&cursor.conversation, Reason::BadId.refusal()));
+            let id = ConversationId::from_field("conversation", &cursor.conversation);
+            let Ok(conversation) = id.map_err(|bad| refused.push(refused_cursor(&cursor.conversation, bad))) else {
                 continue;
             };
             let seq = Seq(cursor.seq);
@@ -78,7 +78,7 @@ impl Session {
                     self.cursors.moved(kind, &conversation, seq, now_ms);
                     continue;
                 }
-                Some(_) => Reason::CursorBeyondHead.refusal(),
+                Some(state) => Reason::CursorBeyondHead.invalid("seq", seq, format!("at most {}", state.head)),
                 None => refusal.clone(),
             };
             refused.push(refused_cursor(conversation.as_str(), refusal));

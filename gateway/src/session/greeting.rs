@@ -70,7 +70,12 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     // A stranger shall not make the gateway hold megabytes.
     reader.set_max_resume_bytes(core.config.limits.max_frame_bytes);
     let hello = hello(core, &mut server, reader).await?;
-    let greeting = check_hello(&hello).map_err(Reason::refusal)?;
+    let greeting = check_hello(&hello).map_err(|reason| match reason {
+        Reason::Malformed => {
+            reason.invalid("sessionNonce", format!("{} bytes", hello.session_nonce.len()), limits::SESSION_NONCE_BYTES)
+        }
+        _ => reason.refusal(),
+    })?;
     if *core.draining.borrow() {
         return Err(Reason::Draining.refusal());
     }

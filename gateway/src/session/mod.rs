@@ -249,7 +249,7 @@ impl Session {
             ClientFrame::Subscribe(subscribe) => self.subscribe(&subscribe),
             ClientFrame::Unsubscribe(unsubscribe) => self.unsubscribe(&unsubscribe.conversation),
             ClientFrame::Send(send) => self.send(send, frame_bytes),
-            ClientFrame::SendRun(run) => self.send_run(run).map_err(Reason::refusal)?,
+            ClientFrame::SendRun(run) => self.send_run(run)?,
             ClientFrame::MoveCursors(moves) => self.move_cursors(&moves),
             ClientFrame::Credit(credit) => self.credit.add(credit.bytes),
             ClientFrame::Ping(ping) => self.out.push(v1::Pong { token: ping.token }),
@@ -284,10 +284,10 @@ impl Session {
         match purpose {
             // Whoever asked has the answer.
             Purpose::Alone => {}
-            Purpose::Sends { shard, conversation, send_no, count, since } => {
+            Purpose::Sends { shard, conversation, send_no, count, invalid, since } => {
                 self.core.metrics.send_seconds.observe_for(since.elapsed(), count);
                 self.trace_sends(&conversation, &result, since);
-                self.sends_answered(shard, conversation, send_no, count, result);
+                self.sends_answered(shard, conversation, send_no, count, &invalid, result);
             }
             Purpose::Cursors { moves } => self.cursors_answered(moves, result),
             Purpose::CursorHeads { moves } => self.cursor_heads(moves, result),

@@ -2,7 +2,7 @@
 //! is not proposed gets a retryable refusal, as do all after it, and a final refusal goes through `apply` because it
 //! consumes the number.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use stentor_engine::{command, effect::Outcome, limits};
 use stentor_proto::{
@@ -33,40 +33,23 @@ impl Session {
         self.core.metrics.sends.inc();
         let head =
             Head { conversation: std::mem::take(&mut send.conversation), send_no: send.send_no, done_no: send.done_no };
-        let (body, refused) = match send.take_content() {
-            Ok(body) => (body, 0),
-            Err(reason) => (Bytes::new(), reason as u32),
-        };
-        let client_key = (!send.client_id.is_empty())
-            .then(|| internal::ClientKey { client_id: Bytes::from(send.client_id), first_try_ms: send.first_try_ms });
-        let item = RunItem {
-            body_crc: 0,
-            kind: send.kind,
-            content_type: Bytes::from(send.content_type),
-            sent_at_ms: send.sent_at_ms,
-            body,
-            refused,
-            client_key,
-            expect_version: send.expect_version,
-            expect_epoch: send.expect_epoch,
-            reply_to: send.reply_to,
-            vanish_after_ms: send.vanish_after_ms,
-            vanish_from_read: send.vanish_from_read,
-            entities: send.entities,
-        };
-        let sent =
-            if head.send_no == 0 { Err(Reason::Malformed) } else { self.take(&head, vec![item], &[frame_bytes]) };
-        if let Err(reason) = sent {
-            self.refuse_sends(&head.conversation, head.send_no, 0..1, &reason.refusal());
+        let client_key = (!send.client_id.is_empty()).then(|| internal::ClientKey {
+            client_id: std::mem::take(&mut send.client_id).into(),
+            first_try_ms: send.first_try_ms,
+        });
+        if let Err(refusal) = self.take(&head, vec![command::item_of(send, client_key)], &[frame_bytes]) {
+            self.refuse_sends(&head.conversation, head.send_no, 0..1, &refusal);
         }
     }
 
     /// Sends in a row. A refusal ends the connection: no client makes such a run.
-    pub(super) fn send_run(&mut self, run: v1::SendRun) -> Result<(), Reason> {
+    pub(super) fn send_run(&mut self, run: v1::SendRun) -> Result<(), Refusal> {
         let bytes: usize = run.items.iter().map(|item| item.body.len()).sum();
-        if run.items.is_empty() || run.items.len() > limits::RUN_SENDS || bytes > limits::RUN_BYTES {
-            return Err(Reason::Malformed);
+        if run.items.is_empty() {
+            return Err(Reason::Malformed.invalid("items", "empty", "at least 1 send"));
         }
+        Reason::Malformed.at_most("items", run.items.len(), limits::RUN_SENDS, "sends")?;
+        Reason::Malformed.at_most("items", bytes, limits::RUN_BYTES, "bytes")?;
         self.core.metrics.sends.inc_by(run.items.len() as u64);
         let head = Head { conversation: run.conversation, send_no: run.send_no, done_no: run.done_no };
         let sizes = run.items.iter().map(|item| ITEM_BYTES + item.body.len() + item.content_type.len());
@@ -84,13 +67,11 @@ impl Session {
     }
 
     /// Proposes what the device's rates allow, and refuses the rest for now. An error is for what no number can be taken for.
-    fn take(&mut self, head: &Head, mut items: Vec<RunItem>, sizes: &[usize]) -> Result<(), Reason> {
+    fn take(&mut self, head: &Head, mut items: Vec<RunItem>, sizes: &[usize]) -> Result<(), Refusal> {
         let (count, send_no) = (items.len(), head.send_no);
-        if head.done_no >= send_no || send_no.checked_add(count as u64).is_none() {
-            return Err(Reason::Malformed);
-        }
+        command::check_numbers(send_no, head.done_no, count)?;
         // Before anything is remembered of it: what is no id may be as long as a frame.
-        let conversation = ConversationId::new(&head.conversation).map_err(|_| Reason::BadId)?;
+        let conversation = ConversationId::from_field("conversation", &head.conversation)?;
         let (admitted, refused) = match self.core.shard_of(&self.who.app, conversation.as_str()) {
             Ok(shard) => {
                 let (admitted, refused) = self.admit(shard, (conversation.as_str(), send_no), sizes);
@@ -112,27 +93,29 @@ impl Session {
         conversation: &ConversationId,
         &Head { send_no, done_no, .. }: &Head,
         items: Vec<RunItem>,
-    ) -> Result<(), Reason> {
+    ) -> Result<(), Refusal> {
         let count = items.len();
         if count == 0 {
             return Ok(());
         }
-        let largest = self.core.config.limits.max_body_bytes;
+        let (largest, mut invalid) = (self.core.config.limits.max_body_bytes, Vec::new());
+        let check = |(place, item)| {
+            let (item, refusal) = command::try_item(item, largest);
+            invalid.extend(refusal.map(|refusal| (place, refusal)));
+            item
+        };
         let run = internal::SendRun {
             actor: Some(command::actor(&self.who.user, Some(&self.who.device), false)),
             send_no,
             done_no,
             session_no: self.server.session_no().0,
-            items: items.into_iter().map(|item| command::checked_item(item, largest)).collect(),
+            items: items.into_iter().enumerate().map(check).collect(),
         };
         let command = command::send_run(&self.who.app, conversation, run, self.core.level());
-        command::check(&command)?;
+        command::validate(&command)?;
         self.server.sends_started(shard, count, self.core.now_ms());
-        self.propose_to(
-            shard,
-            &command,
-            Purpose::Sends { shard, conversation: conversation.to_string(), send_no, count, since: Instant::now() },
-        );
+        let (conversation, since) = (conversation.to_string(), Instant::now());
+        self.propose_to(shard, &command, Purpose::Sends { shard, conversation, send_no, count, invalid, since });
         Ok(())
     }
 
@@ -163,6 +146,7 @@ impl Session {
         conversation: String,
         send_no: u64,
         count: usize,
+        invalid: &[(usize, Refusal)],
         result: Result<Reply, Refusal>,
     ) {
         self.server.sends_answered(shard, count, result.is_ok(), self.core.now_ms());
@@ -180,7 +164,7 @@ impl Session {
                     // A broker that says more than was asked is believed no further.
                     let places = told..(told + 1 + span.more as usize).min(count);
                     told = places.end;
-                    self.span_answered(&conversation, send_no, places, &span);
+                    self.span_answered(&conversation, send_no, places, &span, invalid);
                 }
                 if told < count {
                     let unknown = Reason::OutcomeUnknown.refusal();
@@ -191,7 +175,14 @@ impl Session {
         }
     }
 
-    fn span_answered(&mut self, conversation: &str, send_no: u64, places: std::ops::Range<usize>, span: &OutcomeSpan) {
+    fn span_answered(
+        &mut self,
+        conversation: &str,
+        send_no: u64,
+        places: Range<usize>,
+        span: &OutcomeSpan,
+        invalid: &[(usize, Refusal)],
+    ) {
         if places.is_empty() {
             return;
         }
@@ -208,9 +199,11 @@ impl Session {
                 if matches!(reason, Reason::NotAParticipant | Reason::UnknownConversation) {
                     places.clone().for_each(|_| self.charge_stranger());
                 }
-                let refusal = Refusal { last: last.0, ..reason.refusal() };
-                let refusal = command::with_limit(refusal, self.core.config.limits.max_body_bytes);
-                self.refuse_sends(conversation, send_no, places, &refusal);
+                for place in places {
+                    let detailed = invalid.iter().find(|(at, refusal)| *at == place && refusal.reason == reason.code());
+                    let refusal = detailed.map_or_else(|| reason.refusal(), |(_, refusal)| refusal.clone());
+                    self.refuse_sends(conversation, send_no, place..place + 1, &Refusal { last: last.0, ..refusal });
+                }
             }
             Some(barred @ Outcome::Barred { .. }) => {
                 self.refuse_sends(conversation, send_no, places, &barred.refusal().unwrap_or_default());
@@ -220,7 +213,7 @@ impl Session {
     }
 
     /// Refuses the sends at these places behind the one with `send_no`.
-    fn refuse_sends(&mut self, conversation: &str, send_no: u64, places: std::ops::Range<usize>, refusal: &Refusal) {
+    fn refuse_sends(&mut self, conversation: &str, send_no: u64, places: Range<usize>, refusal: &Refusal) {
         for place in places {
             self.core.metrics.refused_sends.inc();
             let (conversation, send_no) = (conversation.into(), send_no + place as u64);

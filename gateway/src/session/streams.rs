@@ -266,19 +266,20 @@ impl Session {
     }
 
     fn begin(&mut self, conversation: &str, from: From, resuming: bool, kept: (u64, u64)) {
-        if let Err(reason) = self.try_begin(conversation, from, resuming, kept) {
-            self.out.push(refused_state(conversation, reason.refusal()));
+        if let Err(refusal) = self.try_begin(conversation, from, resuming, kept) {
+            self.out.push(refused_state(conversation, refusal));
         }
     }
 
     /// Begins a stream, unless there is one.
-    fn try_begin(&mut self, conversation: &str, from: From, resuming: bool, kept: (u64, u64)) -> Result<(), Reason> {
-        let id = ConversationId::new(conversation).map_err(|_| Reason::BadId)?;
+    fn try_begin(&mut self, conversation: &str, from: From, resuming: bool, kept: (u64, u64)) -> Result<(), Refusal> {
+        let id = ConversationId::from_field("conversation", conversation)?;
         if self.followed(conversation).is_some() {
             return Ok(());
         }
         if self.streams.count() >= limits::SESSION_SUBSCRIPTIONS {
-            return Err(Reason::TooManySubscriptions);
+            let max = limits::SESSION_SUBSCRIPTIONS;
+            return Err(Reason::TooManySubscriptions.with(format!("a session can follow at most {max} conversations")));
         }
         let shard = self.core.shard_of(&self.who.app, conversation)?;
         let topic = Topic::Conversation(id.as_str());
@@ -329,12 +330,12 @@ impl Session {
                 };
                 return match self.try_begin(&listed.conversation, from, resuming, kept) {
                     // A device that has never heard of it would not ask again.
-                    Err(reason) if reason.retryable() => {
+                    Err(refusal) if refusal.retryable => {
                         self.streams.left.iter_mut().for_each(|all| all.extend(left.clone()));
                         false
                     }
-                    Err(reason) => {
-                        self.out.push(refused_state(&listed.conversation, reason.refusal()));
+                    Err(refusal) => {
+                        self.out.push(refused_state(&listed.conversation, refusal));
                         true
                     }
                     Ok(()) => true,

@@ -38,9 +38,7 @@ pub(crate) fn subscribe(
     if *core.draining.borrow() {
         return Err(Reason::Draining.refusal());
     }
-    if request.cursors.len() > limits::SESSION_SUBSCRIPTIONS {
-        return Err(Reason::TooManySubscriptions.refusal());
-    }
+    Reason::TooManySubscriptions.at_most("cursors", request.cursors.len(), limits::SESSION_SUBSCRIPTIONS, "entries")?;
     if core.metrics.sessions.get() >= core.config.limits.connections as i64 {
         return Err(Reason::Overloaded.refusal());
     }

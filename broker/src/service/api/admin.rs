@@ -10,6 +10,7 @@ use stentor_proto::{
     internal::BrokerInfo,
     method::{Method, admin},
     reason::Reason,
+    text::quoted,
     v1::{
         self, PreviewRequest, PreviewResponse, Problem, ReadShardRequest, Refusal, ReplicaReport, ShardPosition,
         TransferLeaderRequest, TransferLeaderResponse, UpgradeAction, VerifyLocalRequest, VerifyLocalResponse,
@@ -140,7 +141,8 @@ impl Api {
             let leader = known.leader.ok_or_else(|| because(Reason::Unavailable))?;
             return self.forward_transfer(leader.broker, asked, metadata).await;
         }
-        let unknown = || refused(Reason::Malformed.with(format!("shard {shard} has no voter `{}`", asked.broker)));
+        let unknown =
+            || refused(Reason::Malformed.invalid("broker", quoted(&asked.broker), format!("a voter of shard {shard}")));
         let target = hosted.raft.voter_ids().find(|id| view.broker_name(id.broker) == asked.broker);
         transfer(&self.node, &hosted, target.ok_or_else(unknown)?).await?;
         Ok(TransferLeaderResponse { leader: asked.broker })

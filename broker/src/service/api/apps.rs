@@ -7,6 +7,7 @@ use stentor_proto::{
     ids::{AppId, META_SHARD},
     internal::{self, AppInfo},
     reason::Reason,
+    text::quoted,
     v1::{App, Refusal, SigningKey},
 };
 use stentor_transport::token::{self, Claims};
@@ -31,7 +32,7 @@ pub(super) fn told(app: &AppInfo) -> App {
 /// Creates an app, or replaces the keys of the caller's own. This broker leads the meta shard: only there it is certain that
 /// an app is new.
 pub(super) async fn put(node: &Node, claims: &Claims, app: App) -> Result<(), Refusal> {
-    let name = AppId::new(&app.app).map_err(|bad| Reason::BadId.with(bad.to_string()))?;
+    let name = AppId::from_field("app", &app.app)?;
     let mut keys = checked(app.keys)?;
     // A development key that stays must not become one that a production cluster accepts.
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
@@ -73,7 +74,7 @@ pub(super) async fn retention(node: &Node, app: &AppId, wanted_ms: Option<u64>) 
         return Ok(view.retention_ms(app.as_str().as_bytes()));
     };
     let made = command::put_retention(app, retention_ms);
-    command::check(&made).map_err(|reason| reason.with("a retention is 5 s to 100 years, or 0"))?;
+    command::validate(&made)?;
     router::propose(node, META_SHARD, command::encode(&made)).await?.refusal().map_or(Ok(retention_ms), Err)
 }
 
@@ -81,13 +82,17 @@ pub(super) async fn retention(node: &Node, app: &AppId, wanted_ms: Option<u64>) 
 fn checked(keys: Vec<SigningKey>) -> Result<Vec<internal::SigningKey>, Refusal> {
     let most = Rules::at(LEVEL).signing_keys;
     if keys.is_empty() || keys.len() > most {
-        return Err(Reason::Malformed.with(format!("an app has 1 to {most} keys")));
+        return Err(Reason::Malformed.with(format!("`keys` has {} entries; expected 1 to {most}", keys.len())));
     }
     let key = |SigningKey { kid, algorithm, public_key_pem, .. }: SigningKey| {
         let (named, public_key_pem) = (kid.clone(), public_key_pem.into());
         let key = internal::SigningKey { kid: kid.into(), algorithm: algorithm.into(), public_key_pem, dev: false };
-        let what =
-            || Reason::Malformed.with(format!("the key `{named}` is no public EdDSA, ES256 or RS256 key in PEM"));
+        let what = || {
+            Reason::Malformed.with(format!(
+                "`keys` has an invalid key {}; expected a `kid`, and a public EdDSA, ES256 or RS256 key in PEM",
+                quoted(&named)
+            ))
+        };
         if named.is_empty() || !token::is_usable(&key) { Err(what()) } else { Ok(key) }
     };
     keys.into_iter().map(key).collect()

@@ -79,9 +79,7 @@ async fn as_of_now(hosted: &HostedShard, class: Class) -> Result<SnapshotRows, R
 
 /// Proposes parts of a backup, all at once.
 pub(super) async fn restore(node: &Node, parts: Vec<RestorePart>) -> Result<Vec<bool>, Refusal> {
-    if parts.len() > MOST_PARTS {
-        return Err(Reason::Malformed.with(format!("at most {MOST_PARTS} parts go in one call")));
-    }
+    Reason::Malformed.at_most("parts", parts.len(), MOST_PARTS, "entries")?;
     let commands: Vec<Command> = parts.into_iter().map(part).collect::<Result<_, _>>()?;
     join_all(commands.iter().map(|command| propose(node, command))).await.into_iter().collect()
 }
@@ -93,7 +91,7 @@ async fn propose(node: &Node, command: &Command) -> Result<bool, Refusal> {
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let slot = command::target_shard_slot(command).ok_or_else(|| Reason::Malformed.refusal())?;
     let shard = view.slots.shard_of(slot).ok_or_else(|| Reason::Unavailable.refusal())?;
-    command::check(command).map_err(Reason::refusal)?;
+    command::validate(command)?;
     match router::propose(node, shard, command::encode(command)).await? {
         Outcome::Done => Ok(true),
         Outcome::Refused { reason: Reason::AlreadyExists, .. } => Ok(false),
@@ -108,16 +106,15 @@ async fn propose(node: &Node, command: &Command) -> Result<bool, Refusal> {
 }
 
 fn part(part: RestorePart) -> Result<Command, Refusal> {
-    let bad = |bad: stentor_proto::ids::BadId| Reason::BadId.with(bad.to_string());
-    let app = AppId::new(&part.app).map_err(bad)?;
+    let app = AppId::from_field("app", &part.app)?;
     let row = |BackupRow { kind, sub, message }| RestoredRow { kind, sub, value: message };
     let rows = part.rows.into_iter().map(row).collect();
     if !part.user.is_empty() {
-        return Ok(command::restore_user(&app, &UserId::new(&part.user).map_err(bad)?, rows));
+        return Ok(command::restore_user(&app, &UserId::from_field("user", &part.user)?, rows));
     }
     let RestorePart { first_seq, records, leap, source, .. } = part;
     let restore = internal::Restore { first_seq, records, rows, leap, source };
-    Ok(command::restore(&app, &ConversationId::new(&part.conversation).map_err(bad)?, restore))
+    Ok(command::restore(&app, &ConversationId::from_field("conversation", &part.conversation)?, restore))
 }
 
 /// The cluster knows of a complete backup from now on.

@@ -22,9 +22,9 @@ const WORK: Duration = Duration::from_secs(1);
 
 /// Goes on with an erasure for a while.
 pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -> Result<EraseUserResponse, Refusal> {
-    let user = UserId::new(&asked.user).map_err(|bad| Reason::BadId.with(bad.to_string()))?;
+    let user = UserId::from_field("user", &asked.user)?;
     if user == admin.user {
-        return Err(Reason::Malformed.with("the erasure would revoke the caller's own token"));
+        return Err(Reason::Malformed.with("`user` cannot be the caller: the erasure would revoke this token"));
     }
     let erasure = Erasure { node, app: admin.app.as_str(), user: user.as_str() };
     let mut place = if asked.after.is_empty() {

@@ -5,7 +5,7 @@ use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use stentor_api::Cluster;
 use stentor_engine::{gossip::device_hash, rules::ROOM};
 use stentor_proto::{
-    ids::{BadId, BrokerId, ConversationId, META_SHARD, ShardId, Slot, UserId},
+    ids::{BrokerId, ConversationId, META_SHARD, ShardId, Slot, UserId},
     internal::{Lookup, UserState, lookup, lookup_done},
     reason::Reason,
     v1::{
@@ -24,10 +24,6 @@ use crate::query::reader::{NotRead, Reader};
 const PAGE: u32 = 100;
 /// Questions to shards that one call has open.
 const AT_ONCE: usize = 8;
-
-fn bad_id(bad: BadId) -> Refusal {
-    Reason::BadId.with(bad.to_string())
-}
 
 fn question(admin: &Claims, shard: ShardId, what: lookup::What) -> Lookup {
     let (app, user) = (admin.app.to_string(), admin.user.to_string());
@@ -82,7 +78,7 @@ pub(super) async fn conversation(
     metadata: &MetadataMap,
     asked: &InspectConversationRequest,
 ) -> Result<InspectConversationResponse, Refusal> {
-    let id = &ConversationId::new(&asked.conversation).map_err(bad_id)?;
+    let id = &ConversationId::from_field("conversation", &asked.conversation)?;
     let view = &api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let shard = api.shard_of(&admin.app, id.as_str()).map_err(Reason::refusal)?;
     let brokers = match asked.local {
@@ -120,7 +116,7 @@ async fn head_at(api: &Api, broker: BrokerId, mut metadata: MetadataMap, id: &Co
 
 /// Devices as the user's shard knows them, with their connections as gateways gossip them.
 pub(super) async fn user(api: &Api, admin: &Claims, asked: InspectUserRequest) -> Result<InspectUserResponse, Refusal> {
-    let him = &Claims { user: UserId::new(&asked.user).map_err(bad_id)?, ..admin.clone() };
+    let him = &Claims { user: UserId::from_field("user", &asked.user)?, ..admin.clone() };
     let calls = api.handlers();
     calls.check_level(ROOM)?;
     let shard = api.shard_of(&him.app, &asked.user).map_err(Reason::refusal)?;

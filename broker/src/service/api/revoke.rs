@@ -21,7 +21,7 @@ const KEPT: Duration = Duration::from_secs(31 * 24 * 3_600);
 pub(super) async fn revoke(node: &Node, admin: &Claims, asked: RevokeRequest) -> Result<RevokeResponse, Refusal> {
     let revoke = checked(node, admin, &asked)?;
     let (until_ms, made) = (revoke.until_ms, command::revoke(revoke));
-    command::check(&made).map_err(Reason::refusal)?;
+    command::validate(&made)?;
     if command::since(&made) > node.levels.active() {
         return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
     }
@@ -35,20 +35,19 @@ fn checked(node: &Node, admin: &Claims, asked: &RevokeRequest) -> Result<Revoke,
     let (app, now_ms) = (Bytes::copy_from_slice(admin.app.as_str().as_bytes()), node.wall_ms());
     let of_user = !asked.user.is_empty() || !asked.device.is_empty();
     if of_user != asked.token.is_empty() {
-        return Err(Reason::Malformed.with("name a user, or a user and a device, or a token"));
+        return Err(Reason::Malformed.with("expected either `token`, or `user` with or without `device`"));
     }
     if of_user {
-        let bad = |bad: stentor_proto::ids::BadId| Reason::BadId.with(bad.to_string());
-        UserId::check(asked.user.as_bytes()).map_err(bad)?;
+        UserId::check_field("user", asked.user.as_bytes())?;
         if !asked.device.is_empty() {
-            DeviceId::check(asked.device.as_bytes()).map_err(bad)?;
+            DeviceId::check_field("device", asked.device.as_bytes())?;
         }
         let (user, device) = (asked.user.clone().into(), asked.device.clone().into());
         let until_ms = now_ms + KEPT.as_millis() as u64;
         return Ok(Revoke { app, user, device, issued_ms: now_ms, until_ms, ..Revoke::default() });
     }
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let unknown = |_| Reason::Malformed.with("no key of the app has signed the token that is to be revoked");
+    let unknown = |_| Reason::Malformed.with("`token` is not signed by a key of the app");
     let owner = view.keys.owner(&asked.token, now_ms / 1_000).map_err(unknown)?;
     if owner.app != admin.app {
         return Err(Reason::WrongApp.with("only an admin of the app itself may revoke its tokens"));

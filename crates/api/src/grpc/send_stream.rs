@@ -14,7 +14,7 @@ use stentor_transport::token::Claims;
 use tonic::{Status, Streaming};
 
 use super::Answers;
-use crate::Handlers;
+use crate::{Handlers, handlers::explained};
 
 /// Sends that are taken from a stream at a time.
 const SENDS_AT_ONCE: usize = 2 * limits::RUN_SENDS;
@@ -111,8 +111,10 @@ async fn of_conversation(
                 of_run(&id, run, outcomes)
             }
         };
-        let results = results.into_iter().map(|result| result.map_err(|refusal| handlers.with_limit(refusal)));
-        answers.extend(run.iter().zip(results).map(|((place, send), result)| (*place, answer(send, result))));
+        for ((place, send), result) in run.iter().zip(results) {
+            let result = result.map_err(|refusal| explained(refusal, handlers.item(send.clone(), None).1));
+            answers.push((*place, answer(send, result)));
+        }
     }
     answers
 }

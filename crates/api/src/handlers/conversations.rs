@@ -6,7 +6,7 @@ use futures_util::{StreamExt, future::join, stream};
 use stentor_engine::{command, effect::Outcome, limits};
 use stentor_proto::{
     Bytes,
-    ids::ConversationId,
+    ids::{ConversationId, UserId},
     internal::{
         self, ChangeDetails, Create, Hold, Lookup, UserConversationState, change_participant::Change, lookup,
         lookup_done,
@@ -185,7 +185,7 @@ fn as_listed(shown: Conversation, read: u64) -> Conversation {
 fn id_for(host: &Host, claims: &Claims, request: &CreateRequest) -> Result<ConversationId, Refusal> {
     if request.kind() == ConversationKind::Direct && request.conversation.is_empty() {
         let [other] = &request.participants[..] else { return Err(Reason::DirectIsFixed.refusal()) };
-        return Ok(ConversationId::direct(&claims.user, &user_id(other)?));
+        return Ok(ConversationId::direct(&claims.user, &UserId::from_field("participants", other)?));
     }
     if !request.conversation.is_empty() {
         return conversation_id(&request.conversation);
@@ -202,7 +202,7 @@ fn derived(claims: &Claims, client_id: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::ids::{AppId, UserId};
+    use stentor_proto::ids::AppId;
 
     use super::*;
 

@@ -21,7 +21,7 @@ use stentor_proto::{
 };
 use stentor_transport::{join_token, token::Claims};
 
-use super::{Handlers, actor, bad_id, client_key, conversation_id, fresh_id, user_id};
+use super::{Handlers, actor, client_key, conversation_id, fresh_id, user_id};
 
 impl Handlers {
     /// Changes which role is needed for what, and slow mode.
@@ -61,7 +61,7 @@ impl Handlers {
         let CreateLinkRequest { conversation, for_ms, max_uses, approval, client_id } = request;
         let (conversation, host) = (conversation_id(&conversation)?, self.cluster.host());
         let client_id = if client_id.is_empty() { fresh_id(host) } else { client_id };
-        ClientId::check(client_id.as_bytes()).map_err(bad_id)?;
+        ClientId::check_field("clientId", client_id.as_bytes())?;
         let (salt, keeps_salt) =
             (Salt { high: host.random(), low: host.random() }, self.cluster.level() >= FIRST_RESULTS);
         let token = |salt| join_token::make(&conversation, salt, &client_id);
@@ -143,10 +143,10 @@ impl Handlers {
     /// Lets a participant of a space into a conversation that is open to it.
     async fn join_from_space(&self, claims: &Claims, request: JoinRequest) -> Result<JoinResponse, Refusal> {
         if !request.token.is_empty() {
-            return Err(Reason::Malformed.with("name a token, or a conversation and a space"));
+            return Err(Reason::Malformed.with("`token` cannot be combined with `conversation` and `space`"));
         }
         let conversation = conversation_id(&request.conversation)?;
-        self.state(claims, &conversation_id(&request.space)?).await?;
+        self.state(claims, &ConversationId::from_field("space", &request.space)?).await?;
         let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
         let join = Join { actor: Some(actor(claims)), space: request.space.into(), client_key, ..Join::default() };
         match self.propose(&claims.app, &conversation, &command::join(&claims.app, &conversation, join)).await? {

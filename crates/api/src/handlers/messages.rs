@@ -2,7 +2,6 @@
 
 use stentor_engine::{command, effect::Outcome, limits, rules::ROOM};
 use stentor_proto::{
-    Bytes,
     ids::ConversationId,
     internal::{ClientKey, Command, Read, ReadThread, RunItem, SendRun},
     method::messages::CountReceipts,
@@ -15,30 +14,21 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
-use super::{Handlers, actor, client_key, conversation_id};
+use super::{Handlers, actor, client_key, conversation_id, explained};
 
 impl Handlers {
     /// Sends one message.
     pub async fn send(&self, claims: &Claims, send: Send) -> Result<Sent, Refusal> {
-        self.send_one(claims, send).await.map_err(|refusal| self.with_limit(refusal))
-    }
-
-    /// A refusal of a send, with the limit if it is for that.
-    pub(crate) fn with_limit(&self, refusal: Refusal) -> Refusal {
-        command::with_limit(refusal, self.cluster.max_body_bytes())
-    }
-
-    async fn send_one(&self, claims: &Claims, send: Send) -> Result<Sent, Refusal> {
         let (conversation, send_no, done_no) = (conversation_id(&send.conversation)?, send.send_no, send.done_no);
         // A number is a key already.
         let keyed = send_no == 0 || !send.client_id.is_empty();
         let client_key = keyed.then(|| client_key(self.cluster.host(), &send.client_id, send.first_try_ms));
-        let item = self.item(send, client_key);
-        if let Some(reason) = Reason::from_number(item.refused).filter(|_| send_no == 0) {
-            return Err(reason.refusal());
-        }
+        let (item, invalid) = match self.item(send, client_key) {
+            (_, Some(invalid)) if send_no == 0 => return Err(invalid),
+            checked => checked,
+        };
         let (made, began) = (self.run(claims, &conversation, (send_no, done_no), vec![item]), Instant::now());
-        match self.propose(&claims.app, &conversation, &made).await? {
+        match self.propose(&claims.app, &conversation, &made).await.map_err(|refusal| explained(refusal, invalid))? {
             Outcome::Accepted { seq, stamp, repeat, .. } => {
                 if !repeat {
                     self.cluster.sent(&claims.app, conversation.as_str(), seq.0..=seq.0, began);
@@ -56,9 +46,9 @@ impl Handlers {
         let shard = self.shard_of(&claims.app, id)?;
         let Some(first) = sends.first() else { return Ok(Vec::new()) };
         let numbers = (first.send_no, sends.iter().map(|send| send.done_no).max().unwrap_or(0));
-        let items = sends.into_iter().map(|send| self.item(send, None)).collect();
+        let items = sends.into_iter().map(|send| self.item(send, None).0).collect();
         let command = self.run(claims, &conversation, numbers, items);
-        command::check(&command).map_err(Reason::refusal)?;
+        command::validate(&command)?;
         let began = Instant::now();
         let outcomes = self.cluster.propose(shard, command::encode(&command)).await?;
         for outcome in &outcomes {
@@ -69,28 +59,9 @@ impl Handlers {
         Ok(outcomes)
     }
 
-    /// What a send carries, or the refusal that takes its number.
-    pub(super) fn item(&self, mut send: Send, client_key: Option<ClientKey>) -> RunItem {
-        let (body, refused) = match send.take_content() {
-            Ok(body) => (body, 0),
-            Err(reason) => (Bytes::new(), reason as u32),
-        };
-        let item = RunItem {
-            body_crc: 0,
-            kind: send.kind,
-            content_type: Bytes::from(send.content_type),
-            sent_at_ms: send.sent_at_ms,
-            body,
-            refused,
-            client_key,
-            expect_version: send.expect_version,
-            expect_epoch: send.expect_epoch,
-            reply_to: send.reply_to,
-            vanish_after_ms: send.vanish_after_ms,
-            vanish_from_read: send.vanish_from_read,
-            entities: send.entities,
-        };
-        command::checked_item(item, self.cluster.max_body_bytes())
+    /// What a send carries, and the refusal if it is invalid.
+    pub(crate) fn item(&self, send: Send, client_key: Option<ClientKey>) -> (RunItem, Option<Refusal>) {
+        command::try_item(command::item_of(send, client_key), self.cluster.max_body_bytes())
     }
 
     fn run(
@@ -114,7 +85,7 @@ impl Handlers {
     ) -> Result<HistoryResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
         if request.after_seq.is_some() && request.before_seq.is_some() {
-            return Err(Reason::Malformed.with("a page is after an event or before one, not both"));
+            return Err(Reason::Malformed.with("`afterSeq` and `beforeSeq` cannot be combined"));
         }
         if request.held && !claims.admin {
             return Err(Reason::AdminOnly.refusal());
@@ -155,9 +126,7 @@ impl Handlers {
     ) -> Result<CountReceiptsResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
         self.check_level(ROOM)?;
-        if request.seqs.len() > limits::LIST_PAGE as usize {
-            return Err(Reason::Malformed.with(format!("one call counts for {} events at most", limits::LIST_PAGE)));
-        }
+        Reason::Malformed.at_most("seqs", request.seqs.len(), limits::LIST_PAGE as usize, "entries")?;
         self.query::<CountReceipts>(claims, conversation.as_str(), &request).await
     }
 

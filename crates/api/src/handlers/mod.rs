@@ -20,7 +20,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use stentor_engine::{command, effect::Outcome, limits};
 use stentor_proto::{
     Bytes,
-    ids::{AppId, ApplyLevel, BadId, ConversationId, ShardId, UserId},
+    ids::{AppId, ApplyLevel, ConversationId, ShardId, UserId},
     internal::{Actor, ClientKey, Command, Heads, Lookup, UserState, lookup, lookup_done},
     reason::Reason,
     v1::{ConversationState, Gateway, ListRequest, LocateRequest, LocateResponse, Refusal},
@@ -65,7 +65,7 @@ impl Handlers {
     /// Checks and proposes a conversation's command; refusals of `apply` are errors here.
     async fn propose(&self, app: &AppId, conversation: &ConversationId, made: &Command) -> Result<Outcome, Refusal> {
         let shard = self.shard_of(app, conversation.as_str())?;
-        command::check(made).map_err(Reason::refusal)?;
+        command::validate(made)?;
         self.check_level(command::since(made))?;
         let outcomes = self.cluster.propose(shard, command::encode(made)).await?;
         let outcome = outcomes.into_iter().next().ok_or_else(|| Reason::OutcomeUnknown.refusal())?;
@@ -139,15 +139,17 @@ fn actor(claims: &Claims) -> Actor {
 }
 
 fn conversation_id(text: &str) -> Result<ConversationId, Refusal> {
-    ConversationId::new(text).map_err(bad_id)
+    ConversationId::from_field("conversation", text)
 }
 
 fn user_id(text: &str) -> Result<UserId, Refusal> {
-    UserId::new(text).map_err(bad_id)
+    UserId::from_field("user", text)
 }
 
-fn bad_id(bad: BadId) -> Refusal {
-    Reason::BadId.with(bad.to_string())
+/// `apply` returns only a reason. This replaces its default text with one that names the caller's values.
+pub(crate) fn explained(refusal: Refusal, detailed: Option<Refusal>) -> Refusal {
+    let detailed = detailed.filter(|detailed| detailed.reason == refusal.reason);
+    Refusal { message: detailed.map_or(refusal.message, |detailed| detailed.message), ..refusal }
 }
 
 /// The caller's own key. A call without one gets one, so that an attempt whose answer was lost is not a second call.

@@ -18,7 +18,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, conversation_id, user_id};
+use super::{Handlers, user_id};
 
 /// Users of one call: more than any screen shows.
 pub(crate) const MOST_USERS: usize = 500;
@@ -47,12 +47,11 @@ impl Handlers {
         request: SetPresenceRequest,
     ) -> Result<SetPresenceResponse, Refusal> {
         let SetPresenceRequest { state, text, for_ms, hidden, last_seen_hidden } = request;
-        let state = PresenceState::try_from(state).map_err(|_| Reason::Malformed.refusal())?;
-        if text.chars().count() > TEXT_CHARS {
-            return Err(Reason::BodyTooLarge.with(format!("the text has more than {TEXT_CHARS} characters")));
-        }
+        let state =
+            PresenceState::try_from(state).map_err(|_| Reason::Malformed.invalid("state", state, "a PresenceState"))?;
+        Reason::BodyTooLarge.at_most("text", text.chars().count(), TEXT_CHARS, "characters")?;
         if text.contains(char::is_control) {
-            return Err(Reason::Malformed.with("the text is one line without control characters"));
+            return Err(Reason::Malformed.with("`text` cannot contain line breaks or other control characters"));
         }
         let state = if state == PresenceState::Online { PresenceState::Unspecified } else { state };
         let until_ms = if for_ms == 0 { 0 } else { self.cluster.host().wall_ms().saturating_add(for_ms) };
@@ -77,32 +76,29 @@ impl Handlers {
         claims: &Claims,
         request: &GetPresenceRequest,
     ) -> Result<BTreeSet<UserId>, Refusal> {
-        let too_many = || Reason::TooManyParticipants.with(format!("one call tells of at most {MOST_USERS} users"));
-        if request.users.len() > MOST_USERS || request.conversations.len() > MOST_CONVERSATIONS {
-            return Err(too_many());
-        }
-        let named = request.users.iter().map(|user| user_id(user)).collect::<Result<BTreeSet<_>, _>>()?;
+        let at_most = |field, count, max| Reason::TooManyParticipants.at_most(field, count, max, "entries");
+        at_most("users", request.users.len(), MOST_USERS)?;
+        at_most("conversations", request.conversations.len(), MOST_CONVERSATIONS)?;
+        let named =
+            request.users.iter().map(|user| UserId::from_field("users", user)).collect::<Result<BTreeSet<_>, _>>()?;
         let (mut all, mut large) = (BTreeSet::new(), Vec::new());
         for conversation in &request.conversations {
-            let conversation = conversation_id(conversation)?;
+            let conversation = ConversationId::from_field("conversations", conversation)?;
             match self.members(claims, &conversation).await? {
                 Some(members) => all.extend(members),
                 None => large.push(conversation),
             }
         }
         if let Some(conversation) = large.first().filter(|_| named.is_empty()) {
-            let refusal = too_many();
-            return Err(Refusal {
-                message: format!("{conversation} is large: name its users; {}", refusal.message),
-                ..refusal
-            });
+            let problem = format!("`users` is empty, but {conversation} has more than {MOST_USERS} participants");
+            return Err(Reason::TooManyParticipants.with(problem));
         }
         let strangers: Vec<UserId> = named.difference(&all).filter(|user| **user != claims.user).cloned().collect();
         if !claims.admin {
             self.check_known(claims, strangers, &large).await?;
         }
         all.extend(named);
-        if all.len() > MOST_USERS { Err(too_many()) } else { Ok(all) }
+        at_most("conversations` and `users", all.len(), MOST_USERS).map(|()| all)
     }
 
     /// Everybody in a conversation; `None` if they are too many.

@@ -58,13 +58,10 @@ impl Handlers {
         if request.users.is_empty() {
             request.users.push(claims.user.to_string());
         }
-        if request.users.len() > MOST_USERS {
-            let told = format!("one call tells of at most {MOST_USERS} users");
-            return Err(Reason::TooManyParticipants.with(told));
-        }
+        Reason::TooManyParticipants.at_most("users", request.users.len(), MOST_USERS, "entries")?;
         let mut by_shard: BTreeMap<ShardId, BTreeSet<String>> = BTreeMap::new();
         for user in &request.users {
-            let user = user_id(user)?;
+            let user = UserId::from_field("users", user)?;
             by_shard.entry(self.shard_of(&claims.app, user.as_str())?).or_default().insert(user.to_string());
         }
         let asked = by_shard.into_values().map(|users| self.profiles_of(claims, users.into_iter().collect()));
@@ -111,7 +108,7 @@ impl Handlers {
         if claims.admin {
             return Ok(());
         }
-        let other = user_id(other)?;
+        let other = UserId::from_field("participants", other)?;
         let (blocks, is_blocked) =
             try_join(self.blocks(claims, &claims.user, &other), self.blocks(claims, &other, &claims.user)).await?;
         if !(blocks || is_blocked) {

@@ -3,7 +3,7 @@
 //! `apply` does not read old events. So the handler first reads the event as the caller, which also checks that the
 //! caller may see it, and copies its author and poll rules into the command. Neither ever changes.
 
-use stentor_engine::{conversation::relate, effect::Outcome};
+use stentor_engine::{command::BODY, conversation::relate, effect::Outcome};
 use stentor_proto::{
     Bytes,
     ids::key_crc,
@@ -17,7 +17,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, actor, client_key, conversation_id};
+use super::{Handlers, actor, client_key, conversation_id, explained};
 use crate::poll;
 
 /// What an event says that decides about what is done later.
@@ -41,10 +41,8 @@ impl Handlers {
     pub async fn edit(&self, claims: &Claims, request: EditRequest) -> Result<RelateResponse, Refusal> {
         let Earlier { author, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
         let mut words = Send { body: request.body, text: request.text, ..Send::default() };
-        let body = words.take_content().map_err(Reason::refusal)?;
-        if body.len() > self.cluster.max_body_bytes() {
-            return Err(self.with_limit(Reason::BodyTooLarge.refusal()));
-        }
+        let body = words.take_content().map_err(|reason| reason.with("`text` and `body` cannot be combined"))?;
+        Reason::BodyTooLarge.at_most(BODY, body.len(), self.cluster.max_body_bytes(), "bytes")?;
         let content_type = request.content_type.into();
         let relate =
             Relate { author, content_type, body, entities: request.entities, ..about(request.seq, Relation::Edit) };
@@ -71,15 +69,21 @@ impl Handlers {
         let Earlier { poll, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
         let mut choices = request.choices;
         choices.sort_unstable();
+        let invalid = poll.map_or(no_poll(request.seq), |PollRules { options, choices: max, .. }| {
+            let is = format!("{} choices up to {}", choices.len(), choices.last().unwrap_or(&0));
+            Reason::BadVote.invalid("choices", is, format!("at most {}, each below {options}", max.max(1)))
+        });
         let relate = Relate { poll, choices, ..about(request.seq, Relation::Voted) };
-        self.relate(claims, &request.conversation, relate, &request.client_id).await
+        let result = self.relate(claims, &request.conversation, relate, &request.client_id).await;
+        result.map_err(|refusal| explained(refusal, Some(invalid)))
     }
 
     /// Ends a poll.
     pub async fn end_poll(&self, claims: &Claims, request: EndPollRequest) -> Result<RelateResponse, Refusal> {
         let Earlier { author, poll, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
         let relate = Relate { author, poll, ..about(request.seq, Relation::PollEnded) };
-        self.relate(claims, &request.conversation, relate, &request.client_id).await
+        let result = self.relate(claims, &request.conversation, relate, &request.client_id).await;
+        result.map_err(|refusal| explained(refusal, Some(no_poll(request.seq))))
     }
 
     /// A call has a key also where the caller has none: what is proposed again must not undo what came between.
@@ -124,11 +128,15 @@ impl Handlers {
         let record::Event { header, body } =
             record::decode(event, crc).map_err(|bad| Reason::Damaged.with(bad.to_string()))?;
         if !matches!(header.kind(), EventKind::Message | EventKind::Action) {
-            return Err(Reason::BadKind.with("the event is neither a message nor an action"));
+            return Err(Reason::BadKind.invalid("seq", seq, "the seq of a message or an action"));
         }
         let answers = if header.relation() == Relation::Reply { header.about_seq } else { 0 };
         Ok(Earlier { poll: poll::rules(&header.content_type, &body), author: header.sender, answers })
     }
+}
+
+fn no_poll(seq: u64) -> Refusal {
+    Reason::BadKind.invalid("seq", seq, "the seq of a poll")
 }
 
 fn about(seq: u64, relation: Relation) -> Relate {

@@ -10,7 +10,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use twox_hash::XxHash3_64;
 
-use super::{Handlers, actor, client_key, conversation_id};
+use super::{Handlers, actor, client_key, conversation_id, explained};
 
 impl Handlers {
     /// Sends a message later.
@@ -21,16 +21,16 @@ impl Handlers {
             return Err(Reason::Malformed.with("`message` cannot have `sendNo`, `expectVersion`, `expectEpoch` or `clientId`; `clientId` goes beside it"));
         }
         let conversation = send.conversation.clone();
-        let item = self.item(send, None);
-        if let Some(reason) = Reason::from_number(item.refused) {
-            return Err(self.with_limit(reason.refusal()));
-        }
+        let (item, invalid) = self.item(send, None);
+        invalid.map_or(Ok(()), Err)?;
         let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
         let schedule = Schedule { item: Some(item), at_ms: request.at_ms, client_key, ..Schedule::default() };
         // A repeat must propose the same command, so the id is a hash. It stays below 2^53, which JSON numbers hold exactly.
         let user = XxHash3_64::oneshot(claims.user.as_str().as_bytes());
         let no = XxHash3_64::oneshot_with_seed(user, &schedule.encode_to_vec()) % (MOST - 1) + 1;
-        self.change_schedule(claims, &conversation, Schedule { no, ..schedule }).await?;
+        let result = self.change_schedule(claims, &conversation, Schedule { no, ..schedule }).await;
+        let expected = format!("a time after now ({}) and at most 366 days ahead", self.cluster.host().wall_ms());
+        result.map_err(|refusal| explained(refusal, Some(Reason::BadTime.invalid("atMs", request.at_ms, expected))))?;
         Ok(ScheduleResponse { id: no })
     }
 

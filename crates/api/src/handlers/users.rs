@@ -18,7 +18,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, bad_id, user_id};
+use super::{Handlers, conversation_id, user_id};
 use crate::check_new_user;
 
 /// The device of callers whose token names none. Backends keep their place in conversations with it.
@@ -39,12 +39,9 @@ impl Handlers {
         for (Cursor { conversation, seq }, of_device) in
             delivered.chain(moves.read.into_iter().map(|cursor| (cursor, false)))
         {
-            all.push((ConversationId::new(conversation).map_err(bad_id)?, Seq(seq), of_device));
+            all.push((conversation_id(&conversation)?, Seq(seq), of_device));
         }
-        if all.len() > limits::CURSOR_MOVES_PER_COMMAND {
-            let most = limits::CURSOR_MOVES_PER_COMMAND;
-            return Err(Reason::Malformed.with(format!("one call moves at most {most} cursors")));
-        }
+        Reason::Malformed.at_most("delivered` and `read", all.len(), limits::CURSOR_MOVES_PER_COMMAND, "cursors")?;
         let (moves, refused) = self.within_heads(claims, all).await?;
         let mut moved = CursorsMoved { refused, ..CursorsMoved::default() };
         if moves.is_empty() {
@@ -70,7 +67,7 @@ impl Handlers {
                     fine.push((conversation, seq, of_device));
                     continue;
                 }
-                Some(_) => Reason::CursorBeyondHead.refusal(),
+                Some(state) => Reason::CursorBeyondHead.invalid("seq", seq, format!("at most {}", state.head)),
                 None => Reason::Internal.refusal(),
             };
             refused.push(CursorRefused { conversation: conversation.to_string(), refusal: Some(refusal) });
@@ -81,7 +78,7 @@ impl Handlers {
     async fn move_checked(&self, claims: &Claims, moves: &[Move]) -> Result<(), Refusal> {
         let device = match &claims.device {
             Some(device) => device.clone(),
-            None => DeviceId::new(API_DEVICE).map_err(bad_id)?,
+            None => DeviceId::from_field("device", API_DEVICE)?,
         };
         let of = |wanted: bool| -> Vec<(ConversationId, Seq)> {
             let moves = moves.iter().filter(|(_, _, of_device)| *of_device == wanted);
@@ -118,7 +115,7 @@ impl Handlers {
     }
 
     pub(super) async fn propose_to_user(&self, claims: &Claims, made: &Command) -> Result<Outcome, Refusal> {
-        command::check(made).map_err(Reason::refusal)?;
+        command::validate(made)?;
         let shard = self.shard_of(&claims.app, claims.user.as_str())?;
         let outcomes = self.cluster.propose(shard, command::encode(made)).await?;
         outcomes.into_iter().next().ok_or_else(|| Reason::OutcomeUnknown.refusal())
@@ -165,7 +162,7 @@ impl Handlers {
         claims: &Claims,
         request: RemoveDeviceRequest,
     ) -> Result<RemoveDeviceResponse, Refusal> {
-        let device = DeviceId::new(&request.device).map_err(bad_id)?;
+        let device = DeviceId::from_field("device", &request.device)?;
         let claims = Claims { device: Some(device.clone()), ..on_behalf(claims, &request.user)? };
         let is_it = |known: &Device| known.device == device.as_str();
         let (is_known, cursors) =
@@ -198,7 +195,7 @@ impl Handlers {
             let state = self.own_list(claims, page, "").await?;
             let has_cursor = |listed: &UserConversationState| listed.delivered > 0;
             for listed in state.conversations.into_iter().filter(has_cursor) {
-                cursors.push(ConversationId::new(listed.conversation).map_err(bad_id)?);
+                cursors.push(conversation_id(&listed.conversation)?);
             }
             // A place that does not lie further on would be asked for again for ever.
             if state.next <= after {

@@ -29,9 +29,7 @@ impl Handlers {
         let SetViewRequest { conversation, archived, favourite, muted, mute_for_ms, unread, draft, save, unsave } =
             request;
         let conversation = conversation_id(&conversation)?;
-        if draft.as_ref().is_some_and(|draft| draft.len() > DRAFT_BYTES) {
-            return Err(Reason::BodyTooLarge.with(format!("a draft has at most {DRAFT_BYTES} bytes")));
-        }
+        Reason::BodyTooLarge.at_most("draft", draft.as_ref().map_or(0, String::len), DRAFT_BYTES, "bytes")?;
         if save > 0 {
             self.read_earlier(claims, conversation.as_str(), save).await?;
         }

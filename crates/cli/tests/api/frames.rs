@@ -9,7 +9,7 @@ use stentor_proto::{
 };
 use tokio::sync::Mutex;
 
-use super::ways::{Answer, named, pool, read};
+use super::ways::{Answer, named, pool, read, specific};
 use crate::support::device::Device;
 
 /// One connection, on which one call is made at a time.
@@ -91,7 +91,7 @@ impl Frames {
 
     fn answer(&self, response: &v1::Response, request: &Value, output: MessageDescriptor) -> Answer {
         match &response.result {
-            Some(response::Result::Refusal(refusal)) => Err(refusal.reason.clone()),
+            Some(response::Result::Refusal(refusal)) => Err(specific(&refusal.reason, &refusal.message)),
             Some(response::Result::Rpc(bytes)) => {
                 Ok(serde_json::to_value(DynamicMessage::decode(output, &bytes[..]).unwrap()).unwrap())
             }
@@ -115,7 +115,9 @@ async fn send(device: &mut Device, send: v1::Send) -> Answer {
     loop {
         match device.next().await {
             ServerFrame::Sent(sent) => return Ok(named(&sent)),
-            ServerFrame::SendRefused(refused) => return Err(refused.refusal.unwrap().reason),
+            ServerFrame::SendRefused(refused) => {
+                return Err(refused.refusal.map(|it| specific(&it.reason, &it.message)).unwrap());
+            }
             ServerFrame::Fatal(fatal) => return Err(json!(fatal.refusal.unwrap().reason).to_string()),
             _ => {}
         }

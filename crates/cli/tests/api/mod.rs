@@ -8,5 +8,6 @@ mod event;
 mod frames;
 mod live;
 mod presence;
+mod refusals;
 mod retries;
 pub(crate) mod ways;

@@ -112,8 +112,23 @@ async fn http(channel: &Channel, token: &str, call: &str, request: &Value) -> An
     let fine = response.status().is_success();
     let body = response.into_body().collect().await.unwrap().to_bytes();
     let body: Value = serde_json::from_slice(&body).unwrap();
-    let reason = body["details"][0]["debug"]["reason"].as_str().map(str::to_owned);
+    let message = body["message"].as_str().unwrap_or_default();
+    let reason = body["details"][0]["debug"]["reason"].as_str().map(|reason| specific(reason, message));
     if fine { Ok(body) } else { Err(reason.unwrap_or_else(|| body.to_string())) }
+}
+
+/// The reason of a refusal. If the text is generic it is appended, so that the case fails: a refusal of invalid input must
+/// name a field as JSON spells it, and one for a limit must have a number.
+pub(crate) fn specific(reason: &str, message: &str) -> String {
+    let is_field = |quoted: &str| {
+        let name = quoted.split(['[', '.']).next().unwrap();
+        pool().all_messages().any(|message| message.fields().any(|field| field.json_name() == name))
+    };
+    let of_limit = reason.starts_with("TOO_MANY_") || ["BODY_TOO_LARGE", "CURSOR_BEYOND_HEAD"].contains(&reason);
+    let of_input = reason.starts_with("BAD_") || reason.contains("BODY") || reason == "MALFORMED";
+    let names_field = message.split('`').skip(1).step_by(2).any(is_field) || message.contains("a new id");
+    let is_generic = of_input && !names_field || of_limit && !message.contains(|c: char| c.is_ascii_digit());
+    if is_generic || message.len() > 500 { format!("{reason} with the text: {message}") } else { reason.to_owned() }
 }
 
 /// All public messages and calls.
@@ -178,7 +193,8 @@ async fn grpc(channel: Channel, token: &str, call: &str, request: &Value) -> Ans
     client.ready().await.unwrap();
     match client.unary(request, format!("/stentor.v1.{call}").parse().unwrap(), Dynamic(method.output())).await {
         Ok(response) => Ok(serde_json::to_value(response.get_ref()).unwrap()),
-        Err(status) => Err(status::to_refusal(&status).map_or_else(|| format!("{status:?}"), |refusal| refusal.reason)),
+        Err(status) => Err(status::to_refusal(&status)
+            .map_or_else(|| format!("{status:?}"), |refusal| specific(&refusal.reason, &refusal.message))),
     }
 }
 

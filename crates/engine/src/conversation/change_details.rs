@@ -8,7 +8,8 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, StampMs},
     internal::{ChangeDetails, Command, ConversationRow, DetailsRow, command::Op},
     reason::Reason,
-    v1::{Details, EventHeader, Permission, Relation, Role},
+    text::quoted,
+    v1::{Details, EventHeader, Permission, Refusal, Relation, Role},
 };
 
 use super::{accepted, client_id, expire, guard::rights_of, head, prefetch_client_key, send::crc_of, vanish};
@@ -17,7 +18,7 @@ use crate::{
     command,
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
-    entities::fits,
+    entities::check_text,
     key::{Entity, RowKey},
     operation::{Operation, Scope, check_actor, check_client_key},
     rights::{Denied, Rights},
@@ -49,11 +50,10 @@ impl Operation for ChangeDetails {
         ROOM
     }
 
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
-        let Some(details) = &self.details else { return Err(Reason::Malformed) };
-        if is_sound(details) { Ok(()) } else { Err(Reason::BadDetails) }
+        check_details(self.details.as_ref().ok_or_else(|| Reason::Malformed.with("`details` is missing"))?)
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
@@ -87,7 +87,7 @@ impl Operation for ChangeDetails {
         let mut row = state::read::<DetailsRow>(call.rows, &entity.details())?.cloned().unwrap_or_default();
         let now = row.details.get_or_insert_default();
         change(now, details);
-        if now.fields.len() > FIELDS || !fit_a_space(&now.conversations) {
+        if now.fields.len() > FIELDS || check_space(&now.conversations).is_err() {
             return refuse(Reason::BadDetails);
         }
         let insert = match keys::admit(call, &entity, actor, key, hash)? {
@@ -109,13 +109,17 @@ fn encoded(details: Option<&Details>) -> Bytes {
     details.map(Message::encode_to_vec).unwrap_or_default().into()
 }
 
-/// Whether an application may have these fields.
-pub(crate) fn are_fields(fields: &BTreeMap<String, String>) -> bool {
+/// Checks an application's own fields.
+pub(crate) fn check_fields(reason: Reason, fields: &BTreeMap<String, String>) -> Result<(), Refusal> {
     let [name_bytes, value_bytes] = FIELD_BYTES;
-    let is_field = |(name, value): (&String, &String)| {
-        !name.is_empty() && fits(name, name_bytes, false) && fits(value, value_bytes, true)
-    };
-    fields.len() <= FIELDS && fields.iter().all(is_field)
+    reason.at_most("fields", fields.len(), FIELDS, "entries")?;
+    fields.iter().try_for_each(|(name, value)| {
+        if name.is_empty() || check_text(reason, "", name, name_bytes, false).is_err() {
+            let expected = format!("1 to {name_bytes} bytes without control characters");
+            return Err(reason.invalid("fields", format!("keyed by {}", quoted(name)), expected));
+        }
+        check_text(reason, &format!("fields[{}]", quoted(name)), value, value_bytes, true)
+    })
 }
 
 /// A retention removes what others wrote, and a conversation that is open to a space lets users in.
@@ -127,24 +131,32 @@ fn may_change(details: &Details, rights: &Rights, now: StampMs) -> Result<(), De
     if details.open_to.is_some() { rights.may_admit(Role::Writer, now) } else { Ok(()) }
 }
 
-fn fit_a_space(conversations: &BTreeMap<String, String>) -> bool {
-    let [most, bytes] = GROUPED;
-    conversations.len() <= most && conversations.iter().map(|(id, name)| id.len() + name.len()).sum::<usize>() <= bytes
+fn check_space(conversations: &BTreeMap<String, String>) -> Result<(), Refusal> {
+    let ([entries, bytes], sizes) = (GROUPED, conversations.iter().map(|(id, name)| id.len() + name.len()));
+    Reason::BadDetails.at_most("conversations", conversations.len(), entries, "entries")?;
+    Reason::BadDetails.at_most("conversations", sizes.sum(), bytes, "bytes")
 }
 
-fn is_sound(details: &Details) -> bool {
-    let texts = [&details.title, &details.description, &details.picture].into_iter().zip(TEXT_BYTES).enumerate();
-    let vanishes = details.vanish_after_ms.is_none_or(|after_ms| after_ms == 0 || vanish::is_allowed(after_ms));
-    let is_any = *details != Details::default();
-    let is_id = |id: &str| ConversationId::check(id.as_bytes()).is_ok();
-    is_any
-        && vanishes
-        && expire::is_allowed(details.retention_ms())
-        && (details.open_to().is_empty() || is_id(details.open_to()))
-        && fit_a_space(&details.conversations)
-        && details.conversations.iter().all(|(id, name)| is_id(id) && fits(name, TEXT_BYTES[0], false))
-        && are_fields(&details.fields)
-        && texts.into_iter().all(|(at, (text, bytes))| text.as_ref().is_none_or(|text| fits(text, bytes, at == 1)))
+fn check_details(details: &Details) -> Result<(), Refusal> {
+    let (reason, [title, description, picture]) = (Reason::BadDetails, TEXT_BYTES);
+    let check_id = |field, id: &str| {
+        ConversationId::check_field(field, id.as_bytes()).map(drop).map_err(|bad| reason.with(bad.message))
+    };
+    if *details == Details::default() {
+        return Err(reason.invalid("details", "empty", "at least 1 field to change"));
+    }
+    check_text(reason, "title", details.title(), title, false)?;
+    check_text(reason, "description", details.description(), description, true)?;
+    check_text(reason, "picture", details.picture(), picture, false)?;
+    check_fields(reason, &details.fields)?;
+    vanish::check(reason, details.vanish_after_ms(), false)?;
+    expire::check(reason, details.retention_ms())?;
+    check_space(&details.conversations)?;
+    for (id, name) in &details.conversations {
+        check_id("conversations", id)?;
+        check_text(reason, "conversations", name, title, false)?;
+    }
+    if details.open_to().is_empty() { Ok(()) } else { check_id("openTo", details.open_to()) }
 }
 
 fn change(now: &mut Details, change: &Details) {
@@ -259,7 +271,7 @@ mod tests {
         let description = |text: &str| Details { description: Some(text.into()), ..Details::default() };
         for good in [titled(""), titled("三つ"), titled(&"x".repeat(256)), description("two\nlines"), field("a", "")]
         {
-            assert!(is_sound(&good), "{good:?}");
+            assert!(check_details(&good).is_ok(), "{good:?}");
         }
         let many =
             Details { fields: (0..=FIELDS).map(|n| (n.to_string(), "x".into())).collect(), ..Details::default() };
@@ -273,7 +285,7 @@ mod tests {
             field("x", &"x".repeat(1_025)),
             many,
         ] {
-            assert!(!is_sound(&bad), "{bad:?}");
+            assert!(check_details(&bad).is_err(), "{bad:?}");
         }
     }
 }

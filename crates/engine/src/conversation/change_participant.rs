@@ -8,7 +8,7 @@ use stentor_proto::{
         command::Op,
     },
     reason::Reason,
-    v1::{ConversationKind, EventKind, Role},
+    v1::{ConversationKind, EventKind, Refusal, Role},
 };
 
 use super::{
@@ -65,7 +65,7 @@ impl Operation for ChangeParticipant {
     const SCOPE: Scope = Scope::Conversation;
     type Outcomes = Outcome;
 
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         id(UserId::check(&self.user))?;
@@ -73,7 +73,7 @@ impl Operation for ChangeParticipant {
         match self.change() {
             Change::Add | Change::Remove if role_known => Ok(()),
             Change::Role if role_known && self.role() != Role::Unspecified => Ok(()),
-            _ => Err(Reason::Malformed),
+            _ => Err(Reason::Malformed.invalid("role", self.role, "ROLE_READER, _WRITER, _ADMIN or _OWNER")),
         }
     }
 

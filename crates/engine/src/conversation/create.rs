@@ -10,7 +10,8 @@ use stentor_proto::{
         command::Op,
     },
     reason::Reason,
-    v1::{ConversationKind, EventKind, Role},
+    text::quoted,
+    v1::{ConversationKind, EventKind, Refusal, Role},
 };
 
 use super::{
@@ -24,7 +25,7 @@ use crate::{
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key, id},
+    operation::{Operation, Scope, check_actor, check_client_key},
     rows::Rows,
     rules::Rules,
 };
@@ -38,19 +39,26 @@ impl Operation for Create {
     const SCOPE: Scope = Scope::Conversation;
     type Outcomes = Outcome;
 
-    fn check(&self, command: &Command, rules: &Rules) -> Result<(), Reason> {
+    fn check(&self, command: &Command, rules: &Rules) -> Result<(), Refusal> {
         let actor = check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
-        if self.participants.len() > rules.create_participants {
-            return Err(Reason::TooManyParticipants);
-        }
+        Reason::TooManyParticipants.at_most(
+            "participants",
+            self.participants.len(),
+            rules.create_participants,
+            "users",
+        )?;
         for user in &self.participants {
-            id(UserId::check(user))?;
+            UserId::check_field("participants", user)?;
         }
         match self.kind() {
-            ConversationKind::Unspecified => Err(Reason::BadKind),
+            ConversationKind::Unspecified => {
+                Err(Reason::BadKind.invalid("kind", self.kind, "CONVERSATION_KIND_DIRECT, _GROUP or _CHANNEL"))
+            }
             ConversationKind::Direct => check_direct(command, actor, &self.participants),
-            _ if command.target.starts_with(DIRECT_PREFIX.as_bytes()) => Err(Reason::BadId),
+            _ if command.target.starts_with(DIRECT_PREFIX.as_bytes()) => {
+                Err(Reason::BadId.invalid("conversation", quoted(&command.target), "no `direct/` prefix"))
+            }
             _ => Ok(()),
         }
     }
@@ -68,14 +76,15 @@ impl Operation for Create {
 }
 
 /// A direct conversation has the id that its two users give it.
-fn check_direct(command: &Command, actor: &Actor, participants: &[Bytes]) -> Result<(), Reason> {
-    let [other] = participants else { return Err(Reason::DirectIsFixed) };
-    if *other == actor.user {
-        return Err(Reason::DirectIsFixed);
-    }
+fn check_direct(command: &Command, actor: &Actor, participants: &[Bytes]) -> Result<(), Refusal> {
+    let other = match participants {
+        [other] if *other != actor.user => other,
+        _ => return Err(Reason::DirectIsFixed.with("`participants` must be 1 user other than the caller")),
+    };
     let (a, b) = if actor.user <= *other { (&actor.user, other) } else { (other, &actor.user) };
     let expected = [DIRECT_PREFIX.as_bytes(), a, b"/", b].concat();
-    if command.target == expected { Ok(()) } else { Err(Reason::BadId) }
+    let wrong = || Reason::BadId.invalid("conversation", quoted(&command.target), quoted(&expected));
+    if command.target == expected { Ok(()) } else { Err(wrong()) }
 }
 
 fn apply<R: Rows>(call: &mut Call<'_, R>, create: &Create) -> Result<Outcome, ApplyError> {

@@ -4,6 +4,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{Actor, Command, DetailsRow, Expire, RowName, command::Op},
     reason::Reason,
+    v1::Refusal,
 };
 
 use super::{
@@ -32,9 +33,10 @@ pub fn expire(app: &AppId, conversation: &ConversationId, first: Seq, rows: Vec<
     command::of(app, conversation.as_str(), Op::Expire(Expire { first_seq: first.0, rows }))
 }
 
-/// Whether it is a retention, or 0 for none. Frozen: other bounds need a new apply level.
-pub(crate) fn is_allowed(retention_ms: u64) -> bool {
-    retention_ms == 0 || (5_000..=36_600 * DAY_MS).contains(&retention_ms)
+/// Checks a retention. The range is frozen: another one needs a new apply level.
+pub(crate) fn check(reason: Reason, retention_ms: u64) -> Result<(), Refusal> {
+    let is_valid = retention_ms == 0 || (5_000..=36_600 * DAY_MS).contains(&retention_ms);
+    if is_valid { Ok(()) } else { Err(reason.invalid("retentionMs", retention_ms, "0, or 5000 (5 s) to 100 years")) }
 }
 
 /// Events before this time are too old, by the shorter retention of an app and a conversation; `None`: neither has one. It

@@ -4,7 +4,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq},
     internal::{Actor, Command, DetailsRow, DueRow, RunItem, Schedule, command::Op},
     reason::Reason,
-    v1::Permission,
+    v1::{Permission, Refusal},
 };
 
 use super::{guard::rights_of, head, prefetch_client_key, send::content};
@@ -39,15 +39,15 @@ impl Operation for Schedule {
         ROOM
     }
 
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         // Number 0 stands for what vanishes.
         let is_whole = self.no > 0 && self.item.is_some() != self.cancel;
-        if is_whole { Ok(()) } else { Err(Reason::Malformed) }
+        if is_whole { Ok(()) } else { Err(Reason::Malformed.invalid("id", self.no, "the id of a scheduled message")) }
     }
 
-    fn check_content(&self, rules: &Rules) -> Result<(), Reason> {
+    fn check_content(&self, rules: &Rules) -> Result<(), Refusal> {
         self.item.as_ref().map_or(Ok(()), |item| content(item, rules))
     }
 

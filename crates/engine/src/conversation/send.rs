@@ -5,10 +5,14 @@
 mod beside;
 
 use stentor_proto::{
+    Bytes,
     ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, StampMs, Version},
-    internal::{Actor, Command, ConversationRow, RunItem, Send, SendResult, SendRun, SendStateRow, command::Op},
+    internal::{
+        Actor, ClientKey, Command, ConversationRow, RunItem, Send, SendResult, SendRun, SendStateRow, command::Op,
+    },
     reason::Reason,
-    v1::{EventHeader, EventKind, Relation},
+    text::quoted,
+    v1::{self, EventHeader, EventKind, Refusal, Relation},
 };
 
 use self::beside::Beside;
@@ -35,6 +39,8 @@ use crate::{
     state,
 };
 
+/// The name of a message's content in a refusal, which puts the outer backticks around it.
+pub const BODY: &str = "text` or `body";
 /// From this level on a send that is alone may be a run: without a number, or with a client key or a condition.
 const SINGLE_RUNS: ApplyLevel = ApplyLevel(4);
 /// From this level on each message has a number of its own.
@@ -97,17 +103,50 @@ fn released(run: &SendRun, item: &RunItem) -> Send {
     }
 }
 
-/// A send with its checksum. What no device may send becomes a refusal, which consumes the send's number.
-pub fn checked_item(item: RunItem, max_body_bytes: usize) -> RunItem {
-    let checked = match content(&item, Rules::at(RUNS)) {
-        _ if item.refused != 0 => return refused_item(item.sent_at_ms, item.refused),
-        Ok(()) if item.body.len() > max_body_bytes => Err(Reason::BodyTooLarge),
-        checked => checked,
+/// The item of a caller's send, for [`try_item`].
+pub fn item_of(mut send: v1::Send, client_key: Option<ClientKey>) -> RunItem {
+    let content = send.take_content();
+    RunItem {
+        body_crc: 0,
+        kind: send.kind,
+        content_type: Bytes::from(send.content_type),
+        sent_at_ms: send.sent_at_ms,
+        refused: content.as_ref().err().map_or(0, |&reason| reason as u32),
+        body: content.unwrap_or_default(),
+        client_key,
+        expect_version: send.expect_version,
+        expect_epoch: send.expect_epoch,
+        reply_to: send.reply_to,
+        vanish_after_ms: send.vanish_after_ms,
+        vanish_from_read: send.vanish_from_read,
+        entities: send.entities,
+    }
+}
+
+/// A send with its checksum. An invalid one becomes an item that only consumes the send's number. That item stores just the
+/// reason, so the full refusal is returned beside it.
+pub fn try_item(item: RunItem, max_body_bytes: usize) -> (RunItem, Option<Refusal>) {
+    let checked = match (Reason::from_number(item.refused), content(&item, Rules::at(RUNS))) {
+        (Some(reason), _) => Err(reason.with("`text` and `body` cannot be combined")),
+        (None, Err(refusal)) if refusal.reason != Reason::BodyTooLarge.code() => Err(refusal),
+        (None, checked) => Reason::BodyTooLarge.at_most(BODY, item.body.len(), max_body_bytes, "bytes").and(checked),
     };
     match checked {
-        Ok(()) => RunItem { body_crc: crc_of(&item.body), ..item },
-        Err(reason) => refused_item(item.sent_at_ms, reason as u32),
+        Ok(()) => (RunItem { body_crc: crc_of(&item.body), ..item }, None),
+        Err(refusal) => (refused_item(item.sent_at_ms, Reason::from(refusal.clone()) as u32), Some(refusal)),
     }
+}
+
+/// [`try_item`] without the refusal.
+pub fn checked_item(item: RunItem, max_body_bytes: usize) -> RunItem {
+    try_item(item, max_body_bytes).0
+}
+
+/// Checks the numbers of `count` sends in a row.
+pub fn check_numbers(send_no: u64, done_no: u64, count: usize) -> Result<(), Refusal> {
+    let invalid =
+        || Reason::Malformed.invalid("sendNo", send_no, format!("more than `doneNo` ({done_no}), below 2^64 - 1"));
+    if done_no < send_no && send_no.checked_add(count as u64).is_some() { Ok(()) } else { Err(invalid()) }
 }
 
 fn refused_item(sent_at_ms: u64, refused: u32) -> RunItem {
@@ -133,7 +172,7 @@ impl Operation for Send {
         check_refused(self.refused, &self.body)
     }
 
-    fn check_content(&self, rules: &Rules) -> Result<(), Reason> {
+    fn check_content(&self, rules: &Rules) -> Result<(), Refusal> {
         alone(self, 0).check_content(rules)
     }
 
@@ -194,27 +233,27 @@ impl Operation for SendRun {
         if self.send_no > 0 && self.items.iter().all(plain) { RUNS } else { SINGLE_RUNS }
     }
 
-    fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
         let actor = check_actor(self.actor.as_ref())?;
-        if let ([item], 0) = (&self.items[..], self.send_no) {
+        if let ([item], 0, 0) = (&self.items[..], self.send_no, self.done_no) {
             // A refusal is only worth forwarding for the number that it consumes.
-            return if item.refused == 0 && self.done_no == 0 { Ok(()) } else { Err(Reason::Malformed) };
+            return if item.refused == 0 { Ok(()) } else { Err(Reason::Malformed.into()) };
         }
         // A client id has one result.
         if self.items.len() > 1 && self.items.iter().any(|item| item.client_key.is_some()) {
-            return Err(Reason::Malformed);
+            return Err(Reason::Malformed.into());
         }
-        if actor.device.is_empty() {
-            return Err(Reason::BadId);
+        if actor.device.is_empty() && (self.send_no > 0 || self.items.len() != 1) {
+            return Err(Reason::BadId.invalid("sendNo", self.send_no, "none, because the token names no device"));
         }
-        let numbered = self.done_no < self.send_no && self.send_no.checked_add(self.items.len() as u64).is_some();
-        if !numbered || self.items.is_empty() || self.items.len() > rules.run_sends {
-            return Err(Reason::Malformed);
+        check_numbers(self.send_no, self.done_no, self.items.len())?;
+        if self.items.is_empty() || self.items.len() > rules.run_sends {
+            return Err(Reason::Malformed.into());
         }
-        self.items.iter().try_for_each(|item| check_refused(item.refused, &item.body))
+        Ok(self.items.iter().try_for_each(|item| check_refused(item.refused, &item.body))?)
     }
 
-    fn check_content(&self, rules: &Rules) -> Result<(), Reason> {
+    fn check_content(&self, rules: &Rules) -> Result<(), Refusal> {
         self.items.iter().filter(|item| item.refused == 0).try_for_each(|item| content(item, rules))
     }
 
@@ -259,34 +298,26 @@ fn check_refused(refused: u32, body: &[u8]) -> Result<(), Reason> {
 }
 
 /// Checks what a send carries. Failing is final and consumes the send's number.
-pub(super) fn content(item: &RunItem, rules: &Rules) -> Result<(), Reason> {
-    check_kind(item.kind)?;
-    if (item.vanish_after_ms > 0 || item.vanish_from_read) && !vanish::is_allowed(item.vanish_after_ms) {
-        return Err(Reason::BadTime);
+pub(super) fn content(item: &RunItem, rules: &Rules) -> Result<(), Refusal> {
+    if !matches!(EventKind::try_from(item.kind), Ok(EventKind::Unspecified | EventKind::Message | EventKind::Action)) {
+        return Err(Reason::BadKind.invalid("kind", item.kind, "EVENT_KIND_MESSAGE or _ACTION"));
     }
+    vanish::check(Reason::BadTime, item.vanish_after_ms, item.vanish_from_read)?;
     check_client_key(item.client_key.as_ref())?;
-    check_content(item.kind, &item.content_type, item.body.len(), rules)?;
+    check_content(&item.content_type, item.body.len(), rules)?;
     entities::check(&item.entities, &item.body)
 }
 
-fn check_kind(kind: i32) -> Result<(), Reason> {
-    match EventKind::try_from(kind) {
-        Ok(EventKind::Unspecified | EventKind::Message | EventKind::Action) => Ok(()),
-        _ => Err(Reason::BadKind),
-    }
-}
-
-pub(super) fn check_content(kind: i32, content_type: &[u8], body_bytes: usize, rules: &Rules) -> Result<(), Reason> {
-    check_kind(kind)?;
+pub(super) fn check_content(content_type: &[u8], body_bytes: usize, rules: &Rules) -> Result<(), Refusal> {
     let printable = content_type.iter().all(|b| (b' '..=b'~').contains(b));
     if content_type.len() > rules.content_type_bytes || !printable {
-        return Err(Reason::BadContentType);
+        let expected = format!("at most {} bytes of printable ASCII", rules.content_type_bytes);
+        return Err(Reason::BadContentType.invalid("contentType", quoted(content_type), expected));
     }
-    match body_bytes {
-        0 => Err(Reason::EmptyBody),
-        n if n > rules.body_bytes => Err(Reason::BodyTooLarge),
-        _ => Ok(()),
+    if body_bytes == 0 {
+        return Err(Reason::EmptyBody.invalid(BODY, "empty", "at least 1 byte"));
     }
+    Reason::BodyTooLarge.at_most(BODY, body_bytes, rules.body_bytes, "bytes")
 }
 
 /// Sends in a row: each is judged and decided as if it had come alone, in order. An outcome for each.
@@ -407,7 +438,7 @@ fn decide<'h>(
     if item.refused != 0 {
         return Err(Reason::from_number(item.refused).unwrap_or(Reason::Internal).into());
     }
-    content(item, rules)?;
+    content(item, rules).map_err(Reason::from)?;
     let head = head.ok_or(Reason::UnknownConversation)?;
     // Before permissions: the scope is the caller's own, and a retry after he was removed still has its first answer.
     match *key {

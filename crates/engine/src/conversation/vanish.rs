@@ -6,6 +6,8 @@ use bytes::Bytes;
 use stentor_proto::{
     ids::Seq,
     internal::{ConversationRow, DetailsRow, DueRow, ReplyRow, RunItem, Stay, Unopened, UnopenedRow},
+    reason::Reason,
+    v1::Refusal,
 };
 
 use super::opened;
@@ -26,9 +28,11 @@ const UNREAD_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 const PART: u64 = 64;
 const STEP_MS: [u64; 2] = [1_000, 60 * 60 * 1_000];
 
-/// Whether messages may vanish after such a time.
-pub(super) fn is_allowed(after_ms: u64) -> bool {
-    (SHORTEST_MS..=LONGEST_MS).contains(&after_ms)
+/// Checks after how long messages vanish. 0 means that they stay, and is refused if a time `is_required`.
+pub(super) fn check(reason: Reason, after_ms: u64, is_required: bool) -> Result<(), Refusal> {
+    let is_valid = (SHORTEST_MS..=LONGEST_MS).contains(&after_ms) || after_ms == 0 && !is_required;
+    let invalid = || reason.invalid("vanishAfterMs", after_ms, format!("{SHORTEST_MS} to {LONGEST_MS} (366 days)"));
+    if is_valid { Ok(()) } else { Err(invalid()) }
 }
 
 /// When something vanishes that stays so long from now on.

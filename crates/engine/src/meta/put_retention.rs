@@ -4,6 +4,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel},
     internal::{Command, PutRetention, RetentionRow, command::Op},
     reason::Reason,
+    v1::Refusal,
 };
 
 use super::retention_key;
@@ -30,9 +31,9 @@ impl Operation for PutRetention {
         ROOM
     }
 
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         id(AppId::check(&self.app))?;
-        if expire::is_allowed(self.retention_ms) { Ok(()) } else { Err(Reason::BadTime) }
+        expire::check(Reason::BadTime, self.retention_ms)
     }
 
     fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {

@@ -5,6 +5,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, DIRECT_PREFIX, UserId},
     internal::{Block, BlockTold, BlockedRow, Command, UserRow, command::Op},
     reason::Reason,
+    v1::Refusal,
 };
 
 use super::{blocked_key, user_key};
@@ -40,9 +41,9 @@ impl Operation for Block {
         ROOM
     }
 
-    fn check(&self, command: &Command, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, command: &Command, _: &Rules) -> Result<(), Refusal> {
         id(UserId::check(&self.user))?;
-        if self.user == command.target { Err(Reason::Malformed) } else { Ok(()) }
+        if self.user == command.target { Err(Reason::Malformed.with("`user` cannot be the caller")) } else { Ok(()) }
     }
 
     fn prefetch(&self, user: &Entity, visit: &mut dyn FnMut(RowKey)) {

@@ -6,7 +6,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, UserId},
     internal::{Command, ProfileRow, UpdateProfile, command::Op},
     reason::Reason,
-    v1::Profile,
+    v1::{Profile, Refusal},
 };
 
 use super::profile_key;
@@ -14,11 +14,11 @@ use crate::{
     apply::{ApplyError, Call},
     command,
     conversation::{
-        change_details::{FIELDS, TEXT_BYTES, are_fields, change_fields, change_text},
+        change_details::{FIELDS, TEXT_BYTES, change_fields, change_text, check_fields},
         send::crc_of,
     },
     effect::Outcome,
-    entities::fits,
+    entities::check_text,
     key::{Entity, RowKey},
     operation::{Operation, Scope},
     rows::Rows,
@@ -42,8 +42,13 @@ impl Operation for UpdateProfile {
         ROOM
     }
 
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
-        if self.profile.as_ref().is_some_and(is_sound) { Ok(()) } else { Err(Reason::BadProfile) }
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
+        let (reason, [name_bytes, _, picture_bytes]) = (Reason::BadProfile, TEXT_BYTES);
+        let profile = self.profile.as_ref().filter(|profile| **profile != Profile::default());
+        let profile = profile.ok_or_else(|| reason.invalid("profile", "empty", "at least 1 field to change"))?;
+        check_text(reason, "name", profile.name(), name_bytes, false)?;
+        check_text(reason, "picture", profile.picture(), picture_bytes, false)?;
+        check_fields(reason, &profile.fields)
     }
 
     fn prefetch(&self, user: &Entity, visit: &mut dyn FnMut(RowKey)) {
@@ -73,13 +78,6 @@ impl Operation for UpdateProfile {
         let profile: Bytes = self.profile.as_ref().map(Message::encode_to_vec).unwrap_or_default().into();
         crc_of(&profile)
     }
-}
-
-fn is_sound(profile: &Profile) -> bool {
-    let [name_bytes, _, picture_bytes] = TEXT_BYTES;
-    let text = |text: &Option<String>, bytes| text.as_ref().is_none_or(|text| fits(text, bytes, false));
-    let is_any = *profile != Profile::default();
-    is_any && text(&profile.name, name_bytes) && text(&profile.picture, picture_bytes) && are_fields(&profile.fields)
 }
 
 #[cfg(test)]

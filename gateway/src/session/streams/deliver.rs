@@ -116,7 +116,8 @@ impl Session {
         let Some(stream) = self.streams.streams.get_mut(&id) else { return };
         let after = match stream.from {
             From::After(seq) if seq.0 > state.head => {
-                return self.stream_refused(id, Reason::CursorBeyondHead.refusal());
+                let refusal = Reason::CursorBeyondHead.invalid("seq", seq, format!("at most {}", state.head));
+                return self.stream_refused(id, refusal);
             }
             From::After(seq) => seq,
             From::Head => Seq(state.head),

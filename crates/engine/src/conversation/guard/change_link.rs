@@ -6,7 +6,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId},
     internal::{ChangeLink, Command, LinkRow, LinksRow, command::Op},
     reason::Reason,
-    v1::{AccessChange, Relation},
+    v1::{AccessChange, Refusal, Relation},
 };
 
 use super::{Change, LINK_NAME_BYTES, Stop, answer, told};
@@ -42,11 +42,12 @@ impl Operation for ChangeLink {
         if self.salt.is_none() { rights::SINCE } else { FIRST_RESULTS }
     }
 
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         let bytes = if self.revoke { LINK_NAME_BYTES } else { HASH_BYTES };
-        if self.hash.len() == bytes && !(self.revoke && self.salt.is_some()) { Ok(()) } else { Err(Reason::Malformed) }
+        let is_valid = self.hash.len() == bytes && !(self.revoke && self.salt.is_some());
+        if is_valid { Ok(()) } else { Err(Reason::Malformed.into()) }
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {

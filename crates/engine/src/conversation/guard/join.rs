@@ -6,7 +6,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq, UserId, Version},
     internal::{ApplicantRow, ChangeParticipant, Command, DetailsRow, Join, LinksRow, change_participant, command::Op},
     reason::Reason,
-    v1::{AccessChange, Relation},
+    v1::{AccessChange, Refusal, Relation},
 };
 
 use super::{
@@ -23,7 +23,7 @@ use crate::{
     dedup::client_id as keys,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key, id},
+    operation::{Operation, Scope, check_actor, check_client_key},
     rights,
     rows::Rows,
     rules::Rules,
@@ -43,14 +43,14 @@ impl Operation for Join {
         rights::SINCE
     }
 
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         match self.hash.len() {
-            0 if self.user.is_empty() => id(ConversationId::check(&self.space)).map(drop),
-            0 => id(UserId::check(&self.user)).map(drop),
+            0 if self.user.is_empty() => ConversationId::check_field("space", &self.space).map(drop),
+            0 => UserId::check_field("user", &self.user).map(drop),
             HASH_BYTES if self.user.is_empty() => Ok(()),
-            _ => Err(Reason::Malformed),
+            _ => Err(Reason::Malformed.into()),
         }
     }
 

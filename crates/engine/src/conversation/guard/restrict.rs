@@ -5,7 +5,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, StampMs, UserId},
     internal::{BanRow, ChangeParticipant, Command, ParticipantRow, Restrict, change_participant, command::Op},
     reason::Reason,
-    v1::{AccessChange, Relation, Restriction, Role},
+    v1::{AccessChange, Refusal, Relation, Restriction, Role},
 };
 
 use super::{Change, Stop, answer, ends};
@@ -39,11 +39,12 @@ impl Operation for Restrict {
         rights::SINCE
     }
 
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         id(UserId::check(&self.user))?;
-        if self.restriction() == Restriction::Unspecified { Err(Reason::Malformed) } else { Ok(()) }
+        let invalid = || Reason::Malformed.invalid("restriction", self.restriction, "RESTRICTION_BAN or _MUTE");
+        if self.restriction() == Restriction::Unspecified { Err(invalid()) } else { Ok(()) }
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {

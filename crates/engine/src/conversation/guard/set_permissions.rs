@@ -4,7 +4,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId},
     internal::{AccessRow, Command, SetPermissions, command::Op},
     reason::Reason,
-    v1::{AccessChange, Permissions, Relation, Role},
+    v1::{AccessChange, Permissions, Refusal, Relation, Role},
 };
 
 use super::{Change, Stop, answer};
@@ -38,13 +38,15 @@ impl Operation for SetPermissions {
         rights::SINCE
     }
 
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
-        let permissions = self.permissions.ok_or(Reason::Malformed)?;
-        let are_roles = roles(&permissions).iter().flatten().all(|&role| Role::try_from(role).is_ok());
-        let is_slow = permissions.slow_mode_s.is_none_or(|seconds| seconds <= SLOWEST_S);
-        if are_roles && is_slow && permissions != Permissions::default() { Ok(()) } else { Err(Reason::Malformed) }
+        let permissions = self.permissions.filter(|permissions| *permissions != Permissions::default());
+        let set = permissions.ok_or_else(|| Reason::Malformed.invalid("permissions", "empty", "at least 1 field"))?;
+        if let Some(role) = roles(&set).into_iter().flatten().find(|&role| Role::try_from(role).is_err()) {
+            return Err(Reason::Malformed.with(format!("`permissions` has the unknown role {role}")));
+        }
+        Reason::Malformed.at_most("slowModeS", set.slow_mode_s() as usize, SLOWEST_S as usize, "seconds")
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {

@@ -3,7 +3,7 @@
 use stentor_proto::{
     internal::{Relate, RelatedRow},
     reason::Reason,
-    v1::Permission,
+    v1::{Permission, Refusal},
 };
 
 use super::{Also, By, Kind};
@@ -12,8 +12,8 @@ use crate::{rights::Denied, rules::Rules};
 pub(super) struct Deletion;
 
 impl Kind for Deletion {
-    fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Reason> {
-        if relate.answers < relate.seq || relate.answers == 0 { Ok(()) } else { Err(Reason::Malformed) }
+    fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Refusal> {
+        if relate.answers < relate.seq || relate.answers == 0 { Ok(()) } else { Err(Reason::Malformed.into()) }
     }
 
     fn needs(&self) -> Option<Permission> {

@@ -4,6 +4,7 @@ use stentor_proto::{
     Message,
     internal::{Relate, RelatedRow},
     reason::Reason,
+    v1::Refusal,
 };
 
 use super::{Also, By, Kind};
@@ -19,8 +20,8 @@ const KEPT: usize = 100;
 pub(super) struct Edit;
 
 impl Kind for Edit {
-    fn check(&self, relate: &Relate, rules: &Rules) -> Result<(), Reason> {
-        check_content(0, &relate.content_type, relate.body.len(), rules)?;
+    fn check(&self, relate: &Relate, rules: &Rules) -> Result<(), Refusal> {
+        check_content(&relate.content_type, relate.body.len(), rules)?;
         entities::check(&relate.entities, &relate.body)
     }
 

@@ -14,7 +14,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, StampMs, Version},
     internal::{Actor, Command, ConversationRow, GapsRow, ParticipantRow, PollRules, Relate, RelatedRow, command::Op},
     reason::Reason,
-    v1::{EventHeader, Permission, Relation},
+    v1::{EventHeader, Permission, Refusal, Relation},
 };
 
 use self::beside::{Also, Beside};
@@ -36,7 +36,9 @@ use crate::{
 /// One kind of relation to an earlier event.
 trait Kind {
     /// What is wrong with it, whatever it is about.
-    fn check(&self, relate: &Relate, rules: &Rules) -> Result<(), Reason>;
+    fn check(&self, _relate: &Relate, _rules: &Rules) -> Result<(), Refusal> {
+        Ok(())
+    }
 
     /// What a user needs for it, whatever it is about; `None`: to take part.
     fn needs(&self) -> Option<Permission> {
@@ -89,11 +91,11 @@ impl Operation for Relate {
         ApplyLevel(4)
     }
 
-    fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
+    fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         if self.relation() != Relation::Edit && !self.entities.is_empty() {
-            return Err(Reason::Malformed);
+            return Err(Reason::Malformed.into());
         }
         kind(self.relation).ok_or(Reason::Malformed)?.check(self, rules)
     }

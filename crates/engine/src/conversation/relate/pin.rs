@@ -7,16 +7,11 @@ use stentor_proto::{
 };
 
 use super::{Also, Kind};
-use crate::rules::Rules;
 
 pub(super) struct Pin;
 pub(super) struct Unpin;
 
 impl Kind for Pin {
-    fn check(&self, _: &Relate, _: &Rules) -> Result<(), Reason> {
-        Ok(())
-    }
-
     fn needs(&self) -> Option<Permission> {
         Some(Permission::Pin)
     }
@@ -31,10 +26,6 @@ impl Kind for Pin {
 }
 
 impl Kind for Unpin {
-    fn check(&self, _: &Relate, _: &Rules) -> Result<(), Reason> {
-        Ok(())
-    }
-
     fn needs(&self) -> Option<Permission> {
         Some(Permission::Pin)
     }

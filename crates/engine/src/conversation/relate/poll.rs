@@ -5,7 +5,7 @@ use bytes::Bytes;
 use stentor_proto::{
     internal::{PollRules, Relate, RelatedRow, VoteRow},
     reason::Reason,
-    v1::{Permission, Role},
+    v1::{Permission, Refusal, Role},
 };
 
 use super::{Also, By, Kind};
@@ -20,10 +20,11 @@ pub(super) struct Vote;
 pub(super) struct End;
 
 impl Kind for Vote {
-    fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Reason> {
-        let is_ascending = relate.choices.is_sorted_by(|one, next| one < next);
-        let is_there = relate.choices.last().is_none_or(|&choice| choice < OPTIONS);
-        if is_ascending && is_there { Ok(()) } else { Err(Reason::BadVote) }
+    fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Refusal> {
+        let twice = relate.choices.windows(2).find(|pair| pair[0] >= pair[1]).map(|pair| &pair[1]);
+        let wrong = twice.or(relate.choices.last().filter(|&&choice| choice >= OPTIONS));
+        let invalid = |choice| format!("`choices` has {choice}; expected each option once, and below {OPTIONS}");
+        wrong.map_or(Ok(()), |choice| Err(Reason::BadVote.with(invalid(choice))))
     }
 
     fn needs(&self) -> Option<Permission> {
@@ -69,10 +70,6 @@ impl Kind for Vote {
 }
 
 impl Kind for End {
-    fn check(&self, _: &Relate, _: &Rules) -> Result<(), Reason> {
-        Ok(())
-    }
-
     fn needs(&self) -> Option<Permission> {
         None
     }

@@ -3,7 +3,8 @@
 use stentor_proto::{
     internal::{ReactionRow, Relate, RelatedRow},
     reason::Reason,
-    v1::Permission,
+    text::quoted,
+    v1::{Permission, Refusal},
 };
 
 use super::{Also, Kind};
@@ -20,7 +21,7 @@ pub(super) struct Added;
 pub(super) struct Removed;
 
 impl Kind for Added {
-    fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Refusal> {
         check(relate)
     }
 
@@ -47,7 +48,7 @@ impl Kind for Added {
 }
 
 impl Kind for Removed {
-    fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Reason> {
+    fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Refusal> {
         check(relate)
     }
 
@@ -74,10 +75,11 @@ impl Kind for Removed {
     }
 }
 
-fn check(relate: &Relate) -> Result<(), Reason> {
-    let text = std::str::from_utf8(&relate.reaction).map_err(|_| Reason::BadReaction)?;
+fn check(relate: &Relate) -> Result<(), Refusal> {
+    let text = std::str::from_utf8(&relate.reaction).unwrap_or_default();
     let good = !text.is_empty() && text.len() <= BYTES && !text.chars().any(char::is_control);
-    if good { Ok(()) } else { Err(Reason::BadReaction) }
+    let expected = || format!("1 to {BYTES} bytes without control characters");
+    if good { Ok(()) } else { Err(Reason::BadReaction.invalid("reaction", quoted(&relate.reaction), expected())) }
 }
 
 fn user(relate: &Relate) -> &[u8] {

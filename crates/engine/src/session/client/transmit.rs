@@ -11,7 +11,7 @@ use stentor_proto::{
 };
 
 use super::{Config, DeviceSession, Output, Phase, Question, SendAnswer, Violation, outbox::Want, subscription};
-use crate::limits::{self, with_limit};
+use crate::limits;
 
 /// After the moment to leave has come, sends in flight get this long for their answers, in ms.
 const LEAVE_GRACE_MS: u64 = 1_000;
@@ -168,11 +168,12 @@ impl<S, R> DeviceSession<S, R> {
         let too_large = |send: &v1::Send| {
             send.body.len() > limits.body_bytes || send.encoded_len() + FRAME_SLACK_BYTES > limits.frame_bytes
         };
-        if outbox.peek().is_some_and(too_large)
+        if let Some(bytes) = outbox.peek().filter(|send| too_large(send)).map(|send| send.body.len())
             && let Some(ticket) = outbox.take_unsent()
         {
             // The gateway would have to end the connection; without a number nothing behind it is held up.
-            let answer = SendAnswer::Refused(with_limit(Reason::BodyTooLarge.refusal(), limits.body_bytes));
+            let expected = format!("at most {} bytes, in a frame of {}", limits.body_bytes, limits.frame_bytes);
+            let answer = SendAnswer::Refused(Reason::BodyTooLarge.invalid("body", format!("{bytes} bytes"), expected));
             self.outputs.push_back(Output::Answered { ticket, answer });
             return self.settle(now, id.as_str());
         }

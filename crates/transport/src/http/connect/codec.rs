@@ -45,8 +45,16 @@ impl Codec {
             return Ok(message);
         }
         let mut json = serde_json::Deserializer::from_slice(&message);
-        let read = DynamicMessage::deserialize(of.clone(), &mut json).and_then(|read| json.end().map(|()| read));
-        let bad = |error| because(Reason::Malformed.with(format!("this is no JSON of a {}: {error}", of.name())));
+        let mut track = serde_path_to_error::Track::new();
+        let read =
+            DynamicMessage::deserialize(of.clone(), serde_path_to_error::Deserializer::new(&mut json, &mut track));
+        let read = read.and_then(|read| json.end().map(|()| read));
+        // Path and error quote the caller's input.
+        let short = |text: String| format!("{text:.120}").replace(char::is_control, "\u{fffd}");
+        let bad = |error: serde_json::Error| {
+            let (path, error) = (short(track.path().to_string()), short(error.to_string()));
+            because(Reason::Malformed.with(format!("invalid JSON for {} at `{path}`: {error}", of.name())))
+        };
         read.map(|read| read.encode_to_vec().into()).map_err(bad)
     }
 
