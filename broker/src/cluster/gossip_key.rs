@@ -3,7 +3,7 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use stentor_engine::{command, effect::Outcome, gossip};
+use stentor_engine::{command, gossip};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
@@ -87,10 +87,7 @@ fn may_propose(node: &Node, made: &Command) -> bool {
 }
 
 async fn propose(node: &Node, made: &Command) -> Result<(), Refusal> {
-    match router::propose(node, META_SHARD, command::encode(made)).await? {
-        Outcome::Done => Ok(()),
-        other => Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
-    }
+    router::propose(node, META_SHARD, command::encode(made)).await?.into_result().map(drop)
 }
 
 fn new_key(node: &Node, client_id: &str) -> Bytes {

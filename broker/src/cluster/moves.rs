@@ -12,7 +12,6 @@ use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use stentor_engine::{
     command,
-    effect::Outcome,
     planner::{self, Broker, Duty},
 };
 use stentor_proto::{
@@ -95,10 +94,7 @@ async fn note_zones(node: &Node, view: &MetaView) {
 }
 
 async fn propose(node: &Node, command: &Command) -> Result<(), Refusal> {
-    match router::propose_once(node, META_SHARD, command::encode(command)).await? {
-        Outcome::Done => Ok(()),
-        outcome => Err(outcome.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
-    }
+    router::propose_once(node, META_SHARD, command::encode(command)).await?.into_result().map(drop)
 }
 
 /// The brokers as the planner sees them, in these states.

@@ -176,6 +176,11 @@ impl Outcome {
         }
     }
 
+    /// The outcome, or its refusal as an error.
+    pub fn into_result(self) -> Result<Self, v1::Refusal> {
+        self.refusal().map_or(Ok(self), Err)
+    }
+
     /// The refusal for the caller, if this outcome is one.
     pub fn refusal(&self) -> Option<v1::Refusal> {
         match self {

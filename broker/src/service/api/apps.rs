@@ -1,7 +1,7 @@
 //! Apps and the keys that sign their users' tokens. Must never let one app's admin change another app's keys: he would be
 //! everybody there.
 
-use stentor_engine::{apply::LEVEL, command, effect::Outcome, meta::app_key, rows::Row, rules::Rules};
+use stentor_engine::{apply::LEVEL, command, meta::app_key, rows::Row, rules::Rules};
 use stentor_proto::{
     Bytes,
     ids::{AppId, META_SHARD},
@@ -61,10 +61,7 @@ pub(super) async fn put(node: &Node, claims: &Claims, app: App) -> Result<(), Re
     if !is_new && node.config.apps.iter().any(|configured| configured.app == name.as_str()) {
         return Err(Reason::PermissionDenied.with("the brokers' configuration says which keys this app has"));
     }
-    match router::propose(node, META_SHARD, command::encode(&command::put_app(&name, keys))).await? {
-        Outcome::Done => Ok(()),
-        other => Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
-    }
+    router::propose(node, META_SHARD, command::encode(&command::put_app(&name, keys))).await?.into_result().map(drop)
 }
 
 /// Sets an app's retention if one is given, and tells it.

@@ -121,10 +121,7 @@ fn part(part: RestorePart) -> Result<Command, Refusal> {
 pub(super) async fn note(node: &Node, begun_ms: u64) -> Result<(), Refusal> {
     // A clock that is ahead must not make a backup look young for ever.
     let begun_ms = begun_ms.min(node.wall_ms());
-    match router::propose(node, META_SHARD, command::encode(&command::note_backup(begun_ms))).await? {
-        Outcome::Done => Ok(()),
-        other => Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
-    }
+    router::propose(node, META_SHARD, command::encode(&command::note_backup(begun_ms))).await?.into_result().map(drop)
 }
 
 const _: () = assert!(limits::SNAPSHOT_CHUNK_BYTES < limits::PEER_MESSAGE_BYTES);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stentor_engine::{command, effect::Outcome};
+use stentor_engine::command;
 use stentor_proto::{
     Bytes,
     ids::{DeviceId, META_SHARD, UserId},
@@ -25,10 +25,7 @@ pub(super) async fn revoke(node: &Node, admin: &Claims, asked: RevokeRequest) ->
     if command::since(&made) > node.levels.active() {
         return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
     }
-    match router::propose(node, META_SHARD, command::encode(&made)).await? {
-        Outcome::Done => Ok(RevokeResponse { until_ms }),
-        other => Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
-    }
+    router::propose(node, META_SHARD, command::encode(&made)).await?.into_result().map(|_| RevokeResponse { until_ms })
 }
 
 fn checked(node: &Node, admin: &Claims, asked: &RevokeRequest) -> Result<Revoke, Refusal> {

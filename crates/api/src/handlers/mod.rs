@@ -64,15 +64,16 @@ impl Handlers {
 
     /// Checks and proposes a conversation's command; refusals of `apply` are errors here.
     async fn propose(&self, app: &AppId, conversation: &ConversationId, made: &Command) -> Result<Outcome, Refusal> {
-        let shard = self.shard_of(app, conversation.as_str())?;
+        self.submit(app, conversation.as_str(), made).await?.into_result()
+    }
+
+    /// Checks a command and proposes it to the shard of a conversation or a user.
+    async fn submit(&self, app: &AppId, target: &str, made: &Command) -> Result<Outcome, Refusal> {
+        let shard = self.shard_of(app, target)?;
         command::validate(made)?;
         self.check_level(command::since(made))?;
         let outcomes = self.cluster.propose(shard, command::encode(made)).await?;
-        let outcome = outcomes.into_iter().next().ok_or_else(|| Reason::OutcomeUnknown.refusal())?;
-        match outcome.refusal() {
-            Some(refusal) => Err(refusal),
-            None => Ok(outcome),
-        }
+        outcomes.into_iter().next().ok_or_else(|| Reason::OutcomeUnknown.refusal())
     }
 
     /// Where conversations stand for the caller, by their ids. With a device, the states have its send numbers.

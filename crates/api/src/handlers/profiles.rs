@@ -43,9 +43,7 @@ impl Handlers {
 
     /// Proposes a change that only concerns the caller; refusals of `apply` are errors here.
     pub(super) async fn change_own(&self, claims: &Claims, made: &Command) -> Result<Outcome, Refusal> {
-        self.check_level(command::since(made))?;
-        let outcome = self.propose_to_user(claims, made).await?;
-        outcome.refusal().map_or(Ok(outcome), Err)
+        self.propose_to_user(claims, made).await?.into_result()
     }
 
     /// Tells the profiles of some users, as far as an answer of so many bytes has room for them.

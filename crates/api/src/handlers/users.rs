@@ -115,10 +115,7 @@ impl Handlers {
     }
 
     pub(super) async fn propose_to_user(&self, claims: &Claims, made: &Command) -> Result<Outcome, Refusal> {
-        command::validate(made)?;
-        let shard = self.shard_of(&claims.app, claims.user.as_str())?;
-        let outcomes = self.cluster.propose(shard, command::encode(made)).await?;
-        outcomes.into_iter().next().ok_or_else(|| Reason::OutcomeUnknown.refusal())
+        self.submit(&claims.app, claims.user.as_str(), made).await
     }
 
     /// A user's devices.
