@@ -29,7 +29,10 @@ use stentor_proto::{
     v1,
 };
 use stentor_telemetry::Traces;
-use stentor_transport::{Address, Host, token::Keys};
+use stentor_transport::{
+    Address, Host,
+    token::{BadToken, Caller, Keys},
+};
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
@@ -47,6 +50,9 @@ const TICK: Duration = Duration::from_millis(50);
 
 /// Users of whom it is noted in one tick when they were here last: 2,000 a second.
 const LAST_SEEN_PER_TICK: usize = 100;
+
+/// A closed connection whose last-seen time is still to be written.
+type Departure = (Who, Option<Caller>, SessionNo);
 
 /// Gateways that a device is told of: some may be gone when it needs them.
 const OTHER_GATEWAYS: usize = 4;
@@ -126,7 +132,7 @@ pub(crate) struct Core {
     sessions: Mutex<HashMap<Who, (SessionNo, Arc<Inbox>)>>,
     rates: Mutex<Rates>,
     /// Devices that have gone, each with the moment from which on that is certain.
-    left: Mutex<VecDeque<(u64, Who, SessionNo)>>,
+    left: Mutex<VecDeque<(u64, Departure)>>,
     started: Instant,
 }
 
@@ -336,15 +342,15 @@ impl Core {
     }
 
     /// A device's connection has ended.
-    pub(crate) fn left(&self, who: &Who, session_no: SessionNo, device: Device) {
+    pub(crate) fn left(&self, who: &Who, caller: Option<&Caller>, session_no: SessionNo, device: Device) {
         self.gossip.left(who.app.as_str(), who.user.as_str(), device);
-        self.left.lock().push_back((self.now_ms() + gossip::LINGER_MS, who.clone(), session_no));
+        self.left.lock().push_back((self.now_ms() + gossip::LINGER_MS, (who.clone(), caller.cloned(), session_no)));
     }
 
-    fn next_left(&self, now_ms: u64) -> Option<(Who, SessionNo)> {
+    fn next_left(&self, now_ms: u64) -> Option<Departure> {
         let mut left = self.left.lock();
         left.front().filter(|(due_ms, ..)| *due_ms <= now_ms)?;
-        left.pop_front().map(|(_, who, session_no)| (who, session_no))
+        left.pop_front().map(|(_, departure)| departure)
     }
 
     /// The shards of users who are gone hear when they were here last: what nodes gossip is not kept. Slowly, since many may
@@ -353,7 +359,12 @@ impl Core {
         let now_ms = self.now_ms();
         let mut commands = Vec::new();
         for _ in 0..LAST_SEEN_PER_TICK {
-            let Some((who, session_no)) = self.next_left(now_ms) else { break };
+            let Some((who, caller, session_no)) = self.next_left(now_ms) else { break };
+            // Erasure revokes the user's tokens. The command would write the name into the log again.
+            if caller.is_some_and(|caller| self.keys().check(&caller, self.wall_ms() / 1_000) == Err(BadToken::Revoked))
+            {
+                continue;
+            }
             let is_here = self.gossip.see(who.app.as_str(), who.user.as_str()).is_some_and(|seen| seen.is_here());
             if let Some(shard) = self.shard_of(&who.app, who.user.as_str()).ok().filter(|_| !is_here) {
                 let used = command::move_cursors(&who.app, &who.user, &who.device, session_no, &[], &[]);
