@@ -7,8 +7,10 @@ use stentor_proto::{
 };
 
 use crate::{
-    Client, ClientError, ConversationId, Message, ReceiptCount, ScheduledMessage, Seq, TextEntity, error::Result,
-    released::list, rpc::default,
+    Client, ClientError, ConversationId, Message, ReceiptCount, ScheduledMessage, Seq, TextEntity,
+    error::Result,
+    released::list,
+    rpc::{ListReactionsRequest, ListReactionsResponse, default},
 };
 
 /// Validates entities before they are sent, since too many would not fit into a frame.
@@ -28,6 +30,28 @@ impl Client {
     /// Removes the user's reaction from an event.
     pub async fn unreact(&self, conversation: &ConversationId, to: Seq, reaction: &str) -> Result<Option<Seq>> {
         self.relate::<messages::React>(v1::ReactRequest { remove: true, ..react(conversation, to, reaction) }).await
+    }
+
+    /// Lists a page of the users who reacted to an event or voted in a poll.
+    ///
+    /// `after` is empty for the first page, and then the `next` of the previous one. A `limit` of 0 means 100, the maximum.
+    /// To filter by reaction or option, pass a [`ListReactionsRequest`] to [`Client::call`].
+    pub async fn reactions(
+        &self,
+        conversation: &ConversationId,
+        of: Seq,
+        after: &str,
+        limit: u32,
+    ) -> Result<ListReactionsResponse> {
+        let (conversation, after) = (conversation.to_string(), after.to_owned());
+        self.call::<messages::ListReactions>(ListReactionsRequest {
+            conversation,
+            seq: of.0,
+            after,
+            limit,
+            ..default()
+        })
+        .await
     }
 
     /// Replaces the content of one of the user's messages. It uses the body, content type and client id of `message`.

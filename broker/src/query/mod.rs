@@ -14,6 +14,7 @@ mod lists;
 mod paging;
 mod participants;
 mod permissions;
+mod reactions;
 pub(crate) mod reader;
 mod receipts;
 mod related;
@@ -57,6 +58,7 @@ public_queries! {
     conversations::ListLinks,
     conversations::ListParticipants,
     messages::CountReceipts,
+    messages::ListReactions,
     messages::ListScheduled,
     users::GetProfiles,
     users::ListBlocked,

@@ -44,6 +44,8 @@ export class Client extends Core {
   readonly vote = this.#wrap(Messages.method.vote);
   /** Ends a poll. */
   readonly endPoll = this.#wrap(Messages.method.endPoll);
+  /** A page of the users who reacted to an event or voted in a poll. */
+  readonly listReactions = this.#wrap(Messages.method.listReactions);
   /** Notes how far the user has read the replies to an event. */
   readonly readThread = this.#wrap(Messages.method.readThread);
   /** How many participants have received and read events. */

@@ -238,6 +238,8 @@ async fn a_bad_rpc_is_refused_and_the_session_goes_on() {
         ("Messages/Subscribe", b"", "NOT_BUILT"),
         ("Admin/PutApp", b"", "NOT_BUILT"),
         ("Admin/Status", b"", "NOT_BUILT"),
+        // Brokers of level 4 do not know it.
+        ("Messages/ListReactions", b"\x0a\x03tea", "NOT_BUILT"),
         ("Conversations/Show", b"\xff", "MALFORMED"),
         ("Conversations/ListLinks", b"\xff", "MALFORMED"),
         ("Conversations/ListLinks", b"", "BAD_ID"),

@@ -12,19 +12,19 @@ use stentor_transport::{
 use super::ways::{Answer, Way};
 use crate::support::{DEADLINE, processes::Processes};
 
-fn token_of(private_key: &str, kid: &str, admin: bool) -> String {
+pub(super) fn token_of(private_key: &str, kid: &str, admin: bool) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     let expires_s = (now + Duration::from_secs(3_600)).as_secs();
     let (app, user) = (AppId::new("shop").unwrap(), UserId::new("eve").unwrap());
     token::mint(private_key, kid, &Claims { app, user, device: None, admin, expires_s }).unwrap()
 }
 
-fn put(kid: &str, public_key: &str) -> Value {
+pub(super) fn put(kid: &str, public_key: &str) -> Value {
     json!({ "app": { "app": "shop", "keys": [{ "kid": kid, "algorithm": "EdDSA", "publicKeyPem": public_key }] } })
 }
 
 /// Gateways hear of keys a moment later.
-async fn until(way: &Way, call: &str, wanted: impl Fn(&Answer) -> bool) {
+pub(super) async fn until(way: &Way, call: &str, wanted: impl Fn(&Answer) -> bool) {
     let deadline = Instant::now() + DEADLINE;
     loop {
         let answer = way.call(call, &json!({})).await;

@@ -8,6 +8,7 @@ mod event;
 mod frames;
 mod live;
 mod presence;
+mod reaction_lists;
 mod refusals;
 mod retries;
 pub(crate) mod ways;

@@ -8,7 +8,7 @@ use http_body_util::{BodyExt, Full};
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, ReflectMessage, prost::Message as _};
 use serde_json::{Value, json};
 use stentor_client::{
-    Client, ClientError, Create, EventKind, History, Message, SendOptions, Seq, Status as Shown, View,
+    Client, ClientError, Create, EventKind, History, Message, SendOptions, Seq, Status as Shown, View, rpc,
 };
 use stentor_proto::{
     DESCRIPTORS,
@@ -60,7 +60,7 @@ impl Way {
     pub(crate) fn has(&self, call: &str, request: &Value) -> bool {
         let of_sdk = "Create AddParticipant RemoveParticipant Show List ListParticipants Update Send React Edit Delete Pin \
                       Vote EndPoll History GetSendState Get Set UpdateProfile GetProfiles SetView Block ListBlocked \
-                      ReadThread CountReceipts ChangeRole";
+                      ReadThread CountReceipts ChangeRole ListReactions";
         let is_said = |(of, field): &(&str, &str)| !call.ends_with(of) || request[field].is_null();
         match self {
             Self::Sdk(_) => {
@@ -152,6 +152,7 @@ pub(crate) fn named<T: v1_named::Named>(message: &T) -> Value {
 
 /// The names that messages have in their proto files.
 pub(crate) mod v1_named {
+    use stentor_client::rpc;
     use stentor_proto::{Message, v1};
 
     pub(crate) trait Named: Message + Default {
@@ -168,6 +169,8 @@ pub(crate) mod v1_named {
         stentor_client: Conversation ListResponse ListParticipantsResponse ListBansResponse CreateLinkResponse JoinResponse
         ListApplicantsResponse ListBlockedResponse
     }
+
+    named! { rpc: ListReactionsRequest ListReactionsResponse }
 
     named! {
         v1: CreateRequest CreateResponse ParticipantRequest ParticipantResponse ShowRequest Conversation ListRequest
@@ -301,6 +304,7 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
             let page = client.participants(&id(&asked.conversation)?, &asked.after, asked.limit).await;
             refused(page).map(|page| named(&page))
         }
+        "Messages/ListReactions" => reactions(client, read(request)).await,
         "Messages/Send" => send(client, request).await,
         "Messages/History" => history(client, request).await,
         "Messages/React" | "Messages/Edit" | "Messages/Delete" | "Messages/Pin" | "Messages/Vote"
@@ -341,6 +345,14 @@ async fn history(client: &Client, request: &Value) -> Answer {
     })?;
     let events = page.items.into_iter().map(event).collect();
     Ok(named(&v1::HistoryResponse { events, head: page.head.0, more: page.more, ..Default::default() }))
+}
+
+async fn reactions(client: &Client, asked: rpc::ListReactionsRequest) -> Answer {
+    let page = match asked.reaction.is_empty() && asked.choice.is_none() {
+        true => client.reactions(&id(&asked.conversation)?, Seq(asked.seq), &asked.after, asked.limit).await,
+        false => client.call::<rpc::messages::ListReactions>(asked).await,
+    };
+    refused(page).map(|page| named(&page))
 }
 
 async fn reading(client: &Client, call: &str, request: &Value) -> Answer {

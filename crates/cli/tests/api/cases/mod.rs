@@ -15,6 +15,7 @@ mod own;
 mod pins;
 mod polls;
 mod presence;
+mod reaction_lists;
 mod reactions;
 mod reading;
 mod retries;
@@ -78,6 +79,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         texts::groups(),
         history::groups(),
         reactions::groups(),
+        reaction_lists::groups(),
         edits::groups(),
         deletions::groups(),
         pins::groups(),
