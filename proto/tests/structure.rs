@@ -4,6 +4,9 @@
 // Helpers of tests are outside of what clippy takes for tests.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+#[path = "structure/broker_imports.rs"]
+mod broker_imports;
+
 use std::{
     collections::BTreeSet,
     fs,
