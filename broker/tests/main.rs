@@ -11,5 +11,6 @@ mod inspect;
 mod parking;
 mod rejoin;
 mod support;
+mod tasks;
 mod tokens;
 mod upgrade;

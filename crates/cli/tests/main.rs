@@ -37,6 +37,7 @@ mod resume;
 mod revocation;
 mod rotation;
 mod support;
+mod tasks;
 mod traces;
 mod transfer;
 mod upgrade;
