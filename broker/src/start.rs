@@ -52,7 +52,7 @@ use crate::{
         peer::{self, PeerService},
         scrape,
     },
-    tasks::{due, eviction, retention, user_blocks},
+    tasks::{eviction, retention, runner},
 };
 
 /// A running broker. Must be stopped by [`Broker::shutdown`] or [`Broker::halt`]: dropping it ends only a part.
@@ -172,12 +172,11 @@ fn begin(
     tasks.spawn(upkeep::checkpoints(node.clone()));
     tasks.spawn(upkeep::rounds(node.clone()));
     tasks.spawn(upkeep::scrubs(node.clone()));
-    tasks.spawn(due::run(node.clone()));
+    tasks.spawn(runner::poll(node.clone()));
     tasks.spawn(retention::run(node.clone()));
     tasks.spawn(upkeep::failures(node.clone()));
     tasks.spawn(gateway::beats(node.clone()));
     tasks.spawn(eviction::run(node.clone()));
-    tasks.spawn(user_blocks::run(node.clone()));
     tasks.spawn(stentor_api::tell_receipts(Arc::new(Api::new(node.clone()))));
     introduce(&node, addresses);
     Ok(Broker { node, addresses, tasks, servers })

@@ -1,5 +1,5 @@
-//! A shard's rows in memory, in three layers: dirty, frozen and clean. Only clean rows are evicted; heads and the
-//! outbox stay resident. A row is reported as absent only if the disk cannot have it.
+//! A shard's rows in memory, in three layers: dirty, frozen and clean. Only clean rows are evicted; heads and task
+//! keys stay resident. A row is reported as absent only if the disk cannot have it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,9 +11,10 @@ use std::{
 
 use foldhash::fast::FixedState;
 use stentor_engine::{
-    key::{Entity, Kind, Parts, RowKey},
+    key::{Entity, Kind, RowKey},
     limits,
     rows::{NotLoaded, Row, Rows},
+    task,
 };
 use stentor_proto::ids::Seq;
 
@@ -86,12 +87,6 @@ impl Layer {
     }
 }
 
-/// When it is due, by its key.
-fn at_ms(key: &RowKey) -> u64 {
-    let at = Parts::of(key.as_bytes()).and_then(|parts| parts.sub.first_chunk::<8>());
-    at.map_or(u64::MAX, |at| u64::from_be_bytes(*at))
-}
-
 /// How far [`Cache::drain`] got.
 pub(crate) enum Drained {
     /// More rows are left.
@@ -105,10 +100,7 @@ pub(crate) enum Drained {
 /// A shard's rows in memory.
 pub(crate) struct Cache {
     heads: Map<RowKey, Row>,
-    /// The outbox's rows, with whether the user was removed: whoever leads tells users' shards of them.
-    outbox: BTreeMap<RowKey, bool>,
-    /// What waits for a time, the earliest first.
-    due: BTreeSet<(u64, RowKey)>,
+    tasks: task::Index,
     dirty: Layer,
     frozen: Option<Arc<Layer>>,
     clean: Sieve,
@@ -130,8 +122,7 @@ impl Cache {
     pub(crate) fn new(budget: Arc<AtomicUsize>) -> Self {
         Self {
             heads: Map::default(),
-            outbox: BTreeMap::new(),
-            due: BTreeSet::new(),
+            tasks: task::Index::default(),
             dirty: Layer::default(),
             frozen: None,
             clean: Sieve::default(),
@@ -144,21 +135,16 @@ impl Cache {
         }
     }
 
-    /// A head, an outbox row or what waits for a time, from disk, before anything is applied.
+    /// A head or a task, from disk, before anything is applied.
     pub(crate) fn add_resident(&mut self, key: RowKey, row: Row) {
         match row {
-            Row::Outbox(row) => drop(self.outbox.insert(key, row.removed)),
-            Row::Due(_) => drop(self.due.insert((at_ms(&key), key))),
-            row => drop(self.heads.insert(key, row)),
+            Row::Conversation(_) => drop(self.heads.insert(key, row)),
+            _ => self.tasks.update(&key, Some(&row)),
         }
     }
 
-    pub(crate) fn due(&self) -> &BTreeSet<(u64, RowKey)> {
-        &self.due
-    }
-
-    pub(crate) fn outbox(&self) -> &BTreeMap<RowKey, bool> {
-        &self.outbox
+    pub(crate) fn tasks(&self) -> &task::Index {
+        &self.tasks
     }
 
     pub(crate) fn broken(&self) -> Option<&str> {
@@ -202,7 +188,7 @@ impl Cache {
         match key.kind() {
             // All heads are resident, and all keys of what waits for a time: what is not here does not exist.
             Some(Kind::Conversation) => Some(self.heads.get(key)),
-            Some(Kind::Due) if !self.due.contains(&(at_ms(key), key.clone())) => Some(None),
+            Some(Kind::Due) if !self.tasks.contains(key) => Some(None),
             _ => self.clean.get(key),
         }
     }
@@ -309,7 +295,7 @@ impl Cache {
 
     /// Takes over what is always in memory from a cache that was loaded beside this one.
     pub(crate) fn adopt(&mut self, loaded: Self) {
-        (self.heads, self.outbox, self.due) = (loaded.heads, loaded.outbox, loaded.due);
+        (self.heads, self.tasks) = (loaded.heads, loaded.tasks);
     }
 
     fn make_dirty(&mut self, key: &RowKey) {
@@ -344,21 +330,12 @@ impl Rows for Cache {
     }
 
     fn put(&mut self, key: RowKey, row: Row) {
-        match &row {
-            Row::Outbox(row) => drop(self.outbox.insert(key.clone(), row.removed)),
-            Row::Due(_) => drop(self.due.insert((at_ms(&key), key.clone()))),
-            _ => {}
-        }
+        self.tasks.update(&key, Some(&row));
         self.dirty.insert(key, Some(row));
     }
 
     fn remove(&mut self, key: &RowKey) {
-        if !self.outbox.is_empty() {
-            self.outbox.remove(key);
-        }
-        if !self.due.is_empty() && key.kind() == Some(Kind::Due) {
-            self.due.remove(&(at_ms(key), key.clone()));
-        }
+        self.tasks.update(key, None);
         self.dirty.insert(key.clone(), None);
     }
 

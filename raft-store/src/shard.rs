@@ -13,8 +13,9 @@ use std::{
 
 use parking_lot::Mutex;
 use stentor_engine::{
-    key::{Kind, Parts, RowKey, prefix_end, toward_outbox},
+    key::{Kind, Parts, RowKey},
     rows::Row,
+    task,
 };
 use stentor_proto::{
     ids::{ShardId, StampMs},
@@ -117,8 +118,7 @@ pub(crate) fn entity_prefix(key: &[u8]) -> Option<&[u8]> {
     key.get(..key.len() - parts.sub.len() - 1)
 }
 
-/// Heads, which come first among their conversation's rows, and the outbox: a seek for each conversation, one for all users
-/// of a slot.
+/// Loads the heads, which are the first rows of their conversations, and the tasks. It seeks past all other rows.
 fn load_resident(slots: &Range<u16>, db: &Db, cache: &mut Cache) -> Result<(), DbError> {
     let (from, end) = key_range(slots);
     let mut iter = db.iter(KeyRange::new(from, end));
@@ -126,31 +126,15 @@ fn load_resident(slots: &Range<u16>, db: &Db, cache: &mut Cache) -> Result<(), D
     while let Some((key, value)) = iter.item() {
         let bad = |what: &str| DbError::Corrupt(format!("row {}: {what}", key.escape_ascii()));
         let kind = Parts::of(key).ok_or_else(|| bad("is under no key of ours"))?.kind;
-        if matches!(kind, Kind::Conversation | Kind::Outbox) {
+        let skip_to = task::seek_from(key);
+        if kind == Kind::Conversation || skip_to.is_none() {
             let row = Row::decode(key, value).map_err(|e| bad(&e.to_string()))?;
-            if matches!(&row, Row::Conversation(head) if head.due) {
-                load_due(key, db, cache)?;
-            }
             cache.add_resident(RowKey::from_bytes(key), row);
         }
-        match toward_outbox(key) {
+        match skip_to {
             Some(further) => iter.seek(further),
             None => iter.next(),
         }
-    }
-    iter.status()
-}
-
-/// What waits for a time in the conversation that has this head.
-fn load_due(head: &[u8], db: &Db, cache: &mut Cache) -> Result<(), DbError> {
-    let prefix = [entity_prefix(head).unwrap_or_default(), &[Kind::Due as u8]].concat();
-    let mut iter = db.iter(KeyRange::new(prefix.clone(), prefix_end(&prefix)));
-    iter.seek_to_first();
-    while let Some((key, value)) = iter.item() {
-        let bad = |what: &str| DbError::Corrupt(format!("row {}: {what}", key.escape_ascii()));
-        let row = Row::decode(key, value).map_err(|e| bad(&e.to_string()))?;
-        cache.add_resident(RowKey::from_bytes(key), row);
-        iter.next();
     }
     iter.status()
 }

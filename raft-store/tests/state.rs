@@ -249,8 +249,8 @@ async fn what_was_removed_after_a_cut_takes_no_place_on_a_page(place: fn() -> Pl
     replica.command(2, &command::outbox_done(&app, &id, &done)).await;
     assert_eq!(reader.scan(outbox.as_bytes(), None, 5).await.unwrap(), all[12..17]);
     assert_eq!(reader.scan(outbox.as_bytes(), None, MANY).await.unwrap(), all[12..]);
-    let left: Vec<_> = all[13..18].iter().map(|(key, _)| (key.clone(), false)).collect();
-    assert_eq!(reader.outbox(Some(&all[12].0), 5), left);
+    let left = reader.tasks(|index| index.pending(stentor_engine::task::TaskKind::Outbox).clone());
+    assert!(left.iter().map(|task| &task.key).eq(all[12..].iter().map(|(key, _)| key)));
     drop(cut);
 }
 

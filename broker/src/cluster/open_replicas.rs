@@ -20,7 +20,7 @@ use crate::{
     network::client::Factory,
     node::{Node, meta_view::MetaView, router},
     replica::{batcher, effects::ShardEffects, leadership::Leadership, shard::HostedShard},
-    tasks::outbox,
+    tasks::runner,
 };
 
 /// Replicas that are opened and begun at the same time.
@@ -114,7 +114,7 @@ pub(crate) async fn open(
         // Told while it was being opened: whoever looked for it then did not find it.
         hosted.raft.runtime_config().elect(false);
     }
-    node.spawn(outbox::run(node.clone(), hosted.clone()));
+    node.spawn(runner::run(node.clone(), hosted.clone()));
     Ok(hosted)
 }
 

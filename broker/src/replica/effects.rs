@@ -11,7 +11,11 @@ use std::{
 
 use arc_swap::ArcSwap;
 use hashbrown::HashMap;
-use stentor_engine::effect::{Applied, Effect};
+use parking_lot::Mutex;
+use stentor_engine::{
+    effect::{Applied, Effect},
+    task::TaskKind,
+};
 use stentor_proto::ids::ShardId;
 use stentor_raft_store::{ApplyHook, types::RaftLogId};
 use stentor_telemetry::{Conversation, Hop, Traces};
@@ -19,24 +23,25 @@ use tokio::{sync::Notify, time::Instant};
 
 use super::{
     interest::{ShardInterest, Watched},
-    untold::Untold,
     wakeups::Crowds,
 };
-use crate::base::environment::Observer;
+use crate::base::{environment::Observer, metrics::Metrics};
 
 /// One shard's place on the apply thread.
 pub(crate) struct ShardEffects {
     /// The term that this replica leads in; 0 while it does not lead.
     leading: AtomicU64,
     pub(crate) interest: ShardInterest,
-    /// Told of new items in the outbox.
-    pub(crate) outbox: Notify,
+    /// Wakes the shard's task runner.
+    pub(crate) tasks: Notify,
+    /// Since when the oldest task of each kind has waited, for metrics.
+    pub(crate) oldest_task_ms: Mutex<[Option<u64>; TaskKind::ALL.len()]>,
 }
 
 impl ShardEffects {
     pub(crate) fn new(shard: ShardId, watched: Watched) -> Arc<Self> {
         let interest = ShardInterest::new(shard, watched);
-        Arc::new(Self { leading: AtomicU64::new(0), interest, outbox: Notify::new() })
+        Arc::new(Self { leading: AtomicU64::new(0), interest, tasks: Notify::new(), oldest_task_ms: Mutex::default() })
     }
 
     /// From now on entries of this term are this leader's; 0: it leads no more.
@@ -49,10 +54,10 @@ impl ShardEffects {
         self.leading.load(Ordering::Acquire)
     }
 
-    fn applied(&self, applied: &Applied, metrics: &crate::base::metrics::Metrics) {
+    fn applied(&self, applied: &Applied, metrics: &Metrics) {
         self.interest.fan_out(&applied.effects, metrics);
-        if applied.effects.contains(&Effect::Outbox) {
-            self.outbox.notify_one();
+        if applied.effects.contains(&Effect::Tasks) {
+            self.tasks.notify_one();
         }
     }
 }
@@ -60,30 +65,17 @@ impl ShardEffects {
 /// The hook that the store calls. Shards are added before their replicas start.
 pub(crate) struct Hook {
     shards: ArcSwap<HashMap<ShardId, Arc<ShardEffects>>>,
-    metrics: Arc<crate::base::metrics::Metrics>,
+    metrics: Arc<Metrics>,
     observer: Option<Arc<dyn Observer>>,
     /// Where traced messages are told; none unless asked for.
     pub(crate) traces: Option<Traces>,
     /// Users who have much.
     pub(crate) crowds: Crowds,
-    /// Users whose blocks have not been told.
-    pub(crate) untold: Untold,
 }
 
 impl Hook {
-    pub(crate) fn new(
-        metrics: Arc<crate::base::metrics::Metrics>,
-        observer: Option<Arc<dyn Observer>>,
-        traces: Option<Traces>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            shards: ArcSwap::default(),
-            metrics,
-            observer,
-            traces,
-            crowds: Crowds::default(),
-            untold: Untold::default(),
-        })
+    pub(crate) fn new(metrics: Arc<Metrics>, observer: Option<Arc<dyn Observer>>, traces: Option<Traces>) -> Arc<Self> {
+        Arc::new(Self { shards: ArcSwap::default(), metrics, observer, traces, crowds: Crowds::default() })
     }
 
     pub(crate) fn remove(&self, shard: ShardId) {
@@ -130,7 +122,6 @@ impl ApplyHook for Hook {
                 trace_fan_out(traces, &applied.effects, since);
             }
             self.crowds.note(shard, &applied.effects);
-            self.untold.note(shard, &applied.effects);
         }
         applied.effects.clear();
     }

@@ -8,5 +8,4 @@ pub(crate) mod leadership;
 pub(crate) mod parked;
 pub(crate) mod replicas;
 pub(crate) mod shard;
-pub(crate) mod untold;
 pub(crate) mod wakeups;

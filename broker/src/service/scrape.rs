@@ -3,7 +3,7 @@
 
 use std::{fmt, sync::Arc};
 
-use stentor_engine::limits;
+use stentor_engine::{limits, task::TaskKind};
 use stentor_raft_store::Stats;
 use stentor_telemetry::Figures;
 use tokio::time::Instant;
@@ -23,6 +23,7 @@ fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let stats = node.store.stats();
     store(&stats, out)?;
     queues(node, &stats, out)?;
+    tasks(node, out)?;
     if let Some(view) = node.meta.view() {
         let help = "Shards of the cluster, the meta shard included.";
         out.gauge("stentor_broker_cluster_shards", help, view.placement.shards.len() as u64)?;
@@ -69,6 +70,20 @@ fn store(stats: &Stats, out: &mut Figures<'_>) -> fmt::Result {
         out.gauge(name, &format!("Deprecated: {instead}."), count)?;
     }
     Ok(())
+}
+
+fn tasks(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
+    let (led, now_ms) = (node.replicas.leaders(), node.wall_ms());
+    let backlog = TaskKind::ALL.map(|kind| {
+        let pending = led.iter().map(|hosted| hosted.reader.tasks(|index| index.pending(kind).len() as u64));
+        (kind.declaration().name, pending.sum::<u64>())
+    });
+    out.gauges(("stentor_broker_task_backlog", "kind"), "Pending tasks of the shards led here.", backlog)?;
+    let ages = TaskKind::ALL.map(|kind| {
+        let oldest_ms = led.iter().filter_map(|hosted| hosted.effects.oldest_task_ms.lock()[kind as usize]).min();
+        (kind.declaration().name, oldest_ms.map_or(0, |ms| now_ms.saturating_sub(ms)) as f64 / 1e3)
+    });
+    out.gauges(("stentor_broker_task_age_seconds", "kind"), "How long the oldest due task has waited.", ages)
 }
 
 /// Each beside its bound, where commands are refused or wait.

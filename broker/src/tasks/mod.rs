@@ -1,7 +1,9 @@
 //! Background work that a shard's leader does for that shard.
 
-pub(crate) mod due;
+mod batch;
 pub(crate) mod eviction;
-pub(crate) mod outbox;
+mod outbox;
 pub(crate) mod retention;
-pub(crate) mod user_blocks;
+pub(crate) mod runner;
+mod timers;
+mod user_blocks;

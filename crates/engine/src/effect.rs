@@ -205,8 +205,8 @@ pub enum Effect {
         /// The whole event record.
         record: Bytes,
     },
-    /// The shard has a new outbox item to deliver to a user's shard.
-    Outbox,
+    /// The shard has a new durable task that should start at once.
+    Tasks,
     /// The user's conversation list changed: notify the gateways with interest in the user.
     UserChanged {
         /// The tenant.
@@ -226,13 +226,6 @@ pub enum Effect {
         participants: u32,
         /// The new positions of those who moved.
         positions: Vec<internal::Position>,
-    },
-    /// A user has a block or unblock that the direct conversation may not have applied yet.
-    Untold {
-        /// The tenant.
-        app: Bytes,
-        /// The blocker.
-        user: Bytes,
     },
     /// A user is at or near a limit. `apply` cannot scan rows, so the leader should look for some to evict.
     Crowded {

@@ -277,26 +277,6 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// Where the next outbox row can be found at the earliest, for a key that is none; `None`: it is one. What lies between
-/// holds none, so that who looks for them touches no participant and no event, however many there are.
-pub fn toward_outbox(key: &[u8]) -> Option<Vec<u8>> {
-    let next = || Some([key, &[0]].concat());
-    let Some(parts) = Parts::of(key).filter(|parts| parts.area < META_AREA) else { return next() };
-    let (Some((of_app, rest)), Some(entity)) = (
-        key.split_at_checked(3 + parts.app.len()),
-        key.len().checked_sub(parts.sub.len() + 1).and_then(|end| key.get(..end)),
-    ) else {
-        return next();
-    };
-    match (rest.first()?.cmp(&(Class::Conversation as u8)), parts.kind.cmp(&Kind::Outbox)) {
-        (Ordering::Less, _) => Some([of_app, &[Class::Conversation as u8]].concat()),
-        (Ordering::Greater, _) => Some(prefix_end(of_app)),
-        (Ordering::Equal, Ordering::Less) => Some([entity, &[Kind::Outbox as u8]].concat()),
-        (Ordering::Equal, Ordering::Greater) => Some(prefix_end(entity)),
-        (Ordering::Equal, Ordering::Equal) => None,
-    }
-}
-
 /// Where the next row of an entity of this class can be found at the earliest, for a key of another one; `None`: it is one.
 pub fn toward(class: Class, key: &[u8]) -> Option<Vec<u8>> {
     let of_app = Parts::of(key).and_then(|parts| key.get(..3 + parts.app.len()));
@@ -325,10 +305,6 @@ pub fn prefix_end(prefix: &[u8]) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use std::{collections::BTreeSet, ops::Bound};
-
-    use proptest::prelude::*;
-
     use super::*;
 
     #[test]
@@ -345,35 +321,6 @@ mod tests {
     fn no_key_of_one_app_lies_among_anothers() {
         // Length prefixes: "ab" + "c" and "a" + "bc" differ before their ids begin.
         assert_ne!(Entity::new(1, "ab", Class::Conversation, "c"), Entity::new(1, "a", Class::Conversation, "bc"));
-    }
-
-    proptest! {
-        /// Slots with a few apps, conversations and users, each with some of its rows.
-        #[test]
-        fn who_skips_toward_outbox_rows_finds_each_and_always_gets_further(
-            rows in proptest::collection::btree_set(("[ab]{1,2}", 0_usize..12, "[xy]{1,2}", "[\\x00\\x7f]{0,2}"), 0..60),
-        ) {
-            const KINDS: [Kind; 12] = [
-                Kind::Conversation, Kind::Participant, Kind::SendState, Kind::ClientKey, Kind::ClientScope,
-                Kind::ClientOrder, Kind::EventBlock, Kind::Outbox, Kind::Outbox, Kind::User, Kind::Delivered, Kind::Read,
-            ];
-            let keys: BTreeSet<RowKey> = rows.iter().map(|(app, kind, id, sub)| {
-                let kind = KINDS[*kind];
-                let class = if kind < Kind::User { Class::Conversation } else { Class::User };
-                Entity::new(7, app, class, id).key(kind, &[sub.as_bytes()])
-            }).collect();
-            let (mut found, mut from) = (Vec::new(), Vec::new());
-            while let Some(key) = keys.range::<[u8], _>((Bound::Included(from.as_slice()), Bound::Unbounded)).next() {
-                let further = toward_outbox(key.as_bytes());
-                if further.is_none() {
-                    found.push(key.clone());
-                }
-                from = further.unwrap_or_else(|| [key.as_bytes(), &[0]].concat());
-                prop_assert!(from.as_slice() > key.as_bytes());
-            }
-            let want: Vec<_> = keys.iter().filter(|key| key.kind() == Some(Kind::Outbox)).cloned().collect();
-            prop_assert_eq!(found, want);
-        }
     }
 
     #[test]

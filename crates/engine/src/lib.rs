@@ -42,6 +42,7 @@ cfg_if::cfg_if! {
         pub mod rules;
         pub mod stamp;
         mod state;
+        pub mod task;
         pub mod upgrade;
         pub mod user;
     }

@@ -132,8 +132,6 @@ pub const MAX_COMMAND_BYTES: usize = bundle::MAX_BYTES - bundle::PREFIX_BYTES - 
 pub const RUN_SENDS: usize = 128;
 /// Bytes of bodies after which a run closes: a few of them fill a bundle.
 pub const RUN_BYTES: usize = 16 * 1024;
-/// Items that one `OutboxDone` removes.
-pub const OUTBOX_DONE_ITEMS: usize = 1_024;
 
 /// How long ready sends wait while more are in flight, to form fewer runs. About one acknowledgement's latency within a
 /// data centre, and imperceptible to users.
@@ -248,8 +246,8 @@ pub const PARK_AFTER_MS: u64 = 10_000;
 pub const CALL_PATIENCE_MS: u64 = 10_000;
 /// Unanswered requests that one broker has forwarded to another.
 pub const FORWARDED_CALLS: usize = 4_096;
-/// Outbox items in flight per shard.
-pub const OUTBOX_IN_FLIGHT: usize = 64;
+/// Durable tasks of one kind that a shard's leader runs or retries at a time.
+pub const TASK_WINDOW: usize = 128;
 /// The delay before a stream or registration is retried after a retryable refusal: about one election.
 pub const RETRY_MS: u64 = 500;
 

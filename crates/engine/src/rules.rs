@@ -136,7 +136,7 @@ impl Rules {
 // What nodes make must be acceptable at every level.
 const _: () = {
     assert!(limits::RUN_SENDS <= FIRST.run_sends);
-    assert!(limits::OUTBOX_DONE_ITEMS <= FIRST.outbox_done_items);
+    assert!(limits::TASK_WINDOW <= FIRST.outbox_done_items);
     assert!(limits::CURSOR_MOVES_PER_COMMAND <= FIRST.cursor_moves);
     assert!(limits::SESSION_NONCE_BYTES == FIRST.nonce_bytes);
     assert!(limits::MAX_OPEN_SENDS <= FIRST.open_sends);

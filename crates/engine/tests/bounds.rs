@@ -299,7 +299,7 @@ fn membership_goes_to_the_outbox_and_leaves_it_when_done() {
     let mut shard = Shard::with(ConversationKind::Channel);
     let add = command::add(&app(), &id("general"), actor("ann"), &user("bob"), Role::Unspecified);
     assert_eq!(seq(&shard.apply(&add)), 2);
-    assert!(matches!(shard.effects[..], [Effect::FanOut { .. }, Effect::Outbox]), "{:?}", shard.effects);
+    assert!(matches!(shard.effects[..], [Effect::FanOut { .. }, Effect::Tasks]), "{:?}", shard.effects);
     let bobs = Entity::conversation("app", "general").key(Kind::Outbox, &[&2_u64.to_be_bytes(), b"bob"]);
     let Some(Row::Outbox(item)) = shard.rows.rows.get(&bobs) else { panic!("{:?}", shard.rows.rows) };
     assert_eq!((item.seq, &item.user[..], item.removed), (2, &b"bob"[..], false));

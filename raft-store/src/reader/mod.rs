@@ -14,6 +14,7 @@ use stentor_engine::{
     key::{Class, Entity, Kind, Parts as KeyParts, RowKey, prefix_end},
     limits,
     rows::Row,
+    task,
 };
 use stentor_proto::{
     Bytes,
@@ -135,20 +136,9 @@ impl ShardReader {
         self.blocking(move |core, db| scan(core, db, &prefix, from, limit)).await
     }
 
-    /// The rows of the outbox after `after`, ascending, at most `limit`, each with whether the user was removed. Asks no
-    /// disk.
-    pub fn outbox(&self, after: Option<&RowKey>, limit: usize) -> Vec<(RowKey, bool)> {
-        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let state = self.core.state.lock();
-        let rows = state.cache.outbox().range::<RowKey, _>((from, Bound::Unbounded)).take(limit);
-        rows.map(|(key, removed)| (key.clone(), *removed)).collect()
-    }
-
-    /// The keys of what is due by then, the earliest first, at most `limit`. Asks no disk.
-    pub fn due(&self, now_ms: u64, limit: usize) -> Vec<RowKey> {
-        let state = self.core.state.lock();
-        let due = state.cache.due().iter().take_while(|(at_ms, _)| *at_ms <= now_ms).take(limit);
-        due.map(|(_, key)| key.clone()).collect()
+    /// Reads the index of pending tasks. `read` holds the shard's lock and must be quick.
+    pub fn tasks<T>(&self, read: impl FnOnce(&task::Index) -> T) -> T {
+        read(self.core.state.lock().cache.tasks())
     }
 
     /// The event records `from..=to`, dense and ascending, as many as fit into `max_bytes` but at least one. Shorter

@@ -17,7 +17,7 @@ use stentor_engine::{
     apply, command,
     effect::{Applied, Outcome},
     key::Entity,
-    rows::{MemoryRows, Row},
+    rows::MemoryRows,
 };
 use stentor_proto::{
     bundle::{Builder, Bundle},
@@ -340,11 +340,9 @@ impl Model {
         let keys: Vec<_> = self.rows.rows.keys().cloned().chain([none]).collect();
         let all: Vec<_> = self.rows.rows.values().cloned().map(Some).chain([None]).collect();
         assert!(reader.rows(keys).await.unwrap() == all, "rows together are what each is alone");
-        let outbox = self.rows.rows.iter().filter_map(|(key, row)| match row {
-            Row::Outbox(row) => Some((key.clone(), row.removed)),
-            _ => None,
-        });
-        assert_eq!(reader.outbox(None, usize::MAX), outbox.collect::<Vec<_>>());
+        let mut tasks = stentor_engine::task::Index::default();
+        self.rows.rows.iter().for_each(|(key, row)| tasks.update(key, Some(row)));
+        assert_eq!(reader.tasks(Clone::clone), tasks);
         for n in 0..CONVERSATIONS {
             let entity = Entity::conversation("app", conversation(self.shard, n).as_str());
             let want: Vec<&Vec<u8>> =

@@ -110,7 +110,7 @@ impl MembershipEvent<'_> {
 fn outbox<R: Rows>(call: &mut Call<'_, R>, entity: &Entity, item: Seq, user: &Bytes, removed: bool) {
     let row = OutboxRow { user: state::own(user), seq: item.0, removed };
     call.rows.put(outbox_key(entity, item, user), row.into());
-    call.effects.push(Effect::Outbox);
+    call.effects.push(Effect::Tasks);
 }
 
 fn outbox_key(entity: &Entity, item: Seq, user: &[u8]) -> RowKey {

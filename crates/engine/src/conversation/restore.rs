@@ -138,7 +138,7 @@ fn write<R: Rows>(
             }
             row => {
                 if matches!(row, Row::Outbox(_)) {
-                    call.effects.push(Effect::Outbox);
+                    call.effects.push(Effect::Tasks);
                 }
                 call.rows.put(key, row);
             }

@@ -61,7 +61,7 @@ impl Operation for Block {
         let mut status = user.status.take().unwrap_or_default();
         // The conversation may be restored from a moment at which there was a block, which it is told to forget.
         if before.is_some_and(|before| before.lifted == self.lift) {
-            remind(call, &user);
+            wake_runner(call, &user);
             return Ok(Outcome::StatusSet(status));
         }
         if !self.lift && user.blocks >= BLOCKS {
@@ -74,7 +74,7 @@ impl Operation for Block {
         status.blocks = user.blocks > 0;
         // Whoever watches him looks again.
         status.version += 1;
-        remind(call, &user);
+        wake_runner(call, &user);
         call.rows.put(key, BlockedRow { seq, lifted: self.lift, told: false }.into());
         call.rows.put(user_key, UserRow { status: Some(status.clone()), ..user }.into());
         Ok(Outcome::StatusSet(status))
@@ -115,11 +115,10 @@ impl Operation for BlockTold {
     }
 }
 
-/// Says that there is something to tell. Said again with whatever the user does: who should have told it may have gone.
-pub(super) fn remind<R: Rows>(call: &mut Call<'_, R>, user: &UserRow) {
+/// Starts the user's pending blocks without waiting for the task runner's next poll.
+pub(super) fn wake_runner<R: Rows>(call: &mut Call<'_, R>, user: &UserRow) {
     if user.untold > 0 {
-        let (app, user) = (call.command.app.clone(), call.command.target.clone());
-        call.effects.push(Effect::Untold { app, user });
+        call.effects.push(Effect::Tasks);
     }
 }
 
@@ -133,10 +132,10 @@ pub(super) fn begin<R: Rows>(
 ) -> Result<(), ApplyError> {
     let other = partner(conversation, call.target()).filter(|_| user.blocks > 0);
     let Some(key) = other.map(|other| blocked_key(entity, other)) else { return Ok(()) };
-    if state::read::<BlockedRow>(call.rows, &key)?.is_some_and(|row| !row.lifted && row.told) {
-        state::change::<BlockedRow>(call.rows, &key)?.told = false;
+    if let Some(row) = state::read::<BlockedRow>(call.rows, &key)?.copied().filter(|row| !row.lifted && row.told) {
+        call.rows.put(key, BlockedRow { told: false, ..row }.into());
         user.untold += 1;
-        remind(call, user);
+        wake_runner(call, user);
     }
     Ok(())
 }
@@ -176,7 +175,7 @@ mod tests {
             let (mut out, mut records) = (Applied::default(), BytesMut::new());
             let ctx = Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 };
             apply_command(&mut self.0, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
-            let has_news = out.effects.iter().any(|effect| matches!(effect, Effect::Untold { .. }));
+            let has_news = out.effects.contains(&Effect::Tasks);
             (out.outcomes.remove(0), has_news)
         }
 

@@ -8,7 +8,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{block, device_key, read_key, set_view, user_key};
+use super::{device_key, read_key, set_view, user_key};
 use crate::{
     apply::{ApplyError, Call},
     command::{self, bytes},
@@ -115,7 +115,6 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, moves: &MoveCursors) -> Result<Outcome
         call.rows.put(key, CursorRow { seq }.into());
     }
     set_view::unmark(call, &mut user, &marked)?;
-    block::remind(call, &user);
     if new_rows > 0 || !marked.is_empty() {
         call.rows.put(user_key, UserRow { cursors: user.cursors + new_rows, ..user }.into());
     }

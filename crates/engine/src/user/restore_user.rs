@@ -65,7 +65,7 @@ impl Operation for RestoreUser {
             count(&mut user, &mut row);
             call.rows.put(key, row);
         }
-        block::remind(call, &user);
+        block::wake_runner(call, &user);
         call.rows.put(user_key(&entity), user.into());
         Ok(Outcome::Done)
     }

@@ -1,0 +1,96 @@
+//! Runs the durable tasks of the shards that this broker leads. `stentor_engine::task` decides what runs and when. A
+//! handler reports no result: a task is finished when its row is no longer pending, and is retried otherwise.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use rand::Rng;
+use stentor_engine::{
+    key::Parts,
+    limits,
+    session::client::Draws,
+    task::{Task, TaskKind, Window},
+};
+use stentor_proto::ids::AppId;
+
+use super::{batch::Batch, outbox, timers, user_blocks};
+use crate::{node::Node, replica::shard::HostedShard};
+
+/// Timers, and tasks written without `Effect::Tasks`, start up to this much late.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Wakes the runners that have due tasks, so that idle shards need no timer of their own.
+pub(crate) async fn poll(node: Arc<Node>) {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let now_ms = node.wall_ms();
+        for hosted in node.replicas.all().iter() {
+            if hosted.ready() && hosted.reader.tasks(|index| index.has_due(now_ms)) {
+                hosted.effects.tasks.notify_one();
+            }
+        }
+    }
+}
+
+/// Runs the tasks of one shard whenever this replica leads it.
+pub(crate) async fn run(node: Arc<Node>, hosted: Arc<HostedShard>) {
+    let mut leadership = hosted.leadership.clone();
+    loop {
+        let ready = leadership.borrow_and_update().ready;
+        tokio::select! {
+            biased;
+            () = hosted.end.cancelled() => return,
+            changed = leadership.changed() => if changed.is_err() { return },
+            () = lead(&node, &hosted), if ready => {}
+        }
+        *hosted.effects.oldest_task_ms.lock() = Default::default();
+    }
+}
+
+async fn lead(node: &Node, hosted: &HostedShard) {
+    let mut windows = TaskKind::ALL.map(|kind| Window::new(limits::TASK_WINDOW, kind.declaration().backoff));
+    let (mut running, mut draws) = (FuturesUnordered::new(), Draws::new(node.host.rng().random()));
+    loop {
+        let now_ms = node.wall_ms();
+        for (kind, window) in TaskKind::ALL.into_iter().zip(&mut windows) {
+            let (started, oldest_ms) = hosted.reader.tasks(|index| {
+                let pending = index.pending(kind);
+                (window.start(pending, now_ms), window.oldest_ms(pending))
+            });
+            hosted.effects.oldest_task_ms.lock()[kind as usize] = oldest_ms;
+            let batches = started.chunk_by(|a, b| owner(a) == owner(b)).map(<[Task]>::to_vec);
+            running.extend(batches.map(|tasks| attempt(node, hosted, kind, tasks)));
+        }
+        let retry_ms = windows.iter().filter_map(Window::next_retry_ms).min();
+        let delay = Duration::from_millis(retry_ms.unwrap_or_default().saturating_sub(now_ms));
+        let mut ended = tokio::select! {
+            ended = running.next(), if !running.is_empty() => ended,
+            () = hosted.effects.tasks.notified() => None,
+            () = tokio::time::sleep(delay), if retry_ms.is_some() => None,
+        };
+        let now_ms = node.wall_ms();
+        while let Some((kind, tasks)) = ended {
+            tasks.iter().for_each(|task| windows[kind as usize].attempted(task, now_ms, &mut draws));
+            ended = running.next().now_or_never().flatten();
+        }
+    }
+}
+
+/// The app and the conversation or user that a task belongs to.
+fn owner(task: &Task) -> Option<(&[u8], &[u8])> {
+    Parts::of(task.key.as_bytes()).map(|parts| (parts.app, parts.id))
+}
+
+async fn attempt(node: &Node, hosted: &HostedShard, kind: TaskKind, tasks: Vec<Task>) -> (TaskKind, Vec<Task>) {
+    if let Some((app, id)) = tasks.first().and_then(owner)
+        && let Ok(app) = AppId::new(app)
+    {
+        let batch = Batch { node, hosted, app, id, tasks: &tasks };
+        match kind {
+            TaskKind::Outbox => outbox::run(&batch).await,
+            TaskKind::Timer => timers::run(&batch).await,
+            TaskKind::UserBlock => user_blocks::run(&batch).await,
+        };
+    }
+    (kind, tasks)
+}

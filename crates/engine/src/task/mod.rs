@@ -1,0 +1,117 @@
+//! Durable tasks: rows that ask the shard's leader to do something. A task is pending until a command removes or changes
+//! its row, so every new leader resumes it and it may run more than once. [`Index`] lists a shard's pending tasks by due
+//! time, and [`Window`] decides which of them run.
+
+mod window;
+
+use std::collections::BTreeSet;
+
+pub use window::Window;
+
+use crate::{
+    key::{Kind, META_AREA, Parts, RowKey, prefix_end},
+    rows::Row,
+    session::client::Backoff,
+};
+
+/// What a task does. Each kind has a handler in `broker/src/tasks`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TaskKind {
+    /// Reports a change of participants to the user's shard.
+    Outbox,
+    /// Sends a scheduled message, or erases vanishing ones.
+    Timer,
+    /// Reports a block between two users, or its removal, to their direct conversation.
+    UserBlock,
+}
+
+/// How the tasks of one kind are stored and retried.
+pub struct Declaration {
+    /// The label in metrics.
+    pub name: &'static str,
+    /// The kind of row. Operations must write it with `Rows::put`: the index does not see changes in place.
+    pub row: Kind,
+    /// Whether the sub key starts with the due time (u64, ms). Other tasks are due at once.
+    pub timed: bool,
+    /// Whether a row still asks for work.
+    pub is_pending: fn(&Row) -> bool,
+    /// The delay between attempts.
+    pub backoff: Backoff,
+}
+
+impl TaskKind {
+    /// All kinds, in the order of the enum.
+    pub const ALL: [Self; 3] = [Self::Outbox, Self::Timer, Self::UserBlock];
+
+    /// Its storage and retry rules.
+    pub fn declaration(self) -> Declaration {
+        let (name, row, timed, is_pending): (_, _, _, fn(&Row) -> bool) = match self {
+            Self::Outbox => ("outbox", Kind::Outbox, false, |_| true),
+            Self::Timer => ("timer", Kind::Due, true, |_| true),
+            Self::UserBlock => ("block", Kind::Blocked, false, |row| matches!(row, Row::Blocked(it) if !it.told)),
+        };
+        Declaration { name, row, timed, is_pending, backoff: Backoff { first_ms: 100, max_ms: 2_000 } }
+    }
+}
+
+/// A pending task. Tasks are ordered by due time.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Task {
+    /// Wall clock in ms; 0 for a task that is due at once.
+    pub due_ms: u64,
+    /// The key of its row.
+    pub key: RowKey,
+}
+
+fn task(key: &RowKey) -> Option<(TaskKind, Task)> {
+    let parts = Parts::of(key.as_bytes())?;
+    let kind = TaskKind::ALL.into_iter().find(|kind| kind.declaration().row == parts.kind)?;
+    let time = || parts.sub.first_chunk().map_or(u64::MAX, |time| u64::from_be_bytes(*time));
+    Some((kind, Task { due_ms: if kind.declaration().timed { time() } else { 0 }, key: key.clone() }))
+}
+
+/// The keys of a shard's pending tasks. It is derived from the rows, and is therefore not part of the replicated state.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Index([BTreeSet<Task>; TaskKind::ALL.len()]);
+
+impl Index {
+    /// Records that a row was written, or removed (`None`). Rows of other kinds are ignored.
+    pub fn update(&mut self, key: &RowKey, row: Option<&Row>) {
+        let Some((kind, task)) = task(key) else { return };
+        match row.is_some_and(kind.declaration().is_pending) {
+            true => self.0[kind as usize].insert(task),
+            false => self.0[kind as usize].remove(&task),
+        };
+    }
+
+    /// Whether this row is a pending task.
+    pub fn contains(&self, key: &RowKey) -> bool {
+        task(key).is_some_and(|(kind, task)| self.pending(kind).contains(&task))
+    }
+
+    /// The pending tasks of one kind.
+    pub fn pending(&self, kind: TaskKind) -> &BTreeSet<Task> {
+        &self.0[kind as usize]
+    }
+
+    /// Whether any task is due.
+    pub fn has_due(&self, now_ms: u64) -> bool {
+        self.0.iter().filter_map(BTreeSet::first).any(|task| task.due_ms <= now_ms)
+    }
+}
+
+/// Where a scan for tasks seeks from this key; `None` if its row can be a task. The scan skips participants, events and
+/// cursors, but still visits the first row of every conversation and user.
+pub fn seek_from(key: &[u8]) -> Option<Vec<u8>> {
+    let Some(parts) = Parts::of(key).filter(|parts| parts.area < META_AREA) else { return Some([key, &[0]].concat()) };
+    let entity = &key[..key.len() - parts.sub.len() - 1];
+    let rows = TaskKind::ALL.map(|kind| kind.declaration().row as u8);
+    match rows.into_iter().filter(|row| *row >= parts.kind as u8).min() {
+        Some(row) if row == parts.kind as u8 => None,
+        Some(row) => Some([entity, &[row]].concat()),
+        None => Some(prefix_end(entity)),
+    }
+}
+
+#[cfg(test)]
+mod tests;
