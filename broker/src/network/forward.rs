@@ -7,12 +7,10 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
 };
 
 use futures_util::StreamExt;
 use parking_lot::Mutex;
-use rand::Rng;
 use stentor_engine::limits;
 use stentor_proto::{
     Message,
@@ -29,10 +27,8 @@ use stentor_transport::{
 };
 use tokio::{sync::oneshot, time::Instant};
 
+use super::link::wait_to_reconnect;
 use crate::base::queue::{Batches, FrameQueue};
-
-/// The shortest and the longest pause between two attempts to connect.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 
 /// Why a call has no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,18 +116,14 @@ impl Drop for Forget<'_> {
 
 /// Keeps the line open until the task is dropped.
 pub(crate) async fn run(forwarder: Arc<Forwarder>, dialler: Dialler, name: String, store: Arc<Store>, host: Host) {
-    let mut pause = PAUSE.0;
+    let mut failures = 0;
     loop {
         let started = Instant::now();
         if let Err(error) = attached(&forwarder, &dialler, &name, &store).await {
             tracing::debug!(peer = %forwarder.peer, %error, "not attached");
         }
         forwarder.broken();
-        if started.elapsed() > PAUSE.1 {
-            pause = PAUSE.0;
-        }
-        tokio::time::sleep(pause.mul_f64(host.rng().random_range(0.5..1.0))).await;
-        pause = (pause * 2).min(PAUSE.1);
+        wait_to_reconnect(&host, started, &mut failures).await;
     }
 }
 

@@ -13,7 +13,10 @@ use std::{
 use futures_util::{FutureExt, Stream, StreamExt};
 use parking_lot::Mutex;
 use rand::Rng;
-use stentor_engine::limits;
+use stentor_engine::{
+    limits,
+    session::client::{Backoff, Draws},
+};
 use stentor_proto::{
     ids::{BrokerId, Incarnation, ReplicaId, ShardId},
     internal::{self, PeerBatch, PeerFrame, peer_frame::Message},
@@ -42,8 +45,7 @@ pub(crate) enum Lane {
     Append,
 }
 
-/// The shortest and the longest pause between two attempts to connect.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+const RECONNECT: Backoff = Backoff { first_ms: 20, max_ms: 500 };
 /// A wall clock rides along when the last one is older than this; stamps want one of the last 2 s.
 const BEAT_EVERY: Duration = Duration::from_millis(300);
 
@@ -293,7 +295,7 @@ pub(crate) async fn run(
     on_connect: impl Fn(BrokerId, Lane) + Send,
 ) {
     let (link, lane) = (&way.link, way.lane);
-    let (mut pause, mut strange) = (PAUSE.0, false);
+    let (mut failures, mut strange) = (0, false);
     loop {
         let started = Instant::now();
         match way.dialler.dial(lane.protocol()).await {
@@ -317,12 +319,16 @@ pub(crate) async fn run(
             }
         }
         link.broken();
-        if started.elapsed() > PAUSE.1 {
-            pause = PAUSE.0;
-        }
-        tokio::time::sleep(pause.mul_f64(way.host.rng().random_range(0.5..1.0))).await;
-        pause = (pause * 2).min(PAUSE.1);
+        wait_to_reconnect(&way.host, started, &mut failures).await;
     }
+}
+
+/// Backs off after an attempt to connect. One that lasted longer than the longest delay resets the backoff.
+pub(super) async fn wait_to_reconnect(host: &Host, started: Instant, failures: &mut u32) {
+    let attempt = if started.elapsed() > Duration::from_millis(RECONNECT.max_ms) { 0 } else { *failures };
+    *failures = attempt.saturating_add(1);
+    let wait_ms = RECONNECT.wait_ms(attempt, &mut Draws::new(host.rng().random()));
+    tokio::time::sleep(Duration::from_millis(wait_ms)).await;
 }
 
 #[cfg(test)]

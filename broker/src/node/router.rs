@@ -5,7 +5,10 @@
 use std::time::Duration;
 
 use rand::Rng;
-use stentor_engine::effect::Outcome;
+use stentor_engine::{
+    effect::Outcome,
+    session::client::{Backoff, Draws},
+};
 use stentor_proto::{
     Bytes,
     ids::{BrokerId, ShardId},
@@ -28,23 +31,21 @@ use crate::{
     replica::batcher::{NotProposed, ProposalAnswer},
 };
 
-/// The shortest and the longest pause between two attempts.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(100));
+const RETRY: Backoff = Backoff { first_ms: 5, max_ms: 100 };
 
 /// One call's search for a leader.
-struct Search<'a> {
+struct LeaderFinder<'a> {
     node: &'a Node,
     shard: ShardId,
     hint: Option<BrokerId>,
     attempt: usize,
-    pause: Duration,
     deadline: Instant,
 }
 
-impl<'a> Search<'a> {
+impl<'a> LeaderFinder<'a> {
     fn new(node: &'a Node, shard: ShardId) -> Self {
         let deadline = Instant::now() + refusals::patience(&node.health.lock(), shard);
-        Self { node, shard, hint: None, attempt: 0, pause: PAUSE.0, deadline }
+        Self { node, shard, hint: None, attempt: 0, deadline }
     }
 
     /// Whom to ask now.
@@ -72,8 +73,8 @@ impl<'a> Search<'a> {
         // A hint is followed at once the first time; later two brokers may be naming each other.
         self.hint = hint.filter(|_| self.attempt < 3);
         if self.hint.is_none() {
-            tokio::time::sleep(self.pause.mul_f64(self.node.host.rng().random_range(0.5..1.0))).await;
-            self.pause = (self.pause * 2).min(PAUSE.1);
+            let wait_ms = RETRY.wait_ms(self.attempt as u32, &mut Draws::new(self.node.host.rng().random()));
+            tokio::time::sleep(Duration::from_millis(wait_ms)).await;
         }
         Instant::now() < self.deadline && !self.node.stop.is_cancelled()
     }
@@ -90,12 +91,12 @@ fn first(outcomes: Vec<Outcome>) -> Result<Outcome, Refusal> {
 
 /// The same of a command with several outcomes.
 pub(crate) async fn propose_run(node: &Node, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal> {
-    let mut search = Search::new(node, shard);
+    let mut finder = LeaderFinder::new(node, shard);
     let mut fate = Fate::Unsent;
     loop {
-        let target = search.target();
+        let target = finder.target();
         // A leader that lost its quorum answers when it has one again, if ever.
-        let Ok(attempt) = timeout_at(search.deadline, attempt(node, target, shard, &command)).await else {
+        let Ok(attempt) = timeout_at(finder.deadline, attempt(node, target, shard, &command)).await else {
             return Err(refusals::explained(node, shard, Reason::OutcomeUnknown.refusal()));
         };
         let hint = match attempt.map_err(|refusal| fate.tell(refusal))? {
@@ -107,7 +108,7 @@ pub(crate) async fn propose_run(node: &Node, shard: ShardId, command: Bytes) -> 
                 leader
             }
         };
-        if !search.next(hint).await {
+        if !finder.next(hint).await {
             return Err(refusals::explained(node, shard, fate.tell(Reason::Unavailable.refusal())));
         }
     }
@@ -138,9 +139,9 @@ impl Fate {
 /// # Errors
 /// `OUTCOME_UNKNOWN` when the leader was lost with it, or has no quorum; with any other reason nothing was proposed.
 pub(crate) async fn propose_once(node: &Node, shard: ShardId, command: Bytes) -> Result<Outcome, Refusal> {
-    let mut search = Search::new(node, shard);
-    let target = search.target();
-    let attempt = timeout_at(search.deadline, attempt(node, target, shard, &command)).await;
+    let mut finder = LeaderFinder::new(node, shard);
+    let target = finder.target();
+    let attempt = timeout_at(finder.deadline, attempt(node, target, shard, &command)).await;
     let unknown = |_| refusals::explained(node, shard, Reason::OutcomeUnknown.refusal());
     first(attempt.map_err(unknown)??.map_err(told_once)?)
 }
@@ -200,9 +201,9 @@ fn named(not: &NotLeader) -> Option<BrokerId> {
 
 /// Asks the shard's leader; reads may be asked as often as needed.
 async fn ask(node: &Node, shard: ShardId, make: impl Fn(u64) -> Out + Sync) -> Result<In, Refusal> {
-    let mut search = Search::new(node, shard);
+    let mut finder = LeaderFinder::new(node, shard);
     loop {
-        let target = search.target();
+        let target = finder.target();
         let asked = async {
             match target {
                 Some(target) if target == node.broker => Some(local::call(node, make(0)).await),
@@ -210,7 +211,7 @@ async fn ask(node: &Node, shard: ShardId, make: impl Fn(u64) -> Out + Sync) -> R
                 None => None,
             }
         };
-        let answer = timeout_at(search.deadline, asked).await.unwrap_or_default();
+        let answer = timeout_at(finder.deadline, asked).await.unwrap_or_default();
         let hint = match answer {
             Some(answer) => match elsewhere(&answer) {
                 Some(not) => named(not),
@@ -218,7 +219,7 @@ async fn ask(node: &Node, shard: ShardId, make: impl Fn(u64) -> Out + Sync) -> R
             },
             None => None,
         };
-        if !search.next(hint).await {
+        if !finder.next(hint).await {
             return Err(refusals::explained(node, shard, Reason::Unavailable.refusal()));
         }
     }
