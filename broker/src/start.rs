@@ -26,6 +26,7 @@ use stentor_transport::{
     tls::ServerTls,
 };
 use tokio::{task::JoinSet, time::Instant};
+use tokio_util::sync::DropGuard;
 use tonic::service::interceptor::InterceptedService;
 
 use crate::{
@@ -59,8 +60,8 @@ use crate::{
 pub struct Broker {
     node: Arc<Node>,
     addresses: Addresses,
-    tasks: JoinSet<()>,
     servers: JoinSet<()>,
+    _stop_on_drop: DropGuard,
 }
 
 /// How long a stopping broker waits for others to take over what it leads.
@@ -94,7 +95,8 @@ pub async fn start_in(environment: Environment, config: BrokerConfig) -> Result<
     let gossip = gossip.map_err(|source| StartError::Listen { key: "gossip.listen", source })?;
     let started = Instant::now();
     let metrics = Arc::new(Metrics::default());
-    let traces = config.traces.as_ref().map(|traces| Traces::begin(traces, "broker", &config.name)).transpose()?;
+    let traces =
+        config.traces.as_ref().map(|traces| Traces::begin(traces, "broker", &config.name, &mut tasks)).transpose()?;
     let hook = Hook::new(metrics.clone(), environment.observer.clone(), traces);
     let store = environment.open(config.store_config(), hook.clone()).await.map_err(StartError::Serve)??;
     let broker = async {
@@ -157,29 +159,30 @@ fn begin(
         // What runs for the first ones must not outlive a failure.
         peers::meet(&node, peer.broker, &peer.peer_addr).inspect_err(|_| node.stop.cancel())?;
     }
-    tasks.spawn(join::take_part(node.clone()));
+    node.run(tasks.join_all());
+    node.run(join::take_part(node.clone()));
     if !node.config.seeds.is_empty() {
-        tasks.spawn(enrol::seek(node.clone()));
+        node.run(enrol::seek(node.clone()));
     }
-    tasks.spawn(membership::run(node.clone()));
-    tasks.spawn(heartbeat::run(node.clone()));
-    tasks.spawn(health::run(node.clone()));
-    tasks.spawn(upgrade::run(node.clone()));
-    tasks.spawn(gossip_key::keep_key(node.clone()));
-    tasks.spawn(app_keys::run(node.clone()));
-    tasks.spawn(moves::run(node.clone()));
-    tasks.spawn(remove_replicas::run(node.clone()));
-    tasks.spawn(upkeep::checkpoints(node.clone()));
-    tasks.spawn(upkeep::rounds(node.clone()));
-    tasks.spawn(upkeep::scrubs(node.clone()));
-    tasks.spawn(runner::poll(node.clone()));
-    tasks.spawn(retention::run(node.clone()));
-    tasks.spawn(upkeep::failures(node.clone()));
-    tasks.spawn(gateway::beats(node.clone()));
-    tasks.spawn(eviction::run(node.clone()));
-    tasks.spawn(stentor_api::tell_receipts(Arc::new(Api::new(node.clone()))));
+    node.run(membership::run(node.clone()));
+    node.run(heartbeat::run(node.clone()));
+    node.run(health::run(node.clone()));
+    node.run(upgrade::run(node.clone()));
+    node.run(gossip_key::keep_key(node.clone()));
+    node.run(app_keys::run(node.clone()));
+    node.run(moves::run(node.clone()));
+    node.run(remove_replicas::run(node.clone()));
+    node.run(upkeep::checkpoints(node.clone()));
+    node.run(upkeep::rounds(node.clone()));
+    node.run(upkeep::scrubs(node.clone()));
+    node.run(runner::poll(node.clone()));
+    node.run(retention::run(node.clone()));
+    node.run(upkeep::failures(node.clone()));
+    node.run(gateway::beats(node.clone()));
+    node.run(eviction::run(node.clone()));
+    node.run(stentor_api::tell_receipts(Arc::new(Api::new(node.clone()))));
     introduce(&node, addresses);
-    Ok(Broker { node, addresses, tasks, servers })
+    Ok(Broker { _stop_on_drop: node.stop.clone().drop_guard(), node, addresses, servers })
 }
 
 fn introduce(node: &Node, Addresses { api, peer, http }: Addresses) {
@@ -246,7 +249,7 @@ fn serve(
     probes.set_started(true);
     let serving = serve_probes(http, probes.clone(), node.stop.clone().cancelled_owned());
     run(node, servers, "probes", serving);
-    servers.spawn(upkeep::probes(node.clone(), probes, health));
+    servers.spawn(node.supervised(upkeep::probes(node.clone(), probes, health)));
     Ok(())
 }
 
@@ -256,12 +259,12 @@ fn run<E: std::fmt::Display>(
     what: &'static str,
     serving: impl Future<Output = Result<(), E>> + Send + 'static,
 ) {
-    let node = node.clone();
-    servers.spawn(async move {
+    let failed = node.clone();
+    servers.spawn(node.supervised(async move {
         if let Err(error) = serving.await {
-            node.fail(&format!("{what}: {error}"));
+            failed.fail(&format!("{what}: {error}"));
         }
-    });
+    }));
 }
 
 impl Broker {
@@ -340,9 +343,8 @@ impl Broker {
 
     /// Stops without handing anything over, as a crash would; what was acknowledged is on disk already.
     pub async fn halt(self) {
-        let Self { node, mut tasks, mut servers, .. } = self;
+        let Self { node, mut servers, .. } = self;
         node.stop.cancel();
-        tasks.shutdown().await;
         node.end_tasks().await;
         // An error means that the replica had stopped before.
         join_all(node.replicas.take().iter().map(|hosted| hosted.raft.shutdown())).await;

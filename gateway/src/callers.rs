@@ -15,7 +15,7 @@ use crate::{StartError, admin::Admin, assets, core::Core, session};
 
 /// The server; dropping it cuts everything at once.
 pub(crate) struct Callers {
-    server: JoinSet<()>,
+    pub(crate) server: tokio::sync::Mutex<JoinSet<()>>,
     stop: CancellationToken,
     /// Ends the connections that have left HTTP behind.
     _sockets: DropGuard,
@@ -54,7 +54,7 @@ impl Callers {
                 tracing::error!(event = "api_failed", %error, "callers cannot be served");
             }
         });
-        Ok((Self { server, stop, _sockets: sockets }, health))
+        Ok((Self { server: server.into(), stop, _sockets: sockets }, health))
     }
 
     /// Takes no new calls.
@@ -64,6 +64,6 @@ impl Callers {
 
     /// Ready when those under way have ended, or were cut.
     pub(crate) async fn stopped(&mut self) {
-        while self.server.join_next().await.is_some() {}
+        while self.server.get_mut().join_next().await.is_some() {}
     }
 }

@@ -26,7 +26,7 @@ mod session;
 mod sessions;
 mod shard;
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{future::pending, net::SocketAddr, sync::Arc, time::Duration};
 
 use stentor_api::{BadServices, Health};
 use stentor_engine::health::NEWS;
@@ -45,7 +45,11 @@ use stentor_transport::{
     tls::{ServerTls, TlsError},
 };
 use thiserror::Error;
-use tokio::{sync::oneshot, task::JoinSet, time::timeout};
+use tokio::{
+    sync::Mutex,
+    task::{self, JoinSet},
+    time::timeout,
+};
 
 pub use config::{BrokerAddress, ConfigError, GatewayConfig, GatewayLimits, RateLimit};
 
@@ -107,8 +111,9 @@ pub struct Gateway {
     addresses: Addresses,
     probes: Probes,
     listener: Arc<QuicListener>,
-    tasks: JoinSet<()>,
-    stop_probes: oneshot::Sender<()>,
+    tasks: Mutex<JoinSet<()>>,
+    /// The task that accepts devices. It ends early only if the QUIC driver has.
+    accepting: task::Id,
     callers: Callers,
 }
 
@@ -158,7 +163,8 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     );
     let tickets = quic_tls.tickets().clone();
     tasks.spawn(Neighbours::meet(gossip.clone(), metrics.clone(), Arc::downgrade(&listener), tickets));
-    let traces = config.traces.as_ref().map(|traces| Traces::begin(traces, "gateway", &config.name)).transpose()?;
+    let traces =
+        config.traces.as_ref().map(|traces| Traces::begin(traces, "gateway", &config.name, &mut tasks)).transpose()?;
     let origins = assets::origins(&config, gossip.clone())?;
     let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces));
     scrape::begin(&core);
@@ -168,19 +174,16 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     tasks.spawn(core.clone().tick());
     tasks.spawn(stentor_api::tell_receipts(core.clone()));
     tasks.spawn(health::run(core.clone()));
-    tasks.spawn(accept(core.clone(), listener.clone(), Arc::new(origins)));
+    let accepting = tasks.spawn(accept(core.clone(), listener.clone(), Arc::new(origins))).id();
     tasks.spawn(announce(core.clone(), probes.clone(), health));
-    let (stop_probes, stopped) = oneshot::channel();
-    let serving = serve_probes(http, probes.clone(), async {
-        let _ = stopped.await;
-    });
-    tokio::spawn(async move {
+    let serving = serve_probes(http, probes.clone(), pending());
+    tasks.spawn(async move {
         if let Err(error) = serving.await {
             tracing::warn!(event = "probes_failed", %error, "probes cannot be served");
         }
     });
     probes.set_started(true);
-    Ok(Gateway { core, addresses, probes, listener, tasks, stop_probes, callers })
+    Ok(Gateway { core, addresses, probes, listener, tasks: tasks.into(), accepting, callers })
 }
 
 /// Begins to gossip, with the brokers first.
@@ -225,6 +228,26 @@ impl Gateway {
         timeout(deadline, ready).await.map_err(|_| NotReady(self.core.config.name.clone()))
     }
 
+    /// Completes, with the reason, when a background task has panicked; the gateway must then be shut down. A panic in a
+    /// device's session ends only that session.
+    pub async fn failed(&self) -> String {
+        let (mut tasks, mut server) = (self.tasks.lock().await, self.callers.server.lock().await);
+        let what = loop {
+            let ended = tokio::select! {
+                Some(ended) = tasks.join_next_with_id() => ended,
+                Some(ended) = server.join_next_with_id() => ended,
+                else => pending().await,
+            };
+            match ended {
+                Ok((id, ())) if id == self.accepting => break "the QUIC driver has ended".to_owned(),
+                Ok(_) => {}
+                Err(error) => break format!("background {error}"),
+            }
+        };
+        tracing::error!(event = "stopped", what, "this gateway stops");
+        what
+    }
+
     /// Stops: takes no new devices, asks those that are here to leave within the drain time, and waits for them.
     pub async fn shutdown(mut self) {
         self.probes.set_ready(false);
@@ -238,8 +261,7 @@ impl Gateway {
         self.callers.stopped().await;
         let _ = timeout(LAST_ANSWERS, until(|| self.core.is_idle())).await;
         let _ = timeout(LAST_PACKETS, self.listener.wait_idle()).await;
-        self.tasks.shutdown().await;
-        let _ = self.stop_probes.send(());
+        self.tasks.get_mut().shutdown().await;
     }
 }
 
@@ -304,4 +326,27 @@ async fn accept(core: Arc<Core>, listener: Arc<QuicListener>, origins: Arc<Origi
     }
     // Their connections are closed: they only have to notice.
     while sessions.join_next().await.is_some() {}
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_transport::pki::Pki;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_task_that_panics_fails_the_gateway_and_one_that_ends_does_not() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut config = GatewayConfig::from_toml(config::tests::GOOD).unwrap();
+        let broker = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        config.brokers[0].peer_addr = broker.local_addr().unwrap().into();
+        (config.quic_listen, config.http_listen) = ("127.0.0.1:0".parse().unwrap(), "127.0.0.1:0".parse().unwrap());
+        config.tls = Pki::create(&dir.path().join("pki")).unwrap().issue("gateway-1", &dir.path().join("tls")).unwrap();
+        let mut gateway = start(config, &[]).await.unwrap();
+        gateway.tasks.get_mut().spawn(async {});
+        gateway.tasks.get_mut().spawn(async { panic!("on purpose") });
+        let what = timeout(Duration::from_secs(60), gateway.failed()).await.unwrap();
+        assert!(what.contains("panicked") && what.contains("on purpose"), "{what}");
+        gateway.shutdown().await;
+    }
 }

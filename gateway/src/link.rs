@@ -134,7 +134,7 @@ impl Links {
 /// Keeps a line to every broker that the placement names; all end when this is dropped.
 pub(crate) struct Lines {
     tls: ClientTls,
-    tasks: JoinSet<()>,
+    pub(crate) tasks: JoinSet<()>,
     open: BTreeMap<BrokerId, (Address, AbortHandle)>,
 }
 
@@ -167,7 +167,6 @@ impl Lines {
             let task = self.tasks.spawn(run(core.clone(), known.id, link, dialler));
             self.open.insert(known.id, (known.addr.clone(), task));
         }
-        while self.tasks.try_join_next().is_some() {}
     }
 }
 

@@ -6,7 +6,11 @@ use std::{sync::Arc, time::Duration};
 use stentor_engine::limits;
 use stentor_proto::internal::{PlacementView, WatchPlacementRequest, broker_client::BrokerClient};
 use stentor_transport::{Address, grpc::Channel, tls::ClientTls};
-use tokio::{sync::mpsc, task::JoinSet, time::timeout};
+use tokio::{
+    sync::mpsc,
+    task::{JoinError, JoinSet},
+    time::timeout,
+};
 use tonic::Status;
 
 use crate::{core::Core, link::Lines};
@@ -25,9 +29,21 @@ pub(crate) async fn watch(core: Arc<Core>, tls: ClientTls) {
     let mut asking = JoinSet::new();
     (0..ASKED).for_each(|place| drop(asking.spawn(ask(core.clone(), tls.clone(), place, told.clone()))));
     let mut lines = Lines::new(tls);
-    while let Some(view) = views.recv().await {
-        core.placed(view);
-        lines.follow(&core);
+    loop {
+        let ended = tokio::select! {
+            biased;
+            Some(ended) = asking.join_next() => ended,
+            Some(ended) = lines.tasks.join_next() => ended,
+            Some(view) = views.recv() => {
+                core.placed(view);
+                lines.follow(&core);
+                continue;
+            }
+        };
+        // Passes a panic on to `Gateway::failed`.
+        if let Err(Ok(panic)) = ended.map_err(JoinError::try_into_panic) {
+            std::panic::resume_unwind(panic);
+        }
     }
 }
 

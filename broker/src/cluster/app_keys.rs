@@ -66,10 +66,7 @@ pub(crate) async fn run(node: Arc<Node>) {
     let source = |of| Source { of, due: Instant::now(), complaint: None };
     let mut sources: Vec<Source<'_>> = node.config.apps.iter().map(source).collect();
     while !sources.is_empty() {
-        tokio::select! {
-            () = node.heartbeats.notified() => {}
-            () = node.stop.cancelled() => return,
-        }
+        node.heartbeats.notified().await;
         let leads = node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready()) && node.meta.view().is_some();
         let now = Instant::now();
         for source in sources.iter_mut().filter(|source| leads && source.due <= now) {

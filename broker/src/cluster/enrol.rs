@@ -103,10 +103,7 @@ pub(crate) async fn seek(node: Arc<Node>) {
                 }
             }
         }
-        tokio::select! {
-            () = tokio::time::sleep(AGAIN) => {}
-            () = node.stop.cancelled() => return,
-        }
+        tokio::time::sleep(AGAIN).await;
     }
 }
 

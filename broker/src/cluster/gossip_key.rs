@@ -59,7 +59,6 @@ pub(crate) async fn keep_key(node: Arc<Node>) {
         tokio::select! {
             changed = view.changed() => if changed.is_err() { return },
             () = tokio::time::sleep(AGAIN), if lacks => {}
-            () = node.stop.cancelled() => return,
         }
     }
 }

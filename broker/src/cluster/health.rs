@@ -21,10 +21,7 @@ pub(crate) async fn run(node: Arc<Node>) {
     let mut starting = Some(Readiness::default());
     let mut looked = Instant::now();
     loop {
-        tokio::select! {
-            () = node.heartbeats.notified() => {}
-            () = node.stop.cancelled() => return,
-        }
+        node.heartbeats.notified().await;
         if looked.elapsed() < EVERY {
             continue;
         }

@@ -13,10 +13,7 @@ pub(crate) async fn run(node: Arc<Node>) {
     let mut every = tokio::time::interval(HEARTBEAT);
     every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
-        tokio::select! {
-            _ = every.tick() => {}
-            () = node.stop.cancelled() => return,
-        }
+        every.tick().await;
         parking::round(&node);
         let ticking = node.links.parking.ticking(&node.replicas);
         for hosted in ticking.iter().filter(|hosted| hosted.leadership().leads) {

@@ -23,7 +23,6 @@ use stentor_proto::{
 };
 use stentor_raft_store::{Identity, META_SLOTS};
 use stentor_transport::Address;
-use tokio_util::sync::CancellationToken;
 use tonic::{Request, metadata::MetadataValue};
 
 use super::{
@@ -99,9 +98,7 @@ async fn place(node: &Arc<Node>) -> Option<Identity> {
         if let Some((cluster_id, incarnation)) = found {
             return write(node, Identity { cluster_id, broker: node.broker, incarnation }).await;
         }
-        if !pause(&node.stop, AGAIN).await {
-            return None;
-        }
+        tokio::time::sleep(AGAIN).await;
     }
 }
 
@@ -114,14 +111,6 @@ fn missing(waiting: &Waiting) -> String {
         Waiting::NoCluster => {
             "no other broker belongs to a cluster, and this configuration has no [bootstrap] to found one".into()
         }
-    }
-}
-
-/// False when this broker stops.
-async fn pause(stop: &CancellationToken, time: Duration) -> bool {
-    tokio::select! {
-        () = tokio::time::sleep(time) => true,
-        () = stop.cancelled() => false,
     }
 }
 
@@ -363,9 +352,7 @@ async fn begin_meta(node: &Arc<Node>, hosted: &HostedShard, identity: &Identity)
         if told.iter().all(|(_, told)| told.as_ref().is_some_and(there)) {
             break;
         }
-        if !pause(&node.stop, AGAIN).await {
-            return;
-        }
+        tokio::time::sleep(AGAIN).await;
     }
     if let Err(error) = open_replicas::begin(hosted, meta_follower::meta_voters(&node.config)).await {
         node.fail(&format!("cannot begin the meta shard: {error}"));
@@ -413,9 +400,7 @@ async fn announce(node: &Node, own: ReplicaId, cluster_id: &str) {
             // at its address, where nobody reaches this one, and only a leader that reaches the newer one lets it in.
             hand_over::all(node).await;
         }
-        if !pause(&node.stop, if strangers.is_empty() && has_said_where { AGAIN_RARELY } else { AGAIN_LATER }).await {
-            return;
-        }
+        tokio::time::sleep(if strangers.is_empty() && has_said_where { AGAIN_RARELY } else { AGAIN_LATER }).await;
     }
 }
 

@@ -38,7 +38,6 @@ pub(crate) async fn run(node: Arc<Node>) {
                 Ok(shard) => drop(under_way.remove(&shard)),
                 Err(error) => return node.fail(&format!("a change of members failed: {error}")),
             },
-            () = node.stop.cancelled() => return,
         }
         let Some(view) = node.meta.view() else { continue };
         let changed = looked_at.replace(view.version()) != Some(view.version());

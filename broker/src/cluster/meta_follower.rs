@@ -175,7 +175,6 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
                     Err(_) if node.stop.is_cancelled() => return,
                     Err(error) => return node.fail(&error.to_string()),
                 },
-                () = node.stop.cancelled() => return,
             }
         }
     }
@@ -256,7 +255,6 @@ pub(crate) async fn found(node: Arc<Node>, meta: Arc<HostedShard>, bootstrap: Bo
             changed = leadership.changed() => if changed.is_err() { return },
             changed = view.changed() => if changed.is_err() { return },
             () = tokio::time::sleep(std::time::Duration::from_millis(200)) => {}
-            () = node.stop.cancelled() => return,
         }
     }
 }

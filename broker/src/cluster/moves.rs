@@ -60,7 +60,6 @@ pub(crate) async fn run(node: Arc<Node>) {
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
             () = node.moves.look.notified() => {}
-            () = node.stop.cancelled() => return,
         }
         pause = LOOK.0;
         let Some(view) = in_charge(&node) else {

@@ -36,7 +36,6 @@ pub(crate) async fn run(node: Arc<Node>) {
         tokio::select! {
             changed = changed.changed() => if changed.is_err() { return },
             () = tokio::time::sleep(AGAIN), if !left.is_empty() => {}
-            () = node.stop.cancelled() => return,
         }
     }
 }

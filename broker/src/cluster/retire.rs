@@ -57,9 +57,6 @@ pub(crate) async fn leave(node: Arc<Node>, own: ReplicaId) {
                 Err(_) => return,
             }
         }
-        tokio::select! {
-            changed = told.changed() => if changed.is_err() { return },
-            () = node.stop.cancelled() => return,
-        }
+        let Ok(()) = told.changed().await else { return };
     }
 }

@@ -36,7 +36,6 @@ pub(crate) async fn run(node: Arc<Node>) {
         tokio::select! {
             changed = view.changed() => if changed.is_err() { return },
             () = tokio::time::sleep(LOOK), if may_rise => {}
-            () = node.stop.cancelled() => return,
         }
     }
 }

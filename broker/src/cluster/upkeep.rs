@@ -30,10 +30,7 @@ const STARTING: Duration = Duration::from_millis(100);
 /// Starts a checkpoint whenever the store asks for one.
 pub(crate) async fn checkpoints(node: Arc<Node>) {
     loop {
-        let shard = tokio::select! {
-            shard = node.store.checkpoint_due() => shard,
-            () = node.stop.cancelled() => return,
-        };
+        let shard = node.store.checkpoint_due().await;
         let Some(hosted) = node.replicas.get(shard) else {
             // Open in the store and not yet here: its Raft is just starting.
             tokio::time::sleep(STARTING).await;
@@ -54,9 +51,9 @@ pub(crate) async fn rounds(node: Arc<Node>) {
     // at least.
     let mut at_rest: BTreeSet<ShardId> = BTreeSet::new();
     for round in 0u64.. {
-        tokio::select! {
-            _ = every.tick() => {}
-            () = node.stop.cancelled() => return,
+        every.tick().await;
+        if node.store.has_lost_a_thread() {
+            return node.fail("a thread of the store has panicked");
         }
         tell_of_clock(&node);
         let (mut worst_lag, mut worst_follower) = (0, 0);
@@ -118,6 +115,9 @@ fn look(node: &Node, hosted: &HostedShard) -> Progress {
         && !hosted.end.is_cancelled()
     {
         node.fail(&format!("shard {}: {fatal}", hosted.shard));
+    } else if hosted.leadership.has_changed().is_err() && !hosted.end.is_cancelled() {
+        // A Raft task that panics closes its channels without reporting a state.
+        node.fail(&format!("shard {}: its Raft task has ended", hosted.shard));
     }
     let index = |id: Option<RaftLogId>| id.map_or(0, |id| id.index);
     let slowest = metrics.replication.iter().flat_map(|all| all.values()).map(|at| index(*at)).min();
@@ -149,10 +149,7 @@ const SCRUB: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(15)];
 pub(crate) async fn scrubs(node: Arc<Node>) {
     let pause = Duration::from_millis(node.config.store.erase_after_ms).clamp(SCRUB[0], SCRUB[1]);
     loop {
-        tokio::select! {
-            () = tokio::time::sleep(pause) => {}
-            () = node.stop.cancelled() => return,
-        }
+        tokio::time::sleep(pause).await;
         // An error means that the store has failed, which stops the broker.
         let _ = node.store.scrub().await;
     }
@@ -166,10 +163,7 @@ pub(crate) async fn failures(node: Arc<Node>) {
         if let Some(failure) = failure {
             return node.fail(&failure.to_string());
         }
-        tokio::select! {
-            changed = failed.changed() => if changed.is_err() { return },
-            () = node.stop.cancelled() => return,
-        }
+        let Ok(()) = failed.changed().await else { return };
     }
 }
 

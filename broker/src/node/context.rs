@@ -1,7 +1,8 @@
 //! What all parts of one broker share. Must never outlive the store: whatever holds a node ends when its `stop` does.
 
-use std::{sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use stentor_api::Receipts;
 use stentor_engine::health::{Health, NEWS};
@@ -126,13 +127,28 @@ impl Node {
         })
     }
 
-    /// Runs a task that ends with this broker.
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+    /// Runs a background task until it ends or the broker halts. A panic in it stops the broker.
+    pub(crate) fn spawn(self: &Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
         let mut tasks = self.tasks.lock();
         while tasks.try_join_next().is_some() {}
         if !self.stop.is_cancelled() {
-            tasks.spawn(task);
+            tasks.spawn(self.supervised(task));
         }
+    }
+
+    /// The same, for a task that does not watch `stop` itself: it is dropped when the broker stops.
+    pub(crate) fn run(self: &Arc<Self>, task: impl Future<Output: Send> + Send + 'static) {
+        self.spawn(self.stop.clone().run_until_cancelled_owned(task).map(drop));
+    }
+
+    /// Wraps a task so that a panic in it stops the broker.
+    pub(crate) fn supervised<F: Future<Output = ()>>(self: &Arc<Self>, task: F) -> impl Future<Output = ()> + use<F> {
+        let node = self.clone();
+        AssertUnwindSafe(task).catch_unwind().map(move |ended| {
+            let Err(panic) = ended else { return };
+            let message = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
+            node.fail(&format!("a background task panicked: {}", message.unwrap_or("no message")));
+        })
     }
 
     /// Ends all tasks, and what waits for other brokers. `stop` must have been cancelled.

@@ -331,10 +331,7 @@ async fn user_head(hosted: &HostedShard, app: &str, user: &str) -> Result<u64, N
 pub(crate) async fn beats(node: Arc<Node>) {
     let mut every = tokio::time::interval(Duration::from_millis(limits::SHARD_BEAT_MS));
     loop {
-        tokio::select! {
-            _ = every.tick() => {}
-            () = node.stop.cancelled() => return,
-        }
+        every.tick().await;
         let parking = &node.links.parking;
         let watched: Vec<ShardId> = node.watched.lock().iter().copied().collect();
         for hosted in watched.into_iter().filter_map(|shard| node.replicas.get(shard)) {

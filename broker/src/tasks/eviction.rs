@@ -33,10 +33,8 @@ pub(crate) async fn run(node: Arc<Node>) {
     loop {
         let next = crowds.waiting.lock().pop_first();
         let Some((shard, app, user, with)) = next else {
-            tokio::select! {
-                () = crowds.come.notified() => continue,
-                () = node.stop.cancelled() => return,
-            }
+            crowds.come.notified().await;
+            continue;
         };
         let (Some(hosted), Ok(app), Ok(user)) = (node.replicas.get(shard), AppId::new(&app), UserId::new(&user)) else {
             continue;

@@ -35,15 +35,12 @@ const ROWS: usize = 64;
 /// Runs until the broker stops. It looks when the wall clock says so: brokers that restart often would never look otherwise.
 pub(crate) async fn run(node: Arc<Node>) {
     let every_ms = node.config.store.expire_every_ms.max(100);
-    let rounds = async {
-        loop {
-            tokio::time::sleep(Duration::from_millis(every_ms - node.wall_ms() % every_ms)).await;
-            for hosted in node.replicas.all().iter().filter(|hosted| hosted.ready()) {
-                shard(&node, hosted).await;
-            }
+    loop {
+        tokio::time::sleep(Duration::from_millis(every_ms - node.wall_ms() % every_ms)).await;
+        for hosted in node.replicas.all().iter().filter(|hosted| hosted.ready()) {
+            shard(&node, hosted).await;
         }
-    };
-    node.stop.run_until_cancelled(rounds).await;
+    }
 }
 
 async fn shard(node: &Node, hosted: &HostedShard) {

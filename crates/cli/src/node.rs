@@ -121,10 +121,16 @@ pub(crate) async fn gateway(args: &NodeArgs) -> Result<(), Failure> {
     let config = source.read::<GatewayConfig>()?.in_folder(&source.folder);
     let name = config.name.clone();
     let gateway = Box::pin(stentor_gateway::start(config, ASSETS)).await.map_err(Failure::failed)?;
-    terminated()?.await;
-    told_to_stop(&name);
+    let stop = terminated()?;
+    let ended = tokio::select! {
+        () = stop => {
+            told_to_stop(&name);
+            Ok(())
+        }
+        why = gateway.failed() => Err(Failure::failed(format_args!("{name} has stopped: {why}"))),
+    };
     gateway.shutdown().await;
-    Ok(())
+    ended
 }
 
 fn told_to_stop(name: &str) {

@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::{
     sync::mpsc,
+    task::JoinSet,
     time::{Instant, timeout_at},
 };
 use twox_hash::XxHash3_64;
@@ -137,11 +138,16 @@ struct Inner {
 }
 
 impl Traces {
-    /// Begins to send what is recorded, in a task of the current runtime that ends with the last clone.
+    /// Begins to send what is recorded, in one of `tasks` that ends with the last clone.
     ///
     /// # Errors
     /// See [`BadEndpoint`].
-    pub fn begin(config: &TracesConfig, role: &'static str, node: &str) -> Result<Self, BadEndpoint> {
+    pub fn begin(
+        config: &TracesConfig,
+        role: &'static str,
+        node: &str,
+        tasks: &mut JoinSet<()>,
+    ) -> Result<Self, BadEndpoint> {
         stentor_transport::tls::install_provider();
         let exporter = SpanExporter::builder()
             .with_http()
@@ -154,7 +160,7 @@ impl Traces {
         let name = format!("stentor-{role}");
         exporter.set_resource(&Resource::builder_empty().with_service_name(name).with_attributes(about).build());
         let (spans, waiting) = mpsc::channel(WAITING);
-        tokio::spawn(send(exporter, waiting));
+        tasks.spawn(send(exporter, waiting));
         let inner = Inner {
             one_in: config.one_in.max(1),
             cluster: AtomicU64::new(0),

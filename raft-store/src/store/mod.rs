@@ -365,6 +365,12 @@ impl Store {
         self.parts.failed.subscribe()
     }
 
+    /// Whether a worker thread has ended although the store is open and has not failed: the broker must stop.
+    pub fn has_lost_a_thread(&self) -> bool {
+        let has_ended = |worker: &Worker| matches!(worker, Worker::Thread(thread) if thread.is_finished());
+        self.workers.lock().iter().any(has_ended) && self.parts.check().is_ok()
+    }
+
     fn cores(&self) -> Vec<Arc<ShardCore>> {
         self.shards.lock().values().cloned().collect()
     }

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::{join_all, select_all};
+use futures_util::future::{FutureExt, join_all, select_all};
 use stentor_broker::Broker;
 use stentor_cli_core::{
     cluster_file::{ClusterFile, Role},
@@ -78,9 +78,12 @@ impl DevCluster {
 
     /// Returns when a node has stopped by itself: a full disk, a damaged file.
     pub(crate) async fn failed(&self) -> Failure {
-        let waits = self.brokers.iter().map(|broker| Box::pin(broker.failed()));
-        let (why, which, _) = select_all(waits).await;
-        Failure::failed(format_args!("broker-{} has stopped: {why}", which + 1))
+        let brokers =
+            self.brokers.iter().zip(1..).map(|(it, n)| it.failed().map(move |why| ("broker", n, why)).boxed());
+        let gateways =
+            self.gateways.iter().zip(1..).map(|(it, n)| it.failed().map(move |why| ("gateway", n, why)).boxed());
+        let ((role, n, why), ..) = select_all(brokers.chain(gateways)).await;
+        Failure::failed(format_args!("{role}-{n} has stopped: {why}"))
     }
 
     /// Devices first, then brokers; the folder remembers the ports.
