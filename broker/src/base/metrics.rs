@@ -1,7 +1,7 @@
 //! The broker's figures for Prometheus. Must never cost a lock or an allocation on the paths of a message: counters
 //! are atomics, gauges are read when somebody scrapes.
 
-use std::{fmt, sync::atomic::AtomicU64};
+use std::fmt;
 
 use parking_lot::Mutex;
 use prometheus_client::{
@@ -13,6 +13,7 @@ use stentor_telemetry::{AtScrape, Figures, Latency};
 use stentor_transport::credentials::Credentials;
 
 /// Everything that a broker counts.
+#[derive(Default)]
 pub(crate) struct Metrics {
     /// Commands that were proposed.
     pub(crate) proposals: Counter,
@@ -21,7 +22,7 @@ pub(crate) struct Metrics {
     /// Entries that were proposed.
     pub(crate) bundles: Counter,
     /// Commands of one entry.
-    pub(crate) commands_per_bundle: Histogram,
+    pub(crate) commands_per_bundle: BundleSizes,
     /// Events carried to gateways.
     pub(crate) live_events: Counter,
     /// Events not carried to a gateway whose stream was full; it pulls them later.
@@ -81,34 +82,11 @@ impl Default for AckStages {
     }
 }
 
-impl Default for Metrics {
+pub(crate) struct BundleSizes(pub(crate) Histogram);
+
+impl Default for BundleSizes {
     fn default() -> Self {
-        let metrics = Self {
-            proposals: Counter::<u64, AtomicU64>::default(),
-            overloads: Counter::default(),
-            bundles: Counter::default(),
-            commands_per_bundle: Histogram::new([1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 512.0, 4096.0]),
-            live_events: Counter::default(),
-            live_dropped: Counter::default(),
-            pages: Counter::default(),
-            peer_connects: Counter::default(),
-            snapshots_received: Counter::default(),
-            purged: Gauge::default(),
-            gateways: Gauge::default(),
-            leaders: Gauge::default(),
-            without_quorum: Gauge::default(),
-            replicas: Gauge::default(),
-            parked: Gauge::default(),
-            apply_lag: Gauge::default(),
-            replication_lag: Gauge::default(),
-            disk: Default::default(),
-            last_backup: Gauge::default(),
-            ack: AckStages::default(),
-            fsync: Latency::default(),
-            registry: Mutex::new(Registry::default()),
-        };
-        metrics.register();
-        metrics
+        Self(Histogram::new([1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 512.0, 4096.0]))
     }
 }
 
@@ -122,7 +100,7 @@ impl Metrics {
         broker.register(
             "bundle_commands",
             "Commands of one entry, each send of a run counted",
-            self.commands_per_bundle.clone(),
+            self.commands_per_bundle.0.clone(),
         );
         broker.register("live_events", "Events carried to gateways", self.live_events.clone());
         broker.register("live_dropped_events", "Events that a gateway must pull", self.live_dropped.clone());
@@ -148,8 +126,9 @@ impl Metrics {
         store.register("disk_size_bytes", "Size of the file system of the data directory", self.disk.1.clone());
     }
 
-    /// Adds who this broker is.
+    /// Registers the metrics above and the broker's identity.
     pub(crate) fn describe(&self, name: &str, keys: Credentials) {
+        self.register();
         stentor_telemetry::describe(&mut self.registry.lock(), "broker", name, Some(keys));
     }
 
@@ -176,6 +155,7 @@ mod tests {
     #[test]
     fn names_are_as_documented() {
         let metrics = Metrics::default();
+        metrics.register();
         metrics.proposals.inc();
         metrics.fsync.observe(Duration::from_millis(2));
         metrics.ack.commit.observe_for(Duration::from_millis(3), 7);

@@ -355,7 +355,7 @@ impl Batcher {
         let sends: usize = replies.iter().map(|waiting| waiting.outcomes).sum();
         metrics.proposals.inc_by(sends as u64);
         replies.iter().for_each(|waiting| metrics.ack.bundle.observe_for(at - waiting.since, waiting.outcomes));
-        metrics.commands_per_bundle.observe(sends as f64);
+        metrics.commands_per_bundle.0.observe(sends as f64);
         let (responder, result) = ProgressResponder::complete_only();
         let bundle = BundleBytes::new(builder.finish_at(level, stamp, shown_ms(level, stamp, wall_ms)));
         let write = self.parts.raft.write(bundle).responder(responder).with_leader(leadership.term);
