@@ -1,5 +1,5 @@
-//! The broker: hosts replicas of shards, carries commands into their logs and events out of them. Must never
-//! acknowledge what a quorum has not fsynced and this leader has not applied.
+//! The broker hosts shard replicas, appends commands to their Raft logs and sends events to gateways. It acknowledges a
+//! command only after a quorum has fsynced it and the leader has applied it.
 
 #![forbid(unsafe_code)]
 

@@ -1,5 +1,4 @@
-//! Starts and stops a broker. Must never let anything run on after a stop that could still write to the directory: the
-//! next process has it.
+//! Starts and stops a broker. After a stop, nothing that could write to the data directory is still running.
 
 use std::{future::Future, net::SocketAddr, sync::Arc, time::Duration};
 

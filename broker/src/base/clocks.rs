@@ -1,5 +1,5 @@
-//! The wall clocks of the brokers as far as heartbeats told them, for a leader's first stamp and for the time that people
-//! are shown. Must never let one wrong clock move anything: only the median counts (docs/internals/architecture.md, "Time").
+//! Tracks the other brokers' wall clocks from their heartbeats. Only the median is used, so one wrong clock has no
+//! effect.
 
 use std::{collections::BTreeMap, time::Duration};
 

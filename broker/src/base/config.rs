@@ -1,4 +1,4 @@
-//! The broker's configuration as it stands in a TOML file. Must never take values that contradict each other.
+//! The broker's TOML configuration and its validation.
 
 use std::{
     collections::BTreeSet,

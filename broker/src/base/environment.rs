@@ -1,5 +1,4 @@
-//! What a broker stands on: a machine, and a place for its data. The real ones, or their twins of a simulation. Must
-//! never change what a broker does, only where it does it.
+//! The host and the storage that a broker runs on, real or simulated. The broker behaves the same on both.
 
 use std::{fmt, sync::Arc};
 

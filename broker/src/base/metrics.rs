@@ -1,5 +1,4 @@
-//! The broker's figures for Prometheus. Must never cost a lock or an allocation on the paths of a message: counters
-//! are atomics, gauges are read when somebody scrapes.
+//! The broker's Prometheus metrics. Updating one takes no lock and allocates nothing.
 
 use std::fmt;
 

@@ -1,5 +1,4 @@
-//! A bounded queue of frames that a line drains in batches: many writers, no task of its own. Must never grow
-//! beyond its budget by what others send; only answers to bounded requests may pass it.
+//! A bounded frame queue that a connection drains in batches. Only responses to bounded requests may exceed its budget.
 
 use std::{
     collections::VecDeque,

@@ -1,5 +1,4 @@
-//! The thin module around openraft: which options we run it with, and why. Must never let a default of openraft decide
-//! safety: every option that does is set here by name.
+//! The openraft configuration. Every option that affects safety is set explicitly.
 
 use std::{sync::Arc, time::Duration};
 

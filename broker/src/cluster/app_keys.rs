@@ -1,5 +1,4 @@
-//! The signing keys of apps that the configuration names: read again while the broker runs, and brought into the meta shard by
-//! its leader. Must never take an app's keys away because a source fails.
+//! Reloads apps' signing keys from their configured sources into the meta shard. If a source fails, the old keys stay.
 
 use std::{
     collections::BTreeMap,

@@ -16,7 +16,7 @@ use stentor_transport::grpc::Channel;
 use crate::node::Node;
 
 /// How long another broker may take to say who it is.
-pub(crate) const ASK_PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What another broker says of itself, and of this one.
 pub(crate) struct Told {
@@ -83,7 +83,7 @@ pub(crate) async fn ask_at(node: &Node, channel: Channel) -> Option<Told> {
         cluster_id: own.map(|identity| identity.cluster_id).unwrap_or_default(),
     };
     let mut client = PeerClient::new(channel);
-    let answer = tokio::time::timeout(ASK_PATIENCE, client.identify(request)).await.ok()?.ok()?;
+    let answer = tokio::time::timeout(ASK_TIMEOUT, client.identify(request)).await.ok()?.ok()?;
     Some(answer.into_inner().into())
 }
 

@@ -1,5 +1,5 @@
-//! How a broker without a number gets one: from the cluster that it joins. Must never give a number to two directories, nor start
-//! one whose number is not on its disk.
+//! Obtains a broker id from the cluster. An id goes to one data directory only, and is on disk before the broker
+//! starts.
 
 use std::{sync::Arc, time::Duration};
 
@@ -26,9 +26,9 @@ use crate::{
 };
 
 /// How long the cluster may take to give a number.
-const PATIENCE: Duration = Duration::from_secs(15);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause before somebody is asked again.
-const AGAIN: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The configuration with everything that the cluster adds to it: the number of this broker, and its addresses. Waits until
 /// somebody answers, unless the directory has its number already. Beside it, where the other brokers are now: within the
@@ -103,7 +103,7 @@ pub(crate) async fn seek(node: Arc<Node>) {
                 }
             }
         }
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
@@ -131,13 +131,13 @@ async fn enrol(
                 told = why;
             }
         }
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
 async fn ask(host: &Host, seed: &Address, tls: &ClientTls, request: EnrolRequest) -> Result<EnrolResponse, String> {
     let channel = host.channel(seed.clone(), tls).map_err(|error| error.to_string())?;
-    let answer = tokio::time::timeout(PATIENCE, PeerClient::new(channel).enrol(request)).await;
+    let answer = tokio::time::timeout(REQUEST_TIMEOUT, PeerClient::new(channel).enrol(request)).await;
     let answer = answer.map_err(|_| "no answer in time".to_owned())?;
     answer.map(tonic::Response::into_inner).map_err(|status| status.message().to_owned())
 }

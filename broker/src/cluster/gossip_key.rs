@@ -1,5 +1,4 @@
-//! A broker's part in what nodes gossip: where it listens, and the key with which all of them seal. Must never change the key
-//! without the one that was the newest.
+//! Starts gossip and manages its encryption key. A rotation keeps the previous key.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -21,7 +20,7 @@ use crate::{
 };
 
 /// Between two attempts to give the cluster its first key.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The random part of a key: 192 bits.
 const RANDOM_BYTES: usize = 24;
 
@@ -58,7 +57,7 @@ pub(crate) async fn keep_key(node: Arc<Node>) {
         }
         tokio::select! {
             changed = view.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(AGAIN), if lacks => {}
+            () = tokio::time::sleep(RETRY_DELAY), if lacks => {}
         }
     }
 }

@@ -1,5 +1,4 @@
-//! Gives what this broker leads to others that have answered lately. Must never wait for them: whoever asks decides how
-//! long that may take.
+//! Transfers leadership to replicas that responded recently. It does not wait for the transfer; callers set a timeout.
 
 use openraft::{Instant as _, alias::SerdeInstantOf, async_runtime::WatchReceiver};
 use stentor_engine::membership::caught_up;

@@ -1,6 +1,5 @@
-//! Looks every second how this broker and its cluster are, and tells people: lines of the log, two metrics, the reason of a
-//! refused call. What counts as lost is decided in `stentor_engine::health`. Must never ask anybody: this is what the broker
-//! knows when nobody answers.
+//! Checks the cluster's health every second, for logs, metrics and refusals (`stentor_engine::health` decides). It uses
+//! only local knowledge, so it works when no peer responds.
 
 use std::{sync::Arc, time::Duration};
 

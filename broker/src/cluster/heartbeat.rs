@@ -1,5 +1,4 @@
-//! One heartbeat for all shards that this broker leads, at the same moment, so that a peer gets them in one batch and each
-//! replica's own clock may tick slowly. Must never wait for one shard while others are due.
+//! Sends the heartbeats of all shards led here together, in one batch per peer, without waiting for any single shard.
 
 use std::sync::Arc;
 

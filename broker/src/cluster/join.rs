@@ -1,6 +1,5 @@
-//! How a data directory gets its place: it founds a cluster with the others, or joins the one that exists under an
-//! incarnation that nobody had before. Must never open a replica from a directory whose place is not certain: an empty
-//! one under an old id would vote away what its predecessor had promised.
+//! Founds a cluster or joins one under a new incarnation. No replica opens before the directory's identity is certain:
+//! an empty directory under an old id would break its predecessor's votes.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -26,7 +25,7 @@ use stentor_transport::Address;
 use tonic::{Request, metadata::MetadataValue};
 
 use super::{
-    ask::{ASK_PATIENCE, Told, ask_all, ask_at},
+    ask::{ASK_TIMEOUT, Told, ask_all, ask_at},
     hand_over, meta_follower, open_replicas, retire, upgrade as upgrade_task,
 };
 use crate::{
@@ -40,16 +39,16 @@ use crate::{
 /// and fro.
 pub(crate) const PASSED_ON: &str = "stentor-forwarded";
 /// How long the cluster may take to give an incarnation: longer than a call looks for the meta shard's leader.
-const JOIN_PATIENCE: Duration = Duration::from_secs(15);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause before the others are asked again.
-const AGAIN: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The same for brokers that are away while this one works already.
-const AGAIN_LATER: Duration = Duration::from_secs(1);
+const ANNOUNCE_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// What a broker says that was removed.
 const REMOVED: &str = "REMOVED: the cluster has removed this broker, and needs nothing of this directory; started without a \
                        directory it joins again";
 /// The same when all of them know this directory.
-const AGAIN_RARELY: Duration = Duration::from_secs(10);
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Finds out which directory this is, then opens the meta shard and follows it.
 pub(crate) async fn take_part(node: Arc<Node>) {
@@ -98,7 +97,7 @@ async fn place(node: &Arc<Node>) -> Option<Identity> {
         if let Some((cluster_id, incarnation)) = found {
             return write(node, Identity { cluster_id, broker: node.broker, incarnation }).await;
         }
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
@@ -139,7 +138,7 @@ async fn number(node: &Node, cluster_id: &str, last: Incarnation) -> Option<Inca
     };
     for peer in node.links.peers() {
         let mut client = PeerClient::new(node.links.channel(peer)?);
-        let answer = tokio::time::timeout(JOIN_PATIENCE, client.join(request.clone())).await;
+        let answer = tokio::time::timeout(JOIN_TIMEOUT, client.join(request.clone())).await;
         if let Ok(Ok(answer)) = answer
             && let Some(incarnation) = result(node, peer, answer.into_inner())
         {
@@ -296,7 +295,7 @@ pub(crate) async fn give_places(
         let leader = meta.leadership().elsewhere().filter(|_| may_pass_on).ok_or_else(unavailable)?;
         return pass_on(node, leader, asked).await;
     }
-    let led = tokio::time::timeout(ASK_PATIENCE, reader::may_answer(&meta, true)).await;
+    let led = tokio::time::timeout(ASK_TIMEOUT, reader::may_answer(&meta, true)).await;
     led.map_err(|_| unavailable())?.map_err(|_| unavailable())?;
     check_name(node, broker, &asked.name)?;
     is_there(node, broker, incarnation, &asked.peer).await?;
@@ -328,7 +327,7 @@ async fn pass_on(node: &Node, leader: BrokerId, asked: AnnounceRequest) -> Resul
     let mut request = Request::new(asked);
     request.metadata_mut().insert(PASSED_ON, MetadataValue::from_static("1"));
     let mut client = PeerClient::new(node.links.channel(leader).ok_or_else(unavailable)?);
-    let answer = tokio::time::timeout(JOIN_PATIENCE, client.announce(request)).await;
+    let answer = tokio::time::timeout(JOIN_TIMEOUT, client.announce(request)).await;
     match answer.map_err(|_| unavailable())?.map_err(|_| unavailable())?.into_inner().result {
         Some(join_response::Result::Incarnation(incarnation)) => Ok(Incarnation(incarnation)),
         Some(join_response::Result::Refusal(refusal)) => Err(refusal),
@@ -352,7 +351,7 @@ async fn begin_meta(node: &Arc<Node>, hosted: &HostedShard, identity: &Identity)
         if told.iter().all(|(_, told)| told.as_ref().is_some_and(there)) {
             break;
         }
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
     if let Err(error) = open_replicas::begin(hosted, meta_follower::meta_voters(&node.config)).await {
         node.fail(&format!("cannot begin the meta shard: {error}"));
@@ -400,7 +399,12 @@ async fn announce(node: &Node, own: ReplicaId, cluster_id: &str) {
             // at its address, where nobody reaches this one, and only a leader that reaches the newer one lets it in.
             hand_over::all(node).await;
         }
-        tokio::time::sleep(if strangers.is_empty() && has_said_where { AGAIN_RARELY } else { AGAIN_LATER }).await;
+        tokio::time::sleep(if strangers.is_empty() && has_said_where {
+            ANNOUNCE_INTERVAL
+        } else {
+            ANNOUNCE_RETRY_DELAY
+        })
+        .await;
     }
 }
 
@@ -421,6 +425,6 @@ async fn tell_place(node: &Node, through: BrokerId, own: ReplicaId, cluster_id: 
         peer: configured.peer_addr.to_string(),
         api: configured.api_addr.to_string(),
     };
-    let answer = tokio::time::timeout(JOIN_PATIENCE, PeerClient::new(channel).announce(request)).await;
+    let answer = tokio::time::timeout(JOIN_TIMEOUT, PeerClient::new(channel).announce(request)).await;
     answer.ok()?.ok()?.into_inner().result
 }

@@ -1,5 +1,5 @@
-//! Drives the members of each shard that this broker leads to its placement. Must never decide anything itself: what
-//! comes next follows from what is committed (`stentor_engine::membership`), so that any leader can go on from anywhere.
+//! Changes the Raft members of the shards led here to match the placement. `stentor_engine::membership` derives each
+//! step from committed state, so any leader can continue.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,9 +21,9 @@ use crate::{
 };
 
 /// How long a step that was refused at once is not tried again.
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// How long a step may take to be committed; a quorum that is away may come back later.
-const STEP_PATIENCE: Duration = Duration::from_secs(10);
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Compares the members with the placement after each heartbeat, until the broker stops; one step per shard at a time.
 pub(crate) async fn run(node: Arc<Node>) {
@@ -98,7 +98,7 @@ async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step, seen: Optio
     {
         // A leader that leaves would leave the shard to an election: whoever follows takes the step.
         hand_over::to(&node, &hosted, successor).await;
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
         return hosted.shard;
     }
     let change = match &step {
@@ -110,12 +110,12 @@ async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step, seen: Optio
     // Another leader may have gone on meanwhile.
     let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: seen };
     let changed = hosted.raft.change_membership_if(change, false, [unchanged]);
-    match tokio::time::timeout(STEP_PATIENCE, changed).await {
+    match tokio::time::timeout(STEP_TIMEOUT, changed).await {
         Ok(Ok(_)) => tracing::info!(shard = %hosted.shard, ?step, "members changed"),
         Ok(Err(error)) => {
             tracing::debug!(shard = %hosted.shard, ?step, %error, "members did not change");
             // Refused at once, as long as an earlier change is not committed: to ask again at once would be a busy loop.
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
         Err(_) => {
             tracing::warn!(

@@ -1,5 +1,4 @@
-//! The meta shard's rows as this broker knows them: cluster, placement, brokers, apps; and how they come to be. Must
-//! never write the rows of a new cluster over those of an existing one.
+//! Loads the meta shard into a `MetaView` after each change, and writes a new cluster's rows unless some exist already.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

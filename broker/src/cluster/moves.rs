@@ -1,6 +1,5 @@
-//! Carries out what `stentor_engine::planner` decides, while this broker leads the meta shard: changes the placement of a few
-//! shards at a time, and waits until their members have followed. Must never change the placement of a shard whose members
-//! have not followed the last one, but where they would wait for a broker that is lost or leaves.
+//! Executes the moves of `stentor_engine::planner` on the meta shard's leader, a few shards at a time. A shard moves
+//! again only after its members match the last placement, unless they wait for a lost or leaving broker.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,13 +25,13 @@ use super::{hand_over, membership};
 use crate::node::{Node, meta_view::MetaView, move_state::Silence, router};
 
 /// Between two looks while all is well, and while something moves.
-const LOOK: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(250));
+const POLL_INTERVAL: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(250));
 /// Shards whose members change at the same time: each sends a replica everything that it has.
 const AT_ONCE: usize = 8;
 /// A broker that comes back leads nothing. After so long it is not about to go again.
 const SETTLES: Duration = Duration::from_secs(30);
 /// How long another broker may take to tell.
-const ASK_PATIENCE: Duration = Duration::from_secs(2);
+const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Silence {
     fn look(&mut self, node: &Node, view: &MetaView) {
@@ -55,13 +54,13 @@ impl Silence {
 
 /// Looks for moves until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
-    let mut pause = LOOK.0;
+    let mut pause = POLL_INTERVAL.0;
     loop {
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
             () = node.moves.look.notified() => {}
         }
-        pause = LOOK.0;
+        pause = POLL_INTERVAL.0;
         let Some(view) = in_charge(&node) else {
             *node.moves.silence.lock() = Silence::default();
             continue;
@@ -69,7 +68,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         node.moves.silence.lock().look(&node, &view);
         note_zones(&node, &view).await;
         if go_on(&node, &view).await {
-            pause = LOOK.1;
+            pause = POLL_INTERVAL.1;
         }
     }
 }
@@ -198,7 +197,7 @@ async fn spread_leaders(
             if let Some(channel) = node.links.channel(*leader) {
                 let asked = ResignRequest { shard: shard.0, successor: successor.to_u64() };
                 // What came of it the next look sees.
-                let _ = tokio::time::timeout(ASK_PATIENCE, PeerClient::new(channel).resign(asked)).await;
+                let _ = tokio::time::timeout(ASK_TIMEOUT, PeerClient::new(channel).resign(asked)).await;
             }
         }
         None => {}
@@ -219,7 +218,7 @@ pub(crate) async fn settled(node: &Node, view: &MetaView) -> BTreeMap<ShardId, B
     let others = node.links.peers().into_iter().map(|peer| async move {
         let mut client = PeerClient::new(node.links.channel(peer)?);
         let asked = client.settled(SettledRequest { placement_version });
-        let answer = tokio::time::timeout(ASK_PATIENCE, asked).await.ok()?.ok()?;
+        let answer = tokio::time::timeout(ASK_TIMEOUT, asked).await.ok()?.ok()?;
         Some((peer, answer.into_inner().shards))
     });
     let told = join_all(others).await.into_iter().flatten();
@@ -360,7 +359,7 @@ async fn shows(node: &Node, change: impl Fn(&MetaView) -> bool) {
     let mut view = node.meta.watch();
     let shown = view.wait_for(|view| view.as_ref().is_some_and(|view| change(view)));
     // It comes at last in any case.
-    let _ = tokio::time::timeout(ASK_PATIENCE, shown).await;
+    let _ = tokio::time::timeout(ASK_TIMEOUT, shown).await;
 }
 
 /// Changes whether a broker gets replicas.

@@ -1,5 +1,5 @@
-//! Opens the replicas that the placement gives to this broker. Must never initialize a shard that has ever committed:
-//! an empty log in place of a lost one would vote history away.
+//! Opens the replicas that the placement assigns to this broker. A shard that has ever committed is not initialized
+//! again, because an empty log could elect a leader without its history.
 
 use std::{collections::BTreeSet, ops::Range, sync::Arc};
 

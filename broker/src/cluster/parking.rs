@@ -1,7 +1,5 @@
-//! Idle shards park: their replicas stop ticking, their leaders stop their heartbeats, and one message per pair of brokers
-//! stands in for all of them (`stentor_engine::parking`; docs/internals/architecture.md, "Parking"). Must wake a
-//! replica before anything else is done with it, and never let one help to another leadership while its leader counts
-//! on it.
+//! Parks idle shards: their replicas stop ticking, and one message per pair of brokers replaces their heartbeats
+//! (docs/internals/architecture.md, "Parking"). A parked follower does not vote while its leader's lease relies on it.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -37,7 +35,7 @@ use crate::{
 /// change their leader at once would keep each other from it by their ticks.
 const UNTOUCHED: Duration = Duration::from_secs(1);
 /// A shard that could not be parked is tried again so much later: a peer may be of an older version.
-const AGAIN: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(10);
 /// All parked replicas are looked at every so many pulses, about ten seconds.
 const AUDIT_ROUNDS: u32 = 66;
 /// Replicas that are looked at at a time.
@@ -58,7 +56,7 @@ pub(crate) fn round(node: &Node) {
         bring_up_to_date(parking, &mut tables);
         let mut must = tables.leads.lapsed(now);
         for &shard in &must {
-            tables.quiet.insert(shard, Quiet { term: 0, last_index: 0, since: now + AGAIN, touched: true });
+            tables.quiet.insert(shard, Quiet { term: 0, last_index: 0, since: now + RETRY_DELAY, touched: true });
         }
         must.extend(tables.follows.silent(now));
         must.append(&mut parking.must_wake.lock());

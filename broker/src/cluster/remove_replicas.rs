@@ -1,5 +1,4 @@
-//! Lets go of replicas that the placement gives to others, as soon as their shards need them no more. Must never remove one
-//! that may still be a voter: what it has there may be all that there is.
+//! Removes replicas that have moved to other brokers. One that may still be a voter stays: its data may be needed.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -16,9 +15,9 @@ use crate::{
 };
 
 /// Between two questions whether replicas are needed.
-const AGAIN: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How long another broker may take to tell.
-const ASK_PATIENCE: Duration = Duration::from_secs(2);
+const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
@@ -35,7 +34,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         }
         tokio::select! {
             changed = changed.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(AGAIN), if !left.is_empty() => {}
+            () = tokio::time::sleep(RETRY_DELAY), if !left.is_empty() => {}
         }
     }
 }
@@ -62,7 +61,7 @@ async fn unneeded(node: &Node, view: &MetaView, left: &[Arc<HostedShard>]) -> Ve
     let answers = questions.into_iter().map(|(peer, shards)| async move {
         let mut client = PeerClient::new(node.links.channel(peer)?);
         let asked = ReleaseRequest { replica: own.to_u64(), shards };
-        let answer = tokio::time::timeout(ASK_PATIENCE, client.release(asked)).await.ok()?.ok()?;
+        let answer = tokio::time::timeout(ASK_TIMEOUT, client.release(asked)).await.ok()?.ok()?;
         Some(answer.into_inner().shards)
     });
     let free: Vec<u32> = join_all(answers).await.into_iter().flatten().flatten().collect();

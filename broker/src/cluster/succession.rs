@@ -1,6 +1,5 @@
-//! Elections in place of a leader whose broker is gone. openraft alone would wait half a second longer: it cannot know that nobody is
-//! there any more. Must never disturb a leader whom others still reach: what is asked for here is a pre-vote, which openraft
-//! refuses as long as the leader's lease lasts.
+//! Starts elections early when the leader's broker has closed its connection. They begin with a pre-vote, which fails
+//! during the leader's lease, so a leader that others still reach is not disturbed.
 
 use futures_util::FutureExt;
 use rand::Rng;

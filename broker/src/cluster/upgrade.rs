@@ -1,5 +1,4 @@
-//! The rules that the cluster follows: what this broker has heard of them, the meta shard's leader raising them, and an
-//! operator holding them back. When they may rise is decided in `stentor_engine::upgrade`.
+//! Raises the cluster's apply level, or holds it back for an operator. `stentor_engine::upgrade` decides when it rises.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,11 +17,11 @@ use super::ask::{self, Told};
 use crate::{node::Node, replica::shard::HostedShard};
 
 /// How often the meta shard's leader asks while some broker is of an older release.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long another broker may take to note a hold.
-const HOLD_PATIENCE: Duration = Duration::from_secs(2);
+const HOLD_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a finalized upgrade may take until the level has risen.
-const RISE_PATIENCE: Duration = Duration::from_secs(5);
+const RISE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Raises the level when this broker leads the meta shard and all know a newer one, until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
@@ -35,7 +34,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         }
         tokio::select! {
             changed = view.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(LOOK), if may_rise => {}
+            () = tokio::time::sleep(POLL_INTERVAL), if may_rise => {}
         }
     }
 }
@@ -96,7 +95,7 @@ pub(crate) async fn finalize(node: &Node) -> Result<(), Refusal> {
     let newest = node.levels.newest();
     let risen = view.wait_for(|view| view.as_ref().is_some_and(|view| view.level >= newest));
     // Otherwise the answer says what it waits for.
-    let _ = tokio::time::timeout(RISE_PATIENCE, risen).await;
+    let _ = tokio::time::timeout(RISE_TIMEOUT, risen).await;
     Ok(())
 }
 
@@ -105,7 +104,7 @@ async fn hold_others(node: &Node, held: bool) -> Option<BrokerId> {
     let tell = |peer: BrokerId| async move {
         let Some(channel) = node.links.channel(peer) else { return Some(peer) };
         let mut client = PeerClient::new(channel);
-        match tokio::time::timeout(HOLD_PATIENCE, client.hold_upgrade(HoldUpgradeRequest { held })).await {
+        match tokio::time::timeout(HOLD_TIMEOUT, client.hold_upgrade(HoldUpgradeRequest { held })).await {
             Ok(Ok(_)) => None,
             Ok(Err(status)) if status.code() == Code::Unimplemented => None,
             _ => Some(peer),

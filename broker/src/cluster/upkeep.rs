@@ -1,5 +1,5 @@
-//! What a broker does beside its calls: checkpoints, purges, watching for failures, telling whether it is ready. Must
-//! never purge what a durable checkpoint does not cover.
+//! Periodic maintenance: checkpoints, log purges, failure checks and readiness. Only durably checkpointed log is
+//! purged.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

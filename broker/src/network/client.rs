@@ -1,6 +1,5 @@
-//! openraft's way to a peer's replica: many append requests in flight per shard, answered in order; votes and
-//! heartbeats on a lane of their own. Must never answer for a peer that did not: no answer is an error, and none is
-//! handed on that openraft would take for more than was answered.
+//! openraft's network client: pipelined appends per shard, with votes and heartbeats on a separate lane. A missing
+//! response is an error, and a response is held back while openraft would overestimate the lease from it.
 
 use std::{collections::VecDeque, future::Future, sync::Arc, time::Duration};
 
@@ -38,7 +37,7 @@ type AppendStream<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, Err
 
 /// How long an append may stay unanswered on a living line. A slow disk takes seconds for an fsync; a dead peer is
 /// found by the line's own signs of life long before.
-const APPEND_PATIENCE: Duration = Duration::from_secs(10);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long news of what is committed may wait for entries that carry it along: alone they would wake a follower, and
 /// its answer the leader, once more for each entry. Whoever follows applies so much later at most; what waits for that there
@@ -149,7 +148,7 @@ impl RaftNetworkV2<TypeConfig> for Way {
         let patience = match self.lane {
             // openraft itself gives a heartbeat up after this time.
             Lane::Control => option.hard_ttl(),
-            Lane::Append => APPEND_PATIENCE,
+            Lane::Append => APPEND_TIMEOUT,
         };
         Box::pin(async move {
             let answers: AppendStream<'s> = match self.link(self.lane) {

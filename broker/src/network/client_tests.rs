@@ -1,5 +1,4 @@
-//! What a follower hears of commits, and when: news waits for entries, rides on them, and is told at last in any case.
-//! Must never let an answer stand for a request that it does not cover.
+//! When followers learn of commits, and that a response never counts for a request that it does not cover.
 
 use std::task::Poll;
 
@@ -68,7 +67,7 @@ impl Peer {
     fn session(&self) -> (Requests, Answers<'_>) {
         let (requests, input) = mpsc::unbounded_channel();
         let session =
-            Replication::new(&self.way, self.link.clone(), UnboundedReceiverStream::new(input), APPEND_PATIENCE);
+            Replication::new(&self.way, self.link.clone(), UnboundedReceiverStream::new(input), APPEND_TIMEOUT);
         (requests, Box::pin(stream::unfold(session, Replication::next).fuse()))
     }
 
@@ -227,7 +226,7 @@ async fn an_answer_that_waits_does_not_run_out_of_patience_and_what_it_waits_for
     turn(&mut answers).await;
     advance(COMMIT_NEWS).await;
     turn(&mut answers).await;
-    advance(APPEND_PATIENCE - COMMIT_NEWS).await;
+    advance(APPEND_TIMEOUT - COMMIT_NEWS).await;
     assert_eq!(turn(&mut answers).await, [], "the news has been under way for less");
     advance(COMMIT_NEWS).await;
     let ended = futures_util::poll!(answers.next());

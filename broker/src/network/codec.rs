@@ -1,5 +1,4 @@
-//! Raft messages of openraft to and from their protobuf form. Must never trust a peer: whatever lacks a part or fails
-//! its checksum is refused, not guessed.
+//! Converts Raft messages to and from protobuf. Incomplete messages and wrong checksums are rejected.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult, TransferLeaderError,

@@ -1,4 +1,4 @@
-//! Every Raft message survives its way, and damaged ones are refused. Must cover each field that decides safety.
+//! Round trips of every Raft message and safety-relevant field, and the rejection of damaged messages.
 
 use openraft::EntryPayload;
 use proptest::prelude::*;

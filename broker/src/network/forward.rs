@@ -1,5 +1,4 @@
-//! This broker as a caller of another one: the line that gateways use, for calls that came to the wrong broker. Must
-//! never say that something was not proposed when it may have been.
+//! Forwards commands and reads to another broker. A request that may have been sent is never reported as not sent.
 
 use std::{
     collections::BTreeMap,

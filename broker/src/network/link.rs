@@ -1,5 +1,4 @@
-//! One outgoing line to one peer on one lane, shared by all shards: requests carry ids, answers come in any order.
-//! Must never leave a request waiting on a line that is gone: when it breaks, everything pending fails at once.
+//! The connection to one peer on one lane, shared by all shards. When it breaks, all pending requests fail at once.
 
 use std::{
     collections::BTreeMap,

@@ -1,5 +1,4 @@
-//! Between brokers: one stream per peer and lane carries the Raft messages of all shards. Must never mix lanes: a
-//! heartbeat behind a large append would cost a leader its lease.
+//! Connections between brokers. Heartbeats and appends use separate lanes, so a large append cannot cost a lease.
 
 pub(crate) mod client;
 pub(crate) mod codec;

@@ -1,4 +1,4 @@
-//! What snapshots may take of the network, all of this broker together. Must never delay anything else.
+//! The bandwidth limit that all snapshot transfers of this broker share. It delays no other traffic.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! What others say of this directory's replicas: that newer ones have taken their places. Must never end a broker that is
-//! still a voter somewhere: what it has there may be all that there is.
+//! Records the shards in which, according to peers, a newer data directory has replaced this one.
 
 use std::collections::BTreeSet;
 

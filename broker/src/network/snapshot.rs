@@ -1,5 +1,4 @@
-//! Carries a shard's snapshot to a replica that needs one: chunks on a stream of their own, staged and checked by the
-//! receiver's store. Must never install a snapshot that did not come whole.
+//! Transfers a snapshot in chunks on its own stream. The receiver installs it only when it is complete and verified.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What all parts of one broker share. Must never outlive the store: whatever holds a node ends when its `stop` does.
+//! `Node`: the state that all parts of a broker share, and its background tasks. Whatever holds it must end on `stop`.
 
 use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 

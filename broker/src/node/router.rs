@@ -1,6 +1,5 @@
-//! Carries this broker's own calls to whoever leads the shard, here or elsewhere. A command may be proposed more than once:
-//! it needs a number or a key, or must change nothing the second time. Must never say that nothing happened when something
-//! may have.
+//! Routes this broker's commands and reads to the shard's leader, with retries, so commands must be idempotent. Once an
+//! attempt may have been applied, every failure is reported as `OUTCOME_UNKNOWN`.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! One shard's way in: commands become bundles, bundles become entries, answers go back in order. Must never propose
-//! under a stamp or a term that is not this leader's, and never hold more than its bounds.
+//! Batches a shard's commands into Raft entries and returns the outcomes in order. Its queue is bounded, and it
+//! proposes only with this leader's term and stamps.
 
 use std::sync::{
     Arc,

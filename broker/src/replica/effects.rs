@@ -1,5 +1,5 @@
-//! What happens on the apply thread after each entry: events go to the gateways that want them, and who carries the
-//! outbox is woken. Must never carry an effect out but for the term that this replica leads, and must never wait.
+//! The hook on the apply thread: fans events out to gateways and wakes background work. It must not block, and acts
+//! only on entries of the term that this replica leads.
 
 use std::{
     sync::{

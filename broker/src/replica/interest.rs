@@ -1,5 +1,5 @@
-//! Which gateways want a conversation's events or a user's head now, and carrying them there: one copy per gateway. Must
-//! never let a slow gateway cost memory: beyond its budget events are dropped, and their head is told with the next beat.
+//! Tracks which gateways follow a conversation or user, and sends each one copy of an event. Events beyond a slow
+//! gateway's budget are dropped, and the next beat carries the new head instead.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

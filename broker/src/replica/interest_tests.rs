@@ -1,5 +1,4 @@
-//! Interest under a full stream, at the end of a leadership and of a stream. Must show that nothing is lost silently:
-//! each event comes as live or its head with a beat.
+//! With a full queue, a lost leadership or a closed stream, each event arrives live or as a head in a beat.
 
 use futures_util::{FutureExt, StreamExt};
 use hashbrown::HashSet;

@@ -1,5 +1,4 @@
-//! One replica hosted by this broker: its Raft, its reads, who leads it, and its way in for commands. Must never say
-//! that it leads before the first entry of its term is applied.
+//! A replica hosted by this broker: its Raft handle, reader, proposer and leadership.
 
 use std::{ops::Range, sync::Arc};
 

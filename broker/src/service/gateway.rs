@@ -1,6 +1,5 @@
-//! The internal service for gateways (and for brokers that forward): one stream per pair carries proposals, interest
-//! and reads of all sessions. Must never answer for a shard that this broker does not lead, nor propose what was not
-//! checked.
+//! Serves gateways and forwarding brokers: one connection carries the proposals, subscriptions and reads of all
+//! sessions. Only a shard's leader responds, and commands are validated first.
 
 use std::{
     pin::{Pin, pin},

@@ -1,5 +1,5 @@
-//! The incoming half between brokers: hands Raft messages to their shard's replica and answers. Must never reorder
-//! the appends of one shard, nor vote within one lease of the process's start for a shard that has voted before.
+//! Serves other brokers and passes Raft messages to their replicas, keeping each shard's appends in order. A replica
+//! with a stored vote does not vote within one lease of the process's start.
 
 use std::{
     pin::{Pin, pin},

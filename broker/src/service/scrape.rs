@@ -1,5 +1,4 @@
-//! What is read when somebody scrapes: the store's figures, what waits beside its bounds, the clock, the cluster's size. Must
-//! never wait for a disk or for another node.
+//! Metrics that are computed at scrape time, without waiting for a disk or another node.
 
 use std::{fmt, sync::Arc};
 

@@ -1,5 +1,5 @@
-//! Room for users who have much: `apply` cannot look for what may go, so it only says that somebody is crowded, and the
-//! leader of his shard looks. Must never take what a user is in, nor the device that he used last.
+//! Evicts the least recently used devices and long-left conversations of users at their limits, since `apply` cannot
+//! scan. Current conversations and the most recently used device always stay.
 
 use std::sync::Arc;
 

@@ -1,5 +1,4 @@
-//! Looks for events that are older than their retention, in the shards that this broker leads. Must never propose to remove one
-//! whose time it has not read.
+//! Expires events older than their retention in the shards led here. It removes only events whose time it has read.
 
 use std::{sync::Arc, time::Duration};
 

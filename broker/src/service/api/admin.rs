@@ -1,5 +1,4 @@
-//! `stentor.v1.Admin`: what this broker knows of its replicas and of the cluster, moving leaders, verifying bytes. Must
-//! never report as fine what it could not reach or read.
+//! `stentor.v1.Admin`: status, leader transfers and verification. What is unreachable is never reported as healthy.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -33,9 +32,9 @@ use crate::{
 };
 
 /// How long a transfer may take before it is told as failed.
-const TRANSFER_PATIENCE: Duration = Duration::from_secs(5);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the meta shard's leader may take to list the apps before the own copy answers.
-const LIST_PATIENCE: Duration = Duration::from_secs(2);
+const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Says that another broker has passed a call on: two that take each other for the leader must not pass it to and fro.
 const FORWARDED: &str = "stentor-forwarded";
 /// The longest that a verification waits for a position.
@@ -190,7 +189,7 @@ impl Api {
     async fn apps(&self, mut metadata: MetadataMap) -> Result<v1::ListAppsResponse, Refusal> {
         if let Ok(Some(mut leader)) = self.other_meta_leader(&mut metadata) {
             let asking = leader.list_apps(Request::from_parts(metadata, Default::default(), v1::ListAppsRequest {}));
-            if let Ok(Ok(answer)) = tokio::time::timeout(LIST_PATIENCE, asking).await {
+            if let Ok(Ok(answer)) = tokio::time::timeout(LIST_TIMEOUT, asking).await {
                 return Ok(answer.into_inner());
             }
         }
@@ -267,7 +266,7 @@ async fn transfer(node: &Node, hosted: &HostedShard, target: ReplicaId) -> Resul
     hosted.raft.trigger().transfer_leader(target).await.map_err(|_| because(Reason::Unavailable))?;
     let mut leadership = hosted.leadership.clone();
     let moved = leadership.wait_for(|known| known.leader == Some(target));
-    match tokio::time::timeout(TRANSFER_PATIENCE, moved).await {
+    match tokio::time::timeout(TRANSFER_TIMEOUT, moved).await {
         Ok(Ok(_)) => Ok(()),
         _ => {
             Err(refused(Reason::OutcomeUnknown.with("the leader has not moved yet; it may still, or stay where it is")))

@@ -1,5 +1,4 @@
-//! Apps and the keys that sign their users' tokens. Must never let one app's admin change another app's keys: he would be
-//! everybody there.
+//! Manages apps and their token signing keys. An app's admin cannot change another app's keys.
 
 use stentor_engine::{apply::LEVEL, command, meta::app_key, rows::Row, rules::Rules};
 use stentor_proto::{

@@ -1,5 +1,4 @@
-//! Backups: a shard's rows for whoever stores them, and rows that come back. Must never hand out less than what was
-//! acknowledged before the call.
+//! Exports a shard's rows and restores them. An export contains everything acknowledged before the request.
 
 use std::time::Duration;
 
@@ -24,11 +23,11 @@ use crate::{
 };
 
 /// How long the checkpoint may take that has what was acknowledged.
-const PATIENCE: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Between two looks at it.
-const AGAIN: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Parts of one call.
-const MOST_PARTS: usize = 1_024;
+const MAX_PARTS: usize = 1_024;
 
 /// Rows on their way to a caller.
 pub(super) type Rows = Answers<ReadShardResponse>;
@@ -62,7 +61,7 @@ pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, 
 /// A checkpoint that has everything that is applied by now.
 async fn as_of_now(hosted: &HostedShard, class: Class) -> Result<SnapshotRows, Refusal> {
     let applied = hosted.raft.metrics().borrow_watched().last_applied.map_or(0, |id| id.index);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + REQUEST_TIMEOUT;
     let unavailable = |why: &dyn std::fmt::Display| Reason::Unavailable.with(format!("no checkpoint: {why}"));
     loop {
         let rows = hosted.reader.export(class).await.map_err(|error| unavailable(&error))?;
@@ -73,13 +72,13 @@ async fn as_of_now(hosted: &HostedShard, class: Class) -> Result<SnapshotRows, R
             return Err(unavailable(&"the disk is too slow"));
         }
         hosted.raft.trigger().snapshot().await.map_err(|error| unavailable(&error))?;
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
 /// Proposes parts of a backup, all at once.
 pub(super) async fn restore(node: &Node, parts: Vec<RestorePart>) -> Result<Vec<bool>, Refusal> {
-    Reason::Malformed.at_most("parts", parts.len(), MOST_PARTS, "entries")?;
+    Reason::Malformed.at_most("parts", parts.len(), MAX_PARTS, "entries")?;
     let commands: Vec<Command> = parts.into_iter().map(part).collect::<Result<_, _>>()?;
     join_all(commands.iter().map(|command| propose(node, command))).await.into_iter().collect()
 }

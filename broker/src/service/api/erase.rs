@@ -1,5 +1,4 @@
-//! The erasure of a user: his tokens first, then shard by shard his conversations, his own rows last. Must never report as removed
-//! what a shard has not applied.
+//! Erases a user: tokens first, then conversations by shard, then the user's rows. It reports only what was applied.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Conversations and users of an admin's app: which there are, where they live, and how far replicas and devices are. Must
-//! never show a replica that did not answer as one that has an event.
+//! Lists and locates an app's conversations and users. A replica that did not respond is not shown as having an event.
 
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use stentor_api::Cluster;
@@ -17,7 +16,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tonic::{Request, metadata::MetadataMap};
 
-use super::{Api, status::PEER_PATIENCE};
+use super::{Api, status::PEER_TIMEOUT};
 use crate::query::reader::{NotRead, Reader};
 
 /// Conversations or users in one answer.
@@ -111,7 +110,7 @@ async fn head_at(api: &Api, broker: BrokerId, mut metadata: MetadataMap, id: &Co
     let asked = InspectConversationRequest { conversation: id.to_string(), local: true };
     let mut client = api.api_of(broker).ok()?;
     let answer = client.inspect_conversation(Request::from_parts(metadata, Default::default(), asked));
-    tokio::time::timeout(PEER_PATIENCE, answer).await.ok()?.ok()?.get_ref().replicas.first()?.head
+    tokio::time::timeout(PEER_TIMEOUT, answer).await.ok()?.ok()?.get_ref().replicas.first()?.head
 }
 
 /// Devices as the user's shard knows them, with their connections as gateways gossip them.

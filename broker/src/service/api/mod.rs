@@ -1,5 +1,4 @@
-//! The public API at a broker: the calls of every node, each carried to the shard's leader wherever it is, and those of an
-//! admin. Must never act for somebody whose token was not verified for this very call.
+//! The public and admin API on a broker. Every request is authenticated, then routed to the shard's leader.
 
 mod admin;
 mod apps;

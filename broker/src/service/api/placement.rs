@@ -1,4 +1,4 @@
-//! What an operator asks of the placement: the moves that are to come, and brokers that drain or leave.
+//! Admin methods for the placement: planned moves, and draining or removing brokers.
 
 use stentor_engine::planner;
 use stentor_proto::{

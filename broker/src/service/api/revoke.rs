@@ -1,4 +1,4 @@
-//! Tokens are refused before they expire. Must never let one app's admin lock out users of another one.
+//! Revokes tokens before they expire. An app's admin cannot revoke another app's tokens.
 
 use std::time::Duration;
 

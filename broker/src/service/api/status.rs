@@ -1,5 +1,4 @@
-//! One picture of nodes and shards, from what each broker tells of its replicas. Must never report as fine what it could not
-//! reach.
+//! Merges the brokers' reports into one cluster status. What is unreachable is never reported as healthy.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,7 +20,7 @@ use crate::{
 };
 
 /// How long another broker may take to tell its state.
-pub(super) const PEER_PATIENCE: Duration = Duration::from_secs(2);
+pub(super) const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Brokers that are asked at the same time.
 const ASKED_AT_ONCE: usize = 32;
 
@@ -65,7 +64,7 @@ impl Api {
                 client.shards(Request::from_parts(metadata, Default::default(), ShardsRequest {})).await.ok()?;
             Some(answer.into_inner())
         };
-        let answer = tokio::time::timeout(PEER_PATIENCE, shards).await.ok().flatten();
+        let answer = tokio::time::timeout(PEER_TIMEOUT, shards).await.ok().flatten();
         // It looked at its clock half-way. One of an older release does not say.
         let own_ms = asked_ms + asked.elapsed().as_millis() as u64 / 2;
         let its_ms = answer.as_ref().map(|answer| answer.time_ms).filter(|&time_ms| time_ms > 0);

@@ -1,4 +1,4 @@
-//! The merged status: a dead leader's word must not count, and an unreachable broker must show as such.
+//! The merged status ignores a dead leader's report and shows unreachable brokers.
 
 use stentor_proto::internal::{PlacementRow, ShardPlacement};
 
