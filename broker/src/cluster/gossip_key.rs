@@ -48,7 +48,7 @@ pub(crate) async fn keep_key(node: Arc<Node>) {
         let lacks = view.borrow_and_update().as_ref().is_some_and(|view| view.gossip_keys.is_empty());
         let leads = || node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready());
         if lacks && leads() {
-            let made = command::put_gossip_key(new_key(&node, ""), Bytes::new());
+            let made = command::put_gossip_key(new_key(&node.host, ""), Bytes::new());
             if may_propose(&node, &made)
                 && let Err(refusal) = propose(&node, &made).await
             {
@@ -70,7 +70,7 @@ pub(crate) async fn rotate_key(node: &Node, client_id: &str) -> Result<(), Refus
         return Ok(());
     }
     let newest = view.gossip_keys.first().cloned().unwrap_or_default();
-    let made = command::put_gossip_key(new_key(node, client_id), newest);
+    let made = command::put_gossip_key(new_key(&node.host, client_id), newest);
     if !may_propose(node, &made) {
         return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
     }
@@ -88,8 +88,8 @@ async fn propose(node: &Node, made: &Command) -> Result<(), Refusal> {
     router::propose(node, META_SHARD, command::encode(made)).await?.into_result().map(drop)
 }
 
-fn new_key(node: &Node, client_id: &str) -> Bytes {
-    let half = || node.host.random::<u128>().to_le_bytes();
+fn new_key(host: &Host, client_id: &str) -> Bytes {
+    let half = || host.random::<u128>().to_le_bytes();
     tagged(&[half(), half()].concat()[..RANDOM_BYTES], client_id)
 }
 

@@ -203,7 +203,7 @@ fn keep_lines(node: &Arc<Node>) {
     }
     warn_of_bootstrap(node, &view);
     let gone = node.links.peers().into_iter().filter(|peer| view.brokers.iter().all(|known| known.broker != peer.0));
-    gone.for_each(|peer| peers::part(node, peer));
+    gone.for_each(|peer| peers::part(&node.links, peer));
 }
 
 /// An empty directory founds a cluster if nobody whom its configuration names knows of one.
@@ -259,7 +259,7 @@ pub(crate) async fn found(node: Arc<Node>, meta: Arc<HostedShard>, bootstrap: Bo
 }
 
 async fn write_rows(node: &Node, meta: &HostedShard, bootstrap: &Bootstrap) -> Result<(), String> {
-    for (place, command) in founding_commands(node, bootstrap)?.into_iter().enumerate() {
+    for (place, command) in founding_commands(&node.config, bootstrap)?.into_iter().enumerate() {
         if place == 1 {
             // The cluster has its name. With its placement it is there, and should follow the newest rules by then.
             upgrade_task::step(node, meta).await;
@@ -274,7 +274,7 @@ async fn write_rows(node: &Node, meta: &HostedShard, bootstrap: &Bootstrap) -> R
     Ok(())
 }
 
-fn founding_commands(node: &Node, bootstrap: &Bootstrap) -> Result<Vec<internal::Command>, String> {
+fn founding_commands(config: &BrokerConfig, bootstrap: &Bootstrap) -> Result<Vec<internal::Command>, String> {
     let bytes = |text: &str| Bytes::copy_from_slice(text.as_bytes());
     let mut commands = vec![command::put_cluster(&bootstrap.cluster_id, bootstrap.shards)];
     for app in &bootstrap.apps {
@@ -287,7 +287,7 @@ fn founding_commands(node: &Node, bootstrap: &Bootstrap) -> Result<Vec<internal:
         let name = AppId::new(&app.app).map_err(|e| e.to_string())?;
         commands.push(command::put_app(&name, keys.collect()));
     }
-    for peer in &node.config.peers {
+    for peer in &config.peers {
         commands.push(command::put_broker(internal::PutBroker {
             broker: peer.broker.0,
             name: bytes(&peer.name),
@@ -296,11 +296,11 @@ fn founding_commands(node: &Node, bootstrap: &Bootstrap) -> Result<Vec<internal:
             incarnation: FIRST_INCARNATION.0,
         }));
     }
-    let replicas = first_replicas(&node.config);
-    let replication = node.config.replicas.min(replicas.len());
+    let replicas = first_replicas(config);
+    let replication = config.replicas.min(replicas.len());
     let mut plan = placement::plan(&replicas, bootstrap.shards, replication).map_err(|e| e.to_string())?;
     for shard in plan.iter_mut().filter(|p| ShardId(p.shard) == META_SHARD) {
-        shard.replicas = meta_voters(&node.config).map(ReplicaId::to_u64).collect();
+        shard.replicas = meta_voters(config).map(ReplicaId::to_u64).collect();
     }
     commands.push(command::put_placement(plan, 0));
     debug_assert!(commands.iter().all(|c| c.encoded_len() <= limits::MAX_COMMAND_BYTES));

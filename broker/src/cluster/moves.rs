@@ -22,7 +22,12 @@ use stentor_proto::{
 use tokio::time::Instant;
 
 use super::{hand_over, membership};
-use crate::node::{Node, meta_view::MetaView, move_state::Silence, router};
+use crate::node::{
+    Node,
+    meta_view::{Meta, MetaView},
+    move_state::Silence,
+    router,
+};
 
 /// Between two looks while all is well, and while something moves.
 const POLL_INTERVAL: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(250));
@@ -320,7 +325,7 @@ pub(crate) async fn move_one(node: &Node, shard: ShardId, from: &str, to: &str) 
         if refusal.reason == Reason::WrongVersion.code() { Reason::MoveUnderWay.refusal() } else { refusal }
     })?;
     tell(&view, &step);
-    shows(node, |now| now.version() > view.version()).await;
+    shows(&node.meta, |now| now.version() > view.version()).await;
     node.moves.look.notify_one();
     Ok(())
 }
@@ -355,8 +360,8 @@ async fn checked_move(
 }
 
 /// Waits until this broker's own picture has a change that was committed.
-async fn shows(node: &Node, change: impl Fn(&MetaView) -> bool) {
-    let mut view = node.meta.watch();
+async fn shows(meta: &Meta, change: impl Fn(&MetaView) -> bool) {
+    let mut view = meta.watch();
     let shown = view.wait_for(|view| view.as_ref().is_some_and(|view| change(view)));
     // It comes at last in any case.
     let _ = tokio::time::timeout(ASK_TIMEOUT, shown).await;
@@ -379,7 +384,7 @@ pub(crate) async fn change_broker(node: &Node, name: &str, state: BrokerState) -
     }
     check_room(node, &view, broker, state)?;
     propose(node, &command::put_broker_state(broker.0, state)).await?;
-    shows(node, |now| now.state(broker) == state).await;
+    shows(&node.meta, |now| now.state(broker) == state).await;
     node.moves.look.notify_one();
     Ok(())
 }

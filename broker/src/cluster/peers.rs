@@ -8,7 +8,7 @@ use stentor_transport::{Address, tls::TlsError};
 
 use crate::{
     network::{
-        Peer,
+        Links, Peer,
         forward::{self, Forwarder},
         link::{self, Lane, Link},
     },
@@ -29,7 +29,7 @@ pub(crate) fn meet(node: &Arc<Node>, broker: BrokerId, addr: &Address) -> Result
         bulk: node.host.channel(addr.clone(), &node.tls.peers)?,
         end: node.stop.child_token(),
     });
-    part(node, broker);
+    part(&node.links, broker);
     links.change(|peers| drop(peers.insert(broker, peer.clone())));
     let dialler = || node.host.dialler(addr.clone(), &node.tls.peers);
     for (lane, link) in [(Lane::Control, &peer.control), (Lane::Append, &peer.append)] {
@@ -51,9 +51,9 @@ pub(crate) fn meet(node: &Arc<Node>, broker: BrokerId, addr: &Address) -> Result
 }
 
 /// Ends the lines to a broker that the cluster does not know any more, or not there.
-pub(crate) fn part(node: &Node, broker: BrokerId) {
-    if let Some(peer) = node.links.peer(broker) {
-        node.links.change(|peers| drop(peers.remove(&broker)));
+pub(crate) fn part(links: &Links, broker: BrokerId) {
+    if let Some(peer) = links.peer(broker) {
+        links.change(|peers| drop(peers.remove(&broker)));
         peer.end.cancel();
         peer.broken();
     }

@@ -10,8 +10,9 @@ use stentor_proto::{
 };
 
 use crate::{
+    network::Links,
     node::{Node, meta_view::MetaView},
-    replica::shard::HostedShard,
+    replica::{replicas::Replicas, shard::HostedShard},
 };
 
 /// Between two questions whether replicas are needed.
@@ -24,9 +25,9 @@ pub(crate) async fn run(node: Arc<Node>) {
     let mut changed = node.meta.watch();
     loop {
         let view = changed.borrow_and_update().clone();
-        let left = view.as_ref().map(|view| left(&node, view)).unwrap_or_default();
+        let left = view.as_ref().map(|view| left(&node.replicas, view)).unwrap_or_default();
         if let Some(view) = view.filter(|_| !left.is_empty()) {
-            for hosted in unneeded(&node, &view, &left).await {
+            for hosted in unneeded(&node.links, &view, &left).await {
                 if let Err(error) = give_up(&node, &view, hosted).await {
                     return node.fail(&error);
                 }
@@ -41,16 +42,16 @@ pub(crate) async fn run(node: Arc<Node>) {
 
 /// Replicas that the placement gives to other brokers. Where another directory of this broker has the place,
 /// [`crate::network::replaced`] decides.
-fn left(node: &Node, view: &MetaView) -> Vec<Arc<HostedShard>> {
+fn left(replicas: &Replicas, view: &MetaView) -> Vec<Arc<HostedShard>> {
     let elsewhere = |hosted: &&Arc<HostedShard>| {
         let placed = view.slots.replicas(hosted.shard);
         hosted.shard != META_SHARD && !placed.is_empty() && placed.iter().all(|id| id.broker != hosted.own.broker)
     };
-    node.replicas.all().iter().filter(elsewhere).cloned().collect()
+    replicas.all().iter().filter(elsewhere).cloned().collect()
 }
 
 /// Those of which the shard's leader says so.
-async fn unneeded(node: &Node, view: &MetaView, left: &[Arc<HostedShard>]) -> Vec<Arc<HostedShard>> {
+async fn unneeded(links: &Links, view: &MetaView, left: &[Arc<HostedShard>]) -> Vec<Arc<HostedShard>> {
     let mut questions: BTreeMap<BrokerId, Vec<u32>> = BTreeMap::new();
     for hosted in left {
         for member in view.slots.replicas(hosted.shard) {
@@ -59,7 +60,7 @@ async fn unneeded(node: &Node, view: &MetaView, left: &[Arc<HostedShard>]) -> Ve
     }
     let Some(own) = left.first().map(|hosted| hosted.own) else { return Vec::new() };
     let answers = questions.into_iter().map(|(peer, shards)| async move {
-        let mut client = PeerClient::new(node.links.channel(peer)?);
+        let mut client = PeerClient::new(links.channel(peer)?);
         let asked = ReleaseRequest { replica: own.to_u64(), shards };
         let answer = tokio::time::timeout(ASK_TIMEOUT, client.release(asked)).await.ok()?.ok()?;
         Some(answer.into_inner().shards)
@@ -91,7 +92,7 @@ async fn give_up(node: &Arc<Node>, view: &MetaView, hosted: Arc<HostedShard>) ->
     let _alone = node.removing.write().await;
     node.replicas.remove(shard);
     let placed_again = node.meta.view().is_none_or(|now| now.slots.replicas(shard).contains(&hosted.own));
-    if placed_again || unneeded(node, view, std::slice::from_ref(&hosted)).await.is_empty() {
+    if placed_again || unneeded(&node.links, view, std::slice::from_ref(&hosted)).await.is_empty() {
         node.replicas.add(&hosted);
         return Ok(());
     }

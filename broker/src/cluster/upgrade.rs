@@ -14,7 +14,7 @@ use stentor_proto::{
 use tonic::Code;
 
 use super::ask::{self, Told};
-use crate::{node::Node, replica::shard::HostedShard};
+use crate::{network::Links, node::Node, replica::shard::HostedShard};
 
 /// How often the meta shard's leader asks while some broker is of an older release.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -77,7 +77,7 @@ pub(crate) async fn hold_here(node: &Node, held: bool) -> Result<(), Refusal> {
 /// nothing to hold.
 pub(crate) async fn hold(node: &Node) -> Result<(), Refusal> {
     hold_here(node, true).await?;
-    hold_others(node, true).await;
+    hold_others(&node.links, true).await;
     Ok(())
 }
 
@@ -87,7 +87,7 @@ pub(crate) async fn hold(node: &Node) -> Result<(), Refusal> {
 /// `UNAVAILABLE` names the broker that could not be told: as long as it holds the level, that stays.
 pub(crate) async fn finalize(node: &Node) -> Result<(), Refusal> {
     hold_here(node, false).await?;
-    if let Some(silent) = hold_others(node, false).await {
+    if let Some(silent) = hold_others(&node.links, false).await {
         let name = node.meta.view().map_or_else(|| silent.to_string(), |view| view.broker_name(silent));
         return Err(Reason::Unavailable.with(format!("{name} does not answer, and may hold the level: try again")));
     }
@@ -100,9 +100,9 @@ pub(crate) async fn finalize(node: &Node) -> Result<(), Refusal> {
 }
 
 /// The first that could not be told.
-async fn hold_others(node: &Node, held: bool) -> Option<BrokerId> {
+async fn hold_others(links: &Links, held: bool) -> Option<BrokerId> {
     let tell = |peer: BrokerId| async move {
-        let Some(channel) = node.links.channel(peer) else { return Some(peer) };
+        let Some(channel) = links.channel(peer) else { return Some(peer) };
         let mut client = PeerClient::new(channel);
         match tokio::time::timeout(HOLD_TIMEOUT, client.hold_upgrade(HoldUpgradeRequest { held })).await {
             Ok(Ok(_)) => None,
@@ -110,7 +110,7 @@ async fn hold_others(node: &Node, held: bool) -> Option<BrokerId> {
             _ => Some(peer),
         }
     };
-    join_all(node.links.peers().into_iter().map(tell)).await.into_iter().flatten().next()
+    join_all(links.peers().into_iter().map(tell)).await.into_iter().flatten().next()
 }
 
 /// What an operator sees.
