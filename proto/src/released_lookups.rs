@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// From this level on, every broker knows `Lookup.query`.
-const QUERY_SINCE: ApplyLevel = ApplyLevel(5);
+pub const QUERY_SINCE: ApplyLevel = ApplyLevel(5);
 /// From this level on, every broker knows `Lookup.access`.
 const ACCESS_SINCE: ApplyLevel = ApplyLevel(4);
 

@@ -11,7 +11,7 @@ use stentor_proto::{
     internal::change_participant::Change,
     method::{self, Method, Retry, Visitor, conversations, gateways, messages, presence, users},
     reason::Reason,
-    v1::{HistoryRequest, HistoryResponse, Refusal, request::Call, response},
+    v1::{self, HistoryRequest, HistoryResponse, Refusal, Sent, request::Call, response},
 };
 use stentor_transport::token::Claims;
 
@@ -67,7 +67,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         conversations::RevokeLink => h.revoke_link(claims, request),
         conversations::Join => h.join(claims, request),
         conversations::AnswerApplicant => h.answer_applicant(claims, request),
-        messages::Send => h.send(claims, request),
+        messages::Send => send(h, claims, request, via),
         messages::React => h.react(claims, request),
         messages::Edit => h.edit(claims, request),
         messages::Delete => h.delete(claims, request),
@@ -145,6 +145,14 @@ fn forward<'a, M: Method>(h: &'a Handlers, claims: &'a Claims, call: Call, _: Vi
         call => serve::<M, _>(call, move |request| async move {
             decode_response(h.forward::<M>(claims, request.encode_to_vec().into()).await?)
         }),
+    }
+}
+
+/// A device sends with the `Send` frame, where its rate limits apply.
+async fn send(h: &Handlers, claims: &Claims, request: v1::Send, via: Via) -> Result<Sent, Refusal> {
+    match via {
+        Via::Frame(_) => Err(Reason::Malformed.with("`rpc.method` is `Messages/Send`; a device uses the `Send` frame")),
+        Via::Grpc | Via::Json => h.send(claims, request).await,
     }
 }
 

@@ -80,7 +80,7 @@ impl Api {
 
     /// Calls a unary method, and retries as its retry class allows. All attempts carry the same idempotency key.
     pub async fn call<M: Method>(&self, mut request: M::Request) -> Result<M::Response, Failure> {
-        let new_key = || format!("cli-{:016x}", rand::random::<u64>());
+        let new_key = || format!("cli-{:032x}", rand::random::<u128>());
         M::fill_key(&mut request, new_key, unix_time().as_millis() as u64);
         self.retry(M::RETRY, |channel| self.attempt::<M>(channel, request.clone())).await
     }
@@ -119,7 +119,8 @@ impl Api {
                 };
                 let refusal = refusal(&status);
                 doubt |= refusal.reason == Reason::OutcomeUnknown.code();
-                if doubt && class == Retry::Unspecified {
+                // A final refusal says nothing about an earlier attempt, which may even be its cause.
+                if doubt && (class == Retry::Unspecified || class != Retry::Read && !refusal.retryable) {
                     return Err(in_doubt(&refusal));
                 }
                 if !refusal.retryable {
@@ -246,7 +247,9 @@ mod tests {
         };
         let Err(Failure::Failed(told)) = api.retry(Retry::Unspecified, answers()).await else { panic!("it is known") };
         assert!(told.contains("OUTCOME_UNKNOWN") && !told.contains("ALREADY_PARTICIPANT"), "{told}");
-        let Err(Failure::Refused(told)) = api.retry(Retry::Keyed, answers()).await else { panic!("no refusal") };
+        let Err(Failure::Failed(told)) = api.retry(Retry::Keyed, answers()).await else { panic!("it is known") };
+        assert!(told.contains("ALREADY_PARTICIPANT"), "{told}");
+        let Err(Failure::Refused(told)) = api.retry(Retry::Read, answers()).await else { panic!("no refusal") };
         assert_eq!(told.reason, "ALREADY_PARTICIPANT");
     }
 

@@ -224,7 +224,9 @@ async fn a_query_passes_unopened_in_the_field_that_the_level_allows() {
         let cluster = Cluster::at_level(ApplyLevel(level)).await;
         let mut ann = cluster.device("ann", "phone").await;
         let echoed = call(&mut ann, 1, rpc("Conversations/ListLinks", &request)).await;
-        assert_eq!(echoed, Answer::Rpc(request.clone().into()), "level {level}");
+        // Brokers of level 4 decode it, so they get the known fields only.
+        let forwarded = if is_query_field { &request[..] } else { &request[..request.len() - 2] };
+        assert_eq!(echoed, Answer::Rpc(forwarded.to_vec().into()), "level {level}");
         assert_eq!(cluster.world.query_fields(), [is_query_field], "level {level}");
     }
 }
@@ -240,6 +242,8 @@ async fn a_bad_rpc_is_refused_and_the_session_goes_on() {
         ("Admin/Status", b"", "NOT_BUILT"),
         // Brokers of level 4 do not know it.
         ("Messages/ListReactions", b"\x0a\x03tea", "NOT_BUILT"),
+        // It would bypass the session's send limits.
+        ("Messages/Send", b"\x0a\x03tea", "MALFORMED"),
         ("Conversations/Show", b"\xff", "MALFORMED"),
         ("Conversations/ListLinks", b"\xff", "MALFORMED"),
         ("Conversations/ListLinks", b"", "BAD_ID"),

@@ -18,7 +18,11 @@ const MAX_REQUEST_BYTES: usize = 64 * 1024;
 impl Handlers {
     /// Forwards a request unchanged to the shard of its `conversation`, or without that field to the caller's shard.
     pub(crate) async fn forward<M: Method>(&self, claims: &Claims, request: Bytes) -> Result<Bytes, Refusal> {
-        let conversation = M::conversation(&decode_request(request.clone())?).map(conversation_id).transpose()?;
+        let decoded = decode_request(request.clone())?;
+        // Older brokers decode the request with the batch around it. Unknown fields could make that whole batch fail.
+        let is_opaque = self.cluster.level() >= released_lookups::QUERY_SINCE;
+        let request = if is_opaque { request } else { M::Request::encode_to_vec(&decoded).into() };
+        let conversation = M::conversation(&decoded).map(conversation_id).transpose()?;
         let target = conversation.as_ref().map_or(claims.user.as_str(), |id| id.as_str());
         self.run_query(self.query_lookup(claims, target, M::PATH, request)?).await
     }
