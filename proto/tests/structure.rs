@@ -126,7 +126,7 @@ const SERVER_ONLY: &[&str] = &[
 const SOCKETS: &[&str] = &["TcpListener::bind(", "TcpStream::connect(", "UdpSocket::bind(", "UnixListener::bind("];
 
 /// A file longer than this is two files; the tests at its end are not counted.
-const MAX_LINES: usize = 1_000;
+const MAX_LINES: usize = 550;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().unwrap()

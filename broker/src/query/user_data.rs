@@ -179,9 +179,13 @@ impl Search<'_> {
         let user = Entity::user(self.app.as_str(), self.user.as_str());
         let after = place.row.as_ref().and_then(|row| user.named(row));
         let rows = self.hosted.reader.scan(user.as_bytes(), after.as_ref(), AT_ONCE).await?;
-        let rows: Vec<_> = rows.iter().map(|(key, _)| key.name()).collect();
+        let mut rows: Vec<_> = rows.iter().map(|(key, _)| key.name()).collect();
         let found = Some(EraseUserResponse { rows: rows.len() as u64, ..Default::default() });
         let next = (rows.len() == AT_ONCE).then(|| ErasurePlace { row: rows.last().cloned(), ..place.clone() });
+        // The `User` row goes with the last page: without it, the pending blocks of an interrupted erasure never finish.
+        let own = user.key(Kind::User, &[]).name();
+        rows.retain(|row| *row != own);
+        rows.extend(next.is_none().then_some(own));
         Ok(Traces { command: command::encode(&command::forget_user(&self.app, &self.user, rows)), found, next })
     }
 }

@@ -79,7 +79,14 @@ fn tasks(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     });
     out.gauges(("stentor_broker_task_backlog", "kind"), "Pending tasks of the shards led here.", backlog)?;
     let ages = TaskKind::ALL.map(|kind| {
-        let oldest_ms = led.iter().filter_map(|hosted| hosted.effects.oldest_task_ms.lock()[kind as usize]).min();
+        // A task without a due time has waited since its first attempt.
+        let since_ms = led.iter().filter_map(|hosted| {
+            match hosted.reader.tasks(|index| index.pending(kind).first().map(|task| task.due_ms))? {
+                0 => hosted.effects.oldest_task_ms.lock()[kind as usize],
+                due_ms => Some(due_ms),
+            }
+        });
+        let oldest_ms = since_ms.min();
         (kind.declaration().name, oldest_ms.map_or(0, |ms| now_ms.saturating_sub(ms)) as f64 / 1e3)
     });
     out.gauges(("stentor_broker_task_age_seconds", "kind"), "How long the oldest due task has waited.", ages)

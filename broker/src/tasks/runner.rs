@@ -53,11 +53,8 @@ async fn lead(node: &Node, hosted: &HostedShard) {
     loop {
         let now_ms = node.wall_ms();
         for (kind, window) in TaskKind::ALL.into_iter().zip(&mut windows) {
-            let (started, oldest_ms) = hosted.reader.tasks(|index| {
-                let pending = index.pending(kind);
-                (window.start(pending, now_ms), window.oldest_ms(pending))
-            });
-            hosted.effects.oldest_task_ms.lock()[kind as usize] = oldest_ms;
+            let started = hosted.reader.tasks(|index| window.start(index.pending(kind), now_ms));
+            hosted.effects.oldest_task_ms.lock()[kind as usize] = window.oldest_ms();
             let batches = started.chunk_by(|a, b| owner(a) == owner(b)).map(<[Task]>::to_vec);
             running.extend(batches.map(|tasks| attempt(node, hosted, kind, tasks)));
         }

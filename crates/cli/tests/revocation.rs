@@ -165,7 +165,7 @@ async fn a_revoked_user_is_cut_off_on_every_gateway_in_time() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_came_with_a_removed_key_is_cut_off_within_seconds() {
+async fn who_came_with_a_removed_key_is_cut_off_in_time() {
     let cluster = Processes::up(2, 2);
     let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
     let [(old, old_public), (new, new_public)] = [(); 2].map(|()| token::generate_key().unwrap());

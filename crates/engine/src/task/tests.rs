@@ -43,7 +43,7 @@ fn the_earliest_due_tasks_start_once() {
     let mut pending = BTreeSet::from([timer(30, 1), timer(10, 1), timer(20, 1), timer(99, 1)]);
     let mut window = Window::new(2, BACKOFF);
     assert_eq!(window.start(&pending, 50), [timer(10, 1), timer(20, 1)]);
-    assert_eq!((window.start(&pending, 50), window.oldest_ms(&pending)), (vec![], Some(10)));
+    assert_eq!((window.start(&pending, 50), window.oldest_ms()), (vec![], Some(50)));
     for done in [timer(10, 1), timer(20, 1)] {
         pending.remove(&done);
         window.attempted(&done, 50, &mut Draws::new(1));
@@ -65,8 +65,17 @@ fn retries_back_off_and_survive_a_clock_that_is_set_back() {
         now_ms = retry_ms;
     }
     assert!(now_ms - start_ms > 100 * BACKOFF.max_ms / 4, "the delay grows");
-    assert_eq!(window.oldest_ms(&pending), Some(start_ms));
+    assert_eq!(window.oldest_ms(), Some(start_ms));
     assert_eq!(window.start(&pending, 5), [task]);
+}
+
+#[test]
+fn a_task_that_fails_once_is_retried_before_the_backlog() {
+    let pending: BTreeSet<_> = (1..100).map(|due_ms| timer(due_ms, 1)).collect();
+    let mut window = Window::new(1, BACKOFF);
+    assert_eq!(window.start(&pending, 500), [timer(1, 1)]);
+    window.attempted(&timer(1, 1), 500, &mut Draws::new(1));
+    assert_eq!(window.start(&pending, window.next_retry_ms().unwrap()), [timer(1, 1)]);
 }
 
 #[test]

@@ -9,6 +9,10 @@ use std::{
 use super::Task;
 use crate::session::client::{Backoff, Draws};
 
+/// A task keeps its slot in a full window for this many attempts, so that a passing failure does not send it to the end
+/// of the backlog.
+const PROTECTED_ATTEMPTS: u32 = 4;
+
 #[derive(Debug, Clone, Copy)]
 struct Slot {
     attempts: u32,
@@ -39,7 +43,8 @@ impl Window {
         // A retry beyond the longest delay means that the clock was set back.
         let is_retried = |at: u64| at <= now_ms || at - now_ms > self.backoff.max_ms;
         let retried = self.slots.iter().filter(|(_, slot)| slot.retry_ms.is_some_and(is_retried));
-        let mut started: Vec<Task> = retried.map(|(task, _)| task.clone()).collect();
+        let (protected, mut started): (Vec<Task>, Vec<Task>) =
+            retried.map(|(task, _)| task.clone()).partition(|task| self.slots[task].attempts < PROTECTED_ATTEMPTS);
 
         let (cursor, free) = (self.cursor.as_ref(), self.capacity - self.slots.len());
         let is_due = |task: &&Task| task.due_ms <= now_ms;
@@ -55,7 +60,7 @@ impl Window {
             self.slots
                 .insert(task.clone(), inherited.unwrap_or(Slot { attempts: 0, since_ms: now_ms, retry_ms: None }));
         }
-        started.extend(admitted);
+        started.extend(protected.into_iter().chain(admitted));
         started.sort_unstable();
         for task in &started {
             self.slots.entry(task.clone()).and_modify(|slot| slot.retry_ms = None);
@@ -76,9 +81,8 @@ impl Window {
         self.slots.values().filter_map(|slot| slot.retry_ms).min()
     }
 
-    /// Since when the oldest task has waited: its due time if it has one, otherwise its first attempt.
-    pub fn oldest_ms(&self, pending: &BTreeSet<Task>) -> Option<u64> {
-        let due_ms = pending.first().map(|task| task.due_ms).filter(|due_ms| *due_ms > 0);
-        due_ms.or_else(|| self.slots.values().map(|slot| slot.since_ms).min())
+    /// When the longest occupied slot had its first attempt.
+    pub fn oldest_ms(&self) -> Option<u64> {
+        self.slots.values().map(|slot| slot.since_ms).min()
     }
 }
