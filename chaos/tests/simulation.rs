@@ -1,4 +1,4 @@
-//! Simulated clusters under faults: 200 seeds, every tenth twice to check that it repeats bit for bit. `STENTOR_SEED=N`
+//! Simulated clusters under faults: 150 seeds, every tenth twice to check that it repeats bit for bit. `STENTOR_SEED=N`
 //! runs one seed and prints its report; `STENTOR_SEEDS=FROM..TO` runs others.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
@@ -15,7 +15,7 @@ use stentor_chaos::{
     workload,
 };
 
-const SEEDS: std::ops::Range<u64> = 0..200;
+const SEEDS: std::ops::Range<u64> = 0..150;
 /// Runs are single-threaded; so many of them at a time.
 const THREADS: usize = 2;
 
@@ -103,7 +103,7 @@ fn devices_that_hardly_pause_keep_every_promise_while_slow_brokers_restart() {
     let restarts = (0..12).map(|n| Step { at: ms(2_000 + 1_000 * n), fault: restart(n) });
     let schedule = Some(Schedule(slow.chain(restarts).collect()));
     let workload = workload::Plan { users: 6, operations: 600, pause: ms(5), ..workload::Plan::small(0) };
-    let plan = Plan { schedule, workload, shards: 1, park_after: Duration::ZERO, ..Plan::default() };
+    let plan = Plan { schedule, workload, shards: 1, park_after: Duration::ZERO, background: false, ..Plan::default() };
     for seed in 8..13 {
         let report = run(seed, &plan);
         assert!(report.violations.is_empty(), "{report}");

@@ -214,10 +214,13 @@ async fn chaos(
     violations.extend(settled.missing.into_iter().map(|missing| format!("L: {missing}")));
     if let Some(background) = background {
         // What was stamped while clocks were ahead is due that much later. Moving all clocks is cheaper than waiting.
+        let mut within = SETTLE;
         if schedule.0.iter().any(|step| matches!(step.fault, Fault::Clock { .. })) {
             (0..cluster.brokers()).for_each(|n| cluster.network().set_wall_skew(Cluster::broker_ip(n), CLOCK_SKEW_MS));
+            // Timers wait for the entry stamp, which follows a jump at no more than twice the normal speed.
+            within += Duration::from_millis(CLOCK_SKEW_MS.unsigned_abs() / 2);
         }
-        violations.extend(background.settle(SETTLE).await);
+        violations.extend(background.settle(within).await);
     }
     if let Err(error) = cluster.ready(PROGRESS).await {
         violations.push(format!("L: {error}"));
