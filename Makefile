@@ -11,7 +11,7 @@ SOURCE_ENV = export STENTOR_PREBUILT=0 && . scripts/env.sh
 help:
 	@echo "make run [ARGS=…]  build, start a cluster in one process, replay real conversations, prove the result"
 	@echo "                   (ARGS=--exit ends after that; ARGS is passed on to 'stentor dev --demo')"
-	@echo "make dev           build the binary quickly, without optimization, as bin/stentor"
+	@echo "make dev           build the binary quickly, as bin/stentor"
 	@echo "make build         build the binary as it is shipped and print where it is"
 	@echo "make test          all checks, then all tests"
 	@echo "make one CRATE=engine [TEST=NAME] [T=FILTER]  the unit tests of a crate, or its tests/NAME, that match FILTER"
@@ -62,8 +62,8 @@ cluster-test: dev
 	@. scripts/env.sh && scripts/deploy/cluster.py $(DEV) $(ARGS)
 
 soak: setup
-	@. scripts/env.sh && STENTOR_SEEDS=$${STENTOR_SEEDS:-0..1000} \
-	  cargo test --release --locked -p stentor-chaos --test simulation -- --nocapture
+	@STENTOR_SEEDS=$${STENTOR_SEEDS:-0..1000} scripts/cargo.sh test --test simulation -- --nocapture
+	@STENTOR_SEEDS=0..500 scripts/cargo.sh test --test store operations::
 	@scripts/fuzz.sh
 	@$(MAKE) chaos
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/deploy-check.sh
@@ -86,8 +86,8 @@ fix: setup
 # One after the other: the binary under test is compiled as it is shipped, without what only chaos asks of libraries.
 chaos: setup
 	@($(SOURCE_ENV) && cargo build --profile dist --locked -p stentor-cli) && \
-	  . scripts/env.sh && cargo build --release --locked -p stentor-chaos && \
-	  STENTOR_BIN=$${STENTOR_BIN:-$(DIST)} exec "$$CARGO_TARGET_DIR/release/stentor-chaos" $(ARGS)
+	  . scripts/env.sh && scripts/cargo.sh build -p stentor-chaos --bin stentor-chaos && \
+	  STENTOR_BIN=$${STENTOR_BIN:-$(DIST)} exec "$$CARGO_TARGET_DIR/debug/stentor-chaos" $(ARGS)
 
 # The baselines are examples of the crates that own what they use; they lie beside the binary.
 peers: setup

@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh
+export RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/scripts/rustc.sh}
 
 command=$1
 shift
