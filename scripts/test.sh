@@ -36,6 +36,14 @@ tests_alone() {
   cargo_test --quiet -- --test-threads=1 _in_time | grep -v '^test result: ok. 0 passed\|^running 0 tests\|^$'
 }
 
+fsync_counter() {
+  if perf stat -e syscalls:sys_enter_fsync true >/dev/null 2>&1; then
+    scripts/cargo.sh test --quiet -p stentor-bench --lib -- --ignored own_fsyncs_are_counted
+  else
+    echo "perf cannot count system calls here, so the test of the fsync counter stays skipped"
+  fi
+}
+
 demo() {
   local report
   report=$("$CARGO_TARGET_DIR/debug/stentor" dev --demo --exit --json | tail -1)
@@ -46,6 +54,7 @@ demo() {
 if stage lints scripts/verify.sh && stage build cargo_test --no-run; then
   stage "Rust tests" tests_in_parallel
   stage "deadline tests" tests_alone
+  stage "fsync counter" fsync_counter
   stage "doc tests" scripts/cargo.sh test --doc
   stage demo demo
   stage "other languages" scripts/clients.sh
