@@ -1,8 +1,9 @@
-//! A shard's rows in memory, in three layers: dirty, frozen and clean. Only clean rows are evicted; heads and task
-//! keys stay resident. A row is reported as absent only if the disk cannot have it.
+//! A shard's rows in memory, in three layers: dirty, frozen and clean. Only clean rows are evicted; heads stay
+//! resident. A row is reported as absent only if the disk cannot have it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Bound,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering::Relaxed},
@@ -14,13 +15,14 @@ use stentor_engine::{
     key::{Entity, Kind, RowKey},
     limits,
     rows::{NotLoaded, Row, Rows},
-    task,
+    task::{Task, TaskKind},
 };
 use stentor_proto::ids::Seq;
 
 use crate::{
     event_blocks::EventRun,
     sieve::{ROW_OVERHEAD_BYTES, Sieve},
+    task_index::{Counts, Summary},
 };
 
 /// A fixed hasher: nothing iterates where order matters, and keys come from checked commands.
@@ -33,6 +35,8 @@ pub(crate) struct Layer {
     pub(crate) rows: Map<RowKey, Option<Row>>,
     /// The keys that scans may ask for, in order; heads and send states are never scanned.
     pub(crate) order: BTreeSet<RowKey>,
+    /// The rows that are pending tasks, by kind.
+    tasks: [BTreeSet<Task>; TaskKind::ALL.len()],
     /// Events by conversation.
     pub(crate) events: Map<Entity, EventRun>,
     /// Conversations whose oldest events have expired, with the first seq that stays.
@@ -59,6 +63,12 @@ impl Layer {
         self.bytes += key_bytes + row.as_ref().map_or(0, Row::memory_bytes);
         if scanned(&key) && !self.order.contains(&key) {
             self.order.insert(key.clone());
+        }
+        if let Some((kind, task)) = Task::of(key.as_bytes()) {
+            match kind.is_pending(row.as_ref()) {
+                true => self.tasks[kind as usize].insert(task),
+                false => self.tasks[kind as usize].remove(&task),
+            };
         }
         if let Some(before) = self.rows.insert(key, row) {
             let bytes = key_bytes + before.as_ref().map_or(0, Row::memory_bytes);
@@ -100,7 +110,7 @@ pub(crate) enum Drained {
 /// A shard's rows in memory.
 pub(crate) struct Cache {
     heads: Map<RowKey, Row>,
-    tasks: task::Index,
+    pub(crate) tasks: Summary,
     dirty: Layer,
     frozen: Option<Arc<Layer>>,
     clean: Sieve,
@@ -122,7 +132,7 @@ impl Cache {
     pub(crate) fn new(budget: Arc<AtomicUsize>) -> Self {
         Self {
             heads: Map::default(),
-            tasks: task::Index::default(),
+            tasks: Summary::default(),
             dirty: Layer::default(),
             frozen: None,
             clean: Sieve::default(),
@@ -135,16 +145,27 @@ impl Cache {
         }
     }
 
-    /// A head or a task, from disk, before anything is applied.
-    pub(crate) fn add_resident(&mut self, key: RowKey, row: Row) {
-        match row {
-            Row::Conversation(_) => drop(self.heads.insert(key, row)),
-            _ => self.tasks.update(&key, Some(&row)),
-        }
+    /// Adds a head from disk, before anything is applied.
+    pub(crate) fn add_head(&mut self, key: RowKey, row: Row) {
+        self.heads.insert(key, row);
     }
 
-    pub(crate) fn tasks(&self) -> &task::Index {
-        &self.tasks
+    /// Whether memory overrides what the disk has of this row.
+    pub(crate) fn is_changed(&self, key: &RowKey) -> bool {
+        self.dirty.rows.contains_key(key) || self.frozen.as_ref().is_some_and(|frozen| frozen.rows.contains_key(key))
+    }
+
+    /// The first `limit` pending tasks after `after` of the dirty rows, and then those of the frozen rows.
+    pub(crate) fn unwritten_tasks<'a>(
+        &'a self,
+        kind: TaskKind,
+        after: Option<&'a Task>,
+        limit: usize,
+    ) -> impl Iterator<Item = &'a Task> {
+        let range = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let frozen = self.frozen.iter().flat_map(move |frozen| frozen.tasks[kind as usize].range(range));
+        let frozen = frozen.filter(|task| !self.dirty.rows.contains_key(&task.key));
+        self.dirty.tasks[kind as usize].range(range).take(limit).chain(frozen.take(limit))
     }
 
     pub(crate) fn broken(&self) -> Option<&str> {
@@ -186,9 +207,8 @@ impl Cache {
             return Some(row.as_ref());
         }
         match key.kind() {
-            // All heads are resident, and all keys of what waits for a time: what is not here does not exist.
+            // All heads are resident: one that is not here does not exist.
             Some(Kind::Conversation) => Some(self.heads.get(key)),
-            Some(Kind::Due) if !self.tasks.contains(key) => Some(None),
             _ => self.clean.get(key),
         }
     }
@@ -244,6 +264,7 @@ impl Cache {
         }
         let frozen = Arc::new(std::mem::take(&mut self.dirty));
         self.frozen = Some(frozen.clone());
+        self.tasks.since_cut = Counts::default();
         Some(frozen)
     }
 
@@ -258,8 +279,13 @@ impl Cache {
     }
 
     /// The frozen rows are on disk: from now on a load can find newer bytes than one that has begun.
-    pub(crate) fn written(&mut self) {
+    pub(crate) fn written(&mut self, tasks: Counts) {
         self.generation += 1;
+        for (kind, first) in self.tasks.first.iter_mut().enumerate() {
+            let written = self.frozen.as_ref().and_then(|frozen| frozen.tasks[kind].first());
+            *first = first.iter().chain(written).min().cloned();
+            self.tasks.backlog[kind] = tasks[kind] + self.tasks.since_cut[kind];
+        }
     }
 
     /// Moves up to `count` written rows into the cache.
@@ -298,6 +324,17 @@ impl Cache {
         (self.heads, self.tasks) = (loaded.heads, loaded.tasks);
     }
 
+    fn write(&mut self, key: RowKey, row: Option<Row>) {
+        if let Some((kind, _)) = Task::of(key.as_bytes()) {
+            let is_pending = kind.is_pending(row.as_ref());
+            let was_pending = self.peek(&key).map_or(!is_pending, |before| kind.is_pending(before));
+            for counts in [&mut self.tasks.backlog, &mut self.tasks.since_cut] {
+                counts[kind as usize] += i64::from(is_pending) - i64::from(was_pending);
+            }
+        }
+        self.dirty.insert(key, row);
+    }
+
     fn make_dirty(&mut self, key: &RowKey) {
         let frozen = self.frozen.as_ref().and_then(|frozen| frozen.rows.get(key)).cloned();
         let row = match frozen {
@@ -330,13 +367,11 @@ impl Rows for Cache {
     }
 
     fn put(&mut self, key: RowKey, row: Row) {
-        self.tasks.update(&key, Some(&row));
-        self.dirty.insert(key, Some(row));
+        self.write(key, Some(row));
     }
 
     fn remove(&mut self, key: &RowKey) {
-        self.tasks.update(key, None);
-        self.dirty.insert(key.clone(), None);
+        self.write(key.clone(), None);
     }
 
     fn expire_events(&mut self, conversation: &Entity, first: Seq, count: u64) {
@@ -406,7 +441,7 @@ mod tests {
         cache.put(kept.clone(), SendStateRow { last: 1, ..SendStateRow::default() }.into());
         cache.put(left.clone(), ClientOrderRow::default().into());
         drop(cache.freeze());
-        cache.written();
+        cache.written(Counts::default());
         assert!(matches!(cache.drain(10), Drained::All(_)));
         assert!(cache.peek(&kept).is_some_and(|row| row.is_some()));
         assert_eq!(cache.peek(&left), None, "only the disk can tell");

@@ -34,6 +34,7 @@ use crate::{
     scrub::Scrubs,
     shard::{ShardCore, Undurable},
     store::{Failure, StoreConfig, StoreError},
+    task_index::{self, Counts},
     wal, wire,
 };
 
@@ -153,25 +154,25 @@ impl Writer {
             }
             let WriteJob { core, layer, done, .. } = job;
             drop(layer);
-            if result.is_ok() {
-                core.state.lock().cache.written();
+            if let Ok(tasks) = result {
+                core.state.lock().cache.written(tasks);
                 drain(&core);
                 self.stats.checkpoints.fetch_add(1, Relaxed);
             }
             core.thawed.notify_waiters();
             // Whoever asked may be gone: the rows are written all the same.
-            let _ = done.send(result);
+            let _ = done.send(result.map(drop));
         }
     }
 
-    fn write(&self, job: &WriteJob) -> Result<(), Failure> {
+    fn write(&self, job: &WriteJob) -> Result<Counts, Failure> {
         let written = self.rows(job).inspect_err(|error| self.quarantine.judge(error));
         written.map_err(|error| Failure {
             what: format!("writing a checkpoint of shard {} failed: {error}", job.core.shard),
         })
     }
 
-    fn rows(&self, job: &WriteJob) -> Result<(), DbError> {
+    fn rows(&self, job: &WriteJob) -> Result<Counts, DbError> {
         let mut batch = self.db.batch_of(job.layer.bytes);
         for (key, row) in &job.layer.rows {
             match row {
@@ -179,6 +180,7 @@ impl Writer {
                 None => batch.delete(key.as_bytes()),
             }
         }
+        let tasks = task_index::update(&self.db, (job.core.shard, &job.row), &job.layer, &mut batch)?;
         let erasing = Erasing::of(&self.db, &job.layer)?;
         for (entity, run) in &job.layer.events {
             let left = job.layer.expired.get(entity).map(|first| run.since(first.0));
@@ -203,7 +205,7 @@ impl Writer {
         if is_less {
             self.scrubs.written(job.core.shard, self.db.sequence());
         }
-        Ok(())
+        Ok(tasks)
     }
 
     /// Writes some blocks without what was erased.

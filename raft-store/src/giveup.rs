@@ -14,6 +14,7 @@ use crate::{
     logkey::{self, LogKind},
     shard::{self, applied_row},
     store::{Store, StoreError},
+    task_index,
     types::RaftLogId,
     wal::Op,
     wire,
@@ -36,6 +37,7 @@ pub(crate) fn wipe(db: &Db, shard: ShardId, slots: &Range<u16>) -> Result<(), Db
     let mut rows = db.batch();
     let (from, end) = shard::key_range(slots);
     rows.delete_range(from, end);
+    task_index::remove(shard, &mut rows);
     db.write(rows)
 }
 

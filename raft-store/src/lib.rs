@@ -37,6 +37,7 @@ mod space;
 pub mod store;
 mod synced;
 mod tail;
+mod task_index;
 pub mod types;
 mod unordered;
 pub mod verify;

@@ -19,6 +19,7 @@ use crate::{
     db::{Batch, Db, DbError, KeyRange},
     shard::key_range,
     store::{Store, StoreError},
+    task_index::UNTIMED_AREA,
     types::RaftLogId,
     wire,
 };
@@ -248,7 +249,11 @@ fn write_anew(log_db: &Db, state_db: &Db, stale: &BTreeMap<ShardId, Stale>) -> R
         log_db.flush_now()?;
         log_db.rewrite(None, None);
     }
-    let blocks = stale.values().flat_map(|stale| &stale.blocks).map(Vec::as_slice).collect();
+    let mut blocks: BTreeSet<_> = stale.values().flat_map(|stale| &stale.blocks).map(Vec::as_slice).collect();
+    if stale.values().any(|stale| stale.everything) || blocks.iter().any(|key| key.len() == UNTIMED_AREA.len()) {
+        // Names that must leave a slot can also be in the keys of the task index.
+        blocks.insert(&UNTIMED_AREA);
+    }
     let mut spans = spans(&blocks, &state_db.tables()?);
     spans.extend(stale.values().filter(|stale| stale.everything).map(|stale| key_range(&stale.slots)));
     for (from, to) in spans {

@@ -13,9 +13,8 @@ use std::{
 
 use parking_lot::Mutex;
 use stentor_engine::{
-    key::{Kind, Parts, RowKey},
+    key::{self, Class, Kind, Parts, RowKey},
     rows::Row,
-    task,
 };
 use stentor_proto::{
     ids::{ShardId, StampMs},
@@ -28,6 +27,7 @@ use crate::{
     db::{Db, DbError, KeyRange},
     log::LogCore,
     prefetch::Prefetch,
+    task_index,
     types::{RaftLogId, StoredMembership},
     wire::{self, BadWire},
 };
@@ -81,12 +81,12 @@ pub(crate) struct ShardState {
 impl ShardState {
     /// As the last checkpoint left it.
     pub(crate) fn load(shard: ShardId, slots: &Range<u16>, db: &Db, budget: Arc<AtomicUsize>) -> Result<Self, DbError> {
-        let progress = match &applied_row(db, shard)? {
-            Some(row) => Progress::from_row(row).map_err(|e| DbError::Corrupt(format!("the applied row: {e}")))?,
-            None => Progress::default(),
-        };
-        let mut cache = Cache::new(budget);
-        load_resident(slots, db, &mut cache)?;
+        let (mut cache, mut progress) = (Cache::new(budget), Progress::default());
+        if let Some(row) = applied_row(db, shard)? {
+            progress = Progress::from_row(&row).map_err(|e| DbError::Corrupt(format!("the applied row: {e}")))?;
+            cache.tasks = task_index::open(db, shard, slots, &row)?;
+        }
+        load_heads(slots, db, &mut cache)?;
         Ok(Self { cache, progress, stopped: None })
     }
 }
@@ -118,23 +118,18 @@ pub(crate) fn entity_prefix(key: &[u8]) -> Option<&[u8]> {
     key.get(..key.len() - parts.sub.len() - 1)
 }
 
-/// Loads the heads, which are the first rows of their conversations, and the tasks. It seeks past all other rows.
-fn load_resident(slots: &Range<u16>, db: &Db, cache: &mut Cache) -> Result<(), DbError> {
+/// Loads the heads, which are the first rows of their conversations. It seeks past all other rows.
+fn load_heads(slots: &Range<u16>, db: &Db, cache: &mut Cache) -> Result<(), DbError> {
     let (from, end) = key_range(slots);
     let mut iter = db.iter(KeyRange::new(from, end));
     iter.seek_to_first();
     while let Some((key, value)) = iter.item() {
         let bad = |what: &str| DbError::Corrupt(format!("row {}: {what}", key.escape_ascii()));
-        let kind = Parts::of(key).ok_or_else(|| bad("is under no key of ours"))?.kind;
-        let skip_to = task::seek_from(key);
-        if kind == Kind::Conversation || skip_to.is_none() {
-            let row = Row::decode(key, value).map_err(|e| bad(&e.to_string()))?;
-            cache.add_resident(RowKey::from_bytes(key), row);
+        let entity = entity_prefix(key).ok_or_else(|| bad("is under no key of ours"))?;
+        if key[entity.len()] == Kind::Conversation as u8 {
+            cache.add_head(RowKey::from_bytes(key), Row::decode(key, value).map_err(|e| bad(&e.to_string()))?);
         }
-        match skip_to {
-            Some(further) => iter.seek(further),
-            None => iter.next(),
-        }
+        iter.seek(key::toward(Class::Conversation, key).unwrap_or_else(|| key::prefix_end(entity)));
     }
     iter.status()
 }

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use stentor_engine::{
     key::{Kind, Parts, RowKey},
     rows::{Row, row_crc},
+    task::TaskKind,
 };
 use stentor_proto::{
-    ids::{Seq, key_crc},
+    ids::{Seq, ShardId, key_crc},
     record,
 };
 
@@ -19,6 +20,7 @@ use crate::{
     event_blocks::{EventBlock, EventRun},
     reader::{ReadError, io_error},
     shard::{ShardCore, entity_prefix, key_range},
+    task_index,
     types::RaftLogId,
 };
 
@@ -53,6 +55,8 @@ struct Totals {
     rows: u64,
     events: u64,
     hash: u64,
+    /// Hash over the index entries that the rows on disk call for.
+    tasks: u64,
     /// Conversations whose events or heads are partly in memory; the others are judged as the scan passes them.
     spans: BTreeMap<Vec<u8>, Span>,
 }
@@ -164,8 +168,10 @@ pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<ReplicaReport, ReadErr
             totals.head(entity, row);
         }
     }
-    let (from, end) = key_range(&core.slots);
-    read_disk(&snapshot, KeyRange::new(from, end).once(), &memory, &mut totals)?;
+    read_disk(&snapshot, core, &memory, &mut totals)?;
+    if indexed_tasks(&snapshot, core.shard)? != totals.tasks {
+        return Err(contradiction("the task index does not match the rows"));
+    }
     for (entity, runs) in &memory.runs {
         let erased = erased::known(&snapshot, entity, &memory.erased)?;
         for run in runs {
@@ -192,8 +198,21 @@ pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<ReplicaReport, ReadErr
     })
 }
 
-fn read_disk(snapshot: &Snapshot<'_>, range: KeyRange, memory: &Memory, totals: &mut Totals) -> Result<(), ReadError> {
-    let (mut iter, mut current, mut erased) = (snapshot.iter(range), Vec::new(), None);
+fn indexed_tasks(snapshot: &Snapshot<'_>, shard: ShardId) -> Result<u64, ReadError> {
+    let mut sum = 0;
+    for kind in TaskKind::ALL {
+        let add = |task| {
+            sum = hash(&task_index::entry_key(shard, kind, &task), &[]).wrapping_add(sum);
+            true
+        };
+        task_index::read(snapshot, (shard, kind), None, add).map_err(io_error)?;
+    }
+    Ok(sum)
+}
+
+fn read_disk(snapshot: &Snapshot<'_>, core: &ShardCore, memory: &Memory, totals: &mut Totals) -> Result<(), ReadError> {
+    let (from, end) = key_range(&core.slots);
+    let (mut iter, mut current, mut erased) = (snapshot.iter(KeyRange::new(from, end).once()), Vec::new(), None);
     iter.seek_to_first();
     while let Some((key, value)) = iter.item() {
         let entity = entity_prefix(key).ok_or_else(|| damaged(format!("{} is no key of ours", key.escape_ascii())))?;
@@ -211,6 +230,9 @@ fn read_disk(snapshot: &Snapshot<'_>, range: KeyRange, memory: &Memory, totals: 
             block(key, value, entity, (memory, erased), totals)?;
         } else {
             let row = Row::decode(key, value).map_err(|e| damaged(format!("row {}: {e}", key.escape_ascii())))?;
+            if let Some((_, entry)) = task_index::entry_of(core.shard, key, &row) {
+                totals.tasks = totals.tasks.wrapping_add(hash(&entry, &[]));
+            }
             if !memory.rows.contains_key(key) {
                 totals.row(key, &row);
                 totals.head(entity, &row);

@@ -106,7 +106,7 @@ async fn replicas_that_wrote_checkpoints_at_other_times_are_equal(place: fn() ->
 }
 
 /// How many files of a directory have this text.
-fn files_with(dir: &Path, text: &str) -> usize {
+pub fn files_with(dir: &Path, text: &str) -> usize {
     let entries: Vec<_> = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     let has = |path: &Path| {
         let bytes = fs::read(path).unwrap_or_default();
@@ -116,7 +116,7 @@ fn files_with(dir: &Path, text: &str) -> usize {
 }
 
 /// As a broker does it.
-async fn leave_the_files(store: &Store, replica: &mut Replica) {
+pub async fn leave_the_files(store: &Store, replica: &mut Replica) {
     replica.checkpoint().await;
     let durable = store.position(ShardId(1)).unwrap().durable.unwrap();
     replica.shard.log.purge(durable).await.unwrap();

@@ -14,4 +14,5 @@ mod operations;
 mod quarantine;
 mod state;
 mod support;
+mod tasks;
 mod twin;

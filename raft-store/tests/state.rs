@@ -249,7 +249,7 @@ async fn what_was_removed_after_a_cut_takes_no_place_on_a_page(place: fn() -> Pl
     replica.command(2, &command::outbox_done(&app, &id, &done)).await;
     assert_eq!(reader.scan(outbox.as_bytes(), None, 5).await.unwrap(), all[12..17]);
     assert_eq!(reader.scan(outbox.as_bytes(), None, MANY).await.unwrap(), all[12..]);
-    let left = reader.tasks(|index| index.pending(stentor_engine::task::TaskKind::Outbox).clone());
+    let left = support::pending_tasks(&reader, stentor_engine::task::TaskKind::Outbox).await;
     assert!(left.iter().map(|task| &task.key).eq(all[12..].iter().map(|(key, _)| key)));
     drop(cut);
 }

@@ -74,17 +74,15 @@ fn store(stats: &Stats, out: &mut Figures<'_>) -> fmt::Result {
 fn tasks(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let (led, now_ms) = (node.replicas.leaders(), node.wall_ms());
     let backlog = TaskKind::ALL.map(|kind| {
-        let pending = led.iter().map(|hosted| hosted.reader.tasks(|index| index.pending(kind).len() as u64));
+        let pending = led.iter().map(|hosted| hosted.reader.task_backlog(kind));
         (kind.declaration().name, pending.sum::<u64>())
     });
     out.gauges(("stentor_broker_task_backlog", "kind"), "Pending tasks of the shards led here.", backlog)?;
     let ages = TaskKind::ALL.map(|kind| {
         // A task without a due time has waited since its first attempt.
-        let since_ms = led.iter().filter_map(|hosted| {
-            match hosted.reader.tasks(|index| index.pending(kind).first().map(|task| task.due_ms))? {
-                0 => hosted.effects.oldest_task_ms.lock()[kind as usize],
-                due_ms => Some(due_ms),
-            }
+        let since_ms = led.iter().filter_map(|hosted| match hosted.reader.next_task_ms(kind)? {
+            0 => hosted.effects.oldest_task_ms.lock()[kind as usize],
+            due_ms => Some(due_ms),
         });
         let oldest_ms = since_ms.min();
         (kind.declaration().name, oldest_ms.map_or(0, |ms| now_ms.saturating_sub(ms)) as f64 / 1e3)

@@ -1,7 +1,7 @@
 //! Runs the durable tasks of the shards that this broker leads. `stentor_engine::task` decides what runs and when. A
 //! handler reports no result: a task is finished when its row is no longer pending, and is retried otherwise.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use rand::Rng;
@@ -12,6 +12,7 @@ use stentor_engine::{
     task::{Task, TaskKind, Window},
 };
 use stentor_proto::ids::AppId;
+use stentor_raft_store::{ReadError, ShardReader};
 
 use super::{batch::Batch, outbox, timers, user_blocks};
 use crate::{node::Node, replica::shard::HostedShard};
@@ -25,7 +26,8 @@ pub(crate) async fn poll(node: Arc<Node>) {
         tokio::time::sleep(POLL_INTERVAL).await;
         let now_ms = node.wall_ms();
         for hosted in node.replicas.all().iter() {
-            if hosted.ready() && hosted.reader.tasks(|index| index.has_due(now_ms)) {
+            let is_due = |kind| hosted.reader.next_task_ms(kind).is_some_and(|due_ms| due_ms <= now_ms);
+            if hosted.ready() && TaskKind::ALL.into_iter().any(is_due) {
                 hosted.effects.tasks.notify_one();
             }
         }
@@ -53,7 +55,9 @@ async fn lead(node: &Node, hosted: &HostedShard) {
     loop {
         let now_ms = node.wall_ms();
         for (kind, window) in TaskKind::ALL.into_iter().zip(&mut windows) {
-            let started = hosted.reader.tasks(|index| window.start(index.pending(kind), now_ms));
+            // A read fails only if the replica or the broker is stopping.
+            let pending = candidates(&hosted.reader, kind, window, now_ms).await.unwrap_or_default();
+            let started = window.start(&pending, now_ms);
             hosted.effects.oldest_task_ms.lock()[kind as usize] = window.oldest_ms();
             let batches = started.chunk_by(|a, b| owner(a) == owner(b)).map(<[Task]>::to_vec);
             running.extend(batches.map(|tasks| attempt(node, hosted, kind, tasks)));
@@ -71,6 +75,25 @@ async fn lead(node: &Node, hosted: &HostedShard) {
             ended = running.next().now_or_never().flatten();
         }
     }
+}
+
+/// The pending tasks that the window must see to decide.
+async fn candidates(
+    reader: &ShardReader,
+    kind: TaskKind,
+    window: &Window,
+    now_ms: u64,
+) -> Result<BTreeSet<Task>, ReadError> {
+    let (limit, cursor) = window.page();
+    let mut pending = reader.due_tasks(kind, cursor, now_ms, limit).await?;
+    if cursor.is_some() {
+        // At least one, which keeps the age of the oldest task current.
+        pending.extend(reader.due_tasks(kind, None, now_ms, (limit - pending.len()).max(1)).await?);
+    }
+    let rows = reader.rows(window.waiting().map(|task| task.key.clone()).collect()).await?;
+    let retried = window.waiting().zip(rows).filter(|(_, row)| kind.is_pending(row.as_ref()));
+    pending.extend(retried.map(|(task, _)| task.clone()));
+    Ok(pending)
 }
 
 /// The app and the conversation or user that a task belongs to.

@@ -2,6 +2,7 @@
 //! before anything is returned.
 
 mod events;
+mod tasks;
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -14,7 +15,6 @@ use stentor_engine::{
     key::{Class, Entity, Kind, Parts as KeyParts, RowKey, prefix_end},
     limits,
     rows::Row,
-    task,
 };
 use stentor_proto::{
     Bytes,
@@ -134,11 +134,6 @@ impl ShardReader {
         let from = after.map_or_else(|| prefix.to_vec(), |key| [key.as_bytes(), &[0]].concat());
         let prefix = prefix.to_vec();
         self.blocking(move |core, db| scan(core, db, &prefix, from, limit)).await
-    }
-
-    /// Reads the index of pending tasks. `read` holds the shard's lock and must be quick.
-    pub fn tasks<T>(&self, read: impl FnOnce(&task::Index) -> T) -> T {
-        read(self.core.state.lock().cache.tasks())
     }
 
     /// The event records `from..=to`, dense and ascending, as many as fit into `max_bytes` but at least one. Shorter

@@ -153,9 +153,8 @@ impl Play {
             self.messages.insert(self.head().await.next_seq, message);
             self.reached.insert("scheduled");
         }
-        let timers = self.replicas.reader().tasks(|index| index.pending(stentor_engine::task::TaskKind::Timer).clone());
-        let now_ms = self.now_ms;
-        for key in timers.into_iter().filter(|task| task.due_ms <= now_ms).map(|task| task.key) {
+        let timers = self.replicas.reader().due_tasks(stentor_engine::task::TaskKind::Timer, None, self.now_ms, 1_000);
+        for key in timers.await.unwrap().into_iter().map(|task| task.key) {
             self.apply(Op::Due(Due { at_ms: self.now_ms, no: key.name().sub[15].into() })).await;
         }
         self.messages.values_mut().filter(|it| it.vanishes_ms == Some(self.now_ms)).for_each(|it| it.text.clear());

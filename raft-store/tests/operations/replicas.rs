@@ -13,6 +13,7 @@ use stentor_engine::{
     effect::{Applied, Outcome},
     key::{Entity, RowKey},
     rows::Row,
+    task::{Task, TaskKind},
 };
 use stentor_proto::{
     Bytes,
@@ -34,7 +35,7 @@ use super::{
     naive::Conversation,
     seen::APP,
 };
-use crate::support::{Place, Replica, SLOTS, config, payload_at, received};
+use crate::support::{Place, Replica, SLOTS, config, payload_at, pending_tasks, received};
 
 /// So little that rows leave the memory and come back.
 const CACHE_BYTES: usize = 16 * 1024;
@@ -160,6 +161,10 @@ impl One {
             let backward = reader.events_before(&entity, Seq(u64::MAX), usize::MAX, usize::MAX).await.unwrap();
             assert!(forward == backward, "events of {id} are others when they are read from the end");
             events.push(forward);
+        }
+        for kind in TaskKind::ALL {
+            let tasks = rows.keys().filter_map(|key| Task::of(key.as_bytes())).filter(|(of, _)| *of == kind);
+            assert_eq!(pending_tasks(reader, kind).await, tasks.map(|(_, task)| task).collect(), "the task index");
         }
         State { report: reader.verify().await.unwrap(), rows, events }
     }

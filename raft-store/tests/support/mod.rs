@@ -3,7 +3,7 @@
 
 #![allow(dead_code, clippy::unwrap_used, clippy::panic, unreachable_pub)]
 
-use std::{future::Future, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, future::Future, path::Path, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
@@ -18,6 +18,7 @@ use stentor_engine::{
     effect::{Applied, Outcome},
     key::Entity,
     rows::MemoryRows,
+    task::{Task, TaskKind},
 };
 use stentor_proto::{
     bundle::{Builder, Bundle},
@@ -26,7 +27,7 @@ use stentor_proto::{
     v1::{ConversationKind, EventKind},
 };
 use stentor_raft_store::{
-    ApplyHook, MemoryDisk, OpenError, Shard, SnapshotRows, Store, StoreConfig, open, open_in_memory,
+    ApplyHook, MemoryDisk, OpenError, Shard, ShardReader, SnapshotRows, Store, StoreConfig, open, open_in_memory,
     runtime::seed_thread,
     types::{BundleBytes, RaftLogEntry, RaftLogId, SnapshotMeta, TypeConfig, Vote},
     wire::log_id,
@@ -278,6 +279,19 @@ pub async fn received(leader: &mut Replica, receiver: &Store) -> (SnapshotMeta, 
     (meta, staging.finish().await.unwrap())
 }
 
+/// All pending tasks, read in small pages.
+pub async fn pending_tasks(reader: &ShardReader, kind: TaskKind) -> BTreeSet<Task> {
+    let mut tasks = BTreeSet::new();
+    loop {
+        let page = reader.due_tasks(kind, tasks.last(), u64::MAX, 7).await.unwrap();
+        if page.is_empty() {
+            return tasks;
+        }
+        assert!(page.len() <= 7 && page.first() > tasks.last());
+        tasks.extend(page);
+    }
+}
+
 /// The same events from the last one down, from several places and with several bounds.
 async fn compare_backward(replica: &Replica, entity: &Entity, want: &[&Vec<u8>]) {
     let len = want.len() as u64;
@@ -340,9 +354,11 @@ impl Model {
         let keys: Vec<_> = self.rows.rows.keys().cloned().chain([none]).collect();
         let all: Vec<_> = self.rows.rows.values().cloned().map(Some).chain([None]).collect();
         assert!(reader.rows(keys).await.unwrap() == all, "rows together are what each is alone");
-        let mut tasks = stentor_engine::task::Index::default();
-        self.rows.rows.iter().for_each(|(key, row)| tasks.update(key, Some(row)));
-        assert_eq!(reader.tasks(Clone::clone), tasks);
+        for kind in TaskKind::ALL {
+            let pending = self.rows.rows.iter().filter(|(_, row)| kind.is_pending(Some(row)));
+            let tasks = pending.filter_map(|(key, _)| Task::of(key.as_bytes())).filter(|(of, _)| *of == kind);
+            assert_eq!(pending_tasks(reader, kind).await, tasks.map(|(_, task)| task).collect());
+        }
         for n in 0..CONVERSATIONS {
             let entity = Entity::conversation("app", conversation(self.shard, n).as_str());
             let want: Vec<&Vec<u8>> =

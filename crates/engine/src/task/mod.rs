@@ -1,10 +1,8 @@
 //! Durable tasks: rows that ask the shard's leader to do something. A task is pending until a command removes or changes
-//! its row, so every new leader resumes it and it may run more than once. [`Index`] lists a shard's pending tasks by due
-//! time, and [`Window`] decides which of them run.
+//! its row, so every new leader resumes it and it may run more than once. The store indexes pending tasks by due time, and
+//! [`Window`] decides which of them run.
 
 mod window;
-
-use std::collections::BTreeSet;
 
 pub use window::Window;
 
@@ -33,8 +31,7 @@ pub struct Declaration {
     pub row: Kind,
     /// Whether the sub key starts with the due time (u64, ms). Other tasks are due at once.
     pub timed: bool,
-    /// Whether a row still asks for work.
-    pub is_pending: fn(&Row) -> bool,
+    is_pending: fn(&Row) -> bool,
     /// The delay between attempts.
     pub backoff: Backoff,
 }
@@ -52,6 +49,11 @@ impl TaskKind {
         };
         Declaration { name, row, timed, is_pending, backoff: Backoff { first_ms: 100, max_ms: 2_000 } }
     }
+
+    /// Whether a row of this kind exists and still asks for work.
+    pub fn is_pending(self, row: Option<&Row>) -> bool {
+        row.is_some_and(self.declaration().is_pending)
+    }
 }
 
 /// A pending task. Tasks are ordered by due time.
@@ -63,40 +65,13 @@ pub struct Task {
     pub key: RowKey,
 }
 
-fn task(key: &RowKey) -> Option<(TaskKind, Task)> {
-    let parts = Parts::of(key.as_bytes())?;
-    let kind = TaskKind::ALL.into_iter().find(|kind| kind.declaration().row == parts.kind)?;
-    let time = || parts.sub.first_chunk().map_or(u64::MAX, |time| u64::from_be_bytes(*time));
-    Some((kind, Task { due_ms: if kind.declaration().timed { time() } else { 0 }, key: key.clone() }))
-}
-
-/// The keys of a shard's pending tasks. It is derived from the rows, and is therefore not part of the replicated state.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Index([BTreeSet<Task>; TaskKind::ALL.len()]);
-
-impl Index {
-    /// Records that a row was written, or removed (`None`). Rows of other kinds are ignored.
-    pub fn update(&mut self, key: &RowKey, row: Option<&Row>) {
-        let Some((kind, task)) = task(key) else { return };
-        match row.is_some_and(kind.declaration().is_pending) {
-            true => self.0[kind as usize].insert(task),
-            false => self.0[kind as usize].remove(&task),
-        };
-    }
-
-    /// Whether this row is a pending task.
-    pub fn contains(&self, key: &RowKey) -> bool {
-        task(key).is_some_and(|(kind, task)| self.pending(kind).contains(&task))
-    }
-
-    /// The pending tasks of one kind.
-    pub fn pending(&self, kind: TaskKind) -> &BTreeSet<Task> {
-        &self.0[kind as usize]
-    }
-
-    /// Whether any task is due.
-    pub fn has_due(&self, now_ms: u64) -> bool {
-        self.0.iter().filter_map(BTreeSet::first).any(|task| task.due_ms <= now_ms)
+impl Task {
+    /// The task that a row under this key would be.
+    pub fn of(key: &[u8]) -> Option<(TaskKind, Self)> {
+        let parts = Parts::of(key)?;
+        let kind = TaskKind::ALL.into_iter().find(|kind| kind.declaration().row == parts.kind)?;
+        let time = || parts.sub.first_chunk().map_or(u64::MAX, |time| u64::from_be_bytes(*time));
+        Some((kind, Self { due_ms: if kind.declaration().timed { time() } else { 0 }, key: RowKey::from_bytes(key) }))
     }
 }
 

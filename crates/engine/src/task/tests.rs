@@ -1,9 +1,9 @@
-//! The index, the scan that rebuilds it, and the window's bounds, order, backoff and fairness.
+//! Which rows are tasks, the scan that finds them, and the window's bounds, order, backoff and fairness.
 
-use std::ops::Bound;
+use std::{collections::BTreeSet, ops::Bound};
 
 use proptest::prelude::*;
-use stentor_proto::internal::{BlockedRow, DueRow};
+use stentor_proto::internal::BlockedRow;
 
 use super::*;
 use crate::{key::Entity, session::client::Draws};
@@ -20,22 +20,18 @@ fn kinds_are_listed_in_the_order_of_the_enum() {
 }
 
 #[test]
-fn the_index_orders_timers_by_time_across_conversations() {
-    let (mut index, row) = (Index::default(), Row::from(DueRow::default()));
+fn timers_are_ordered_by_time_across_conversations() {
     let keys = [("a", 30), ("b", 10), ("a", 20)].map(|(id, at)| Entity::conversation("app", id).due(at, 1));
-    keys.iter().for_each(|key| index.update(key, Some(&row)));
-    assert!(index.pending(TaskKind::Timer).iter().map(|task| task.due_ms).eq([10, 20, 30]));
-    index.update(&keys[1], None);
-    assert_eq!((index.contains(&keys[1]), index.has_due(19), index.has_due(20)), (false, false, true));
+    let tasks: BTreeSet<_> = keys.iter().map(|key| Task::of(key.as_bytes()).unwrap().1).collect();
+    assert!(tasks.iter().map(|task| task.due_ms).eq([10, 20, 30]));
 }
 
 #[test]
 fn a_block_is_pending_until_its_conversation_has_it() {
-    let (mut index, key) = (Index::default(), Entity::user("app", "ann").key(Kind::Blocked, &[b"bob"]));
-    for told in [false, true, false] {
-        index.update(&key, Some(&BlockedRow { told, ..BlockedRow::default() }.into()));
-        assert_eq!((index.contains(&key), index.has_due(0)), (!told, !told));
-    }
+    let key = Entity::user("app", "ann").key(Kind::Blocked, &[b"bob"]);
+    let (kind, task) = Task::of(key.as_bytes()).unwrap();
+    let is_pending = |told| kind.is_pending(Some(&BlockedRow { told, ..BlockedRow::default() }.into()));
+    assert_eq!((task.due_ms, is_pending(false), is_pending(true), kind.is_pending(None)), (0, true, false, false));
 }
 
 #[test]
@@ -92,6 +88,15 @@ fn a_failing_backlog_does_not_raise_the_rate_of_attempts() {
     assert!((8 * 40..8 * 90).contains(&attempts), "{attempts}");
 }
 
+/// The least that a window may be given.
+fn candidates(window: &Window, pending: &BTreeSet<Task>, now_ms: u64) -> BTreeSet<Task> {
+    let (limit, cursor) = window.page();
+    let (ahead, behind): (Vec<_>, Vec<_>) =
+        pending.iter().filter(|task| task.due_ms <= now_ms).partition(|task| Some(*task) > cursor);
+    let retried = window.waiting().filter(|task| pending.contains(task));
+    ahead.into_iter().chain(behind).take(limit).chain(retried).cloned().collect()
+}
+
 proptest! {
     #[test]
     fn every_task_that_can_succeed_does_within_the_bounds(
@@ -104,7 +109,7 @@ proptest! {
         let mut pending: BTreeSet<_> = tasks.map(|(task, _)| task).collect();
         let (mut window, mut draws, mut running) = (Window::new(capacity, BACKOFF), Draws::new(seed), BTreeSet::new());
         for now_ms in (0..300_000).step_by(500) {
-            for task in window.start(&pending, now_ms) {
+            for task in window.start(&candidates(&window, &pending, now_ms), now_ms) {
                 prop_assert!(task.due_ms <= now_ms && pending.contains(&task));
                 prop_assert!(running.insert(task) && running.len() <= capacity);
             }

@@ -37,7 +37,18 @@ impl Window {
         Self { capacity, backoff, slots: BTreeMap::new(), cursor: None }
     }
 
-    /// The tasks to start now, earliest first. Each must be passed to [`Self::attempted`] afterwards.
+    /// How many due tasks [`Self::start`] needs to see, and after which one they begin. The order wraps around.
+    pub fn page(&self) -> (usize, Option<&Task>) {
+        (self.capacity + self.slots.len(), self.cursor.as_ref())
+    }
+
+    /// The tasks whose attempt has ended.
+    pub fn waiting(&self) -> impl Iterator<Item = &Task> {
+        self.slots.iter().filter(|(_, slot)| slot.retry_ms.is_some()).map(|(task, _)| task)
+    }
+
+    /// The tasks to start now, earliest first. Each must be passed to [`Self::attempted`] afterwards. Of all pending
+    /// tasks, `pending` must have those in [`Self::page`] and in [`Self::waiting`].
     pub fn start(&mut self, pending: &BTreeSet<Task>, now_ms: u64) -> Vec<Task> {
         self.slots.retain(|task, slot| slot.retry_ms.is_none() || pending.contains(task));
         // A retry beyond the longest delay means that the clock was set back.
