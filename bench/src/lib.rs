@@ -12,6 +12,7 @@ pub mod measure;
 pub mod meter;
 pub mod outcome;
 pub mod pace;
+pub mod parse;
 #[cfg(feature = "peers")]
 pub mod peers;
 pub mod processes;

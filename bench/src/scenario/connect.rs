@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, Incoming};
@@ -17,6 +18,7 @@ use crate::{
     BenchError, Target,
     meter::Meters,
     pace::{Pace, Turns},
+    parse,
     workers::{Load, Stage},
 };
 
@@ -26,13 +28,16 @@ const DEVICES_PER_TASK: usize = 64;
 const BACK_WITHIN: Duration = Duration::from_secs(30);
 
 /// How many connect.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct ConnectSettings {
-    /// Devices that connect at the same time.
+    /// Devices that connect at the same time
+    #[arg(long, value_name = "N", default_value_t = 16, value_parser = parse::count(1..=10_000))]
     pub concurrency: usize,
-    /// Devices resume their TLS sessions; else every handshake is a whole one.
+    /// Devices resume their TLS sessions
+    #[arg(long)]
     pub resumed: bool,
-    /// Devices go on with the sessions that they had; else each connection begins a new one.
+    /// Devices go on with the sessions that they had, as those do whose gateway was restarted
+    #[arg(long)]
     pub back: bool,
 }
 

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, ClientError, EventKind, From, Incoming, Seq, UserId};
@@ -26,6 +27,7 @@ use crate::{
     BenchError, Pace, Target,
     body::{Bodies, BodySize, stamp_of},
     meter::{Batch, Meters},
+    parse,
     workers::{Load, Stage, Turns},
 };
 
@@ -37,31 +39,41 @@ const DELIVERED_WITHIN: Duration = Duration::from_secs(120);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// Who gets what.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct FanoutSettings {
-    /// Conversations, each with devices of its own.
+    /// Conversations, each with devices of its own
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = parse::count(1..=10_000))]
     pub conversations: usize,
-    /// Devices of one conversation.
+    /// Devices of one conversation
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = parse::count(1..=20_000))]
     pub devices: usize,
-    /// Devices of one user, 1 to 250.
+    /// Devices of one user
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = parse::count(1..=250))]
     pub devices_per_user: usize,
-    /// Devices more in the first conversation that are connected and read nothing; they are not counted.
+    /// Devices more that read nothing; they are not counted
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = parse::count(0..=1_000))]
     pub stuck: usize,
-    /// Closed loop: messages of one conversation that not all devices have, at most.
-    pub window: usize,
-    /// How long bodies are.
-    pub body: BodySize,
-    /// Devices say what they have, and what counts is that their durable cursors move.
-    pub cursors: bool,
-    /// Further participants of each conversation, who are not connected.
+    /// Further participants of each conversation, who are not connected; 10,000 readers or more make it a channel
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = parse::count(0..1_000_000))]
     #[serde(default, skip_serializing_if = "is_default")]
     pub offline: usize,
-    /// Devices report each message as received and read, and one of each conversation asks for its unread count.
+    /// Devices report each message as received and read, and one of them asks for its unread count
+    #[arg(long)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub receipts: bool,
-    /// One device of each conversation signals after each message that its user is typing.
+    /// One device signals after each message that its user is typing
+    #[arg(long)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub typing: bool,
+    /// Closed loop: messages of one conversation that not all devices have, at most
+    #[arg(long, value_name = "N", default_value_t = 16, value_parser = parse::count(1..=100_000))]
+    pub window: usize,
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
+    pub body: BodySize,
+    /// Devices say what they have, and what counts is that their durable cursors move.
+    #[arg(skip)]
+    pub cursors: bool,
 }
 
 /// Reports of releases without a setting stay comparable.

@@ -7,6 +7,7 @@ use std::{
     time::Instant,
 };
 
+use clap::Args;
 use futures_util::future::{join_all, try_join_all};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,7 @@ use crate::{
     body::{Bodies, BodySize},
     meter::Meters,
     pace::{Pace, Turns},
+    parse,
     workers::{Load, Stage},
 };
 
@@ -31,26 +33,26 @@ const BURST: usize = 5;
 pub const READS_PER_SESSION: usize = 8;
 
 /// What is read.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct HistorySettings {
-    /// Conversations.
+    /// Conversations
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=1_000_000))]
     pub conversations: usize,
-    /// Messages in each.
+    /// Messages in each
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = parse::count(1..=1_000_000))]
     pub messages: usize,
-    /// Events of one page: the last ones.
+    /// Events of one page, the last ones
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=200))]
     pub page: u32,
-    /// Users who read, each his own conversations.
+    /// Users who read, each his own conversations
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = parse::count(1..=1_000))]
     pub sessions: usize,
-    /// Reads of one user at the same time, 1 to 8.
+    /// Reads of one user at the same time
+    #[arg(long, value_name = "N", default_value_t = 2, value_parser = parse::count(1..=8))]
     pub concurrency: usize,
-    /// How long bodies are.
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
     pub body: BodySize,
-}
-
-impl Default for HistorySettings {
-    fn default() -> Self {
-        Self { conversations: 1_000, messages: 100, page: 50, sessions: 4, concurrency: 2, body: BodySize::Bytes(120) }
-    }
 }
 
 /// Conversations that are full, and their readers.

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, From};
@@ -18,6 +19,7 @@ use crate::{
     BenchError, Outcome, Pace, Target, Timing, Usage,
     measure::Snapshot,
     meter::Meters,
+    parse,
     workers::{Crew, Load, Stage},
 };
 
@@ -29,18 +31,14 @@ const STILL_FOR: Duration = Duration::from_millis(500);
 const SETTLED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Who idles.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct IdleSettings {
-    /// Devices that each repeat adds, each of a user of its own.
+    /// Devices that each repeat adds
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=20_000))]
     pub devices: usize,
-    /// Conversations that each of them follows; all devices are in the same ones.
+    /// Conversations that each of them follows
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = parse::count(0..=1_000))]
     pub conversations: usize,
-}
-
-impl Default for IdleSettings {
-    fn default() -> Self {
-        Self { devices: 1_000, conversations: 0 }
-    }
 }
 
 /// Devices that are connected.

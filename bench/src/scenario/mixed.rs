@@ -13,6 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, future::join_all, stream};
 use parking_lot::Mutex;
 use rand::{
@@ -36,6 +37,7 @@ use crate::{
     BenchError, Pace, Target,
     body::{Bodies, BodySize, stamp_of},
     meter::{Batch, Meters},
+    parse,
     workers::{Load, Stage, Turns},
 };
 
@@ -57,23 +59,31 @@ const READ_ONE_IN: u64 = 3;
 const RESUMED: &str = "resumed";
 
 /// The day's size.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct MixedSettings {
-    /// Users who read, each with one device.
+    /// Users who read, each with one device
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=20_000))]
     pub users: usize,
-    /// Conversations.
+    /// Conversations: of ten, seven have one reader, two 2 to 20, one 20 to `--largest`
+    #[arg(long, value_name = "N", default_value_t = 2000, value_parser = parse::count(1..=1_000_000))]
     pub conversations: usize,
-    /// Readers of the largest conversation; at most all users.
+    /// Readers of the largest conversation
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=10_000))]
     pub largest: usize,
-    /// How much livelier the liveliest ones are.
+    /// Of a writer's conversations the n-th liveliest of all gets messages in proportion to 1 / n^ZIPF
+    #[arg(long, value_name = "ZIPF", default_value_t = 1.0, value_parser = parse::seconds)]
     pub zipf: f64,
-    /// Messages per second, all conversations together.
+    /// Messages a second
+    #[arg(long = "rate", value_name = "N", default_value_t = 200.0, value_parser = parse::rate)]
     pub rate_per_s: f64,
-    /// Devices of a thousand that go away each second.
+    /// Devices of a thousand that go away each second
+    #[arg(long, value_name = "N", default_value_t = 5.0, value_parser = parse::seconds)]
     pub churn: f64,
-    /// How long bodies are.
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
     pub body: BodySize,
-    /// The same number draws the same day.
+    /// The same number draws the same day
+    #[arg(long, value_name = "N", default_value_t = 1)]
     pub seed: u64,
 }
 

@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, Create, Incoming, PresenceState, UserId};
@@ -17,6 +18,7 @@ use crate::{
     BenchError, Target,
     meter::Meters,
     pace::{Pace, Turns},
+    parse,
     workers::{Load, Stage},
 };
 
@@ -26,16 +28,11 @@ const AT_ONCE: usize = 32;
 const TOLD_WITHIN: Duration = Duration::from_secs(10);
 
 /// How many.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct PresenceSettings {
-    /// Users who change, each watched by another one.
+    /// Users who change, each watched by another one at the next gateway
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = parse::count(1..=10_000))]
     pub pairs: usize,
-}
-
-impl Default for PresenceSettings {
-    fn default() -> Self {
-        Self { pairs: 100 }
-    }
 }
 
 /// Everybody, connected.

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, ConversationId, EventKind, Incoming, Message, Seq, UserId};
@@ -24,6 +25,7 @@ use crate::{
     body::{Bodies, BodySize},
     measure::Snapshot,
     meter::Meters,
+    parse,
     workers::{Crew, Load, Stage},
 };
 
@@ -37,17 +39,22 @@ const LEAVING: usize = 64;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Who was away.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct ResumeSettings {
-    /// Devices, each of a user of its own.
+    /// Devices, each of a user of its own
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=20_000))]
     pub devices: usize,
-    /// Conversations of each, ten users in one.
+    /// Conversations of each, ten users in one
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = parse::count(1..=1_000))]
     pub conversations: usize,
-    /// Messages that came in each conversation meanwhile.
+    /// Messages that came in each conversation meanwhile
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = parse::count(0..=10_000))]
     pub missed: usize,
-    /// All connect within so many seconds.
+    /// All connect within so many seconds
+    #[arg(long = "within", value_name = "S", default_value_t = 1.0, value_parser = parse::seconds)]
     pub within_s: f64,
-    /// How long bodies are.
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
     pub body: BodySize,
 }
 

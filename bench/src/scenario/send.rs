@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Instant};
 
+use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, UserId};
@@ -17,6 +18,7 @@ use crate::{
     body::{Bodies, BodySize},
     meter::Meters,
     pace::Pace,
+    parse,
     workers::{Load, Stage, Turns},
 };
 
@@ -24,15 +26,19 @@ use crate::{
 const CONNECTING: usize = 32;
 
 /// What is sent, and by how many.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct SendSettings {
-    /// Conversations, each with the same share.
+    /// Conversations, each with the same share
+    #[arg(long, value_name = "N", default_value_t = 64, value_parser = parse::count(1..=10_000_000))]
     pub conversations: usize,
-    /// Unanswered messages at most, all together.
+    /// Unanswered messages at most, all together
+    #[arg(long, value_name = "N", default_value_t = 1024, value_parser = parse::count(1..=1_000_000))]
     pub window: usize,
-    /// Devices that send, at least; as many more as the window needs.
+    /// Devices that send, at least; as many more as the window needs (256 messages each)
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = parse::count(1..=100_000))]
     pub sessions: usize,
-    /// How long bodies are.
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
     pub body: BodySize,
 }
 

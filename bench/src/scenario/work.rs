@@ -214,7 +214,9 @@ mod tests {
     fn works_travel_and_reports_have_their_settings_alone() {
         let load = SendSettings::default();
         let send = Work::Send { load, pace: Pace::Open { rate_per_s: 0.1 }, find_p99_ms: Some(1.5), via_api: false };
-        for work in [send, Work::Idle(IdleSettings::default()), Work::Mixed(MixedSettings::default())] {
+        for work in
+            [send, Work::Idle(IdleSettings { devices: 1_000, conversations: 0 }), Work::Mixed(MixedSettings::default())]
+        {
             let text = serde_json::to_vec(&work).unwrap();
             assert_eq!(serde_json::from_slice::<Work>(&text).unwrap(), work);
         }

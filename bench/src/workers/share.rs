@@ -106,6 +106,7 @@ mod tests {
     use super::*;
     use crate::{
         Pace,
+        body::BodySize,
         scenario::{
             connect::ConnectSettings, fanout::FanoutSettings, history::HistorySettings, idle::IdleSettings,
             mixed::MixedSettings, resume::ResumeSettings, send::SendSettings,
@@ -137,7 +138,8 @@ mod tests {
                 Work::Presence { load, .. } => (load.pairs, 0),
             };
             let fanout = FanoutSettings { conversations, stuck: 7, ..FanoutSettings::default() };
-            let history = HistorySettings { conversations, sessions: window.min(conversations), ..HistorySettings::default() };
+            let (sessions, body) = (window.min(conversations), BodySize::Bytes(120));
+            let history = HistorySettings { conversations, messages: 100, page: 50, sessions, concurrency: 2, body };
             for work in [
                 send(conversations, window, 1),
                 Work::Fanout { load: fanout, pace: Pace::Closed, find_p99_ms: None },

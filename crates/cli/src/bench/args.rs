@@ -3,6 +3,13 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
+use stentor_bench::{
+    parse::{rate, seconds},
+    scenario::{
+        connect::ConnectSettings, fanout::FanoutSettings, history::HistorySettings, idle::IdleSettings,
+        mixed::MixedSettings, presence::PresenceSettings, resume::ResumeSettings, send::SendSettings,
+    },
+};
 use stentor_transport::Address;
 
 /// What to measure.
@@ -15,19 +22,58 @@ pub(crate) enum BenchVerb {
     /// Messages until every device's durable cursor has passed them
     Cursors(FanoutBenchArgs),
     /// Devices that connect, are authenticated and go away again
-    Connect(ConnectBenchArgs),
+    Connect {
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        load: ConnectSettings,
+        /// Open loop: so many connections a second
+        #[arg(long, value_name = "N", value_parser = rate)]
+        rate: Option<f64>,
+    },
     /// Devices that are connected and say nothing
-    Idle(IdleBenchArgs),
+    Idle {
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        load: IdleSettings,
+    },
     /// NATS, RabbitMQ, Redis, mosquitto, ejabberd and bare QUIC and bare RocksDB beside us, in turn, in one run
     Peers(PeersBenchArgs),
     /// Everybody was away and comes back at once
-    Resume(ResumeBenchArgs),
+    Resume {
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        load: ResumeSettings,
+    },
     /// The last messages of random conversations
-    History(HistoryBenchArgs),
+    History {
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        load: HistorySettings,
+        /// Open loop: so many pages a second
+        #[arg(long, value_name = "N", value_parser = rate)]
+        rate: Option<f64>,
+    },
     /// A day in small: large and small conversations, devices that come and go, receipts
-    Mixed(MixedBenchArgs),
+    Mixed {
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        load: MixedSettings,
+    },
     /// Users who come and go, until somebody who watches them is told
-    Presence(PresenceBenchArgs),
+    Presence {
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        load: PresenceSettings,
+        /// Open loop: so many changes a second
+        #[arg(long, value_name = "N", value_parser = rate)]
+        rate: Option<f64>,
+    },
     /// A load generator that waits for a coordinator: `stentor bench SCENARIO --dir D --workers HOST:PORT,…`
     Worker(WorkerBenchArgs),
     /// What changed between two reports beyond noise; ends with 1 when something got worse
@@ -131,18 +177,8 @@ pub(crate) struct PeersBenchArgs {
 pub(crate) struct SendBenchArgs {
     #[command(flatten)]
     pub(crate) run: RunArgs,
-    /// Conversations, each with the same share
-    #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
-    pub(crate) conversations: u32,
-    /// Unanswered messages at most, all together
-    #[arg(long, value_name = "N", default_value_t = 1024, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub(crate) window: u32,
-    /// Devices that send, at least; as many more as the window needs (256 messages each)
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    pub(crate) sessions: u32,
-    /// Bytes of a message, or `real`: those of the bundled sample
-    #[arg(long, value_name = "BYTES|real", default_value = "real", value_parser = size)]
-    pub(crate) size: SizeArg,
+    #[command(flatten)]
+    pub(crate) load: SendSettings,
     /// Open loop: so many messages a second; latencies count from when each was due
     #[arg(long, value_name = "N", value_parser = rate)]
     pub(crate) rate: Option<f64>,
@@ -159,152 +195,14 @@ pub(crate) struct SendBenchArgs {
 pub(crate) struct FanoutBenchArgs {
     #[command(flatten)]
     pub(crate) run: RunArgs,
-    /// Conversations, each with devices of its own
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub(crate) conversations: u32,
-    /// Devices of one conversation
-    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=20_000))]
-    pub(crate) devices: u32,
-    /// Devices of one user
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=250))]
-    pub(crate) devices_per_user: u32,
-    /// Devices more that read nothing; they are not counted
-    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=1_000))]
-    pub(crate) stuck: u32,
-    /// Further participants of each conversation, who are not connected; 10,000 readers or more make it a channel
-    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..1_000_000))]
-    pub(crate) offline: u32,
-    /// Devices report each message as received and read, and one of them asks for its unread count
-    #[arg(long)]
-    pub(crate) receipts: bool,
-    /// One device signals after each message that its user is typing
-    #[arg(long)]
-    pub(crate) typing: bool,
-    /// Closed loop: messages of one conversation that not all devices have, at most
-    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    pub(crate) window: u32,
-    /// Bytes of a message, or `real`: those of the bundled sample
-    #[arg(long, value_name = "BYTES|real", default_value = "real", value_parser = size)]
-    pub(crate) size: SizeArg,
+    #[command(flatten)]
+    pub(crate) load: FanoutSettings,
     /// Open loop: so many messages a second, all conversations together
     #[arg(long, value_name = "N", value_parser = rate)]
     pub(crate) rate: Option<f64>,
     /// Look for the highest rate at which 99 of 100 deliveries take at most so many ms
     #[arg(long, value_name = "MS", conflicts_with = "rate", value_parser = seconds)]
     pub(crate) find_p99: Option<f64>,
-}
-
-/// Options of `bench connect`.
-#[derive(Debug, Args)]
-pub(crate) struct ConnectBenchArgs {
-    #[command(flatten)]
-    pub(crate) run: RunArgs,
-    /// Devices that connect at the same time
-    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub(crate) concurrency: u32,
-    /// Devices resume their TLS sessions
-    #[arg(long)]
-    pub(crate) resumed: bool,
-    /// Devices go on with the sessions that they had, as those do whose gateway was restarted
-    #[arg(long)]
-    pub(crate) back: bool,
-    /// Open loop: so many connections a second
-    #[arg(long, value_name = "N", value_parser = rate)]
-    pub(crate) rate: Option<f64>,
-}
-
-/// Options of `bench resume`.
-#[derive(Debug, Args)]
-pub(crate) struct ResumeBenchArgs {
-    #[command(flatten)]
-    pub(crate) run: RunArgs,
-    /// Devices, each of a user of its own
-    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=20_000))]
-    pub(crate) devices: u32,
-    /// Conversations of each, ten users in one
-    #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1_000))]
-    pub(crate) conversations: u32,
-    /// Messages that came in each conversation meanwhile
-    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(0..=10_000))]
-    pub(crate) missed: u32,
-    /// All connect within so many seconds
-    #[arg(long, value_name = "S", default_value_t = 1.0, value_parser = seconds)]
-    pub(crate) within: f64,
-    /// Bytes of a message, or `real`: those of the bundled sample
-    #[arg(long, value_name = "BYTES|real", default_value = "real", value_parser = size)]
-    pub(crate) size: SizeArg,
-}
-
-/// Options of `bench history`.
-#[derive(Debug, Args)]
-pub(crate) struct HistoryBenchArgs {
-    #[command(flatten)]
-    pub(crate) run: RunArgs,
-    /// Conversations
-    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub(crate) conversations: u32,
-    /// Messages in each
-    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub(crate) messages: u32,
-    /// Events of one page, the last ones
-    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=200))]
-    pub(crate) page: u32,
-    /// Users who read, each his own conversations
-    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=1_000))]
-    pub(crate) sessions: u32,
-    /// Reads of one user at the same time
-    #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=8))]
-    pub(crate) concurrency: u32,
-    /// Bytes of a message, or `real`: those of the bundled sample
-    #[arg(long, value_name = "BYTES|real", default_value = "real", value_parser = size)]
-    pub(crate) size: SizeArg,
-    /// Open loop: so many pages a second
-    #[arg(long, value_name = "N", value_parser = rate)]
-    pub(crate) rate: Option<f64>,
-}
-
-/// Options of `bench mixed`.
-#[derive(Debug, Args)]
-pub(crate) struct MixedBenchArgs {
-    #[command(flatten)]
-    pub(crate) run: RunArgs,
-    /// Users who read, each with one device
-    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=20_000))]
-    pub(crate) users: u32,
-    /// Conversations: of ten, seven have one reader, two 2 to 20, one 20 to `--largest`
-    #[arg(long, value_name = "N", default_value_t = 2000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub(crate) conversations: u32,
-    /// Readers of the largest conversation
-    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub(crate) largest: u32,
-    /// Of a writer's conversations the n-th liveliest of all gets messages in proportion to 1 / n^ZIPF
-    #[arg(long, value_name = "ZIPF", default_value_t = 1.0, value_parser = seconds)]
-    pub(crate) zipf: f64,
-    /// Messages a second
-    #[arg(long, value_name = "N", default_value_t = 200.0, value_parser = rate)]
-    pub(crate) rate: f64,
-    /// Devices of a thousand that go away each second
-    #[arg(long, value_name = "N", default_value_t = 5.0, value_parser = seconds)]
-    pub(crate) churn: f64,
-    /// Bytes of a message, or `real`: those of the bundled sample
-    #[arg(long, value_name = "BYTES|real", default_value = "real", value_parser = size)]
-    pub(crate) size: SizeArg,
-    /// The same number draws the same day
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    pub(crate) seed: u64,
-}
-
-/// Options of `bench presence`.
-#[derive(Debug, Args)]
-pub(crate) struct PresenceBenchArgs {
-    #[command(flatten)]
-    pub(crate) run: RunArgs,
-    /// Users who change, each watched by another one at the next gateway
-    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub(crate) pairs: u32,
-    /// Open loop: so many changes a second
-    #[arg(long, value_name = "N", value_parser = rate)]
-    pub(crate) rate: Option<f64>,
 }
 
 /// Options of `bench compare`.
@@ -321,19 +219,6 @@ pub(crate) struct CompareArgs {
     _json: bool,
 }
 
-/// Options of `bench idle`.
-#[derive(Debug, Args)]
-pub(crate) struct IdleBenchArgs {
-    #[command(flatten)]
-    pub(crate) run: RunArgs,
-    /// Devices that each repeat adds
-    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=20_000))]
-    pub(crate) devices: u32,
-    /// Conversations that each of them follows
-    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=1_000))]
-    pub(crate) conversations: u32,
-}
-
 /// What messages go through.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Via {
@@ -341,37 +226,4 @@ pub(crate) enum Via {
     Gateway,
     /// The brokers' gRPC API
     Api,
-}
-
-/// How long messages are.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SizeArg {
-    /// As in the bundled sample.
-    Real,
-    /// All the same.
-    Bytes(usize),
-}
-
-fn size(text: &str) -> Result<SizeArg, String> {
-    if text == "real" {
-        return Ok(SizeArg::Real);
-    }
-    match text.parse() {
-        Ok(bytes @ 1..=61_440) => Ok(SizeArg::Bytes(bytes)),
-        _ => Err("`real`, or 1 to 61440 bytes".into()),
-    }
-}
-
-fn seconds(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(number) if (0.0..=86_400.0).contains(&number) => Ok(number),
-        _ => Err("a number from 0 to 86400".into()),
-    }
-}
-
-fn rate(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(number) if number > 0.0 && number <= 1e8 => Ok(number),
-        _ => Err("a number above 0".into()),
-    }
 }

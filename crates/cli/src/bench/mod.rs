@@ -20,7 +20,10 @@ use stentor_bench::{
 use stentor_cli_core::{failure::Failure, output::Output, session, shutdown::stop_signal};
 use stentor_proto::v1::Refusal;
 
-use crate::bench::args::{BenchVerb, CompareArgs, RunArgs};
+use self::{
+    args::{BenchVerb, CompareArgs, FanoutBenchArgs, RunArgs, SendBenchArgs, Via},
+    work::pace,
+};
 
 /// Runs one verb.
 pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> {
@@ -33,15 +36,20 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
                 "this binary lacks the other servers' clients; `make peers` builds one with them",
             ));
         }
-        BenchVerb::Send(args) => (args.run.clone(), work::send(&args)),
-        BenchVerb::Fanout(args) => (args.run.clone(), work::fanout(&args, false)),
-        BenchVerb::Cursors(args) => (args.run.clone(), work::fanout(&args, true)),
-        BenchVerb::Connect(args) => (args.run.clone(), work::connect(&args)),
-        BenchVerb::Idle(args) => (args.run.clone(), work::idle(&args)),
-        BenchVerb::Resume(args) => (args.run.clone(), work::resume(&args)),
-        BenchVerb::History(args) => (args.run.clone(), work::history(&args)),
-        BenchVerb::Mixed(args) => (args.run.clone(), work::mixed(&args)),
-        BenchVerb::Presence(args) => (args.run.clone(), work::presence(&args)),
+        BenchVerb::Send(SendBenchArgs { run, load, rate, find_p99, via }) => {
+            (run, Work::Send { load, pace: pace(rate), find_p99_ms: find_p99, via_api: via == Via::Api })
+        }
+        BenchVerb::Fanout(args) => fanout(args, false),
+        BenchVerb::Cursors(args) => fanout(args, true),
+        BenchVerb::Connect { run, load, rate } => (run, Work::Connect { load, pace: pace(rate) }),
+        BenchVerb::Idle { run, load } => (run, Work::Idle(load)),
+        BenchVerb::Resume { run, load } => (run, Work::Resume(load)),
+        BenchVerb::History { run, mut load, rate } => {
+            load.sessions = load.sessions.min(load.conversations);
+            (run, Work::History { load, pace: pace(rate) })
+        }
+        BenchVerb::Mixed { run, load } => (run, Work::Mixed(load)),
+        BenchVerb::Presence { run, load, rate } => (run, Work::Presence { load, pace: pace(rate) }),
         BenchVerb::Worker(args) => return Box::pin(worker::run(&args, output)).await,
         BenchVerb::Compare(args) => return compare(&args, output),
     };
@@ -59,6 +67,11 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
             .map_err(|error| Failure::failed(format_args!("cannot write {}: {error}", path.display())))?;
     }
     Ok(())
+}
+
+fn fanout(FanoutBenchArgs { run, mut load, rate, find_p99 }: FanoutBenchArgs, cursors: bool) -> (RunArgs, Work) {
+    load.cursors = cursors;
+    (run, Work::Fanout { load, pace: pace(rate), find_p99_ms: find_p99 })
 }
 
 /// What makes figures worth less than they look.

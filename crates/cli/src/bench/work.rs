@@ -1,4 +1,4 @@
-//! Turns benchmark options into workloads, and runs a prepared workload to produce the phases of a report.
+//! Checks a workload, and runs a prepared one to produce the phases of a report.
 
 use std::time::Duration;
 
@@ -7,92 +7,10 @@ use stentor_bench::{
     body::{Bodies, BodySize},
     max_rate::{self, Wanted},
     report::{Phase, SEARCHED},
-    scenario::{
-        Work, connect::ConnectSettings, fanout::FanoutSettings, history::HistorySettings, idle::IdleSettings,
-        mixed::MixedSettings, presence::PresenceSettings, resume::ResumeSettings, send::SendSettings,
-    },
+    scenario::Work,
     workers::Crew,
 };
 use stentor_demo as demo;
-
-use crate::bench::args::{
-    ConnectBenchArgs, FanoutBenchArgs, HistoryBenchArgs, IdleBenchArgs, MixedBenchArgs, PresenceBenchArgs,
-    ResumeBenchArgs, SendBenchArgs, SizeArg, Via,
-};
-
-pub(super) fn send(args: &SendBenchArgs) -> Work {
-    let load = SendSettings {
-        conversations: args.conversations as usize,
-        window: args.window as usize,
-        sessions: args.sessions as usize,
-        body: body_size(args.size),
-    };
-    Work::Send { load, pace: pace(args.rate), find_p99_ms: args.find_p99, via_api: args.via == Via::Api }
-}
-
-pub(super) fn fanout(args: &FanoutBenchArgs, cursors: bool) -> Work {
-    let load = FanoutSettings {
-        conversations: args.conversations as usize,
-        devices: args.devices as usize,
-        devices_per_user: args.devices_per_user as usize,
-        stuck: args.stuck as usize,
-        window: args.window as usize,
-        body: body_size(args.size),
-        cursors,
-        offline: args.offline as usize,
-        receipts: args.receipts,
-        typing: args.typing,
-    };
-    Work::Fanout { load, pace: pace(args.rate), find_p99_ms: args.find_p99 }
-}
-
-pub(super) fn connect(args: &ConnectBenchArgs) -> Work {
-    let load = ConnectSettings { concurrency: args.concurrency as usize, resumed: args.resumed, back: args.back };
-    Work::Connect { load, pace: pace(args.rate) }
-}
-
-pub(super) fn idle(args: &IdleBenchArgs) -> Work {
-    Work::Idle(IdleSettings { devices: args.devices as usize, conversations: args.conversations as usize })
-}
-
-pub(super) fn resume(args: &ResumeBenchArgs) -> Work {
-    Work::Resume(ResumeSettings {
-        devices: args.devices as usize,
-        conversations: args.conversations as usize,
-        missed: args.missed as usize,
-        within_s: args.within,
-        body: body_size(args.size),
-    })
-}
-
-pub(super) fn history(args: &HistoryBenchArgs) -> Work {
-    let load = HistorySettings {
-        conversations: args.conversations as usize,
-        messages: args.messages as usize,
-        page: args.page,
-        sessions: (args.sessions as usize).min(args.conversations as usize),
-        concurrency: args.concurrency as usize,
-        body: body_size(args.size),
-    };
-    Work::History { load, pace: pace(args.rate) }
-}
-
-pub(super) fn mixed(args: &MixedBenchArgs) -> Work {
-    Work::Mixed(MixedSettings {
-        users: args.users as usize,
-        conversations: args.conversations as usize,
-        largest: args.largest as usize,
-        zipf: args.zipf,
-        rate_per_s: args.rate,
-        churn: args.churn,
-        body: body_size(args.size),
-        seed: args.seed,
-    })
-}
-
-pub(super) fn presence(args: &PresenceBenchArgs) -> Work {
-    Work::Presence { load: PresenceSettings { pairs: args.pairs as usize }, pace: pace(args.rate) }
-}
 
 /// The phases of a work that the crew has prepared.
 pub(super) async fn phases(crew: &mut Crew<'_>, work: &Work, timing: Timing) -> Result<Vec<Phase>, BenchError> {
@@ -113,15 +31,9 @@ pub(super) fn check(work: &Work) -> Result<(), BenchError> {
     }
 }
 
-fn pace(rate: Option<f64>) -> Pace {
+/// An open loop at this rate, or a closed loop without one.
+pub(super) fn pace(rate: Option<f64>) -> Pace {
     rate.map_or(Pace::Closed, |rate_per_s| Pace::Open { rate_per_s })
-}
-
-fn body_size(size: SizeArg) -> BodySize {
-    match size {
-        SizeArg::Real => BodySize::Real,
-        SizeArg::Bytes(bytes) => BodySize::Bytes(bytes),
-    }
 }
 
 /// What is sent.
