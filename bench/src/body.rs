@@ -59,11 +59,6 @@ impl Bodies {
         stamped.extend_from_slice(body.get(STAMP_BYTES..).unwrap_or_default());
         stamped.freeze()
     }
-
-    /// Mean length.
-    pub fn mean_bytes(&self) -> f64 {
-        self.pool.iter().map(Bytes::len).sum::<usize>() as f64 / self.pool.len() as f64
-    }
 }
 
 /// The stamp of a body.
@@ -78,7 +73,7 @@ mod tests {
     #[test]
     fn bodies_have_their_size_and_differ() {
         let bodies = Bodies::of_bytes(256);
-        assert!((0..POOL).all(|n| bodies.get(n).len() == 256) && bodies.mean_bytes() == 256.0);
+        assert!((0..POOL).all(|n| bodies.get(n).len() == 256));
         assert_ne!(bodies.get(0), bodies.get(1));
         assert_eq!(bodies.get(1), Bodies::of_bytes(256).get(POOL + 1), "each run sends the same");
         let real = Bodies::real([Bytes::from_static(b"hi"), Bytes::new()]);
@@ -87,7 +82,7 @@ mod tests {
 
     #[test]
     fn a_stamp_comes_back_and_leaves_the_length() {
-        let (meter, bodies) = (Meter::new(), Bodies::of_bytes(100));
+        let (meter, bodies) = (Meter::default(), Bodies::of_bytes(100));
         let due = Instant::now();
         let stamped = bodies.stamped(3, &meter, due);
         assert_eq!((stamped.len(), stamp_of(&stamped)), (100, Some(meter.stamp(due))));

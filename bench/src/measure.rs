@@ -64,11 +64,6 @@ impl std::fmt::Debug for Observer {
 }
 
 impl Observer {
-    /// Nobody.
-    pub fn none() -> Self {
-        Self::default()
-    }
-
     /// This one.
     pub fn new(watch: impl Fn(&Live) + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(watch)))

@@ -52,16 +52,11 @@ pub struct Meter {
 
 impl Default for Meter {
     fn default() -> Self {
-        Self::new()
+        Self { parts: Default::default(), total: AtomicU64::new(0), began: Instant::now() }
     }
 }
 
 impl Meter {
-    /// An empty one.
-    pub fn new() -> Self {
-        Self { parts: Default::default(), total: AtomicU64::new(0), began: Instant::now() }
-    }
-
     /// Notes units that went well, and how long each took; the container is emptied for the next ones.
     pub fn note(&self, task: usize, took: &mut Vec<Duration>) {
         if took.is_empty() {
@@ -73,6 +68,15 @@ impl Meter {
         drop(part);
         self.total.fetch_add(took.len() as u64, Ordering::Relaxed);
         took.clear();
+    }
+
+    /// Records one successful unit.
+    pub fn note_one(&self, task: usize, took: Duration) {
+        let mut part = self.parts[task % PARTS].lock();
+        part.count += 1;
+        part.latencies.record(took);
+        drop(part);
+        self.total.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Notes a unit that failed.
@@ -126,15 +130,10 @@ pub struct Meters {
 }
 
 impl Meters {
-    /// Units and nothing else.
-    pub fn new() -> Self {
-        Self::default()
-    }
-
     /// One more.
     #[must_use]
     pub fn with(mut self, name: &'static str) -> Self {
-        self.others.push((name, Meter::new()));
+        self.others.push((name, Meter::default()));
         self
     }
 
@@ -150,31 +149,15 @@ impl Meters {
     }
 }
 
-/// Latencies that one task has noted and not yet handed on.
-#[derive(Debug, Default)]
-pub(crate) struct Batch {
-    took: Vec<Duration>,
-}
-
-impl Batch {
-    pub(crate) fn push(&mut self, took: Duration) {
-        self.took.push(took);
-    }
-
-    pub(crate) fn hand_on(&mut self, meter: &Meter, task: usize) {
-        meter.note(task, &mut self.took);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_phase_gets_what_was_noted_since_the_last_one() {
-        let meter = Meter::new();
+        let meter = Meter::default();
         for task in 0..20 {
-            meter.note(task, &mut vec![Duration::from_millis(task as u64 + 1)]);
+            meter.note_one(task, Duration::from_millis(task as u64 + 1));
         }
         meter.fail(3, &"first");
         meter.fail(3, &"second");
@@ -182,14 +165,14 @@ mod tests {
         let tally = meter.take();
         assert_eq!((tally.count, tally.errors, tally.first_error.as_deref()), (20, 2, Some("first")));
         assert_eq!(tally.latencies.count(), 20);
-        meter.note(0, &mut vec![Duration::from_millis(1)]);
+        meter.note_one(0, Duration::from_millis(1));
         let next = meter.take();
         assert_eq!((next.count, next.errors, next.first_error, meter.total()), (1, 0, None, 21));
     }
 
     #[test]
     fn a_stamp_tells_how_long_ago() {
-        let meter = Meter::new();
+        let meter = Meter::default();
         let now = Instant::now();
         let stamp = meter.stamp(now);
         assert_eq!(meter.since(stamp, now + Duration::from_millis(5)), Duration::from_millis(5));

@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
+use crate::scenario::Stop;
+
 /// How units follow each other.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -63,8 +65,16 @@ impl Turns {
         }
     }
 
-    /// Waits for the next one; since when it counts.
-    pub(crate) async fn next(&mut self) -> Instant {
+    /// Waits for the next turn and returns when it was due, or `None` once the load has stopped.
+    pub(crate) async fn next(&mut self, stop: &Stop) -> Option<Instant> {
+        tokio::select! {
+            biased;
+            due = self.due() => (!stop.is_set()).then_some(due),
+            () = stop.wait() => None,
+        }
+    }
+
+    async fn due(&mut self) -> Instant {
         let Some(schedule) = &mut self.0 else { return Instant::now() };
         let due = schedule.due();
         tokio::time::sleep_until(due.into()).await;

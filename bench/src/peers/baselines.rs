@@ -89,16 +89,15 @@ impl Bare {
     }
 
     async fn echo(&self, timing: Timing) -> Result<Outcome, PeerError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let mut echo = self.connect().await?;
         let (noting, stopped) = (Arc::clone(&meters), stop.clone());
         let task = tokio::spawn(async move {
-            let (frame, mut noted) = (frame(MESSAGE_BYTES), Vec::new());
+            let frame = frame(MESSAGE_BYTES);
             while !stopped.is_set() {
                 let began = Instant::now();
                 echo.once(&frame).await?;
-                noted.push(began.elapsed());
-                noting.units.note(0, &mut noted);
+                noting.units.note_one(0, began.elapsed());
             }
             echo.connection.close(0, "");
             Ok::<(), PeerError>(())
@@ -111,11 +110,11 @@ impl Bare {
 
     /// A device that comes, says one thing, gets an answer and goes: a greeting without its token.
     async fn handshakes(&self, window: usize, timing: Timing) -> Result<Outcome, PeerError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let callers = (0..window).map(|n| {
             let (meters, stop) = (&meters, &stop);
             async move {
-                let (frame, mut noted) = (frame(GREETING_BYTES), Vec::new());
+                let frame = frame(GREETING_BYTES);
                 while !stop.is_set() {
                     let began = Instant::now();
                     let greeted = async {
@@ -125,8 +124,7 @@ impl Bare {
                     };
                     match greeted.await {
                         Ok(echo) => {
-                            noted.push(began.elapsed());
-                            meters.units.note(n, &mut noted);
+                            meters.units.note_one(n, began.elapsed());
                             echo.connection.close(0, "");
                         }
                         Err(error) => meters.units.fail(n, &error),

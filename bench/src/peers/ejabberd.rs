@@ -145,7 +145,7 @@ impl Ejabberd {
             try_join(self.online(&one), self.online(&other)).await
         });
         let connected: Vec<_> = connected.buffered(CONNECTING).try_collect().await?;
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let tasks: Vec<_> = connected
             .into_iter()
             .enumerate()
@@ -187,7 +187,6 @@ async fn talk(
     stop: Stop,
 ) -> Result<(), PeerError> {
     let (mut from, mut to) = (one, other);
-    let mut noted = Vec::new();
     let mut body = "*".repeat(MESSAGE_BYTES);
     while !stop.is_set() {
         let began = Instant::now();
@@ -198,8 +197,7 @@ async fn talk(
         body = timeout(ARRIVES_WITHIN, next_body(to.client()?))
             .await
             .map_err(|_| PeerError::failed("deliver a message", "it did not come"))??;
-        noted.push(began.elapsed());
-        meters.units.note(n, &mut noted);
+        meters.units.note_one(n, began.elapsed());
         std::mem::swap(&mut from, &mut to);
     }
     Ok(())

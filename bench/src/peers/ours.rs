@@ -121,7 +121,7 @@ impl Ours {
     ) -> Result<Vec<Outcome>, PeerError> {
         settled::settle(&self.target, self.shards).await?;
         let how = (Rhythm::Steady, pace, timing);
-        let mut outcomes = workers::alone(&self.target, load, how, &Observer::none()).await?;
+        let mut outcomes = workers::alone(&self.target, load, how, &Observer::default()).await?;
         let later = settled::settle(&self.target, self.shards).await?;
         outcomes.iter_mut().for_each(|outcome| settled::charge(outcome, timing, &later));
         Ok(outcomes)
@@ -147,7 +147,7 @@ impl Ours {
         let settings = IdleSettings { devices, conversations: 0 };
         let mut load = IdleLoad::prepare(&self.target, &settings)?;
         let how = (Rhythm::Adding, Pace::Closed, timing);
-        let mut outcomes = workers::alone(&self.target, &mut load, how, &Observer::none()).await?;
+        let mut outcomes = workers::alone(&self.target, &mut load, how, &Observer::default()).await?;
         load.close().await;
         for outcome in &mut outcomes {
             if let Some(bytes) = outcome.figures.get(IDLE_BYTES).copied() {
@@ -205,7 +205,7 @@ struct Chat {
 
 impl workers::Load for Chat {
     async fn run(&mut self, _: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         stage.gather(self.pairs.len()).await?;
         let pairs = std::mem::take(&mut self.pairs).into_iter().enumerate();
         let tasks = Tasks::start(pairs.map(|(n, pair)| talk(n, pair, Arc::clone(&meters), stop.clone())));
@@ -219,7 +219,6 @@ impl workers::Load for Chat {
 /// One says something, and when it is acknowledged and the other has it, he answers. Each message that arrived counts.
 async fn talk(n: usize, (id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Result<(), BenchError> {
     let (mut from, mut to) = (&one, &other);
-    let mut noted = Vec::new();
     while !stop.is_set() {
         let began = Instant::now();
         let said = from.send_pipelined(&id, Message::bytes(String::new(), vec![0x2a; MESSAGE_BYTES])).await;
@@ -236,8 +235,7 @@ async fn talk(n: usize, (id, one, other): Pair, meters: Arc<Meters>, stop: Stop)
             Err(BenchError::Late("the end of a session".into()))
         };
         timeout(ARRIVES_WITHIN, comes).await.map_err(|_| BenchError::Late("a message".into()))??;
-        noted.push(began.elapsed());
-        meters.units.note(n, &mut noted);
+        meters.units.note_one(n, began.elapsed());
         std::mem::swap(&mut from, &mut to);
     }
     one.close().await;
@@ -250,7 +248,7 @@ struct Signals(Option<Pair>);
 
 impl workers::Load for Signals {
     async fn run(&mut self, _: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         stage.gather(1).await?;
         let pairs = self.0.take().into_iter();
         let tasks = Tasks::start(pairs.map(|pair| signal(pair, Arc::clone(&meters), stop.clone())));
@@ -264,7 +262,7 @@ impl workers::Load for Signals {
 /// The next signal when the last one has come. Until the first has, they go again: the gateway may not know yet that both
 /// follow the conversation. After that a lost one is an error.
 async fn signal((id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Result<(), BenchError> {
-    let (body, mut noted, mut patience) = (Bytes::from(vec![0x2a; MESSAGE_BYTES]), Vec::new(), SIGNAL_AGAIN);
+    let (body, mut patience) = (Bytes::from(vec![0x2a; MESSAGE_BYTES]), SIGNAL_AGAIN);
     let deadline = Instant::now() + ARRIVES_WITHIN;
     while !stop.is_set() {
         let began = Instant::now();
@@ -279,8 +277,7 @@ async fn signal((id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Resu
         match timeout(patience, comes).await {
             Ok(()) => {
                 patience = ARRIVES_WITHIN;
-                noted.push(began.elapsed());
-                meters.units.note(0, &mut noted);
+                meters.units.note_one(0, began.elapsed());
             }
             Err(_) if patience == SIGNAL_AGAIN && Instant::now() < deadline => {}
             Err(_) => return Err(BenchError::Late("a signal".into())),

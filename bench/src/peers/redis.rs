@@ -63,7 +63,7 @@ impl Redis {
         window: usize,
         timing: Timing,
     ) -> Result<Outcome, PeerError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let connections: Vec<_> =
             stream::iter(0..CONNECTIONS.min(window)).then(|_| self.connect()).try_collect().await?;
         let tasks = (0..window).map(|number| {

@@ -27,7 +27,15 @@ pub fn median_of(runs: &[Outcome]) -> Outcome {
         seconds: of(&|run| run.seconds),
         count: of(&|run| run.count as f64) as u64,
         rate_per_s: of(&|run| run.rate_per_s),
-        latency: latency(runs),
+        latency: Latency {
+            count: of(&|run| run.latency.count as f64) as u64,
+            mean_ms: of(&|run| run.latency.mean_ms),
+            p50_ms: of(&|run| run.latency.p50_ms),
+            p90_ms: of(&|run| run.latency.p90_ms),
+            p99_ms: of(&|run| run.latency.p99_ms),
+            p999_ms: of(&|run| run.latency.p999_ms),
+            max_ms: of(&|run| run.latency.max_ms),
+        },
         server_cpu_us: optional(&|run| run.server_cpu_us),
         client_cpu_us: optional(&|run| run.client_cpu_us),
         flushes_per_message: optional(&|run| run.flushes_per_message),
@@ -45,21 +53,6 @@ fn middle(runs: &[Outcome]) -> Option<&Outcome> {
     let mut sorted: Vec<&Outcome> = runs.iter().collect();
     sorted.sort_by(|a, b| a.rate_per_s.total_cmp(&b.rate_per_s));
     sorted.get(sorted.len() / 2).copied()
-}
-
-fn latency(runs: &[Outcome]) -> Latency {
-    let of = |field: &dyn Fn(&Latency) -> f64| {
-        median(&runs.iter().map(|run| field(&run.latency)).collect::<Vec<_>>()).unwrap_or(0.0)
-    };
-    Latency {
-        count: of(&|l| l.count as f64) as u64,
-        mean_ms: of(&|l| l.mean_ms),
-        p50_ms: of(&|l| l.p50_ms),
-        p90_ms: of(&|l| l.p90_ms),
-        p99_ms: of(&|l| l.p99_ms),
-        p999_ms: of(&|l| l.p999_ms),
-        max_ms: of(&|l| l.max_ms),
-    }
 }
 
 fn by_name<T: Clone, U>(

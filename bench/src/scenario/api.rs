@@ -5,7 +5,7 @@ use std::{
     collections::VecDeque,
     pin::pin,
     sync::{Arc, atomic::Ordering},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -28,7 +28,7 @@ use super::{
 use crate::{
     BenchError, Pace, Target,
     body::Bodies,
-    meter::{Batch, Meters},
+    meter::Meters,
     pace::Schedule,
     workers::{Load, Stage},
 };
@@ -82,11 +82,6 @@ impl ApiLoad {
         Ok(Self { plan, callers, talks, owners, bodies: Arc::new(bodies), numbers })
     }
 
-    /// How many streams send.
-    pub fn streams(&self) -> usize {
-        self.callers.len()
-    }
-
     async fn count(&self) -> Result<(), BenchError> {
         let looked = stream::iter(self.talks.iter().zip(&self.owners))
             .map(|(talk, &owner)| async move { talk.check(head(&self.callers[owner], talk.id.as_str()).await?) });
@@ -96,7 +91,7 @@ impl ApiLoad {
 
 impl Load for ApiLoad {
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let turns = stage.gather(self.plan.lanes.len()).await?;
         let began = Instant::now();
         let lanes = self.plan.lanes.iter().enumerate().map(|(number, lane)| Lane {
@@ -211,7 +206,7 @@ impl Lane {
     }
 
     async fn converse(&mut self, sends: mpsc::Sender<Send>, mut answers: Streaming<SendAnswer>) -> Result<(), Status> {
-        let (mut noted, stop) = (Batch::default(), self.stop.clone());
+        let (mut noted, stop) = (Vec::new(), self.stop.clone());
         let mut stopped = pin!(stop.wait());
         while !stop.is_set() {
             while self.waiting.len() < self.window {
@@ -238,11 +233,11 @@ impl Lane {
                 () = pause => {}
                 () = &mut stopped => {}
             }
-            noted.hand_on(&self.meters.units, self.number);
+            self.meters.units.note(self.number, &mut noted);
         }
         while !self.waiting.is_empty() {
             self.answered(answers.message().await?, &mut noted)?;
-            noted.hand_on(&self.meters.units, self.number);
+            self.meters.units.note(self.number, &mut noted);
         }
         Ok(())
     }
@@ -260,7 +255,7 @@ impl Lane {
         }
     }
 
-    fn answered(&mut self, answer: Option<SendAnswer>, noted: &mut Batch) -> Result<(), Status> {
+    fn answered(&mut self, answer: Option<SendAnswer>, noted: &mut Vec<Duration>) -> Result<(), Status> {
         let answer = answer.and_then(|answer| answer.answer);
         let due = self.waiting.pop_front();
         match (answer, due) {

@@ -2,7 +2,6 @@
 //! log entry. A device never has two connections at once.
 
 use std::{
-    pin::pin,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -95,7 +94,7 @@ impl Load for ConnectLoad {
         if self.settings.back {
             self.arrive().await?;
         }
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let turns = stage.gather(self.tokens.len()).await?;
         let began = Instant::now();
         let task = |(task, tokens): (usize, &Arc<Vec<String>>)| {
@@ -132,26 +131,15 @@ struct Caller {
 
 impl Caller {
     async fn run(mut self) {
-        let mut took = Vec::new();
-        let (tokens, stop) = (Arc::clone(&self.tokens), self.stop.clone());
-        let mut stopped = pin!(stop.wait());
-        for (n, token) in tokens.iter().enumerate().cycle() {
-            let began = tokio::select! {
-                biased;
-                began = self.turns.next() => began,
-                () = &mut stopped => return,
-            };
-            if stop.is_set() {
-                return;
-            }
+        for (n, token) in self.tokens.iter().enumerate().cycle() {
+            let Some(began) = self.turns.next(&self.stop).await else { return };
             let connected = match self.clients.get(n) {
                 Some(client) => come_back(client).await.map(|()| None),
                 None => connect(&self.target, &self.settings, self.task, token.clone()).await.map(Some),
             };
             match connected {
                 Ok(client) => {
-                    took.push(began.elapsed());
-                    self.meters.units.note(self.task, &mut took);
+                    self.meters.units.note_one(self.task, began.elapsed());
                     if let Some(client) = client {
                         client.close().await;
                     }

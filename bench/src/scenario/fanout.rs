@@ -26,7 +26,7 @@ use super::{
 use crate::{
     BenchError, Pace, Target,
     body::{Bodies, BodySize, stamp_of},
-    meter::{Batch, Meters},
+    meter::Meters,
     parse,
     workers::{Load, Stage, Turns},
 };
@@ -161,7 +161,7 @@ impl FanoutLoad {
             _ => crowd::create_all(target, &sender_users, wanted).await?,
         };
         let gates = talks.iter().map(|_| Arc::new(Gate::new(s.devices, s.window))).collect();
-        let meters = Meters::new().with(SENT).with(LATE);
+        let meters = Meters::default().with(SENT).with(LATE);
         let meters = Arc::new(if s.cursors { meters.with(DELIVERY) } else { meters });
         let mut load = Self {
             target: target.clone(),
@@ -260,7 +260,7 @@ impl FanoutLoad {
             }
         }
         let readers = self.senders.iter().cloned().zip(self.talks.iter().cloned()).collect();
-        talk::count(readers).await.map(|_| ())
+        talk::count(readers).await
     }
 
     /// Ends all sessions.
@@ -316,7 +316,7 @@ impl Reader {
     }
 
     async fn run(self, meters: Arc<Meters>) {
-        let (mut noted, mut acked, mut open) = (Batch::default(), Batch::default(), Vec::new());
+        let (mut noted, mut acked, mut open) = (Vec::new(), Vec::new(), Vec::new());
         while let Some(first) = self.client.next().await {
             let now = Instant::now();
             let (mut next, mut received) = (Some(first), 0);
@@ -354,8 +354,8 @@ impl Reader {
                 }
             }
             // There is no such meter where deliveries are the units.
-            noted.hand_on(meters.other(DELIVERY), self.number);
-            acked.hand_on(&meters.units, self.number);
+            meters.other(DELIVERY).note(self.number, &mut noted);
+            meters.units.note(self.number, &mut acked);
             self.seen.received.fetch_add(received, Ordering::Relaxed);
             self.gate.deliver(received);
         }

@@ -2,7 +2,6 @@
 //! was written.
 
 use std::{
-    pin::pin,
     sync::{Arc, atomic::Ordering},
     time::Instant,
 };
@@ -93,7 +92,7 @@ impl HistoryLoad {
 
 impl Load for HistoryLoad {
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let tasks = self.readers.len() * self.settings.concurrency;
         let turns = stage.gather(tasks).await?;
         let began = Instant::now();
@@ -135,8 +134,7 @@ async fn fill(client: &Client, talks: &[Arc<Talk>], messages: usize, bodies: &Bo
         }
     }
     try_join_all(handles).await.map_err(BenchError::client("fill a conversation"))?;
-    talk::count(talks.iter().map(|talk| (client.clone(), Arc::clone(talk))).collect()).await?;
-    Ok(())
+    talk::count(talks.iter().map(|talk| (client.clone(), Arc::clone(talk))).collect()).await
 }
 
 struct Reader {
@@ -152,23 +150,10 @@ struct Reader {
 impl Reader {
     async fn run(mut self) {
         let mut random = StdRng::seed_from_u64(self.task as u64);
-        let (mut took, stop) = (Vec::new(), self.stop.clone());
-        let mut stopped = pin!(stop.wait());
-        loop {
-            let due = tokio::select! {
-                biased;
-                due = self.turns.next() => due,
-                () = &mut stopped => return,
-            };
-            if stop.is_set() {
-                return;
-            }
+        while let Some(due) = self.turns.next(&self.stop).await {
             let talk = &self.talks[random.random_range(0..self.talks.len())];
             match self.read(talk).await {
-                Ok(()) => {
-                    took.push(due.elapsed());
-                    self.meters.units.note(self.task, &mut took);
-                }
+                Ok(()) => self.meters.units.note_one(self.task, due.elapsed()),
                 Err(error) => self.meters.units.fail(self.task, &error),
             }
         }

@@ -84,7 +84,7 @@ impl IdleLoad {
         }
         let began = Instant::now();
         let client = builder.connect().await.map_err(BenchError::client(format!("connect device {n}")))?;
-        meters.units.note(n, &mut vec![began.elapsed()]);
+        meters.units.note_one(n, began.elapsed());
         Ok(client)
     }
 
@@ -117,11 +117,11 @@ impl Load for IdleLoad {
         let talks = self.talks(self.repeats).await?;
         self.repeats += 1;
         stage.gather(self.settings.devices).await?;
-        let meters = Meters::new();
+        let meters = Meters::default();
         let added = self.add(&talks, &meters, stage).await?;
         stage.hand_over(&meters).await?;
         self.clients.extend(added);
-        stage.measure(&Meters::new()).await?;
+        stage.measure(&Meters::default()).await?;
         let lost = self.clients.iter().filter(|client| !client.is_connected()).count();
         if lost > 0 {
             return Err(BenchError::Wrong(format!("{lost} of {} devices lost their connection", self.clients.len())));

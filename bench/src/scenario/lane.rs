@@ -21,7 +21,7 @@ use tokio::{
 use super::{Stop, talk::Talk};
 use crate::{
     body::Bodies,
-    meter::{Batch, Meters},
+    meter::Meters,
     pace::{Pace, Schedule},
 };
 
@@ -96,8 +96,8 @@ struct Running<'a> {
     lane: &'a Lane,
     meters: &'a Meters,
     waiting: VecDeque<Waiting>,
-    noted: Batch,
-    late: Batch,
+    noted: Vec<Duration>,
+    late: Vec<Duration>,
     sent: usize,
     failed: bool,
 }
@@ -109,8 +109,8 @@ impl Lane {
             lane: &self,
             meters: &meters,
             waiting: VecDeque::with_capacity(self.window),
-            noted: Batch::default(),
-            late: Batch::default(),
+            noted: Vec::new(),
+            late: Vec::new(),
             // Lanes begin at different bodies.
             sent: self.number * 31,
             failed: false,
@@ -237,9 +237,9 @@ impl Running<'_> {
     }
 
     fn hand_on(&mut self) {
-        self.noted.hand_on(self.meters.other(self.lane.answers), self.lane.number);
+        self.meters.other(self.lane.answers).note(self.lane.number, &mut self.noted);
         if let Some((_, late)) = self.meters.others.iter().find(|(name, _)| *name == LATE) {
-            self.late.hand_on(late, self.lane.number);
+            late.note(self.lane.number, &mut self.late);
         }
     }
 

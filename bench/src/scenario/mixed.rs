@@ -36,7 +36,7 @@ use super::{
 use crate::{
     BenchError, Pace, Target,
     body::{Bodies, BodySize, stamp_of},
-    meter::{Batch, Meters},
+    meter::Meters,
     parse,
     workers::{Load, Stage, Turns},
 };
@@ -219,7 +219,7 @@ impl MixedLoad {
 impl Load for MixedLoad {
     /// Everybody connects before and leaves after the day.
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let meters = Arc::new(Meters::new().with(SENT).with(LATE).with(RESUMED));
+        let meters = Arc::new(Meters::default().with(SENT).with(LATE).with(RESUMED));
         let (reading, writing) = (Stop::default(), Stop::default());
         let load = &*self;
         let connected = stream::iter(0..load.settings.users).map(|n| Person::connect(load, n, &meters, &reading));
@@ -269,7 +269,7 @@ impl Person {
             stop: stop.clone(),
             random: StdRng::seed_from_u64(load.settings.seed ^ n as u64),
         };
-        let mut nothing = Batch::default();
+        let mut nothing = Vec::new();
         while let Some(incoming) = person.client.next().await {
             if matches!(incoming, Incoming::UpToDate) {
                 return Ok(person);
@@ -305,7 +305,7 @@ impl Person {
     }
 
     async fn come_back(&mut self, began: Instant) -> Result<(), BenchError> {
-        let mut noted = Batch::default();
+        let mut noted = Vec::new();
         loop {
             let Some(incoming) = self.client.next().await else {
                 return Err(BenchError::Cluster(format!("the session of {} ended", self.user)));
@@ -315,13 +315,13 @@ impl Person {
             }
             self.take(incoming, Instant::now(), Some(began), &mut noted)?;
         }
-        noted.hand_on(&self.meters.units, self.n);
-        self.meters.other(RESUMED).note(self.n, &mut vec![began.elapsed()]);
+        self.meters.units.note(self.n, &mut noted);
+        self.meters.other(RESUMED).note_one(self.n, began.elapsed());
         Ok(())
     }
 
     async fn read_until(&mut self, leave_at: Instant) -> Result<(), BenchError> {
-        let mut noted = Batch::default();
+        let mut noted = Vec::new();
         while !self.stop.is_set() && Instant::now() < leave_at {
             let look_again = leave_at.min(Instant::now() + Duration::from_millis(500));
             let client = self.client.clone();
@@ -338,7 +338,7 @@ impl Person {
                 self.take(incoming, now, None, &mut noted)?;
                 next = client.next().now_or_never().flatten();
             }
-            noted.hand_on(&self.meters.units, self.n);
+            self.meters.units.note(self.n, &mut noted);
         }
         Ok(())
     }
@@ -349,7 +349,7 @@ impl Person {
         incoming: Incoming,
         now: Instant,
         back: Option<Instant>,
-        noted: &mut Batch,
+        noted: &mut Vec<Duration>,
     ) -> Result<(), BenchError> {
         let Incoming::Event { conversation, event } = incoming else { return Ok(()) };
         let seq = event.seq.0;

@@ -2,7 +2,6 @@
 //! one change, timed until the watcher receives it.
 
 use std::{
-    pin::pin,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -91,7 +90,7 @@ async fn told(watches: &Client, state: PresenceState) -> Result<(), BenchError> 
 
 impl Load for PresenceLoad {
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let turns = stage.gather(self.pairs.len()).await?;
         let began = Instant::now();
         let task = |(task, pair): (usize, &Arc<Pair>)| {
@@ -107,24 +106,12 @@ impl Load for PresenceLoad {
 }
 
 async fn change(task: usize, pair: Arc<Pair>, meters: Arc<Meters>, stop: Stop, mut turns: Turns) {
-    let mut took = Vec::new();
-    let mut stopped = pin!(stop.wait());
     for is_foreground in [false, true].into_iter().cycle() {
-        let began = tokio::select! {
-            biased;
-            began = turns.next() => began,
-            () = &mut stopped => break,
-        };
-        if stop.is_set() {
-            break;
-        }
+        let Some(began) = turns.next(&stop).await else { break };
         pair.changes.set_foreground(is_foreground);
         let state = if is_foreground { PresenceState::Online } else { PresenceState::Away };
         match told(&pair.watches, state).await {
-            Ok(()) => {
-                took.push(began.elapsed());
-                meters.units.note(task, &mut took);
-            }
+            Ok(()) => meters.units.note_one(task, began.elapsed()),
             Err(error) => meters.units.fail(task, &error),
         }
     }

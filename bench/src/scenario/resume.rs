@@ -94,7 +94,7 @@ impl ResumeLoad {
         });
         let talks = talk::create_all(wanted.collect::<Result<_, BenchError>>()?, None).await?;
         let load = Self { target: target.clone(), settings: s, writers, talks, bodies, sent: 0 };
-        leave(load.come_back(0, 0.0, &Arc::new(Meters::new()), || {}).await?).await;
+        leave(load.come_back(0, 0.0, &Arc::new(Meters::default()), || {}).await?).await;
         Ok(load)
     }
 
@@ -110,8 +110,7 @@ impl ResumeLoad {
         join_all(self.writers.iter().map(Client::flush)).await;
         self.sent += self.settings.missed;
         let writers = (0..self.talks.len()).map(|at| self.writers[at % WRITERS].clone());
-        talk::count(writers.zip(self.talks.iter().cloned()).collect()).await?;
-        Ok(())
+        talk::count(writers.zip(self.talks.iter().cloned()).collect()).await
     }
 
     /// All devices connect and get what they missed. `fraction` of the time between two of them is waited first: those of
@@ -155,11 +154,11 @@ impl Load for ResumeLoad {
     async fn run(&mut self, _: Pace, stage: &mut Stage) -> Result<(), BenchError> {
         self.miss().await?;
         let turns = stage.gather(self.settings.devices).await?;
-        let meters = Arc::new(Meters::new());
+        let meters = Arc::new(Meters::default());
         let told = || stage.tell(&meters);
         let clients = self.come_back(self.settings.missed, turns.fraction(), &meters, told).await?;
         stage.hand_over(&meters).await?;
-        stage.measure(&Meters::new()).await?;
+        stage.measure(&Meters::default()).await?;
         leave(clients).await;
         Ok(())
     }
@@ -234,7 +233,7 @@ impl Device {
             let (user, missed) = (&self.user, self.missed);
             return Err(BenchError::Wrong(format!("{user} got {messages} of {missed} messages")));
         }
-        self.meters.units.note(self.n, &mut vec![self.due.elapsed()]);
+        self.meters.units.note_one(self.n, self.due.elapsed());
         last.iter().for_each(|(conversation, seq)| client.delivered(conversation, *seq));
         Ok(client)
     }

@@ -81,11 +81,6 @@ impl SendLoad {
         Ok(Self { clients, talks, plan, bodies: Arc::new(bodies), owners })
     }
 
-    /// How many devices send.
-    pub fn sessions(&self) -> usize {
-        self.plan.sessions
-    }
-
     fn lane(&self, n: usize, turns: &Turns) -> Lane {
         let plan = &self.plan.lanes[n];
         Lane {
@@ -101,7 +96,7 @@ impl SendLoad {
         }
     }
 
-    async fn count(&self) -> Result<usize, BenchError> {
+    async fn count(&self) -> Result<(), BenchError> {
         let readers = self.owners.iter().map(|&owner| self.clients[owner].clone());
         talk::count(readers.zip(self.talks.iter().cloned()).collect()).await
     }
@@ -114,7 +109,7 @@ impl SendLoad {
 
 impl Load for SendLoad {
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let mut meters = Meters::new();
+        let mut meters = Meters::default();
         if matches!(pace, Pace::Open { .. }) {
             meters = meters.with(LATE);
         }
@@ -127,7 +122,7 @@ impl Load for SendLoad {
         stop.now();
         tasks.ended().await?;
         measured?;
-        self.count().await.map(|_| ())
+        self.count().await
     }
 }
 

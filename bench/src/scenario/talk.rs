@@ -84,16 +84,14 @@ pub(crate) async fn create_all(wanted: Vec<Wanted>, first: Option<&Bytes>) -> Re
 }
 
 /// Looks whether the conversations have what was acknowledged: (reader, conversation).
-pub(crate) async fn count(talks: Vec<(Client, Arc<Talk>)>) -> Result<usize, BenchError> {
+pub(crate) async fn count(talks: Vec<(Client, Arc<Talk>)>) -> Result<(), BenchError> {
     let step = talks.len().div_ceil(COUNTED).max(1);
-    let chosen: Vec<_> = talks.into_iter().step_by(step).collect();
-    let counted = chosen.len();
+    let chosen = talks.into_iter().step_by(step);
     let looked = stream::iter(chosen).map(|(reader, talk)| async move {
         let shown = reader.show(&talk.id).await.map_err(BenchError::client(format!("look at {}", talk.id)))?;
         talk.check(shown.head)
     });
-    looked.buffer_unordered(CALLS).try_for_each(async |()| Ok(())).await?;
-    Ok(counted)
+    looked.buffer_unordered(CALLS).try_for_each(async |()| Ok(())).await
 }
 
 impl Talk {

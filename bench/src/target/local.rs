@@ -77,11 +77,6 @@ impl Local {
         Target::read(self.folder.path())
     }
 
-    /// Where it lies.
-    pub fn dir(&self) -> &Path {
-        self.folder.path()
-    }
-
     fn command(&self, arguments: &[&str]) -> std::process::Command {
         let mut command = std::process::Command::new(&self.binary);
         command.args(arguments).arg("--dir").arg(self.folder.path()).stdin(Stdio::null());

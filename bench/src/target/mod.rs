@@ -168,11 +168,6 @@ impl Target {
         self.tls.clone().forgetful()
     }
 
-    /// The app of all users.
-    pub fn app(&self) -> &AppId {
-        &self.app
-    }
-
     /// A name that no other run has.
     pub fn named(&self, what: &str, number: usize) -> String {
         format!("{what}-{}-{number}", self.run)

@@ -138,7 +138,7 @@ impl<'a> Crew<'a> {
     }
 
     async fn steady(&mut self, pace: Pace, timing: Timing) -> Result<Vec<Outcome>, BenchError> {
-        self.begin(pace).await?;
+        self.ready(pace).await?.go(self).await?;
         self.wait(timing.warm_up_s, 0).await?;
         let mut before = Snapshot::take(self.target).await;
         self.cut().await?;
@@ -168,11 +168,6 @@ impl<'a> Crew<'a> {
     /// The cluster under load.
     pub(crate) fn target(&self) -> &'a Target {
         self.target
-    }
-
-    /// Everybody gets ready, and then all begin.
-    pub(crate) async fn begin(&mut self, pace: Pace) -> Result<(), BenchError> {
-        self.ready(pace).await?.go(self).await
     }
 
     /// Everybody gets ready; nobody has begun.
@@ -220,30 +215,18 @@ impl<'a> Crew<'a> {
     /// Ends the load; everybody counts.
     pub(crate) async fn stop(&mut self) -> Result<(), BenchError> {
         self.order_all(&Order::Stop).await?;
-        let counted = self.answers("count", None, |word| match word {
-            Word::Counted => Ok(()),
-            other => Err(other),
-        });
-        counted.await.map(|_| ())
+        self.confirmed("count", |word| matches!(word, Word::Counted)).await
     }
 
     /// Everybody closes his sessions. Afterwards there is nobody any more.
     pub async fn dismiss(mut self) -> Result<(), BenchError> {
         self.order_all(&Order::End).await?;
-        let closed = self.answers("close", None, |word| match word {
-            Word::Closed => Ok(()),
-            other => Err(other),
-        });
-        closed.await.map(|_| ())
+        self.confirmed("close", |word| matches!(word, Word::Closed)).await
     }
 
     /// What all have prepared, by worker: their machines, as they told them.
     pub(super) async fn prepared(&mut self) -> Result<Vec<Vec<u8>>, BenchError> {
-        let prepared = self.answers("prepare", None, |word| match word {
-            Word::Prepared => Ok(()),
-            other => Err(other),
-        });
-        prepared.await?;
+        self.confirmed("prepare", |word| matches!(word, Word::Prepared)).await?;
         Ok(std::mem::take(&mut self.machines))
     }
 
@@ -301,6 +284,11 @@ impl<'a> Crew<'a> {
             self.order(place, order.clone()).await?;
         }
         Ok(())
+    }
+
+    /// Waits until every worker has sent a confirmation that carries no data.
+    async fn confirmed(&mut self, what: &str, confirms: fn(&Word) -> bool) -> Result<(), BenchError> {
+        self.answers(what, None, |word| if confirms(&word) { Ok(()) } else { Err(word) }).await.map(drop)
     }
 
     /// The word of each that answers an order, in the order of the workers.

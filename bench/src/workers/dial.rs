@@ -4,7 +4,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt, future::try_join_all, stream};
-use stentor_proto::internal::{BenchOrder, BenchWord, bench_worker_client::BenchWorkerClient};
+use stentor_proto::internal::{
+    BenchHello, BenchOrder, BenchWord, bench_order::Order as WireOrder, bench_worker_client::BenchWorkerClient,
+};
 use stentor_transport::{Address, grpc, tls::ClientTls};
 use tokio::{sync::mpsc, task::JoinSet, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -14,7 +16,7 @@ use super::{
     conduct::{Crew, Member},
     link::{AHEAD, MAX_WORKERS, Order, Said, Word},
     share::Share,
-    wire::{self, Heard, Hello, reason},
+    wire::{self, Heard, reason},
 };
 use crate::{BenchError, Observer, Target, report::Worker, scenario::Work};
 
@@ -45,9 +47,15 @@ pub async fn gather<'a>(target: &'a Target, run: Run<'_>) -> Result<(Crew<'a>, V
     let shares = Share::all(run.work, count)?;
     let watched = run.observer.is_there();
     let opened = run.workers.iter().zip(shares).enumerate().map(|(place, (address, share))| async move {
-        let work = serde_json::to_vec(&share).map_err(BenchError::cluster)?;
-        let named = format!("{}-{place}", target.run());
-        let hello = Hello { cluster_id: target.cluster_id().to_owned(), run: named, place, watched, work };
+        let hello = BenchHello {
+            format: wire::FORMAT,
+            version: env!("CARGO_PKG_VERSION").into(),
+            cluster_id: target.cluster_id().to_owned(),
+            run: format!("{}-{place}", target.run()),
+            place: place as u32,
+            watched,
+            work: serde_json::to_vec(&share).map_err(BenchError::cluster)?.into(),
+        };
         open(address, run.tls, hello).await
     });
     let opened = try_join_all(opened).await?;
@@ -71,12 +79,12 @@ pub async fn gather<'a>(target: &'a Target, run: Run<'_>) -> Result<(Crew<'a>, V
 
 type Opened = (mpsc::Sender<Order>, Streaming<BenchWord>);
 
-async fn open(address: &str, tls: &ClientTls, hello: Hello) -> Result<Opened, BenchError> {
+async fn open(address: &str, tls: &ClientTls, hello: BenchHello) -> Result<Opened, BenchError> {
     let to =
         address.parse::<Address>().map_err(|bad| BenchError::Settings(format!("the address of a worker: {bad}")))?;
     let channel = grpc::channel(to, tls).map_err(BenchError::cluster)?;
     let (orders, outbound) = mpsc::channel(AHEAD);
-    let first: BenchOrder = wire::hello(hello);
+    let first = BenchOrder { order: Some(WireOrder::Hello(hello)) };
     let outbound = stream::iter([first]).chain(ReceiverStream::new(outbound).map(wire::order));
     let mut client = BenchWorkerClient::new(channel).max_decoding_message_size(wire::MAX_WORD_BYTES);
     match timeout(DIAL_WITHIN, client.run(outbound)).await {

@@ -240,7 +240,7 @@ async fn a_worker_serves_one_coordinator_and_then_the_next() {
     let worker = real(dir.path());
     let (target, workers) = (Target::read(dir.path()).unwrap(), [worker.address.clone()]);
     let keys = Keys::issued(&target, "bench-coordinator").unwrap();
-    let (tls, observer, work) = (keys.client().unwrap(), Observer::none(), idle());
+    let (tls, observer, work) = (keys.client().unwrap(), Observer::default(), idle());
     let run = || Run { workers: &workers, tls: &tls, work: &work, observer: &observer };
     let first = soon(gather(&target, run())).await.unwrap();
     assert!(matches!(gather(&target, run()).await, Err(BenchError::Busy { worker }) if worker == workers[0]));
@@ -265,7 +265,7 @@ async fn who_has_no_key_of_the_cluster_is_refused() {
     let (dir, other) = (cluster_folder("c"), cluster_folder("c"));
     let worker = real(dir.path());
     let (target, workers) = (Target::read(dir.path()).unwrap(), [worker.address.clone()]);
-    let (observer, work) = (Observer::none(), idle());
+    let (observer, work) = (Observer::default(), idle());
     let foreign = Keys::issued(&Target::read(other.path()).unwrap(), "bench-coordinator").unwrap();
     for tls in [ClientTls::public(target.ca()).unwrap(), foreign.client().unwrap()] {
         let run = Run { workers: &workers, tls: &tls, work: &work, observer: &observer };
@@ -339,13 +339,13 @@ struct Ticking {
 
 impl Load for Ticking {
     async fn run(&mut self, _: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let meters = Meters::new().with("late");
+        let meters = Meters::default().with("late");
         self.numbers.push(stage.gather(5).await?);
         let ticks = async {
             loop {
                 tokio::time::sleep(Duration::from_millis(5)).await;
-                meters.units.note(0, &mut vec![Duration::from_millis(2)]);
-                meters.other("late").note(0, &mut vec![Duration::from_millis(1)]);
+                meters.units.note_one(0, Duration::from_millis(2));
+                meters.other("late").note_one(0, Duration::from_millis(1));
             }
         };
         tokio::select! {
@@ -365,7 +365,7 @@ async fn one_generator_is_a_worker_of_the_same_process() {
         crew.run(Pace::Closed, SHORT).await?;
         crew.run(Pace::Closed, SHORT).await
     };
-    let outcomes = soon(with(&target, &mut load, Rhythm::Steady, &Observer::none(), twice)).await.unwrap();
+    let outcomes = soon(with(&target, &mut load, Rhythm::Steady, &Observer::default(), twice)).await.unwrap();
     assert_eq!(outcomes.len(), 2);
     for outcome in outcomes {
         assert!(outcome.count > 0 && outcome.latency.count == outcome.count, "{outcome:?}");
@@ -375,6 +375,6 @@ async fn one_generator_is_a_worker_of_the_same_process() {
     assert!(load.numbers.iter().all(|turns| turns.of() == 5 && turns.number(4) == 4) && load.numbers.len() == 2);
     load.fails = true;
     let how = (Rhythm::Steady, Pace::Closed, SHORT);
-    let ended = soon(alone(&target, &mut load, how, &Observer::none())).await;
+    let ended = soon(alone(&target, &mut load, how, &Observer::default())).await;
     assert!(matches!(ended, Err(BenchError::Wrong(why)) if why == "a message is lost"));
 }

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use stentor_proto::internal::{
-    BenchAlive, BenchBegin, BenchClosed, BenchCounted, BenchCut, BenchEnd, BenchFailed, BenchGo, BenchHello, BenchLive,
-    BenchMeter, BenchOrder, BenchPart, BenchPrepared, BenchReady, BenchSpent, BenchStop, BenchTally, BenchWelcome,
-    BenchWord, bench_order::Order as WireOrder, bench_word::Word as WireWord,
+    BenchAlive, BenchBegin, BenchClosed, BenchCounted, BenchCut, BenchEnd, BenchFailed, BenchGo, BenchLive, BenchMeter,
+    BenchOrder, BenchPart, BenchPrepared, BenchReady, BenchSpent, BenchStop, BenchTally, BenchWelcome, BenchWord,
+    bench_order::Order as WireOrder, bench_word::Word as WireWord,
 };
 
 use super::{
@@ -35,17 +35,6 @@ const MAX_ELAPSED: Duration = Duration::from_secs(30 * 86_400);
 /// Tasks of one worker.
 const MAX_TASKS: u32 = 16_000_000;
 
-/// What a coordinator begins a run with.
-#[derive(Debug, Clone, PartialEq)]
-pub(super) struct Hello {
-    pub(super) cluster_id: String,
-    pub(super) run: String,
-    pub(super) place: usize,
-    pub(super) watched: bool,
-    /// JSON.
-    pub(super) work: Vec<u8>,
-}
-
 /// Why a worker does not take a run: codes that stay the same.
 pub(super) mod reason {
     /// It serves another coordinator.
@@ -68,14 +57,6 @@ pub(super) enum Heard {
 
 fn wrong(what: &str) -> BenchError {
     BenchError::Protocol(format!("what came cannot be understood: {what}"))
-}
-
-pub(super) fn hello(hello: Hello) -> BenchOrder {
-    let version = env!("CARGO_PKG_VERSION").into();
-    let Hello { cluster_id, run, place, watched, work } = hello;
-    let (place, work) = (place as u32, work.into());
-    let hello = BenchHello { format: FORMAT, version, cluster_id, run, place, watched, work };
-    BenchOrder { order: Some(WireOrder::Hello(hello)) }
 }
 
 pub(super) fn order(order: Order) -> BenchOrder {

@@ -26,7 +26,7 @@ impl Nats {
         timing: Timing,
     ) -> Result<Outcome, PeerError> {
         let streams = self.streams(run, conversations.min(MOST_STREAMS)).await?;
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let tasks: Vec<_> = streams
             .iter()
             .enumerate()

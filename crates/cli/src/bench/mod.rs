@@ -164,7 +164,7 @@ fn compare(args: &CompareArgs, output: Output) -> Result<(), Failure> {
 
 fn observer(bar: &ProgressBar, repeats: u32) -> Observer {
     if bar.is_hidden() {
-        return Observer::none();
+        return Observer::default();
     }
     let bar = bar.clone();
     Observer::new(move |live: &Live| {
