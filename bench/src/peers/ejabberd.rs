@@ -158,24 +158,6 @@ impl Ejabberd {
         }
         outcome
     }
-
-    async fn put_under(&mut self, load: &Load, timing: Timing) -> Result<Outcome, PeerError> {
-        self.servers.iter_mut().try_for_each(Server::lives)?;
-        self.runs += 1;
-        let run = format!("run{}", self.runs);
-        match *load {
-            Load::Chat { pairs } => self.chat(&run, pairs, timing).await,
-            Load::Idle { connections } => {
-                let server = &*self;
-                let online = |n| {
-                    let name = format!("{run}-{n}");
-                    async move { server.online(&name).await }
-                };
-                idle::hold(&server.servers, connections, timing, online).await
-            }
-            _ => Err(PeerError::unable("ejabberd", load)),
-        }
-    }
 }
 
 /// One says something, and when the other has it, answers. Each message that arrived counts.
@@ -237,6 +219,22 @@ fn configuration(dir: &Path, port: u16, archive: bool) -> String {
 
 impl Peer for Ejabberd {
     fn run<'a>(&'a mut self, load: &'a Load, timing: Timing) -> LocalBoxFuture<'a, Result<Outcome, PeerError>> {
-        Box::pin(self.put_under(load, timing))
+        Box::pin(async move {
+            self.servers.iter_mut().try_for_each(Server::lives)?;
+            self.runs += 1;
+            let run = format!("run{}", self.runs);
+            match *load {
+                Load::Chat { pairs } => self.chat(&run, pairs, timing).await,
+                Load::Idle { connections } => {
+                    let server = &*self;
+                    let online = |n| {
+                        let name = format!("{run}-{n}");
+                        async move { server.online(&name).await }
+                    };
+                    idle::hold(&server.servers, connections, timing, online).await
+                }
+                _ => Err(PeerError::unable("ejabberd", load)),
+            }
+        })
     }
 }

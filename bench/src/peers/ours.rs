@@ -156,43 +156,6 @@ impl Ours {
         }
         Ok(outcomes)
     }
-
-    async fn put_under(&mut self, load: &Load, timing: Timing) -> Result<Outcome, PeerError> {
-        let timing = Timing { repeats: 1, ..timing };
-        self.target = self.local.target()?;
-        let one = FanoutSettings { body: BodySize::Bytes(MESSAGE_BYTES), ..FanoutSettings::default() };
-        let outcomes = match *load {
-            Load::Append { conversations, window } => self.append((conversations, window, 1), timing).await?,
-            Load::Spread { conversations, devices, window } => {
-                self.append((conversations, window, devices), timing).await?
-            }
-            Load::Cursors { devices, window } => {
-                let settings = FanoutSettings { devices, window, cursors: true, ..one };
-                self.fanout(settings, Pace::Closed, timing).await?
-            }
-            Load::Fanout { devices, rate_per_s } | Load::Broadcast { devices, rate_per_s } => {
-                let settings = FanoutSettings { devices, window: FLOOD_WINDOW, ..one };
-                let pace = rate_per_s.map_or(Pace::Closed, |rate_per_s| Pace::Open { rate_per_s });
-                self.fanout(settings, pace, timing).await?
-            }
-            Load::Chat { pairs } => self.chat(pairs, timing).await?,
-            Load::Idle { connections } => self.idle(connections, timing).await?,
-            Load::Handshakes { window, back } => {
-                let settings = ConnectSettings { concurrency: window, back, ..ConnectSettings::default() };
-                let mut load = ConnectLoad::prepare(&self.target, &settings)?;
-                let outcomes = self.measure(&mut load, Pace::Closed, timing).await?;
-                load.close().await;
-                outcomes
-            }
-            Load::Signals => {
-                let mut load = Signals(Some(self.pair(0).await?));
-                self.measure(&mut load, Pace::Closed, timing).await?
-            }
-            Load::Parked => vec![parked::hold(&self.target, timing).await?],
-            Load::Echo | Load::Raw => return Err(PeerError::unable("a Stentor cluster", load)),
-        };
-        outcomes.into_iter().next().ok_or_else(|| PeerError::failed("measure", "there was no outcome"))
-    }
 }
 
 /// A conversation of two, and their devices.
@@ -290,6 +253,41 @@ async fn signal((id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Resu
 
 impl Peer for Ours {
     fn run<'a>(&'a mut self, load: &'a Load, timing: Timing) -> LocalBoxFuture<'a, Result<Outcome, PeerError>> {
-        Box::pin(self.put_under(load, timing))
+        Box::pin(async move {
+            let timing = Timing { repeats: 1, ..timing };
+            self.target = self.local.target()?;
+            let one = FanoutSettings { body: BodySize::Bytes(MESSAGE_BYTES), ..FanoutSettings::default() };
+            let outcomes = match *load {
+                Load::Append { conversations, window } => self.append((conversations, window, 1), timing).await?,
+                Load::Spread { conversations, devices, window } => {
+                    self.append((conversations, window, devices), timing).await?
+                }
+                Load::Cursors { devices, window } => {
+                    let settings = FanoutSettings { devices, window, cursors: true, ..one };
+                    self.fanout(settings, Pace::Closed, timing).await?
+                }
+                Load::Fanout { devices, rate_per_s } | Load::Broadcast { devices, rate_per_s } => {
+                    let settings = FanoutSettings { devices, window: FLOOD_WINDOW, ..one };
+                    let pace = rate_per_s.map_or(Pace::Closed, |rate_per_s| Pace::Open { rate_per_s });
+                    self.fanout(settings, pace, timing).await?
+                }
+                Load::Chat { pairs } => self.chat(pairs, timing).await?,
+                Load::Idle { connections } => self.idle(connections, timing).await?,
+                Load::Handshakes { window, back } => {
+                    let settings = ConnectSettings { concurrency: window, back, ..ConnectSettings::default() };
+                    let mut load = ConnectLoad::prepare(&self.target, &settings)?;
+                    let outcomes = self.measure(&mut load, Pace::Closed, timing).await?;
+                    load.close().await;
+                    outcomes
+                }
+                Load::Signals => {
+                    let mut load = Signals(Some(self.pair(0).await?));
+                    self.measure(&mut load, Pace::Closed, timing).await?
+                }
+                Load::Parked => vec![parked::hold(&self.target, timing).await?],
+                Load::Echo | Load::Raw => return Err(PeerError::unable("a Stentor cluster", load)),
+            };
+            outcomes.into_iter().next().ok_or_else(|| PeerError::failed("measure", "there was no outcome"))
+        })
     }
 }

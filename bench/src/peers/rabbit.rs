@@ -150,17 +150,6 @@ impl Rabbit {
         }
         outcome
     }
-
-    async fn put_under(&mut self, load: &Load, timing: Timing) -> Result<Outcome, PeerError> {
-        self.servers.iter_mut().try_for_each(Server::lives)?;
-        self.runs += 1;
-        match *load {
-            Load::Append { conversations, window } => {
-                self.append(&format!("run-{}", self.runs), conversations, window, timing).await
-            }
-            _ => Err(PeerError::unable("RabbitMQ", load)),
-        }
-    }
 }
 
 fn configuration(port: u16, between: u16) -> String {
@@ -179,6 +168,15 @@ fn configuration(port: u16, between: u16) -> String {
 
 impl Peer for Rabbit {
     fn run<'a>(&'a mut self, load: &'a Load, timing: Timing) -> LocalBoxFuture<'a, Result<Outcome, PeerError>> {
-        Box::pin(self.put_under(load, timing))
+        Box::pin(async move {
+            self.servers.iter_mut().try_for_each(Server::lives)?;
+            self.runs += 1;
+            match *load {
+                Load::Append { conversations, window } => {
+                    self.append(&format!("run-{}", self.runs), conversations, window, timing).await
+                }
+                _ => Err(PeerError::unable("RabbitMQ", load)),
+            }
+        })
     }
 }

@@ -144,24 +144,23 @@ impl Redis {
         tasks.iter().for_each(tokio::task::JoinHandle::abort);
         arrived.and(outcome)
     }
-
-    async fn put_under(&mut self, load: &Load, timing: Timing) -> Result<Outcome, PeerError> {
-        self.runs += 1;
-        let run = format!("run-{}", self.runs);
-        match *load {
-            Load::Append { conversations, window } => self.append(&run, conversations, window, timing).await,
-            Load::Broadcast { devices, rate_per_s } => self.publish(&run, devices, rate_per_s, timing).await,
-            Load::Idle { connections } => {
-                let connect = |_| async { self.client.get_async_pubsub().await.map_err(failed("connect to Redis")) };
-                idle::hold(&self.servers, connections, timing, connect).await
-            }
-            _ => Err(PeerError::unable("Redis", load)),
-        }
-    }
 }
 
 impl Peer for Redis {
     fn run<'a>(&'a mut self, load: &'a Load, timing: Timing) -> LocalBoxFuture<'a, Result<Outcome, PeerError>> {
-        Box::pin(self.put_under(load, timing))
+        Box::pin(async move {
+            self.runs += 1;
+            let run = format!("run-{}", self.runs);
+            match *load {
+                Load::Append { conversations, window } => self.append(&run, conversations, window, timing).await,
+                Load::Broadcast { devices, rate_per_s } => self.publish(&run, devices, rate_per_s, timing).await,
+                Load::Idle { connections } => {
+                    let connect =
+                        |_| async { self.client.get_async_pubsub().await.map_err(failed("connect to Redis")) };
+                    idle::hold(&self.servers, connections, timing, connect).await
+                }
+                _ => Err(PeerError::unable("Redis", load)),
+            }
+        })
     }
 }

@@ -7,7 +7,7 @@ use super::{
     idle, parked,
     works::{Metric, Side, Work},
 };
-use crate::Outcome;
+use crate::{Outcome, report::median};
 
 /// One figure beside another.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -68,18 +68,6 @@ pub fn value(outcome: &Outcome, metric: Metric) -> Option<f64> {
 
 fn per_core(cpu_us: f64) -> Option<f64> {
     (cpu_us > 0.0).then(|| 1e6 / cpu_us)
-}
-
-/// The middle one, or the mean of the two in the middle; `None` of nothing.
-pub fn median(values: &[f64]) -> Option<f64> {
-    let mut sorted = values.to_vec();
-    sorted.sort_by(f64::total_cmp);
-    let middle = sorted.len() / 2;
-    match sorted.len() {
-        0 => None,
-        n if n % 2 == 1 => Some(sorted[middle]),
-        _ => Some((sorted[middle - 1] + sorted[middle]) / 2.0),
-    }
 }
 
 /// The rows of one peer of a work. `pairs` are ours and theirs of each repeat; an error says why there are none.

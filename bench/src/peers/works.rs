@@ -131,51 +131,41 @@ fn append(conversations: usize, window: usize) -> Load {
     Load::Append { conversations, window }
 }
 
-fn side(against: Against, load: Load, rows: &[Metric]) -> Side {
-    Side { against, load, rows: rows.to_vec() }
+fn work(name: &'static str, what: &'static str, load: Load) -> Work {
+    Work { name, what, shards: SHARDS, door: Door::Sessions, load, sides: Vec::new() }
 }
 
-fn work(name: &'static str, what: &'static str, load: Load, sides: Vec<Side>) -> Work {
-    Work { name, what, shards: SHARDS, door: Door::Sessions, load, sides }
+impl Work {
+    /// Adds a peer that gets the same load.
+    fn beside(self, against: Against, rows: &[Metric]) -> Self {
+        let load = self.load;
+        self.beside_under(against, load, rows)
+    }
+
+    /// Adds a peer that gets another load.
+    fn beside_under(mut self, against: Against, load: Load, rows: &[Metric]) -> Self {
+        self.sides.push(Side { against, load, rows: rows.to_vec() });
+        self
+    }
 }
 
 /// All works, in the order of the table.
 pub fn all() -> Vec<Work> {
-    let mut all = one_conversation();
-    all.extend(many_conversations());
-    all.extend(deliveries());
-    all.extend(baselines());
-    all.extend(ourselves());
-    all
+    [one_conversation(), many_conversations(), deliveries(), baselines(), ourselves()].concat()
 }
 
 fn one_conversation() -> Vec<Work> {
     use Against::{NatsAlways, NatsDefault, Rabbit, Redis};
     use Metric::{Cpu, Flushes, P50, P99, Rate};
-    let (wide, middle, single) = (append(1, 1_024), append(1, 64), append(1, 1));
     vec![
-        work(
-            "one-1024",
-            "one conversation, window 1,024 (1 shard of 16)",
-            wide,
-            vec![side(NatsAlways, wide, &[Rate, Cpu, P99, Flushes]), side(Rabbit, wide, &[Rate, Cpu, P99])],
-        ),
-        work(
-            "one-64",
-            "one conversation, window 64 (1 shard of 16)",
-            middle,
-            vec![
-                side(NatsAlways, middle, &[Rate, P99, Cpu]),
-                side(NatsDefault, middle, &[Rate]),
-                side(Redis, middle, &[Rate, Cpu, P99]),
-            ],
-        ),
-        work(
-            "one-1",
-            "one conversation, window 1 (1 shard of 16)",
-            single,
-            vec![side(NatsAlways, single, &[P50, P99, Cpu])],
-        ),
+        work("one-1024", "one conversation, window 1,024 (1 shard of 16)", append(1, 1_024))
+            .beside(NatsAlways, &[Rate, Cpu, P99, Flushes])
+            .beside(Rabbit, &[Rate, Cpu, P99]),
+        work("one-64", "one conversation, window 64 (1 shard of 16)", append(1, 64))
+            .beside(NatsAlways, &[Rate, P99, Cpu])
+            .beside(NatsDefault, &[Rate])
+            .beside(Redis, &[Rate, Cpu, P99]),
+        work("one-1", "one conversation, window 1 (1 shard of 16)", append(1, 1)).beside(NatsAlways, &[P50, P99, Cpu]),
     ]
 }
 
@@ -183,32 +173,16 @@ fn many_conversations() -> Vec<Work> {
     use Against::{NatsAlways, Rabbit};
     use Metric::{Cpu, Flushes, P99, Rate};
     let many = [Rate, Cpu, Flushes, P99];
-    let (some, thousand, more, each) = (append(64, 1_024), append(1_000, 1_024), append(10_000, 1_024), append(64, 64));
     vec![
-        work(
-            "many-64",
-            "64 conversations, window 1,024 (16 shards)",
-            some,
-            vec![side(NatsAlways, some, &many), side(Rabbit, some, &[Rate, Cpu])],
-        ),
-        work(
-            "many-1000",
-            "1,000 conversations, window 1,024 (16 shards; 64 streams)",
-            thousand,
-            vec![side(NatsAlways, thousand, &many)],
-        ),
-        work(
-            "many-10000",
-            "10,000 conversations, window 1,024 (16 shards; 64 streams)",
-            more,
-            vec![side(NatsAlways, more, &many)],
-        ),
-        work(
-            "many-1",
-            "64 conversations, 1 outstanding each (16 shards)",
-            each,
-            vec![side(NatsAlways, each, &[Rate, Flushes, Cpu, P99])],
-        ),
+        work("many-64", "64 conversations, window 1,024 (16 shards)", append(64, 1_024))
+            .beside(NatsAlways, &many)
+            .beside(Rabbit, &[Rate, Cpu]),
+        work("many-1000", "1,000 conversations, window 1,024 (16 shards; 64 streams)", append(1_000, 1_024))
+            .beside(NatsAlways, &many),
+        work("many-10000", "10,000 conversations, window 1,024 (16 shards; 64 streams)", append(10_000, 1_024))
+            .beside(NatsAlways, &many),
+        work("many-1", "64 conversations, 1 outstanding each (16 shards)", append(64, 64))
+            .beside(NatsAlways, &[Rate, Flushes, Cpu, P99]),
     ]
 }
 
@@ -219,41 +193,27 @@ fn deliveries() -> Vec<Work> {
     let online = |devices: usize, rate_per_s: f64, name, what| {
         let rate_per_s = Some(rate_per_s);
         let (log, no_log) = (Load::Fanout { devices, rate_per_s }, Load::Broadcast { devices, rate_per_s });
-        work(
-            name,
-            what,
-            log,
-            vec![
-                side(NatsAlways, log, &[Cpu, P50, P99]),
-                side(NatsCore, no_log, &[Cpu, P50, P99]),
-                side(Redis, no_log, &[Cpu]),
-            ],
-        )
+        work(name, what, log)
+            .beside(NatsAlways, &[Cpu, P50, P99])
+            .beside_under(NatsCore, no_log, &[Cpu, P50, P99])
+            .beside_under(Redis, no_log, &[Cpu])
     };
     let flood = |devices: usize, name, what| {
         let rate_per_s = None;
         let (log, no_log) = (Load::Fanout { devices, rate_per_s }, Load::Broadcast { devices, rate_per_s });
         let rows = [Rate, Cpu, P50, P99];
-        work(name, what, log, vec![side(NatsAlways, log, &rows), side(NatsCore, no_log, &rows)])
+        work(name, what, log).beside(NatsAlways, &rows).beside_under(NatsCore, no_log, &rows)
     };
-    let chat = Load::Chat { pairs: 100 };
     vec![
-        work(
-            "cursors",
-            "deliveries that move durable cursors, 100 devices (1 shard of 16)",
-            cursors,
-            vec![side(NatsAlways, cursors, &[Rate, Cpu])],
-        ),
+        work("cursors", "deliveries that move durable cursors, 100 devices (1 shard of 16)", cursors)
+            .beside(NatsAlways, &[Rate, Cpu]),
         online(100, 200.0, "fanout-100", "online fan-out, 100 devices, 200 messages/s (1 shard of 16)"),
         online(1_000, 20.0, "fanout-1000", "online fan-out, 1,000 devices, 20 messages/s (1 shard of 16)"),
         flood(100, "flood-100", "online fan-out, 100 devices, as fast as it goes, window 16 (1 shard of 16)"),
         flood(1_000, "flood-1000", "online fan-out, 1,000 devices, as fast as it goes, window 16 (1 shard of 16)"),
-        work(
-            "chat",
-            "archived 1:1 chat, 100 pairs (16 shards)",
-            chat,
-            vec![side(EjabberdArchive, chat, &[Rate, Cpu, P99]), side(Ejabberd, chat, &[Rate, Cpu, P99])],
-        ),
+        work("chat", "archived 1:1 chat, 100 pairs (16 shards)", Load::Chat { pairs: 100 })
+            .beside(EjabberdArchive, &[Rate, Cpu, P99])
+            .beside(Ejabberd, &[Rate, Cpu, P99]),
     ]
 }
 
@@ -263,43 +223,28 @@ fn baselines() -> Vec<Work> {
     let idle = Load::Idle { connections: 1_000 };
     let (back, new) = (Load::Handshakes { window: 16, back: true }, Load::Handshakes { window: 16, back: false });
     let raw = append(256, 16_384);
-    let bytes = [IdleBytes];
     vec![
-        work(
-            "idle",
-            "idle connection, 1,000 of them",
-            idle,
-            vec![
-                side(BareQuic, idle, &[IdleBytes]),
-                side(Ejabberd, idle, &bytes),
-                side(Redis, idle, &bytes),
-                side(Mosquitto, idle, &bytes),
-            ],
-        ),
-        work(
-            "handshake",
-            "handshake with authentication of devices that come back, 16 at a time",
-            back,
-            vec![side(BareQuic, back, &[PerCore, Rate])],
-        ),
-        work(
-            "new-session",
-            "the same of devices that begin a new session, which is committed, 16 at a time",
-            new,
-            vec![side(BareQuic, new, &[PerCore, Rate])],
-        ),
+        work("idle", "idle connection, 1,000 of them", idle)
+            .beside(BareQuic, &[IdleBytes])
+            .beside(Ejabberd, &[IdleBytes])
+            .beside(Redis, &[IdleBytes])
+            .beside(Mosquitto, &[IdleBytes]),
+        work("handshake", "handshake with authentication of devices that come back, 16 at a time", back)
+            .beside(BareQuic, &[PerCore, Rate]),
+        work("new-session", "the same of devices that begin a new session, which is committed, 16 at a time", new)
+            .beside(BareQuic, &[PerCore, Rate]),
         work(
             "forward",
             "signal (a message that is not kept) through the gateway to one device, one in flight",
             Load::Signals,
-            vec![side(BareQuic, Load::Echo, &[GatewayPerCore, P50])],
-        ),
+        )
+        .beside_under(BareQuic, Load::Echo, &[GatewayPerCore, P50]),
         work(
             "committed",
             "message through the gateway to one device, one in flight, committed on the way (1 shard of 16)",
             Load::Chat { pairs: 1 },
-            vec![side(BareQuic, Load::Echo, &[GatewayPerCore, P50])],
-        ),
+        )
+        .beside_under(BareQuic, Load::Echo, &[GatewayPerCore, P50]),
         Work {
             shards: 64,
             door: Door::Api,
@@ -307,8 +252,8 @@ fn baselines() -> Vec<Work> {
                 "raw-api",
                 "committed messages through the gRPC send stream, 256 conversations, 64 outstanding each (64 shards)",
                 raw,
-                vec![side(RawRocks, Load::Raw, &[Rate])],
             )
+            .beside_under(RawRocks, Load::Raw, &[Rate])
         },
         Work {
             shards: 64,
@@ -316,8 +261,8 @@ fn baselines() -> Vec<Work> {
                 "raw-sdk",
                 "committed messages through the SDK with TLS, 256 conversations, 64 outstanding each (64 shards)",
                 raw,
-                vec![side(RawRocks, Load::Raw, &[Rate])],
             )
+            .beside_under(RawRocks, Load::Raw, &[Rate])
         },
     ]
 }
@@ -328,22 +273,16 @@ fn ourselves() -> Vec<Work> {
     use Metric::{CorePercent, Cpu, P99, Rate, ReplicaBytes};
     let spread = |conversations| Load::Spread { conversations, devices: 200, window: 1_024 };
     let (large, small) = (spread(1_000_000), spread(1_000));
-    let parked = Load::Parked;
     vec![
-        work(
-            "growth",
-            "1,000,000 conversations of 200 devices, window 1,024 (16 shards)",
-            large,
-            vec![side(OursSmall, small, &[P99, Cpu, Rate])],
+        work("growth", "1,000,000 conversations of 200 devices, window 1,024 (16 shards)", large).beside_under(
+            OursSmall,
+            small,
+            &[P99, Cpu, Rate],
         ),
         Work {
             shards: PARKED_SHARDS,
-            ..work(
-                "parked",
-                "a cluster in which nothing happens, all its 4,096 shards parked",
-                parked,
-                vec![side(OneCore, parked, &[CorePercent, ReplicaBytes])],
-            )
+            ..work("parked", "a cluster in which nothing happens, all its 4,096 shards parked", Load::Parked)
+                .beside(OneCore, &[CorePercent, ReplicaBytes])
         },
     ]
 }

@@ -200,22 +200,20 @@ impl Nats {
         }
         Ok(())
     }
-
-    async fn put_under(&mut self, load: &Load, timing: Timing) -> Result<Outcome, PeerError> {
-        self.runs += 1;
-        let run = format!("run-{}", self.runs);
-        match *load {
-            Load::Append { conversations, window } => self.append(&run, conversations, window, timing).await,
-            Load::Cursors { devices, window } => self.cursors(&run, devices, window, timing).await,
-            Load::Fanout { devices, rate_per_s } => self.ordered(&run, devices, rate_per_s, timing).await,
-            Load::Broadcast { devices, rate_per_s } => self.core(&run, devices, rate_per_s, timing).await,
-            _ => Err(PeerError::unable("NATS", load)),
-        }
-    }
 }
 
 impl Peer for Nats {
     fn run<'a>(&'a mut self, load: &'a Load, timing: Timing) -> LocalBoxFuture<'a, Result<Outcome, PeerError>> {
-        Box::pin(self.put_under(load, timing))
+        Box::pin(async move {
+            self.runs += 1;
+            let run = format!("run-{}", self.runs);
+            match *load {
+                Load::Append { conversations, window } => self.append(&run, conversations, window, timing).await,
+                Load::Cursors { devices, window } => self.cursors(&run, devices, window, timing).await,
+                Load::Fanout { devices, rate_per_s } => self.ordered(&run, devices, rate_per_s, timing).await,
+                Load::Broadcast { devices, rate_per_s } => self.core(&run, devices, rate_per_s, timing).await,
+                _ => Err(PeerError::unable("NATS", load)),
+            }
+        })
     }
 }

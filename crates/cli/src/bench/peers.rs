@@ -7,7 +7,7 @@ use std::{
 
 use indicatif::ProgressStyle;
 use stentor_bench::{
-    BenchError, Timing,
+    Timing,
     peers::{
         run::{self, News},
         table::Table,
@@ -17,7 +17,7 @@ use stentor_bench::{
 };
 use stentor_cli_core::{failure::Failure, output::Output, shutdown::stop_signal};
 
-use crate::bench::args::PeersBenchArgs;
+use super::{args::PeersBenchArgs, failure};
 
 /// Of `--quick`: a work with two peers takes less than a minute.
 const QUICK: (f64, f64) = (1.0, 2.0);
@@ -82,11 +82,4 @@ fn list(output: Output) -> Result<(), Failure> {
         rows.push(vec![work.name.to_owned(), work.what.to_owned(), beside.join("; ")]);
     }
     output.table(&rows)
-}
-
-fn failure(error: BenchError) -> Failure {
-    match error {
-        BenchError::Settings(what) => Failure::Misuse(what),
-        other => Failure::failed(other),
-    }
 }
