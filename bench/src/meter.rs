@@ -157,7 +157,7 @@ mod tests {
     fn a_phase_gets_what_was_noted_since_the_last_one() {
         let meter = Meter::default();
         for task in 0..20 {
-            meter.note_one(task, Duration::from_millis(task as u64 + 1));
+            meter.note(task, &mut vec![Duration::from_millis(task as u64 + 1)]);
         }
         meter.fail(3, &"first");
         meter.fail(3, &"second");
