@@ -59,12 +59,9 @@ async fn create(args: &ContextArgs, url: &str, keep: Option<u32>, output: Output
         output.news(&format!("removed {backups} older backups"));
     }
     let (told, stored) = (&created.manifest, created.stored_bytes);
-    if output.json() {
-        let mut value = about(told);
-        value["stored_bytes"] = stored.into();
-        return output.value(&value);
-    }
-    output.text(&format!("{}; {} were stored for it", sentence(told), size(stored)))
+    let mut value = about(told);
+    value["stored_bytes"] = stored.into();
+    output.result(&value, &format!("{}; {} were stored for it", sentence(told), size(stored)))
 }
 
 fn about(manifest: &Manifest) -> serde_json::Value {
@@ -96,8 +93,7 @@ async fn list(args: &PlaceArgs, output: Output) -> Result<(), Failure> {
     let mut bad = Ok(());
     for backup in open(&args.url)?.all().await.map_err(failed)? {
         match backup {
-            Ok(manifest) if output.json() => output.value(&about(&manifest))?,
-            Ok(manifest) => output.text(&sentence(&manifest))?,
+            Ok(manifest) => output.result(&about(&manifest), &sentence(&manifest))?,
             Err(error) => {
                 output.notice(&error.to_string());
                 bad = Err(failed(error));
@@ -137,10 +133,8 @@ pub(super) async fn restore(args: RestoreArgs, output: Output) -> Result<(), Fai
     let wanted = Wanted { app, conversation: conversation.clone(), copy: copy.clone(), upto_seq: args.upto_seq };
     let copied = stentor_backup::copy(&place, &manifest, &wanted, &cluster).await.map_err(failed)?;
     let (events, participants) = (copied.events, copied.participants);
-    if output.json() {
-        return output.value(&json!({ "conversation": copy, "events": events, "participants": participants }));
-    }
-    output.text(&format!("{copy}: {events} events, {participants} participants"))
+    let value = json!({ "conversation": copy, "events": events, "participants": participants });
+    output.result(&value, &format!("{copy}: {events} events, {participants} participants"))
 }
 
 async fn restore_all(place: &Place, manifest: &Manifest, cluster: &Cluster, output: Output) -> Result<(), Failure> {
@@ -202,8 +196,6 @@ impl Drill {
 
 async fn erase(args: &PlaceArgs, subject: &Subject, output: Output) -> Result<(), Failure> {
     let erased = stentor_backup::erase(&open(&args.url)?, subject).await.map_err(failed)?;
-    if output.json() {
-        return output.value(&json!({ "backups": erased.backups, "rows": erased.rows }));
-    }
-    output.text(&format!("{} rows were taken out of {} backups", erased.rows, erased.backups))
+    let value = json!({ "backups": erased.backups, "rows": erased.rows });
+    output.result(&value, &format!("{} rows were taken out of {} backups", erased.rows, erased.backups))
 }

@@ -66,14 +66,14 @@ pub(super) async fn run(args: &ContextArgs, subject: &str, output: Output) -> Re
     let leader = if shard.quorum { format!("{} leads", shard.leader) } else { "nobody leads".into() };
     output
         .text(&format!("shard {}: {leader}, term {}, log up to {}", shard.shard, shard.term, shard.last_log_index))?;
-    let mut rows = vec![["replica", "zone", "kind", "applied"].map(str::to_owned).to_vec()];
+    let mut rows = Vec::new();
     for (kind, names) in [("voter", &shard.voters), ("learner", &shard.learners)] {
         rows.extend(names.iter().map(|name| {
             let applied = applied.get(name).map_or("no answer".to_owned(), u64::to_string);
             vec![name.clone(), zone(name).to_owned(), kind.to_owned(), applied]
         }));
     }
-    output.table(&rows)?;
+    output.table(&["replica", "zone", "kind", "applied"], rows)?;
     if shard.settled { Ok(()) } else { output.text("its members are changing") }
 }
 

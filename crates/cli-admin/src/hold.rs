@@ -22,10 +22,8 @@ pub(super) async fn hold(
     let api = super::api(context)?;
     let request = HoldRequest { conversation, release };
     api.call::<admin::Hold>(request.clone()).await?;
-    if output.json() {
-        return output.value(&serde_json::json!({ "conversation": request.conversation, "held": !release }));
-    }
-    output.text(if release { "released" } else { "held" })
+    let value = serde_json::json!({ "conversation": request.conversation, "held": !release });
+    output.result(&value, if release { "released" } else { "held" })
 }
 
 /// Prints a conversation as it was written, with what a hold keeps.

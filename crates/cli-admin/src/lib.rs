@@ -92,9 +92,7 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
         }))?;
         return quorum(cluster);
     }
-    let mut rows =
-        vec![["node", "role", "state", "zone", "leaders", "lag", "devices", "api"].map(str::to_owned).to_vec()];
-    rows.extend(cluster.nodes.iter().map(|n| {
+    let rows = cluster.nodes.iter().map(|n| {
         let (leaders, lag, devices) = (n.leaders.to_string(), n.lag.to_string(), n.connections.to_string());
         let numbers = match n.role.as_str() {
             "gateway" => [String::new(), String::new(), devices],
@@ -102,9 +100,9 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
         };
         let state = if n.draining && n.state == "up" { "draining".to_owned() } else { n.state.clone() };
         let named = [n.name.clone(), n.role.clone(), state, n.zone.clone()];
-        named.into_iter().chain(numbers).chain([n.api.clone()]).collect()
-    }));
-    output.table(&rows)?;
+        named.into_iter().chain(numbers).chain([n.api.clone()]).collect::<Vec<_>>()
+    });
+    output.table(&["node", "role", "state", "zone", "leaders", "lag", "devices", "api"], rows)?;
     let without = without_quorum(cluster);
     match without.is_empty() {
         true => output.verdict(true, &format!("all {} shards have a quorum", cluster.shards.len()))?,
@@ -144,15 +142,14 @@ fn shards(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
         return cluster.shards.iter().try_for_each(|s| output.value(&shard_value(s)));
     }
     let names = ["shard", "leader", "term", "log", "applied", "checkpoint", "quorum"];
-    let mut rows = vec![names.map(str::to_owned).to_vec()];
-    rows.extend(cluster.shards.iter().map(|s| {
+    let rows = cluster.shards.iter().map(|s| {
         let numbers = [s.term, s.last_log_index, s.applied_index, s.durable_checkpoint].map(|n| n.to_string());
         let mut row = vec![s.shard.to_string(), s.leader.clone()];
         row.extend(numbers);
         row.push(if s.quorum { "yes" } else { "no" }.into());
         row
-    }));
-    output.table(&rows)
+    });
+    output.table(&names, rows)
 }
 
 fn members(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
@@ -163,9 +160,8 @@ fn members(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
             "shards": cluster.shards.iter().map(shard).collect::<Vec<_>>(),
         }));
     }
-    let mut rows = vec![["shard", "voters", "learners"].map(str::to_owned).to_vec()];
-    rows.extend(cluster.shards.iter().map(|s| vec![s.shard.to_string(), s.voters.join(" "), s.learners.join(" ")]));
-    output.table(&rows)
+    let rows = cluster.shards.iter().map(|s| vec![s.shard.to_string(), s.voters.join(" "), s.learners.join(" ")]);
+    output.table(&["shard", "voters", "learners"], rows)
 }
 
 fn api(args: &ContextArgs) -> Result<Api, Failure> {
@@ -174,15 +170,13 @@ fn api(args: &ContextArgs) -> Result<Api, Failure> {
 
 async fn transfer(args: &ContextArgs, shard: u32, broker: String, output: Output) -> Result<(), Failure> {
     let answer = api(args)?.call::<admin::TransferLeader>(TransferLeaderRequest { shard, broker }).await?;
-    if output.json() {
-        return output.value(&json!({ "shard": shard, "leader": answer.leader }));
-    }
-    output.text(&format!("shard {shard} is led by {}", answer.leader))
+    let value = json!({ "shard": shard, "leader": answer.leader });
+    output.result(&value, &format!("shard {shard} is led by {}", answer.leader))
 }
 
 async fn rotate(args: &ContextArgs, output: Output) -> Result<(), Failure> {
     api(args)?.call::<admin::RotateGossipKey>(RotateGossipKeyRequest::default()).await?;
-    if output.json() { output.value(&json!({ "rotated": true })) } else { output.text("the nodes change to a new key") }
+    output.result(&json!({ "rotated": true }), "the nodes change to a new key")
 }
 
 #[cfg(test)]

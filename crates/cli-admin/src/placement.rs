@@ -38,10 +38,7 @@ pub(super) async fn rebalance(args: &ContextArgs, dry_run: bool, output: Output)
         now = ask(&api, true).await?;
     }
     bar.finish_and_clear();
-    match output.json() {
-        true => output.value(&json!({ "moved": total })),
-        false => output.text("replicas and leaders are spread evenly"),
-    }
+    output.result(&json!({ "moved": total }), "replicas and leaders are spread evenly")
 }
 
 fn left(told: &RebalanceResponse) -> usize {
@@ -62,13 +59,11 @@ fn print(told: &RebalanceResponse, output: Output) -> Result<(), Failure> {
     if left(told) == 0 {
         return output.text("nothing has to move");
     }
-    let mut rows = vec![["shard", "from", "to", "why"].map(str::to_owned).to_vec()];
-    rows.extend(
-        told.moves
-            .iter()
-            .map(|step| vec![step.shard.to_string(), step.from.clone(), step.to.clone(), step.reason.clone()]),
-    );
-    output.table(&rows)?;
+    let rows = told
+        .moves
+        .iter()
+        .map(|step| vec![step.shard.to_string(), step.from.clone(), step.to.clone(), step.reason.clone()]);
+    output.table(&["shard", "from", "to", "why"], rows)?;
     output.text(&format!("{} shards change now, and {} get another leader", told.under_way.len(), told.leaders))
 }
 
@@ -87,10 +82,8 @@ pub(super) async fn move_one(
         tokio::time::sleep(AGAIN).await;
     }
     let MoveReplicaRequest { from, to, .. } = request;
-    match output.json() {
-        true => output.value(&json!({ "shard": shard, "from": from, "to": to })),
-        false => output.text(&format!("{to} has the replica of shard {shard} that {from} had")),
-    }
+    let value = json!({ "shard": shard, "from": from, "to": to });
+    output.result(&value, &format!("{to} has the replica of shard {shard} that {from} had"))
 }
 
 /// Takes all replicas off a broker, or lets it have some again.
@@ -179,10 +172,8 @@ async fn wait(
 }
 
 fn tell(broker: &str, now: &ChangeBrokerResponse, output: Output) -> Result<(), Failure> {
-    match output.json() {
-        true => output.value(&json!({ "broker": broker, "state": now.state, "replicas": now.replicas })),
-        false => output.text(&format!("{broker} is {}", now.state)),
-    }
+    let value = json!({ "broker": broker, "state": now.state, "replicas": now.replicas });
+    output.result(&value, &format!("{broker} is {}", now.state))
 }
 
 #[cfg(test)]

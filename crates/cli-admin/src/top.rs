@@ -64,8 +64,7 @@ fn print(cluster: &StatusResponse, rates: &BTreeMap<String, u64>, output: Output
         io::stdout().write_all(CLEAR).map_err(Failure::failed)?;
     }
     let names = ["node", "state", "zone", "leaders", "replicas", "entries/s", "lag", "devices"];
-    let mut rows = vec![names.map(str::to_owned).to_vec()];
-    rows.extend(cluster.nodes.iter().map(|node| {
+    let rows = cluster.nodes.iter().map(|node| {
         let state = if node.draining && node.state == "up" { "draining" } else { &node.state };
         let mut row = vec![node.name.clone(), state.to_owned(), node.zone.clone()];
         row.extend(match node.role.as_str() {
@@ -76,8 +75,8 @@ fn print(cluster: &StatusResponse, rates: &BTreeMap<String, u64>, output: Output
             }
         });
         row
-    }));
-    output.table(&rows)?;
+    });
+    output.table(&names, rows)?;
     let without = cluster.shards.iter().filter(|shard| !shard.quorum).count();
     output.text(&format!("{} shards, {} moving, {without} without a quorum", cluster.shards.len(), moving.len()))
 }

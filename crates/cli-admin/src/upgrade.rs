@@ -37,13 +37,12 @@ fn print(upgrade: &UpgradeResponse, output: Output) -> Result<(), Failure> {
     if output.json() {
         return output.value(&value(upgrade));
     }
-    let mut rows = vec![["node", "state", "level", "protocol", "held"].map(str::to_owned).to_vec()];
-    rows.extend(upgrade.nodes.iter().map(|node| {
+    let rows = upgrade.nodes.iter().map(|node| {
         let number = |n: u32| if n == 0 { "?".to_owned() } else { n.to_string() };
         let held = if node.held { "yes" } else { "no" };
         vec![node.name.clone(), node.state.clone(), number(node.level), number(node.protocol), held.to_owned()]
-    }));
-    output.table(&rows)?;
+    });
+    output.table(&["node", "state", "level", "protocol", "held"], rows)?;
     let active = upgrade.active_level;
     output.text(&match upgrade.waits_for.as_str() {
         "" => format!("the cluster follows level {active}, the newest"),

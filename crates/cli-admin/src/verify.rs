@@ -228,10 +228,8 @@ fn print(report: &Report, output: Output) -> Result<(), Failure> {
     if report.ok {
         return output.verdict(true, "every byte was read; all replicas agree");
     }
-    let mut rows = vec![["problem", "node", "shard", "what"].map(str::to_owned).to_vec()];
     let row = |p: &Problem| vec![p.kind.clone(), p.node.clone(), p.shard.to_string(), p.what.clone()];
-    rows.extend(report.problems.iter().map(row));
-    output.table(&rows)
+    output.table(&["problem", "node", "shard", "what"], report.problems.iter().map(row))
 }
 
 #[cfg(test)]

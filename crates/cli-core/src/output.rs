@@ -40,6 +40,11 @@ impl Output {
         self.line(&printable(line))
     }
 
+    /// Prints one result: the value with `--json`, and the text otherwise.
+    pub fn result(self, value: &impl Serialize, text: &str) -> Result<(), Failure> {
+        if self.json { self.value(value) } else { self.text(text) }
+    }
+
     fn line(self, line: &str) -> Result<(), Failure> {
         let mut stdout = io::stdout().lock();
         stdout.write_all(line.as_bytes()).and_then(|()| stdout.write_all(b"\n")).map_err(gone)
@@ -55,11 +60,12 @@ impl Output {
         self.line(&Cell::verdict(good, text).drawn(io::stdout().is_terminal()))
     }
 
-    /// Columns, aligned, the first row being their names.
-    pub fn table<C: Clone + Into<Cell>>(self, rows: &[Vec<C>]) -> Result<(), Failure> {
-        let rows: Vec<Vec<Cell>> = rows.iter().map(|row| row.iter().cloned().map(Into::into).collect()).collect();
+    /// Prints rows in aligned columns, below the names of the columns.
+    pub fn table<C: Into<Cell>>(self, names: &[&str], rows: impl IntoIterator<Item = Vec<C>>) -> Result<(), Failure> {
+        let mut cells: Vec<Vec<Cell>> = vec![names.iter().copied().map(Cell::from).collect()];
+        cells.extend(rows.into_iter().map(|row| row.into_iter().map(Into::<Cell>::into).collect::<Vec<_>>()));
         let coloured = io::stdout().is_terminal();
-        for (n, line) in align(&rows, coloured).into_iter().enumerate() {
+        for (n, line) in align(&cells, coloured).into_iter().enumerate() {
             self.line(&if n == 0 && coloured { format!("\x1b[1m{line}\x1b[0m") } else { line })?;
         }
         Ok(())

@@ -120,13 +120,9 @@ async fn bans(api: &Api, conversation: String, output: Output) -> Result<(), Fai
     loop {
         let page = api.call::<conversations::ListBans>(request.clone()).await?;
         for ban in page.bans {
-            if output.json() {
-                let until_ms = Some(ban.until_ms).filter(|&until_ms| until_ms > 0);
-                let value = json!({ "user": ban.user, "by": ban.by, "since_ms": ban.since_ms, "until_ms": until_ms });
-                output.value(&value)?;
-            } else {
-                output.text(&format!("{}{}, by {}", ban.user, until(ban.until_ms), ban.by))?;
-            }
+            let until_ms = Some(ban.until_ms).filter(|&until_ms| until_ms > 0);
+            let value = json!({ "user": ban.user, "by": ban.by, "since_ms": ban.since_ms, "until_ms": until_ms });
+            output.result(&value, &format!("{}{}, by {}", ban.user, until(ban.until_ms), ban.by))?;
         }
         request.after = page.next;
         if request.after.is_empty() {
@@ -146,12 +142,9 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
             let client_id = client_id.unwrap_or_default();
             let request = CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, client_id };
             let made = api.call::<conversations::CreateLink>(request).await?;
-            if !output.json() {
-                return output.text(&made.token);
-            }
             let mut value = link_value(&made.link.unwrap_or_default());
             value["token"] = json!(made.token);
-            output.value(&value)
+            output.result(&value, &made.token)
         }
         LinkVerb::List { conversation, .. } => {
             let request = ListLinksRequest { conversation: checked(conversation)? };
@@ -169,9 +162,7 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
                 let approval = if link.approval { "yes" } else { "no" };
                 vec![link.link.clone(), link.created_by.clone(), uses, ends, approval.to_owned()]
             };
-            let mut rows = vec![["link", "by", "uses", "ends", "approval"].map(str::to_owned).to_vec()];
-            rows.extend(links.iter().map(row));
-            output.table(&rows)
+            output.table(&["link", "by", "uses", "ends", "approval"], links.iter().map(row))
         }
         LinkVerb::Revoke { conversation, link, .. } => {
             let request = RevokeLinkRequest { conversation: checked(conversation)?, link, ..Default::default() };
@@ -191,11 +182,9 @@ fn link_value(link: &JoinLink) -> Value {
 async fn join(api: &Api, token: String, output: Output) -> Result<(), Failure> {
     let request = JoinRequest { token, ..JoinRequest::default() };
     let joined = api.call::<conversations::Join>(request).await?;
-    if output.json() {
-        return output.value(&json!({ "conversation": joined.conversation, "waiting": joined.waiting }));
-    }
+    let value = json!({ "conversation": joined.conversation, "waiting": joined.waiting });
     let waits = if joined.waiting { ", when somebody lets you in" } else { "" };
-    output.text(&format!("{}{waits}", joined.conversation))
+    output.result(&value, &format!("{}{waits}", joined.conversation))
 }
 
 async fn requests(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
@@ -203,11 +192,8 @@ async fn requests(api: &Api, conversation: String, output: Output) -> Result<(),
     loop {
         let page = api.call::<conversations::ListApplicants>(request.clone()).await?;
         for who in page.applicants {
-            if output.json() {
-                output.value(&json!({ "user": who.user, "asked_ms": who.asked_ms, "link": who.link }))?;
-            } else {
-                output.text(&format!("{} since {}, by {}", who.user, moment(who.asked_ms), who.link))?;
-            }
+            let value = json!({ "user": who.user, "asked_ms": who.asked_ms, "link": who.link });
+            output.result(&value, &format!("{} since {}, by {}", who.user, moment(who.asked_ms), who.link))?;
         }
         request.after = page.next;
         if request.after.is_empty() {
@@ -240,10 +226,9 @@ async fn explain(api: &Api, conversation: String, user: Option<String>, output: 
         let may: serde_json::Map<String, Value> = entries.map(entry).collect();
         return output.value(&json!({ "user": told.user, "role": role(told.role()), "may": may }));
     }
-    let mut rows = vec![["", "allowed", "needed", "why not"].map(str::to_owned).to_vec()];
-    rows.extend(entries.map(|(permission, needed, refusal)| {
+    let rows = entries.map(|(permission, needed, refusal)| {
         let allowed = if refusal.is_none() { "yes" } else { "no" };
         vec![permission, allowed.into(), needed, refusal.map(|refusal| refusal.message.clone()).unwrap_or_default()]
-    }));
-    output.table(&rows)
+    });
+    output.table(&["", "allowed", "needed", "why not"], rows)
 }

@@ -35,10 +35,7 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
         ConversationVerb::Create { kind, id, participants, history, .. } => {
             let request = create_request(kind, id, participants, history)?;
             let answer = api.call::<conversations::Create>(request).await?;
-            if output.json() {
-                return output.value(&json!({ "conversation": answer.conversation, "seq": answer.seq }));
-            }
-            output.text(&answer.conversation)
+            output.result(&json!({ "conversation": answer.conversation, "seq": answer.seq }), &answer.conversation)
         }
         ConversationVerb::Add { conversation, participant, role, .. } => {
             let request = participant_request(&conversation, &participant, role)?;
@@ -57,7 +54,7 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
             let session = Box::pin(session::connect(&context, 1)).await?;
             session.client.invite(&id, &user, lasts).await.map_err(session::failure)?;
             session.client.close().await;
-            if output.json() { output.value(&json!({ "invited": invited })) } else { output.text("invited") }
+            output.result(&json!({ "invited": invited }), "invited")
         }
         ConversationVerb::Show { conversation, .. } => {
             let request = ShowRequest { conversation, linearizable: true };
@@ -114,11 +111,8 @@ fn participant_request(conversation: &str, user: &str, role: Option<Role>) -> Re
 }
 
 fn changed(output: Output, conversation: &str, answer: v1::ParticipantResponse, what: &str) -> Result<(), Failure> {
-    if output.json() {
-        let value = json!({ "conversation": conversation, "seq": answer.seq, "version": answer.version });
-        return output.value(&value);
-    }
-    output.text(&format!("{what} at seq {}", answer.seq))
+    let value = json!({ "conversation": conversation, "seq": answer.seq, "version": answer.version });
+    output.result(&value, &format!("{what} at seq {}", answer.seq))
 }
 
 async fn list_all(api: &Api, archived: Option<bool>, output: Output) -> Result<(), Failure> {
@@ -219,17 +213,12 @@ fn print(output: Output, conversations: &[v1::Conversation], listed: bool) -> Re
     let row = |c: &v1::Conversation| {
         let mut row =
             vec![c.conversation.clone(), kind(c), c.head.to_string(), c.participants.to_string(), role(c.role())];
-        let kept = || c.view.as_ref().and_then(view::line).unwrap_or_default();
-        row.extend(
-            listed
-                .then(|| [format!("{}{}", c.unread, if c.mentions.is_empty() { "" } else { " @" }), kept()])
-                .into_iter()
-                .flatten(),
-        );
+        if listed {
+            row.push(format!("{}{}", c.unread, if c.mentions.is_empty() { "" } else { " @" }));
+            row.push(c.view.as_ref().and_then(view::line).unwrap_or_default());
+        }
         row
     };
-    let mut rows = vec![["conversation", "kind", "head", "participants", "role"].map(str::to_owned).to_vec()];
-    rows[0].extend(listed.then(|| ["unread", "kept"].map(str::to_owned)).into_iter().flatten());
-    rows.extend(conversations.iter().map(row));
-    output.table(&rows)
+    let names = ["conversation", "kind", "head", "participants", "role", "unread", "kept"];
+    output.table(if listed { &names[..] } else { &names[..5] }, conversations.iter().map(row))
 }

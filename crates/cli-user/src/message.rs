@@ -36,10 +36,8 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
             let entities = content::entities(&text, entities)?;
             let send = Send { entities, conversation, reply_to: existing(seq)?, text, ..Send::default() };
             let sent = api.call::<messages::Send>(send).await?;
-            if output.json() {
-                return output.value(&json!({ "seq": sent.seq, "stamp_ms": sent.stamp_ms, "reply_to": seq }));
-            }
-            output.text(&sent.seq.to_string())
+            let value = json!({ "seq": sent.seq, "stamp_ms": sent.stamp_ms, "reply_to": seq });
+            output.result(&value, &sent.seq.to_string())
         }
         MessageVerb::React { conversation, seq, reaction, remove, .. } => {
             let (conversation, seq) = (checked(conversation)?, existing(seq)?);
@@ -96,21 +94,16 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
             let message = Some(Send { conversation: checked(conversation)?, text, ..Send::default() });
             let (at_ms, client_id) = (at.unwrap_or(from_now(after.unwrap_or_default())), client_id.unwrap_or_default());
             let id = api.call::<messages::Schedule>(ScheduleRequest { message, at_ms, client_id }).await?.id;
-            if output.json() {
-                return output.value(&json!({ "id": id, "at_ms": at_ms }));
-            }
-            output.text(&id.to_string())
+            output.result(&json!({ "id": id, "at_ms": at_ms }), &id.to_string())
         }
         MessageVerb::Scheduled { conversation, .. } => {
             let waiting = scheduled(api, &checked(conversation)?).await?;
             waiting.into_iter().try_for_each(|message| {
                 let text = String::from_utf8_lossy(&message.body);
-                if output.json() {
-                    let ScheduledMessage { id, at_ms, refusal, .. } = &message;
-                    return output.value(&json!({ "id": id, "at_ms": at_ms, "body": text, "refusal": refusal }));
-                }
-                let when = if message.refusal.is_empty() { moment(message.at_ms) } else { message.refusal.clone() };
-                output.text(&format!("{}  {when}  {}", message.id, one_line(&text)))
+                let ScheduledMessage { id, at_ms, refusal, .. } = &message;
+                let value = json!({ "id": id, "at_ms": at_ms, "body": text, "refusal": refusal });
+                let when = if refusal.is_empty() { moment(*at_ms) } else { refusal.clone() };
+                output.result(&value, &format!("{id}  {when}  {}", one_line(&text)))
             })
         }
         MessageVerb::Unschedule { conversation, id, .. } => {
@@ -119,7 +112,7 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
             let at_ms = waiting.iter().find(|message| message.id == id).map_or(1, |message| message.at_ms);
             let request = UnscheduleRequest { conversation, at_ms, id, ..Default::default() };
             api.call::<messages::Unschedule>(request).await?;
-            if output.json() { output.value(&json!({ "id": id })) } else { output.text("it is not sent") }
+            output.result(&json!({ "id": id }), "it is not sent")
         }
         _ => Ok(()),
     }
@@ -146,10 +139,8 @@ fn from_now(after: Duration) -> u64 {
 /// Which event has come of it, if any.
 pub(crate) fn tell(output: Output, seq: u64) -> Result<(), Failure> {
     let changed = seq > 0;
-    if output.json() {
-        return output.value(&json!({ "seq": changed.then_some(seq), "changed": changed }));
-    }
-    output.text(&if changed { seq.to_string() } else { "nothing has changed".to_owned() })
+    let value = json!({ "seq": changed.then_some(seq), "changed": changed });
+    output.result(&value, &if changed { seq.to_string() } else { "nothing has changed".to_owned() })
 }
 
 /// The first event of a conversation is 1.

@@ -108,10 +108,7 @@ pub(crate) async fn run(args: PresenceArgs, output: Output) -> Result<(), Failur
             last_seen_hidden,
         };
         api.call::<presence::Set>(request).await?;
-        return match output.json() {
-            true => output.value(&json!({ "state": short(wanted(state).as_str_name(), "PRESENCE_STATE_") })),
-            false => output.text("set"),
-        };
+        return output.result(&json!({ "state": short(wanted(state).as_str_name(), "PRESENCE_STATE_") }), "set");
     }
     args.users.iter().try_for_each(|user| UserId::new(user).map(drop))?;
     args.conversations.iter().try_for_each(|id| ConversationId::new(id).map(drop))?;
@@ -126,9 +123,8 @@ pub(crate) async fn run(args: PresenceArgs, output: Output) -> Result<(), Failur
     if output.json() {
         return told.users.iter().try_for_each(|user| output.value(&value(user)));
     }
-    let mut rows = vec![["user", "state", "last seen", "text"].map(str::to_owned).to_vec()];
-    rows.extend(told.users.iter().map(|user| vec![user.user.clone(), state(user), last_seen(user), user.text.clone()]));
-    output.table(&rows)
+    let rows = told.users.iter().map(|user| vec![user.user.clone(), state(user), last_seen(user), user.text.clone()]);
+    output.table(&["user", "state", "last seen", "text"], rows)
 }
 
 fn wanted(state: ShownState) -> PresenceState {
@@ -168,10 +164,7 @@ async fn watch(api: &Api, request: &GetPresenceRequest, output: Output) -> Resul
             match told.message().await {
                 Ok(Some(GetPresenceResponse { users })) => {
                     for user in users {
-                        match output.json() {
-                            true => output.value(&value(&user))?,
-                            false => output.text(&line(&user))?,
-                        }
+                        output.result(&value(&user), &line(&user))?;
                     }
                     output.flush()?;
                 }

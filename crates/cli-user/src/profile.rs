@@ -21,7 +21,7 @@ pub(crate) async fn run(verb: ProfileVerb, output: Output) -> Result<(), Failure
             let profile = Some(Profile { name, picture, fields: fields.into_iter().collect() });
             let request = UpdateProfileRequest { user: of.unwrap_or_default(), profile };
             api.call::<users::UpdateProfile>(request).await?;
-            if output.json() { output.value(&json!({ "updated": true })) } else { output.text("updated") }
+            output.result(&json!({ "updated": true }), "updated")
         }
     }
 }
@@ -69,10 +69,8 @@ pub(crate) async fn block(args: BlockArgs, output: Output) -> Result<(), Failure
     UserId::new(&user)?;
     let request = BlockRequest { user, remove: args.remove };
     api.call::<users::Block>(request.clone()).await?;
-    if output.json() {
-        return output.value(&json!({ "user": request.user, "blocked": !request.remove }));
-    }
-    output.text(if request.remove { "unblocked" } else { "blocked" })
+    let value = json!({ "user": request.user, "blocked": !request.remove });
+    output.result(&value, if request.remove { "unblocked" } else { "blocked" })
 }
 
 async fn list(api: &Api, output: Output) -> Result<(), Failure> {
@@ -80,7 +78,7 @@ async fn list(api: &Api, output: Output) -> Result<(), Failure> {
     loop {
         let page = api.call::<users::ListBlocked>(request.clone()).await?;
         for user in page.users {
-            if output.json() { output.value(&json!({ "user": user })) } else { output.text(&one_line(&user)) }?;
+            output.result(&json!({ "user": user }), &one_line(&user))?;
         }
         request.after = page.next;
         if request.after.is_empty() {

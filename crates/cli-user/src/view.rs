@@ -15,7 +15,7 @@ pub(crate) async fn set(api: &Api, verb: ConversationVerb, output: Output) -> Re
     let Some(request) = request(verb) else { return Ok(()) };
     ConversationId::new(&request.conversation)?;
     api.call::<users::SetView>(request.clone()).await?;
-    if output.json() { output.value(&json!({ "conversation": request.conversation })) } else { output.text("set") }
+    output.result(&json!({ "conversation": request.conversation }), "set")
 }
 
 fn request(verb: ConversationVerb) -> Option<SetViewRequest> {

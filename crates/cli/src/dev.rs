@@ -94,9 +94,8 @@ fn introduce(cluster: &DevCluster, keeps_folder: bool, output: Output) -> Result
         return output.value(file).and_then(|()| output.flush());
     }
     let address = |address: Option<std::net::SocketAddr>| address.map_or("-".to_owned(), |a| a.to_string());
-    let mut rows = vec![["node", "api", "quic", "http"].map(str::to_owned).to_vec()];
-    rows.extend(file.nodes.iter().map(|n| vec![n.name.clone(), address(n.api), address(n.quic), address(n.http)]));
-    output.table(&rows)?;
+    let rows = file.nodes.iter().map(|n| vec![n.name.clone(), address(n.api), address(n.quic), address(n.http)]);
+    output.table(&["node", "api", "quic", "http"], rows)?;
     output.text("")?;
     for gateway in file.gateways() {
         output.text(&format!("HTTP, gRPC   https://{gateway}/stentor.v1.… (docs/api.md)"))?;

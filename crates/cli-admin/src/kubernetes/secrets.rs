@@ -56,9 +56,7 @@ fn tell(secret: &Secret, change: Change, output: Output) -> Result<(), Failure> 
         Change::Created => "created",
         Change::Renewed => "renewed",
     };
-    if output.json() {
-        return output.value(&json!({ "secret": secret.name(), "change": change, "expires_ms": ends_ms }));
-    }
+    let value = json!({ "secret": secret.name(), "change": change, "expires_ms": ends_ms });
     let until = ends_ms.map_or(String::new(), |ends_ms| format!(", good until {}", moment(ends_ms)));
-    output.text(&format!("{} {change}{until}", secret.name()))
+    output.result(&value, &format!("{} {change}{until}", secret.name()))
 }

@@ -76,7 +76,7 @@ pub(super) async fn space(api: &Api, verb: SpaceVerb, output: Output) -> Result<
         SpaceVerb::Join(_) => {
             let request = JoinRequest { conversation: id.clone(), space, ..Default::default() };
             let seq = api.call::<conversations::Join>(request).await?.seq;
-            if output.json() { output.value(&json!({ "conversation": id, "seq": seq })) } else { output.text(&id) }
+            output.result(&json!({ "conversation": id, "seq": seq }), &id)
         }
     }
 }

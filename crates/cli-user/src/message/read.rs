@@ -26,17 +26,15 @@ pub(super) async fn run(verb: ReadVerb, output: Output) -> Result<(), Failure> {
         ReadVerb::Receipts { seqs, .. } => {
             let seqs: Vec<_> = seqs.into_iter().map(Seq).collect();
             for ReceiptCount { seq, delivered, read } in client.receipts(&id, &seqs).await.map_err(failure)? {
-                match output.json() {
-                    true => output.value(&json!({ "seq": seq, "delivered": delivered, "read": read }))?,
-                    false => output.text(&format!("{seq}: received by {delivered}, read by {read}"))?,
-                }
+                let value = json!({ "seq": seq, "delivered": delivered, "read": read });
+                output.result(&value, &format!("{seq}: received by {delivered}, read by {read}"))?;
             }
         }
         ReadVerb::Save { seq, remove, .. } => {
             let [save, unsave] = [!remove, remove].map(|is_so| is_so.then_some(Seq(seq)));
             existing(seq)?;
             client.set_view(&id, View { save, unsave, ..View::default() }).await.map_err(failure)?;
-            if output.json() { output.value(&json!({ "seq": seq, "saved": !remove }))? } else { output.text("set")? }
+            output.result(&json!({ "seq": seq, "saved": !remove }), "set")?;
         }
     }
     output.flush()?;

@@ -57,10 +57,7 @@ pub(super) async fn run(args: &PeersBenchArgs, output: Output) -> Result<(), Fai
     bar.finish_and_clear();
     let whole = table.is_some();
     let table = table.unwrap_or_else(|| measured.into_inner().unwrap_or_else(PoisonError::into_inner));
-    match output.json() {
-        true => output.value(&table)?,
-        false => output.text(table.text().trim_end())?,
-    }
+    output.result(&table, table.text().trim_end())?;
     match table.lacking() {
         _ if !whole => Err(Failure::failed("stopped before everything was measured")),
         0 => Ok(()),
@@ -76,10 +73,9 @@ fn list(output: Output) -> Result<(), Failure> {
         });
         return output.value(&serde_json::json!({ "works": works.collect::<Vec<_>>() }));
     }
-    let mut rows = vec![["work", "what", "beside"].map(str::to_owned).to_vec()];
-    for work in works::all() {
+    let rows = works::all().into_iter().map(|work| {
         let beside: Vec<_> = work.sides.iter().map(|side| side.against.name()).collect();
-        rows.push(vec![work.name.to_owned(), work.what.to_owned(), beside.join("; ")]);
-    }
-    output.table(&rows)
+        vec![work.name.to_owned(), work.what.to_owned(), beside.join("; ")]
+    });
+    output.table(&["work", "what", "beside"], rows)
 }

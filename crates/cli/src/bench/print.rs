@@ -14,27 +14,24 @@ pub(super) fn report(report: &Report, output: Output) -> Result<(), Failure> {
     if output.json() {
         return output.value(report);
     }
-    let mut rows = vec![
-        ["", "rate/s", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "server µs", "bench µs", "flushes", "bytes", "errors"]
-            .map(str::to_owned)
-            .to_vec(),
-    ];
+    let names =
+        ["", "rate/s", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "server µs", "bench µs", "flushes", "bytes", "errors"];
+    let mut rows = Vec::new();
     for phase in &report.phases {
         rows.push(row(&phase.name, &phase.median));
         if phase.runs.len() > 1 {
             rows.extend(phase.runs.iter().enumerate().map(|(n, run)| row(&format!("  repeat {}", n + 1), run)));
         }
     }
-    output.table(&rows)?;
+    output.table(&names, rows)?;
     if !report.workers.is_empty() {
         output.text("")?;
-        let mut workers = vec![["worker", "at", "CPUs", "load before"].map(str::to_owned).to_vec()];
-        workers.extend(report.workers.iter().map(|worker| {
+        let rows = report.workers.iter().map(|worker| {
             let machine = &worker.machine;
             let (cpus, load) = (machine.cpus.to_string(), number(machine.load_before));
             vec![worker.process.clone(), worker.address.clone(), cpus, load]
-        }));
-        output.table(&workers)?;
+        });
+        output.table(&["worker", "at", "CPUs", "load before"], rows)?;
     }
     for phase in &report.phases {
         if report.phases.len() == 1 || phase.runs.len() > 1 {
@@ -53,10 +50,8 @@ pub(super) fn changes(before: &Report, after: &Report, changes: &[Change], outpu
     if output.json() {
         output.value(&serde_json::json!({ "worse": worse, "changes": changes }))?;
     } else {
-        let mut rows =
-            vec![["phase", "figure", "before", "after", "ratio", "99 % interval", ""].map(Cell::from).to_vec()];
-        rows.extend(changes.iter().map(changed));
-        output.table(&rows)?;
+        let rows = changes.iter().map(changed);
+        output.table(&["phase", "figure", "before", "after", "ratio", "99 % interval", ""], rows)?;
     }
     match worse {
         0 => Ok(()),
@@ -107,15 +102,13 @@ fn details(phase: &Phase, output: Output) -> Result<(), Failure> {
     let median = &phase.median;
     let per_s = |count: u64| number(count as f64 / median.seconds.max(1e-9));
     output.text("")?;
-    let mut rows =
-        vec![["process", "CPU µs", "CPU %", "RSS MiB", "waits/s", "preempted/s"].map(str::to_owned).to_vec()];
-    rows.extend(median.processes.iter().map(|(name, spent)| {
+    let rows = median.processes.iter().map(|(name, spent)| {
         let each = median.per_unit(spent.cpu_us() as f64).map_or_else(|| "-".to_owned(), number);
         let share = number(spent.cpu_us() as f64 / 1e4 / median.seconds.max(1e-9));
         let memory = number(spent.rss_kib as f64 / 1024.0);
         vec![name.clone(), each, share, memory, per_s(spent.voluntary_switches), per_s(spent.involuntary_switches)]
-    }));
-    output.table(&rows)?;
+    });
+    output.table(&["process", "CPU µs", "CPU %", "RSS MiB", "waits/s", "preempted/s"], rows)?;
     for (name, value) in &median.figures {
         output.text(&format!("{name} {}", number(*value)))?;
     }

@@ -19,10 +19,7 @@ pub(super) async fn run(args: &WorkerBenchArgs, output: Output) -> Result<(), Fa
     let listener = args.listen.bind(bind::tcp).await.map_err(Failure::failed)?;
     let address = listener.local_addr().map_err(Failure::failed)?;
     let stop = stop_signal()?;
-    match output.json() {
-        true => output.value(&json!({ "listening": address }))?,
-        false => output.text(&format!("waiting for a coordinator on {address}"))?,
-    }
+    output.result(&json!({ "listening": address }), &format!("waiting for a coordinator on {address}"))?;
     output.flush()?;
     let service = Service::new(args.dir.clone(), work::bodies, move |news| output.news(news));
     workers::serve(listener, &tls, service, stop).await.map_err(failure)

@@ -322,13 +322,12 @@ impl Folder {
             return output.value(&serde_json::json!({ "cluster_id": self.file.cluster_id, "nodes": nodes }));
         }
         let cell = |address: Option<SocketAddr>| Cell::from(address.map_or("-".to_owned(), |a| a.to_string()));
-        let mut rows = vec![["node", "state", "pid", "api", "quic", "http"].map(Cell::from).to_vec()];
-        rows.extend(nodes.iter().map(|status| {
+        let rows = nodes.iter().map(|status| {
             let (node, pid) = (&status.node, status.node.pid.map_or("-".to_owned(), |pid| pid.to_string()));
             let state = Cell::verdict(status.state == NodeState::Running, status.state.text());
             vec![node.name.as_str().into(), state, pid.into(), cell(node.api), cell(node.quic), cell(node.http)]
-        }));
-        output.table(&rows)?;
+        });
+        output.table(&["node", "state", "pid", "api", "quic", "http"], rows)?;
         let gateway =
             nodes.iter().filter(|status| status.state == NodeState::Running).find_map(|status| status.node.quic);
         if with_urls { dev::urls::print(&self.file, gateway, None, output) } else { Ok(()) }
