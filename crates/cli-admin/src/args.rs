@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use stentor_cli_core::args::{ContextArgs, retention};
+use stentor_cli_core::args::{ContextArgs, InArgs, retention};
 
 use crate::backup::args::{BackupVerb, RestoreArgs};
 
@@ -68,20 +68,13 @@ pub enum AdminVerb {
     /// Keep what is deleted in a conversation from now on
     Hold {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// End the hold: what was deleted since leaves all disks
         #[arg(long)]
         release: bool,
     },
     /// Print a held conversation as it was written, with what is deleted
-    Held {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
-    },
+    Held(InArgs),
     /// Give the cluster a new key for what its nodes gossip; the old one is refused a minute later
     RotateGossipKey(ContextArgs),
     /// Which rules the cluster follows, and whether it may follow newer ones

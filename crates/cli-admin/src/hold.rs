@@ -1,6 +1,6 @@
 //! `stentor admin hold` and `held`: legal holds, which keep a conversation's deleted content readable for admins.
 
-use stentor_cli_core::{args::ContextArgs, context, event_line, failure::Failure, output::Output};
+use stentor_cli_core::{args::InArgs, context, event_line, failure::Failure, output::Output};
 use stentor_client::Event;
 use stentor_proto::{
     ids::{ConversationId, key_crc},
@@ -13,13 +13,12 @@ use super::pages::Pages;
 
 /// Begins a hold, or ends it.
 pub(super) async fn hold(
-    context: &ContextArgs,
-    conversation: String,
+    InArgs { context, conversation }: InArgs,
     release: bool,
     output: Output,
 ) -> Result<(), Failure> {
     ConversationId::new(&conversation)?;
-    let api = super::api(context)?;
+    let api = super::api(&context)?;
     let request = HoldRequest { conversation, release };
     api.call::<admin::Hold>(request.clone()).await?;
     let value = serde_json::json!({ "conversation": request.conversation, "held": !release });
@@ -27,9 +26,9 @@ pub(super) async fn hold(
 }
 
 /// Prints a conversation as it was written, with what a hold keeps.
-pub(super) async fn held(context: &ContextArgs, conversation: String, output: Output) -> Result<(), Failure> {
+pub(super) async fn held(InArgs { context, conversation }: InArgs, output: Output) -> Result<(), Failure> {
     ConversationId::new(&conversation)?;
-    let (api, app) = (super::api(context)?, context::app(context)?);
+    let (api, app) = (super::api(&context)?, context::app(&context)?);
     let crc = key_crc(app.as_bytes(), conversation.as_bytes());
     let mut pages = Pages::held(&api, &conversation);
     while let Some(page) = pages.next().await? {

@@ -59,10 +59,10 @@ async fn execute(verb: AdminVerb, drill: RunDrill, output: Output) -> Result<(),
             let (least, prefix) = (ordinals_from.unwrap_or_default(), prefix.unwrap_or_default());
             placement::remove_from(&context, &prefix, least, output).await
         }
-        AdminVerb::Hold { context, conversation, release } => hold::hold(&context, conversation, release, output).await,
+        AdminVerb::Hold { at, release } => hold::hold(at, release, output).await,
         AdminVerb::Retention { context, time } => erase::retention(&context, time, output).await,
         AdminVerb::EraseUser { context, erased } => erase::user(&context, erased, output).await,
-        AdminVerb::Held { context, conversation } => hold::held(&context, conversation, output).await,
+        AdminVerb::Held(at) => hold::held(at, output).await,
         AdminVerb::Backup(verb) => Box::pin(backup::run(verb, drill, output)).await,
         AdminVerb::Restore(args) => Box::pin(backup::restore(args, output)).await,
         AdminVerb::Export { context, conversations, file } => {

@@ -40,6 +40,16 @@ pub struct ContextArgs {
     pub json: bool,
 }
 
+/// Who acts, and in which conversation.
+#[derive(Debug, Args)]
+pub struct InArgs {
+    #[command(flatten)]
+    /// Who acts, and on which cluster.
+    pub context: ContextArgs,
+    /// The conversation
+    pub conversation: String,
+}
+
 /// Options of `token`; `--user` and `--device` are those of the context.
 #[derive(Debug, Args)]
 pub struct TokenArgs {

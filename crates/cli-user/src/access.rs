@@ -33,28 +33,29 @@ const PAGE: u32 = 500;
 /// Calls the verb.
 pub(crate) async fn run(api: &Api, verb: AccessVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        AccessVerb::Permissions { conversation, needed, .. } => {
+        AccessVerb::Permissions { at, needed } => {
             let change = change(&needed);
             if change == Permissions::default() {
-                return show(api, conversation, output).await;
+                return show(api, at.conversation, output).await;
             }
-            set(api, conversation, change, output).await
+            set(api, at.conversation, change, output).await
         }
-        AccessVerb::Slow { conversation, time, .. } => {
+        AccessVerb::Slow { at, time, .. } => {
             let seconds = time.map_or(0, |time| u32::try_from(time.as_secs()).unwrap_or(u32::MAX));
-            set(api, conversation, Permissions { slow_mode_s: Some(seconds), ..Permissions::default() }, output).await
+            set(api, at.conversation, Permissions { slow_mode_s: Some(seconds), ..Permissions::default() }, output)
+                .await
         }
         AccessVerb::Ban { of, lasts } => restrict(api, of, (Restriction::Ban, lasts, false), output).await,
-        AccessVerb::Unban { of } => restrict(api, of, (Restriction::Ban, None, true), output).await,
+        AccessVerb::Unban(of) => restrict(api, of, (Restriction::Ban, None, true), output).await,
         AccessVerb::Mute { of, lasts } => restrict(api, of, (Restriction::Mute, lasts, false), output).await,
-        AccessVerb::Unmute { of } => restrict(api, of, (Restriction::Mute, None, true), output).await,
-        AccessVerb::Bans { conversation, .. } => bans(api, checked(conversation)?, output).await,
+        AccessVerb::Unmute(of) => restrict(api, of, (Restriction::Mute, None, true), output).await,
+        AccessVerb::Bans(at) => bans(api, checked(at.conversation)?, output).await,
         AccessVerb::Link(verb) => link(api, verb, output).await,
         AccessVerb::Join { link, .. } => join(api, link, output).await,
-        AccessVerb::Requests { conversation, .. } => requests(api, checked(conversation)?, output).await,
-        AccessVerb::Accept { of } => answer(api, of, false, output).await,
-        AccessVerb::Refuse { of } => answer(api, of, true, output).await,
-        AccessVerb::Explain { conversation, subject, .. } => explain(api, conversation, subject, output).await,
+        AccessVerb::Requests(at) => requests(api, checked(at.conversation)?, output).await,
+        AccessVerb::Accept(of) => answer(api, of, false, output).await,
+        AccessVerb::Refuse(of) => answer(api, of, true, output).await,
+        AccessVerb::Explain { at, subject } => explain(api, at.conversation, subject, output).await,
     }
 }
 
@@ -137,8 +138,8 @@ fn until(until_ms: u64) -> String {
 
 async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        LinkVerb::Create { conversation, lasts, uses, approval, client_id, .. } => {
-            let (conversation, max_uses) = (checked(conversation)?, uses.unwrap_or_default());
+        LinkVerb::Create { at, lasts, uses, approval, client_id } => {
+            let (conversation, max_uses) = (checked(at.conversation)?, uses.unwrap_or_default());
             let client_id = client_id.unwrap_or_default();
             let request = CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, client_id };
             let made = api.call::<conversations::CreateLink>(request).await?;
@@ -146,8 +147,8 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
             value["token"] = json!(made.token);
             output.result(&value, &made.token)
         }
-        LinkVerb::List { conversation, .. } => {
-            let request = ListLinksRequest { conversation: checked(conversation)? };
+        LinkVerb::List(at) => {
+            let request = ListLinksRequest { conversation: checked(at.conversation)? };
             let links = api.call::<conversations::ListLinks>(request).await?.links;
             if output.json() {
                 return links.iter().try_for_each(|link| output.value(&link_value(link)));
@@ -164,8 +165,8 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
             };
             output.table(&["link", "by", "uses", "ends", "approval"], links.iter().map(row))
         }
-        LinkVerb::Revoke { conversation, link, .. } => {
-            let request = RevokeLinkRequest { conversation: checked(conversation)?, link, ..Default::default() };
+        LinkVerb::Revoke { at, link } => {
+            let request = RevokeLinkRequest { conversation: checked(at.conversation)?, link, ..Default::default() };
             tell(output, api.call::<conversations::RevokeLink>(request).await?.seq)
         }
     }

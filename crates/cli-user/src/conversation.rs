@@ -37,27 +37,27 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
             let answer = api.call::<conversations::Create>(request).await?;
             output.result(&json!({ "conversation": answer.conversation, "seq": answer.seq }), &answer.conversation)
         }
-        ConversationVerb::Add { conversation, participant, role, .. } => {
-            let request = participant_request(&conversation, &participant, role)?;
+        ConversationVerb::Add { at, participant, role } => {
+            let request = participant_request(&at.conversation, &participant, role)?;
             let answer = api.call::<conversations::AddParticipant>(request).await?;
-            changed(output, &conversation, answer, &format!("added {participant}"))
+            changed(output, &at.conversation, answer, &format!("added {participant}"))
         }
-        ConversationVerb::Remove { conversation, participant, .. } => {
-            let request = participant_request(&conversation, &participant, None)?;
+        ConversationVerb::Remove { at, participant } => {
+            let request = participant_request(&at.conversation, &participant, None)?;
             let answer = api.call::<conversations::RemoveParticipant>(request).await?;
-            changed(output, &conversation, answer, &format!("removed {participant}"))
+            changed(output, &at.conversation, answer, &format!("removed {participant}"))
         }
         ConversationVerb::Update(args) => update::details(&api, args, output).await,
         ConversationVerb::Space(verb) => update::space(&api, verb, output).await,
-        ConversationVerb::Invite { context, conversation, invited, lasts } => {
-            let (id, user) = (ConversationId::new(&conversation)?, UserId::new(&invited)?);
-            let session = Box::pin(session::connect(&context, 1)).await?;
+        ConversationVerb::Invite { at, invited, lasts } => {
+            let (id, user) = (ConversationId::new(&at.conversation)?, UserId::new(&invited)?);
+            let session = Box::pin(session::connect(&at.context, 1)).await?;
             session.client.invite(&id, &user, lasts).await.map_err(session::failure)?;
             session.client.close().await;
             output.result(&json!({ "invited": invited }), "invited")
         }
-        ConversationVerb::Show { conversation, .. } => {
-            let request = ShowRequest { conversation, linearizable: true };
+        ConversationVerb::Show(at) => {
+            let request = ShowRequest { conversation: at.conversation, linearizable: true };
             let shown = api.call::<conversations::Show>(request.clone()).await?;
             let users = all_participants(&api, &request.conversation).await?;
             print_one(output, &shown, users.as_deref())

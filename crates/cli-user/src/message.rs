@@ -17,7 +17,6 @@ use stentor_cli_core::{
     unix_time,
 };
 use stentor_proto::{
-    ids::ConversationId,
     method::messages,
     v1::{
         DeleteRequest, EditRequest, EndPollRequest, ListScheduledRequest, PinRequest, ReactRequest, ScheduleRequest,
@@ -31,36 +30,36 @@ use crate::message::args::MessageVerb;
 pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure> {
     let api = Api::new(&context::api(verb.context())?)?;
     match verb {
-        MessageVerb::Reply { conversation, seq, text, entities, .. } => {
-            ConversationId::new(&conversation)?;
+        MessageVerb::Reply { at, seq, text, entities } => {
+            let conversation = checked(at.conversation)?;
             let entities = content::entities(&text, entities)?;
             let send = Send { entities, conversation, reply_to: existing(seq)?, text, ..Send::default() };
             let sent = api.call::<messages::Send>(send).await?;
             let value = json!({ "seq": sent.seq, "stamp_ms": sent.stamp_ms, "reply_to": seq });
             output.result(&value, &sent.seq.to_string())
         }
-        MessageVerb::React { conversation, seq, reaction, remove, .. } => {
-            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+        MessageVerb::React { at, seq, reaction, remove } => {
+            let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
             let request = ReactRequest { conversation, seq, reaction, remove, ..Default::default() };
             tell(output, api.call::<messages::React>(request).await?.seq)
         }
-        MessageVerb::Edit { conversation, seq, text, entities, .. } => {
+        MessageVerb::Edit { at, seq, text, entities } => {
             let entities = content::entities(&text, entities)?;
-            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+            let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
             let request = EditRequest { conversation, seq, text, entities, ..EditRequest::default() };
             tell(output, api.call::<messages::Edit>(request).await?.seq)
         }
-        MessageVerb::Delete { conversation, seq, .. } => {
-            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+        MessageVerb::Delete { at, seq } => {
+            let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
             let request = DeleteRequest { conversation, seq, ..Default::default() };
             tell(output, api.call::<messages::Delete>(request).await?.seq)
         }
-        MessageVerb::Pin { conversation, seq, remove, .. } => {
-            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+        MessageVerb::Pin { at, seq, remove } => {
+            let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
             let request = PinRequest { conversation, seq, remove, ..Default::default() };
             tell(output, api.call::<messages::Pin>(request).await?.seq)
         }
-        MessageVerb::Schedule { .. } | MessageVerb::Scheduled { .. } | MessageVerb::Unschedule { .. } => {
+        MessageVerb::Schedule { .. } | MessageVerb::Scheduled(_) | MessageVerb::Unschedule { .. } => {
             later(&api, verb, output).await
         }
         MessageVerb::Content(verb) => content::send(&api, verb, output).await,
@@ -72,15 +71,15 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
 
 async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        MessageVerb::Vote { conversation, seq, options, .. } => {
+        MessageVerb::Vote { at, seq, options } => {
             let from_zero = |option: u32| option.checked_sub(1).ok_or_else(|| Failure::misuse("options count from 1"));
             let choices = options.into_iter().map(from_zero).collect::<Result<_, _>>()?;
-            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+            let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
             let request = VoteRequest { conversation, seq, choices, ..Default::default() };
             tell(output, api.call::<messages::Vote>(request).await?.seq)
         }
-        MessageVerb::EndPoll { conversation, seq, .. } => {
-            let (conversation, seq) = (checked(conversation)?, existing(seq)?);
+        MessageVerb::EndPoll { at, seq } => {
+            let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
             let request = EndPollRequest { conversation, seq, ..Default::default() };
             tell(output, api.call::<messages::EndPoll>(request).await?.seq)
         }
@@ -90,14 +89,14 @@ async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
 
 async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        MessageVerb::Schedule { conversation, text, after, at, client_id, .. } => {
-            let message = Some(Send { conversation: checked(conversation)?, text, ..Send::default() });
+        MessageVerb::Schedule { to, text, after, at, client_id } => {
+            let message = Some(Send { conversation: checked(to.conversation)?, text, ..Send::default() });
             let (at_ms, client_id) = (at.unwrap_or(from_now(after.unwrap_or_default())), client_id.unwrap_or_default());
             let id = api.call::<messages::Schedule>(ScheduleRequest { message, at_ms, client_id }).await?.id;
             output.result(&json!({ "id": id, "at_ms": at_ms }), &id.to_string())
         }
-        MessageVerb::Scheduled { conversation, .. } => {
-            let waiting = scheduled(api, &checked(conversation)?).await?;
+        MessageVerb::Scheduled(at) => {
+            let waiting = scheduled(api, &checked(at.conversation)?).await?;
             waiting.into_iter().try_for_each(|message| {
                 let text = String::from_utf8_lossy(&message.body);
                 let ScheduledMessage { id, at_ms, refusal, .. } = &message;
@@ -106,8 +105,8 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
                 output.result(&value, &format!("{id}  {when}  {}", one_line(&text)))
             })
         }
-        MessageVerb::Unschedule { conversation, id, .. } => {
-            let conversation = checked(conversation)?;
+        MessageVerb::Unschedule { at, id } => {
+            let conversation = checked(at.conversation)?;
             let waiting = scheduled(api, &conversation).await?;
             let at_ms = waiting.iter().find(|message| message.id == id).map_or(1, |message| message.at_ms);
             let request = UnscheduleRequest { conversation, at_ms, id, ..Default::default() };

@@ -30,8 +30,8 @@ fn request(verb: ConversationVerb) -> Option<SetViewRequest> {
             let mute_for_ms = lasts.map_or(0, |lasts| lasts.as_millis() as u64);
             SetViewRequest { muted: Some(!kept.remove), mute_for_ms, ..of(kept) }
         }
-        ConversationVerb::Draft { conversation, text, .. } => {
-            SetViewRequest { conversation, draft: Some(text), ..SetViewRequest::default() }
+        ConversationVerb::Draft { at, text } => {
+            SetViewRequest { conversation: at.conversation, draft: Some(text), ..SetViewRequest::default() }
         }
         _ => return None,
     })

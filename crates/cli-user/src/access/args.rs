@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use stentor_cli_core::args::{ContextArgs, duration};
+use stentor_cli_core::args::{ContextArgs, InArgs, duration};
 
 /// What to do about it.
 #[derive(Debug, Subcommand)]
@@ -11,18 +11,14 @@ pub enum AccessVerb {
     /// Show or change which role is needed for what
     Permissions {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         #[command(flatten)]
         needed: NeededArgs,
     },
     /// Let everybody below admin send one message in this time
     Slow {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// 10s, 5m, 1h; a day at most
         #[arg(value_name = "TIME", value_parser = duration, required_unless_present = "off")]
         time: Option<Duration>,
@@ -39,17 +35,9 @@ pub enum AccessVerb {
         lasts: Option<Duration>,
     },
     /// Lift a ban
-    Unban {
-        #[command(flatten)]
-        of: RestrictArgs,
-    },
+    Unban(RestrictArgs),
     /// List who is banned
-    Bans {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
-    },
+    Bans(InArgs),
     /// Let a participant only read
     #[command(name = "silence")]
     Mute {
@@ -61,10 +49,7 @@ pub enum AccessVerb {
     },
     /// Let a participant write again
     #[command(name = "unsilence")]
-    Unmute {
-        #[command(flatten)]
-        of: RestrictArgs,
-    },
+    Unmute(RestrictArgs),
     /// Make, list and revoke links by which users join
     #[command(subcommand)]
     Link(LinkVerb),
@@ -77,28 +62,15 @@ pub enum AccessVerb {
         link: String,
     },
     /// List who has asked to join
-    Requests {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
-    },
+    Requests(InArgs),
     /// Let somebody in who has asked to join
-    Accept {
-        #[command(flatten)]
-        of: RestrictArgs,
-    },
+    Accept(RestrictArgs),
     /// Do not let somebody in who has asked to join
-    Refuse {
-        #[command(flatten)]
-        of: RestrictArgs,
-    },
+    Refuse(RestrictArgs),
     /// Tell what a user may do, and why not
     Explain {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// Whose rights; default: the acting user's
         #[arg(value_name = "USER")]
         subject: Option<String>,
@@ -161,9 +133,7 @@ pub enum LinkVerb {
     /// Make one, and print its token
     Create {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// It ends after this time: 30m, 8h, 2d
         #[arg(long = "for", value_name = "TIME", value_parser = duration)]
         lasts: Option<Duration>,
@@ -178,18 +148,11 @@ pub enum LinkVerb {
         client_id: Option<String>,
     },
     /// List them, without their tokens
-    List {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
-    },
+    List(InArgs),
     /// Let nobody in by it any more
     Revoke {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// Its name, as `link list` prints it
         link: String,
     },
@@ -199,21 +162,19 @@ impl AccessVerb {
     /// Who asks.
     pub(crate) fn context(&self) -> &ContextArgs {
         match self {
-            Self::Permissions { context, .. }
-            | Self::Slow { context, .. }
-            | Self::Bans { context, .. }
-            | Self::Join { context, .. }
-            | Self::Requests { context, .. }
-            | Self::Explain { context, .. }
-            | Self::Link(
-                LinkVerb::Create { context, .. } | LinkVerb::List { context, .. } | LinkVerb::Revoke { context, .. },
-            ) => context,
+            Self::Permissions { at, .. }
+            | Self::Slow { at, .. }
+            | Self::Bans(at)
+            | Self::Requests(at)
+            | Self::Explain { at, .. }
+            | Self::Link(LinkVerb::Create { at, .. } | LinkVerb::List(at) | LinkVerb::Revoke { at, .. }) => &at.context,
+            Self::Join { context, .. } => context,
             Self::Ban { of, .. }
-            | Self::Unban { of }
+            | Self::Unban(of)
             | Self::Mute { of, .. }
-            | Self::Unmute { of }
-            | Self::Accept { of }
-            | Self::Refuse { of } => &of.context,
+            | Self::Unmute(of)
+            | Self::Accept(of)
+            | Self::Refuse(of) => &of.context,
         }
     }
 }

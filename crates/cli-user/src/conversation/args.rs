@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use stentor_cli_core::args::{ContextArgs, duration, duration_or_none, field, retention};
+use stentor_cli_core::args::{ContextArgs, InArgs, duration, duration_or_none, field, retention};
 
 use crate::access::args::AccessVerb;
 
@@ -30,9 +30,7 @@ pub enum ConversationVerb {
     /// Add a participant
     Add {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The user to add
         #[arg(value_name = "USER")]
         participant: String,
@@ -43,9 +41,7 @@ pub enum ConversationVerb {
     /// Remove a participant
     Remove {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The user to remove
         #[arg(value_name = "USER")]
         participant: String,
@@ -58,9 +54,7 @@ pub enum ConversationVerb {
     /// Send a user a link for one use, in the direct conversation with him
     Invite {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The user
         #[arg(value_name = "USER")]
         invited: String,
@@ -69,12 +63,7 @@ pub enum ConversationVerb {
         lasts: Duration,
     },
     /// Show one conversation
-    Show {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
-    },
+    Show(InArgs),
     /// List the user's conversations
     List {
         #[command(flatten)]
@@ -106,9 +95,7 @@ pub enum ConversationVerb {
     /// Keep what the user has begun to write in a conversation
     Draft {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The text; without it the draft goes
         #[arg(default_value = "", hide_default_value = true)]
         text: String,
@@ -205,14 +192,14 @@ impl ConversationVerb {
     /// Who asks.
     pub(crate) fn context(&self) -> &ContextArgs {
         match self {
-            Self::Create { context, .. }
-            | Self::Add { context, .. }
-            | Self::Remove { context, .. }
-            | Self::Update(UpdateArgs { context, .. })
-            | Self::Invite { context, .. }
-            | Self::Show { context, .. }
-            | Self::List { context, .. }
-            | Self::Draft { context, .. } => context,
+            Self::Create { context, .. } | Self::Update(UpdateArgs { context, .. }) | Self::List { context, .. } => {
+                context
+            }
+            Self::Add { at, .. }
+            | Self::Remove { at, .. }
+            | Self::Invite { at, .. }
+            | Self::Show(at)
+            | Self::Draft { at, .. } => &at.context,
             Self::Archive(of) | Self::Favourite { of, .. } | Self::Mute { of, .. } | Self::Unread(of) => &of.context,
             Self::Space(verb) => &verb.of().context,
             Self::Access(verb) => verb.context(),

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use stentor_cli_core::args::{ContextArgs, duration, timestamp};
+use stentor_cli_core::args::{ContextArgs, InArgs, duration, timestamp};
 
-use crate::message::content::args::{ContentVerb, EntityArgs, InArgs};
+use crate::message::content::args::{ContentVerb, EntityArgs};
 
 /// What to do about an event.
 #[derive(Debug, Subcommand)]
@@ -13,9 +13,7 @@ pub enum MessageVerb {
     /// Answer an event
     Reply {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The event
         seq: u64,
         /// The answer
@@ -26,9 +24,7 @@ pub enum MessageVerb {
     /// Put other words in the place of one's own
     Edit {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The message
         seq: u64,
         /// What it says from now on
@@ -39,9 +35,7 @@ pub enum MessageVerb {
     /// React to an event
     React {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The event
         seq: u64,
         /// An emoji, or a name that clients know
@@ -53,18 +47,14 @@ pub enum MessageVerb {
     /// Take a message away from everybody
     Delete {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The message
         seq: u64,
     },
     /// Pin a message
     Pin {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The message
         seq: u64,
         /// Take the pin off
@@ -74,9 +64,7 @@ pub enum MessageVerb {
     /// Choose in a poll, instead of what was chosen before
     Vote {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The poll
         seq: u64,
         /// Its options by their numbers, from 1; none takes the vote back
@@ -85,9 +73,7 @@ pub enum MessageVerb {
     /// Send a message later
     Schedule {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        to: InArgs,
         /// The message
         text: String,
         /// After this time
@@ -101,18 +87,11 @@ pub enum MessageVerb {
         client_id: Option<String>,
     },
     /// Show what is to be sent later
-    Scheduled {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
-    },
+    Scheduled(InArgs),
     /// Do not send it
     Unschedule {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// Its id, as `scheduled` shows it
         id: u64,
     },
@@ -121,9 +100,7 @@ pub enum MessageVerb {
     /// End a poll
     EndPoll {
         #[command(flatten)]
-        context: ContextArgs,
-        /// The conversation
-        conversation: String,
+        at: InArgs,
         /// The poll
         seq: u64,
     },
@@ -178,17 +155,17 @@ impl MessageVerb {
     /// Who asks.
     pub(crate) fn context(&self) -> &ContextArgs {
         match self {
-            Self::Reply { context, .. }
-            | Self::Edit { context, .. }
-            | Self::React { context, .. }
-            | Self::Delete { context, .. }
-            | Self::Pin { context, .. }
-            | Self::Vote { context, .. }
-            | Self::Schedule { context, .. }
-            | Self::Scheduled { context, .. }
-            | Self::Unschedule { context, .. }
-            | Self::Saved(context)
-            | Self::EndPoll { context, .. } => context,
+            Self::Reply { at, .. }
+            | Self::Edit { at, .. }
+            | Self::React { at, .. }
+            | Self::Delete { at, .. }
+            | Self::Pin { at, .. }
+            | Self::Vote { at, .. }
+            | Self::Schedule { to: at, .. }
+            | Self::Scheduled(at)
+            | Self::Unschedule { at, .. }
+            | Self::EndPoll { at, .. } => &at.context,
+            Self::Saved(context) => context,
             Self::Content(verb) => &verb.at().context,
             Self::Read(verb) => &verb.at().context,
         }

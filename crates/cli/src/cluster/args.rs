@@ -17,6 +17,15 @@ pub(crate) struct FolderArgs {
     _json: bool,
 }
 
+/// One node of a cluster.
+#[derive(Debug, Args)]
+pub(crate) struct NamedArgs {
+    /// broker-1, gateway-1…
+    pub(crate) name: String,
+    #[command(flatten)]
+    pub(crate) folder: FolderArgs,
+}
+
 /// What to do with a cluster of processes. The processes go on when the command has ended.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterVerb {
@@ -28,26 +37,11 @@ pub(crate) enum ClusterVerb {
         size: SizeArgs,
     },
     /// Start a node; ends when it is ready
-    Start {
-        /// broker-1, gateway-1…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
+    Start(NamedArgs),
     /// Stop a node with SIGTERM and wait for its end
-    Stop {
-        /// broker-1, gateway-1…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
+    Stop(NamedArgs),
     /// Stop a node with SIGKILL
-    Kill {
-        /// broker-1, gateway-1…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
+    Kill(NamedArgs),
     /// Add a node and start it
     Add {
         /// What it does

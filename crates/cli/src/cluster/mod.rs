@@ -49,9 +49,9 @@ pub(crate) async fn run(verb: ClusterVerb, output: Output) -> Result<(), Failure
             folder.start_all(output).await?;
             folder.print_status(output, true)
         }
-        ClusterVerb::Start { name, folder } => Folder::open_to_change(&folder.dir).await?.start(&[name], output).await,
-        ClusterVerb::Stop { name, folder } => Folder::open(&folder.dir)?.stop(&[name], output).await,
-        ClusterVerb::Kill { name, folder } => Folder::open(&folder.dir)?.kill(&name).await,
+        ClusterVerb::Start(node) => Folder::open_to_change(&node.folder.dir).await?.start(&[node.name], output).await,
+        ClusterVerb::Stop(node) => Folder::open(&node.folder.dir)?.stop(&[node.name], output).await,
+        ClusterVerb::Kill(node) => Folder::open(&node.folder.dir)?.kill(&node.name).await,
         ClusterVerb::Add { role, zone, folder } => {
             let role = if role == NodeRole::Broker { Role::Broker } else { Role::Gateway };
             Folder::open_to_change(&folder.dir).await?.add((role, zone), output).await

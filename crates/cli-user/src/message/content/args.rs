@@ -3,16 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use stentor_cli_core::args::{ContextArgs, duration, field};
-
-/// Who does something, and where.
-#[derive(Debug, Args)]
-pub struct InArgs {
-    #[command(flatten)]
-    pub(crate) context: ContextArgs,
-    /// The conversation
-    pub(crate) conversation: String,
-}
+use stentor_cli_core::args::{InArgs, duration, field};
 
 /// Parts of a text that are marked, each where it stands first.
 #[derive(Debug, Default, Args)]
