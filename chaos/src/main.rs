@@ -4,7 +4,7 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
-use clap::{Parser, ValueEnum};
+use clap::Parser;
 use stentor_chaos::cluster::{ClusterError, Kind, Report, Scenario, find};
 
 /// Kills real processes of Stentor under load, and judges what clients were promised.
@@ -13,7 +13,7 @@ use stentor_chaos::cluster::{ClusterError, Kind, Report, Scenario, find};
 struct Args {
     /// Which runs, in this order; all of them if none is named.
     #[arg(value_enum)]
-    runs: Vec<Run>,
+    runs: Vec<Kind>,
     /// A few seconds of each.
     #[arg(long)]
     short: bool,
@@ -32,36 +32,6 @@ struct Args {
     /// One report a line on stdout.
     #[arg(long)]
     json: bool,
-}
-
-/// What is broken.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Run {
-    /// A random broker is killed every 3 s, under 200 lines a second.
-    Brokers,
-    /// A random gateway is killed every 3 s, under 200 lines a second.
-    Gateways,
-    /// All three brokers are killed at once, with many sends in flight.
-    All,
-    /// A random node is killed every 3 s, under many devices that do everything.
-    Mixed,
-    /// All nodes are restarted in turn, twice, under 200 lines a second.
-    Restarts,
-    /// A broker is added and removed, and another one killed meanwhile, under 200 lines a second.
-    Growth,
-}
-
-impl Run {
-    fn kind(self) -> Kind {
-        match self {
-            Self::Brokers => Kind::Brokers,
-            Self::Gateways => Kind::Gateways,
-            Self::All => Kind::All,
-            Self::Mixed => Kind::Mixed,
-            Self::Restarts => Kind::Restarts,
-            Self::Growth => Kind::Growth,
-        }
-    }
 }
 
 #[tokio::main]
@@ -88,17 +58,17 @@ async fn all(args: &Args) -> Result<bool, ClusterError> {
         Some(named) => return Err(ClusterError::NoBinary(named.clone())),
         None => find()?,
     };
-    let runs = if args.runs.is_empty() { Run::value_variants().to_vec() } else { args.runs.clone() };
+    let runs = if args.runs.is_empty() { Kind::ALL.to_vec() } else { args.runs.clone() };
     let mut ok = true;
-    for run in runs {
+    for kind in runs {
         let make = if args.short { Scenario::short } else { Scenario::full };
-        let scenario = make(run.kind(), binary.clone(), args.seed);
+        let scenario = make(kind, binary.clone(), args.seed);
         let scenario = Scenario {
             size: args.size.unwrap_or(scenario.size),
             faults: args.faults.unwrap_or(scenario.faults),
             ..scenario
         };
-        eprintln!("{}: {} on {}", run.kind().name(), scenario.size, binary.display());
+        eprintln!("{}: {} on {}", kind.name(), scenario.size, binary.display());
         let report = scenario.run().await?;
         ok &= report.ok;
         print(&report, args.json);

@@ -2,6 +2,7 @@
 
 use std::{path::PathBuf, process::Stdio, sync::Arc, time::Duration};
 
+use clap::ValueEnum;
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     time::{Instant, timeout},
@@ -31,19 +32,19 @@ const WINDOW: usize = 1_024;
 const CREATED: u64 = 2;
 
 /// What is broken.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
-    /// A random broker every 3 s.
+    /// A random broker is killed every 3 s, under 200 lines a second.
     Brokers,
-    /// A random gateway every 3 s.
+    /// A random gateway is killed every 3 s, under 200 lines a second.
     Gateways,
-    /// All brokers at once.
+    /// All three brokers are killed at once, with many sends in flight.
     All,
-    /// A random node of either kind every 3 s, under the mixed workload of many devices.
+    /// A random node is killed every 3 s, under many devices that do everything.
     Mixed,
-    /// Nothing: all nodes are restarted in turn.
+    /// All nodes are restarted in turn, twice, under 200 lines a second.
     Restarts,
-    /// A random broker, while another one is added and removed.
+    /// A broker is added and removed, and another one killed meanwhile, under 200 lines a second.
     Growth,
 }
 

@@ -1,11 +1,7 @@
 //! Resolves the acting user and the cluster from options, environment and a development cluster's folder. Contradictory
 //! options are a usage error.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use stentor_proto::ids::{DeviceId, UserId};
 use stentor_transport::Address;
@@ -252,7 +248,7 @@ fn cluster(args: &ContextArgs) -> Result<Option<ClusterFile>, Failure> {
         _ if (args.token.is_some() || args.signing_key.is_some()) && args.server.is_some() => Ok(None),
         Err(unusable) => Err(unusable),
         Ok(None) => {
-            Err(Failure::misuse(format_args!("{} has no cluster.json; is a cluster running there?", show(dir))))
+            Err(Failure::misuse(format_args!("{} has no cluster.json; is a cluster running there?", dir.display())))
         }
     }
 }
@@ -291,10 +287,6 @@ fn no_cluster() -> Failure {
     Failure::misuse(
         "say which cluster: --dir D (or STENTOR_DIR), or --server with --token or --signing-key, and --ca unless the server has a public certificate",
     )
-}
-
-fn show(dir: &Path) -> std::path::Display<'_> {
-    dir.display()
 }
 
 #[cfg(test)]

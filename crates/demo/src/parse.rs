@@ -1,6 +1,7 @@
 //! Parses chat logs: `[HH:MM] <name> text`, `[HH:MM]  * name action`, `=== system line`, and variants such as `name:
 //! text` or a tab after the name. Message bytes are sliced from the file, never re-encoded.
 
+use serde::Serialize;
 use stentor_api::clean_user;
 use stentor_proto::{Bytes, ids::UserId};
 
@@ -28,14 +29,20 @@ pub struct Line {
 }
 
 /// Lines that are not sent.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Skipped {
     /// Messages and actions without a single byte of text.
     pub empty: u64,
     /// Of the program and not of a person.
     pub system: u64,
     /// Neither: not in a form that is known.
+    #[serde(skip_serializing_if = "is_zero")]
     pub unreadable: u64,
+}
+
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde calls it so")]
+fn is_zero(n: &u64) -> bool {
+    *n == 0
 }
 
 impl std::ops::AddAssign for Skipped {

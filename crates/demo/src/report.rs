@@ -35,7 +35,7 @@ pub struct Report {
     users: usize,
     devices: usize,
     sent: u64,
-    skipped: SkippedCounts,
+    skipped: Skipped,
     acknowledged: u64,
     expected_deliveries: u64,
     delivered: u64,
@@ -49,19 +49,6 @@ pub struct Report {
     delivery_p50_ms: f64,
     delivery_p99_ms: f64,
     absences: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct SkippedCounts {
-    empty: u64,
-    system: u64,
-    #[serde(skip_serializing_if = "is_zero")]
-    unreadable: u64,
-}
-
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde calls it so")]
-fn is_zero(n: &u64) -> bool {
-    *n == 0
 }
 
 impl Report {
@@ -83,7 +70,7 @@ impl Report {
             users,
             devices,
             sent: played.sent,
-            skipped: SkippedCounts { empty: skipped.empty, system: skipped.system, unreadable: skipped.unreadable },
+            skipped,
             acknowledged: played.acknowledged,
             expected_deliveries: verdict.expected,
             delivered: verdict.delivered,

@@ -22,14 +22,13 @@ pub(crate) struct Home {
 impl Home {
     /// Opens and locks the folder, or makes a temporary one.
     pub(crate) fn open(dir: Option<&Path>) -> Result<Self, Failure> {
-        let temporary = match dir {
-            Some(_) => None,
-            None => Some(tempfile::Builder::new().prefix("stentor-dev-").tempdir().map_err(Failure::failed)?),
-        };
-        let dir = match (dir, &temporary) {
-            (_, Some(temporary)) => temporary.path(),
-            (Some(dir), None) => dir,
-            (None, None) => return Err(Failure::failed("no folder")),
+        let mut temporary = None;
+        let dir = match dir {
+            Some(dir) => dir,
+            None => {
+                let made = tempfile::Builder::new().prefix("stentor-dev-").tempdir().map_err(Failure::failed)?;
+                temporary.insert(made).path()
+            }
         };
         let failed = |error| Failure::failed(format_args!("cannot use {}: {error}", dir.display()));
         fs::create_dir_all(dir).map_err(failed)?;
