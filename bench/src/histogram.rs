@@ -38,18 +38,12 @@ pub struct Latency {
 
 impl Default for Histogram {
     fn default() -> Self {
-        Self::new()
+        let inner = hdrhistogram::Histogram::new_with_bounds(LOWEST_NS, HIGHEST_NS, DIGITS);
+        Self { inner: inner.unwrap_or_else(|error| unreachable!("{error}")) }
     }
 }
 
 impl Histogram {
-    /// An empty one.
-    #[allow(clippy::missing_panics_doc, reason = "the bounds are constants that a test has proven")]
-    pub fn new() -> Self {
-        let inner = hdrhistogram::Histogram::new_with_bounds(LOWEST_NS, HIGHEST_NS, DIGITS);
-        Self { inner: inner.unwrap_or_else(|error| unreachable!("{error}")) }
-    }
-
     /// Notes one.
     pub fn record(&mut self, took: Duration) {
         let ns = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
@@ -71,7 +65,7 @@ impl Histogram {
     /// The one that has these buckets; `None` when none has: a value out of range, no values in a bucket, or too many
     /// in all (2^48).
     pub fn of_buckets(buckets: impl IntoIterator<Item = (u64, u64)>) -> Option<Self> {
-        let (mut histogram, mut all) = (Self::new(), 0_u64);
+        let (mut histogram, mut all) = (Self::default(), 0_u64);
         for (value, count) in buckets {
             all = all.checked_add(count).filter(|all| *all <= MOST_VALUES)?;
             let possible = count > 0 && value >= histogram.inner.lowest_equivalent(LOWEST_NS);
@@ -144,7 +138,7 @@ mod tests {
 
     #[test]
     fn percentiles_are_those_of_what_was_recorded() {
-        let mut histogram = Histogram::new();
+        let mut histogram = Histogram::default();
         (1..=1_000).for_each(|n| histogram.record(Duration::from_micros(n * 100)));
         let summary = histogram.summary();
         assert_eq!(summary.count, 1_000);
@@ -155,7 +149,7 @@ mod tests {
 
     #[test]
     fn what_is_out_of_range_is_kept_at_its_end() {
-        let mut histogram = Histogram::new();
+        let mut histogram = Histogram::default();
         histogram.record(Duration::ZERO);
         histogram.record(Duration::from_secs(1_000_000));
         assert_eq!(histogram.count(), 2);
@@ -164,7 +158,7 @@ mod tests {
 
     #[test]
     fn sums_are_those_of_the_parts_and_an_empty_one_says_zero() {
-        let (mut one, mut other) = (Histogram::new(), Histogram::new());
+        let (mut one, mut other) = (Histogram::default(), Histogram::default());
         one.record(Duration::from_millis(1));
         other.record(Duration::from_millis(3));
         one.add(&other);
@@ -179,10 +173,10 @@ mod tests {
         fn the_sum_of_parts_that_travelled_is_the_histogram_of_all(
             parts in proptest::collection::vec(proptest::collection::vec(0_u64..u64::MAX, 0..60), 1..6)
         ) {
-            let mut all = Histogram::new();
-            let mut merged = Histogram::new();
+            let mut all = Histogram::default();
+            let mut merged = Histogram::default();
             for part in parts {
-                let mut own = Histogram::new();
+                let mut own = Histogram::default();
                 // All magnitudes, not only the largest.
                 for took in part.into_iter().map(|n| Duration::from_nanos(n >> (n % 64))) {
                     all.record(took);
@@ -209,7 +203,7 @@ mod tests {
 
     #[test]
     fn a_curve_rises_and_ends_with_the_longest() {
-        let mut histogram = Histogram::new();
+        let mut histogram = Histogram::default();
         (1..=5_000).for_each(|n| histogram.record(Duration::from_micros(n)));
         let curve = histogram.curve();
         assert!(curve.len() > 20 && curve.windows(2).all(|pair| pair[0].0 < pair[1].0 && pair[0].1 <= pair[1].1));

@@ -93,7 +93,7 @@ mod tests {
         let server = Spent { user_us: 3_000, system_us: 1_000, write_bytes: Some(8_000), ..Spent::default() };
         let client = Spent { user_us: 500, ..Spent::default() };
         let servers = BTreeMap::from([("a".to_owned(), server), ("b".to_owned(), server)]);
-        let outcome = Outcome::counted(2.0, 100, 0, &Histogram::new()).with_processes(client, servers);
+        let outcome = Outcome::counted(2.0, 100, 0, &Histogram::default()).with_processes(client, servers);
         assert_eq!((outcome.rate_per_s, outcome.server_cpu_us, outcome.client_cpu_us), (50.0, Some(80.0), Some(5.0)));
         assert_eq!((outcome.cpu_us(), outcome.bytes_written_per_message), (Some(85.0), Some(160.0)));
         assert_eq!(outcome.processes.len(), 3);
@@ -103,9 +103,9 @@ mod tests {
     fn nothing_is_said_of_what_was_not_measured() {
         let unknown = Spent { write_bytes: None, ..Spent::default() };
         let servers = BTreeMap::from([("a".to_owned(), unknown)]);
-        let outcome = Outcome::counted(2.0, 100, 0, &Histogram::new()).with_processes(unknown, servers.clone());
+        let outcome = Outcome::counted(2.0, 100, 0, &Histogram::default()).with_processes(unknown, servers.clone());
         assert_eq!(outcome.bytes_written_per_message, None);
-        let none = Outcome::counted(2.0, 0, 7, &Histogram::new()).with_processes(unknown, servers);
+        let none = Outcome::counted(2.0, 0, 7, &Histogram::default()).with_processes(unknown, servers);
         assert_eq!((none.server_cpu_us, none.cpu_us(), none.errors), (None, None, 7));
     }
 }

@@ -223,7 +223,7 @@ impl Raw {
             return Err(failed(String::from_utf8_lossy(&ended.stderr).trim().to_owned()));
         }
         let baseline: Baseline = serde_json::from_slice(&ended.stdout).map_err(|error| failed(error.to_string()))?;
-        let mut took = Histogram::new();
+        let mut took = Histogram::default();
         baseline.batch_us.iter().for_each(|us| took.record(Duration::from_micros(*us)));
         let mut outcome = Outcome::counted(baseline.seconds, baseline.entries, 0, &took);
         outcome.flushes_per_message = outcome.per_unit(baseline.batches as f64);

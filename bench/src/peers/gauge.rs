@@ -37,12 +37,7 @@ struct Moment {
 impl Gauge {
     /// Of these servers.
     pub(crate) fn of(servers: &[Server]) -> Self {
-        Self::of_processes(servers.iter().map(|server| (server.name().to_owned(), server.pid())).collect())
-    }
-
-    /// Of processes by their numbers.
-    pub(crate) fn of_processes(processes: Vec<(String, u32)>) -> Self {
-        Self { processes }
+        Self { processes: servers.iter().map(|server| (server.name().to_owned(), server.pid())).collect() }
     }
 
     /// Lets a load that was measured run on while its fsyncs are counted, where that is allowed: every call into the kernel

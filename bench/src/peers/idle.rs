@@ -32,7 +32,7 @@ where
     let first: Vec<C> = stream::iter(0..CONNECTING).map(&connect).buffer_unordered(CONNECTING).try_collect().await?;
     sleep(Duration::from_secs_f64(timing.warm_up_s)).await;
     let before = settled(servers).await?;
-    let (began, mut took) = (Instant::now(), Histogram::new());
+    let (began, mut took) = (Instant::now(), Histogram::default());
     let timed = |n| {
         let connecting = connect(n);
         async move {

@@ -5,6 +5,7 @@ use std::{process::Command, time::Duration};
 use futures_util::future::LocalBoxFuture;
 use rumqttc::{AsyncClient, Event, MqttOptions, Packet};
 use tempfile::TempDir;
+use tokio::task::JoinSet;
 
 use super::{
     Load, Peer, PeerError, idle,
@@ -35,7 +36,8 @@ impl Mosquitto {
         Ok(Self { servers: [server], port, _folder: dir })
     }
 
-    async fn connect(&self, n: usize) -> Result<Held, PeerError> {
+    /// A connection, and the task that keeps it alive until it is dropped.
+    async fn connect(&self, n: usize) -> Result<(AsyncClient, JoinSet<()>), PeerError> {
         let mut options = MqttOptions::new(format!("device-{n}"), "127.0.0.1", self.port);
         options.set_keep_alive(KEEP_ALIVE);
         let (client, mut events) = AsyncClient::new(options, 1);
@@ -46,20 +48,7 @@ impl Mosquitto {
                 Err(error) => return Err(PeerError::failed("connect to mosquitto", error)),
             }
         }
-        let task = tokio::spawn(async move { while events.poll().await.is_ok() {} });
-        Ok(Held { _client: client, task })
-    }
-}
-
-/// A connection with the task that keeps it alive.
-struct Held {
-    _client: AsyncClient,
-    task: tokio::task::JoinHandle<()>,
-}
-
-impl Drop for Held {
-    fn drop(&mut self) {
-        self.task.abort();
+        Ok((client, JoinSet::from_iter([async move { while events.poll().await.is_ok() {} }])))
     }
 }
 

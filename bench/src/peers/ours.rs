@@ -2,7 +2,7 @@
 //! majority before it is acknowledged. It must get no advantage that the other servers lack.
 
 use std::{
-    path::{Path, PathBuf},
+    path::Path,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -62,8 +62,7 @@ pub struct Ours {
 impl Ours {
     /// Starts three brokers and a gateway with so many data shards.
     pub async fn start(binary: &Path, shards: u32, door: Door) -> Result<Self, PeerError> {
-        let binary: PathBuf = binary.to_owned();
-        let local = Local::start(&binary, Size { brokers: 3, gateways: 1, shards }).await?;
+        let local = Local::start(binary, Size { brokers: 3, gateways: 1, shards }).await?;
         let target = local.target()?;
         Ok(Self { local, target, shards, door, kept: None })
     }
@@ -274,7 +273,7 @@ impl Peer for Ours {
                 Load::Chat { pairs } => self.chat(pairs, timing).await?,
                 Load::Idle { connections } => self.idle(connections, timing).await?,
                 Load::Handshakes { window, back } => {
-                    let settings = ConnectSettings { concurrency: window, back, ..ConnectSettings::default() };
+                    let settings = ConnectSettings { concurrency: window, resumed: false, back };
                     let mut load = ConnectLoad::prepare(&self.target, &settings)?;
                     let outcomes = self.measure(&mut load, Pace::Closed, timing).await?;
                     load.close().await;

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use procfs::net::{self, TcpState};
 use rustix::process::{Pid, Signal, kill_process_group};
 use stentor_transport::bind;
 use tokio::time::sleep;
@@ -96,19 +97,8 @@ impl Drop for Server {
 /// Whether somebody listens on a port of this machine, as the kernel says: a connection would be one that the server
 /// must deal with.
 fn is_listened_on(port: u16) -> bool {
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|table| fs::read_to_string(table).unwrap_or_default());
-    tables.iter().flat_map(|table| table.lines()).any(|line| listening(line) == Some(port))
-}
-
-/// The port of a line of `/proc/net/tcp` in the state LISTEN.
-fn listening(line: &str) -> Option<u16> {
-    const LISTEN: &str = "0A";
-    let mut fields = line.split_ascii_whitespace().skip(1);
-    let (local, _remote, state) = (fields.next()?, fields.next()?, fields.next()?);
-    if state != LISTEN {
-        return None;
-    }
-    u16::from_str_radix(local.rsplit_once(':')?.1, 16).ok()
+    let mut sockets = [net::tcp(), net::tcp6()].into_iter().flatten().flatten();
+    sockets.any(|socket| socket.state == TcpState::Listen && socket.local_address.port() == port)
 }
 
 /// Ports of the loopback interface that nobody uses, all different. Must be called within a runtime.
@@ -154,13 +144,6 @@ pub(crate) fn write(path: &Path, text: &str) -> Result<(), PeerError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_listeners_are_found() {
-        let line = |state: &str| format!("   0: 0100007F:1F90 00000000:0000 {state} 00000000:00000000 00:00000000");
-        assert_eq!((listening(&line("0A")), listening(&line("01"))), (Some(8_080), None));
-        assert_eq!(listening("  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt"), None);
-    }
 
     #[tokio::test]
     async fn a_port_is_seen_as_soon_as_somebody_listens() {

@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn a_message_pays_for_what_is_written_later_and_for_nothing_else() {
         let timing = Timing { warm_up_s: 1.0, seconds: 3.0, repeats: 1 };
-        let mut outcome = Outcome::counted(3.0, 300, 0, &Histogram::new());
+        let mut outcome = Outcome::counted(3.0, 300, 0, &Histogram::default());
         outcome.server_cpu_us = Some(10.0);
         let threads = [("flush", 1_000), ("checkpoint", 3_000), ("tokio_rt_worker", 50_000)];
         let threads = threads.map(|(kind, us)| (kind.to_owned(), us));

@@ -184,7 +184,7 @@ mod tests {
     };
 
     fn outcome(rate: f64, cpu_us: f64) -> Outcome {
-        let mut outcome = Outcome::counted(1.0, rate as u64, 0, &Histogram::new());
+        let mut outcome = Outcome::counted(1.0, rate as u64, 0, &Histogram::default());
         (outcome.server_cpu_us, outcome.client_cpu_us) = (Some(cpu_us), Some(0.0));
         outcome
     }
@@ -244,10 +244,10 @@ mod tests {
     fn the_gateways_own_core_is_told_apart() {
         let spent = |us| Spent { user_us: us, ..Spent::default() };
         let servers = BTreeMap::from([("broker-1".to_owned(), spent(9_000)), ("gateway-1".to_owned(), spent(1_000))]);
-        let ours = Outcome::counted(1.0, 100, 0, &Histogram::new()).with_processes(spent(0), servers);
+        let ours = Outcome::counted(1.0, 100, 0, &Histogram::default()).with_processes(spent(0), servers);
         assert_eq!((value(&ours, Metric::GatewayPerCore), value(&ours, Metric::PerCore)), (Some(1e5), Some(1e4)));
         let servers = BTreeMap::from([("bare-quic".to_owned(), spent(1_000))]);
-        let bare = Outcome::counted(1.0, 100, 0, &Histogram::new()).with_processes(spent(0), servers);
+        let bare = Outcome::counted(1.0, 100, 0, &Histogram::default()).with_processes(spent(0), servers);
         assert_eq!(value(&bare, Metric::GatewayPerCore), Some(1e5));
     }
 

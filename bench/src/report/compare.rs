@@ -235,7 +235,8 @@ mod tests {
             });
         }
         let timing = Timing { warm_up_s: 1.0, seconds: 5.0, repeats: 3 };
-        let mut report = Report::begin("send", Cluster::local(Size::default()), &"s", timing);
+        let mut report =
+            Report::begin("send", Cluster::local(Size { brokers: 3, gateways: 1, shards: 16 }), &"s", timing);
         report.phases = vec![Phase::new("send", runs)];
         report
     }

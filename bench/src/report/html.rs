@@ -289,13 +289,14 @@ mod tests {
 
     #[test]
     fn a_page_needs_nothing_from_elsewhere_and_runs_nothing() {
-        let mut histogram = Histogram::new();
+        let mut histogram = Histogram::default();
         (1..2_000).for_each(|n| histogram.record(Duration::from_micros(n)));
         let mut outcome = Outcome::counted(1.0, 2_000, 1, &histogram);
         outcome.first_error = Some("<script>alert(1)</script>\u{202e}".into());
         outcome = outcome.with_processes(Spent { user_us: 7, ..Spent::default() }, BTreeMap::new());
         let timing = Timing { warm_up_s: 1.0, seconds: 1.0, repeats: 2 };
-        let mut report = Report::begin("send", Cluster::local(Size::default()), &"<b>", timing);
+        let mut report =
+            Report::begin("send", Cluster::local(Size { brokers: 3, gateways: 1, shards: 16 }), &"<b>", timing);
         let (process, address) = ("bench-1".into(), "<b>:7".into());
         report.workers = vec![Worker { process, address, machine: report.machine.clone() }];
         report.phases = vec![Phase::new("a & b", vec![outcome.clone(), outcome]), Phase::new("empty", vec![])];

@@ -136,7 +136,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let timing = Timing { warm_up_s: 1.0, seconds: 2.0, repeats: 3 };
         let settings = serde_json::json!({ "window": 64 });
-        let mut report = Report::begin("send", Cluster::local(Size::default()), &settings, timing);
+        let mut report =
+            Report::begin("send", Cluster::local(Size { brokers: 3, gateways: 1, shards: 16 }), &settings, timing);
         report.phases.push(Phase::new("send", vec![Outcome { count: 7, rate_per_s: 3.5, ..Outcome::default() }]));
         let path = dir.path().join("a.json");
         std::fs::write(&path, serde_json::to_vec(&report).unwrap()).unwrap();

@@ -40,12 +40,6 @@ pub struct ConnectSettings {
     pub back: bool,
 }
 
-impl Default for ConnectSettings {
-    fn default() -> Self {
-        Self { concurrency: 16, resumed: false, back: false }
-    }
-}
-
 /// Tokens of all devices.
 #[derive(Debug)]
 pub struct ConnectLoad {
@@ -110,11 +104,7 @@ impl Load for ConnectLoad {
             };
             caller.run()
         };
-        let tasks = Tasks::start(self.tokens.iter().enumerate().map(task));
-        let measured = stage.measure(&meters).await;
-        stop.now();
-        tasks.ended().await?;
-        measured
+        Tasks::start(self.tokens.iter().enumerate().map(task)).measure(stage, &meters, &stop).await.map(drop)
     }
 }
 
@@ -156,7 +146,7 @@ async fn connect(
     task: usize,
     token: String,
 ) -> Result<Client, BenchError> {
-    let tls = if settings.resumed { target.tls().clone() } else { target.forgetful_tls() };
+    let tls = if settings.resumed { target.tls.clone() } else { target.tls.clone().forgetful() };
     let builder = target.builder(task)?.tls(tls).token(token);
     builder.connect().await.map_err(BenchError::client("connect"))
 }

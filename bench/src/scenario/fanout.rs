@@ -277,11 +277,7 @@ impl Load for FanoutLoad {
         let turns = stage.gather(lanes).await?;
         let began = Instant::now();
         let lane = |n| self.lane(n, &turns, pace).run(pace, began, Arc::clone(&self.meters), stop.clone());
-        let lanes = Tasks::start((0..lanes).map(lane));
-        let measured = stage.measure(&self.meters).await;
-        stop.now();
-        lanes.ended().await?;
-        measured?;
+        Tasks::start((0..lanes).map(lane)).measure(stage, &self.meters, &stop).await?;
         self.count().await
     }
 }

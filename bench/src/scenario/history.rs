@@ -109,11 +109,7 @@ impl Load for HistoryLoad {
             };
             reader.run()
         });
-        let spawned = Tasks::start(spawned);
-        let measured = stage.measure(&meters).await;
-        stop.now();
-        spawned.ended().await?;
-        measured
+        Tasks::start(spawned).measure(stage, &meters, &stop).await.map(drop)
     }
 }
 

@@ -135,10 +135,10 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, timing: Timing) -> Result<Vec<Outc
     let (mut outcomes, mut connections) = (Vec::new(), 0);
     for repeat in 1..=timing.repeats {
         let ready = crew.ready(Pace::Closed).await?;
-        let before = settled(crew.target()).await;
-        let began = Snapshot::take(crew.target()).await;
+        let before = settled(crew.target).await;
+        let began = Snapshot::take(crew.target).await;
         let (mut outcome, _) = crew.step(ready, repeat, &began).await?;
-        let after = settled(crew.target()).await;
+        let after = settled(crew.target).await;
         for (name, memory) in [("anonymous", |u: &Usage| u.anonymous_kib), ("resident", |u: &Usage| u.rss_kib)]
             as [(&str, fn(&Usage) -> u64); 2]
         {
@@ -159,7 +159,7 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, timing: Timing) -> Result<Vec<Outc
 /// What everybody uses while nobody says anything.
 async fn hold(crew: &mut Crew<'_>, repeat: u32, timing: Timing, outcome: &mut Outcome) -> Result<(), BenchError> {
     crew.wait(timing.warm_up_s, 0).await?;
-    let before = Snapshot::take(crew.target()).await;
+    let before = Snapshot::take(crew.target).await;
     crew.cut().await?;
     let (quiet, _) = crew.repeat(repeat, timing.seconds, &before).await?;
     let share = |us: u64| us as f64 / 1e4 / quiet.seconds.max(1e-9);

@@ -87,21 +87,6 @@ pub struct MixedSettings {
     pub seed: u64,
 }
 
-impl Default for MixedSettings {
-    fn default() -> Self {
-        Self {
-            users: 1_000,
-            conversations: 2_000,
-            largest: 1_000,
-            zipf: 1.0,
-            rate_per_s: 200.0,
-            churn: 5.0,
-            body: BodySize::Bytes(120),
-            seed: 1,
-        }
-    }
-}
-
 /// What is drawn before anything happens.
 #[derive(Debug)]
 struct Day {
@@ -383,7 +368,16 @@ mod tests {
 
     #[test]
     fn a_day_has_small_and_large_conversations_and_lively_ones() {
-        let settings = MixedSettings { users: 500, conversations: 400, largest: 300, ..MixedSettings::default() };
+        let settings = MixedSettings {
+            users: 500,
+            conversations: 400,
+            largest: 300,
+            zipf: 1.0,
+            rate_per_s: 200.0,
+            churn: 5.0,
+            body: BodySize::Bytes(120),
+            seed: 1,
+        };
         let day = Day::draw(&settings).unwrap();
         let sizes: Vec<usize> = day.readers.iter().map(Vec::len).collect();
         assert_eq!(sizes.iter().filter(|&&size| size == 1).count(), 280);

@@ -29,7 +29,7 @@ use tokio::{sync::Notify, task::JoinSet, time::timeout};
 
 pub use work::{Prepared, Work};
 
-use crate::BenchError;
+use crate::{BenchError, meter::Meters, workers::Stage};
 
 /// What is under way must end so long after a load was told to stop: the SDK itself waits for a cluster for ever.
 const ENDED_WITHIN: Duration = Duration::from_secs(120);
@@ -65,6 +65,14 @@ impl<T: Send + 'static> Tasks<T> {
     /// Starts all.
     pub(crate) fn start<F: Future<Output = T> + Send + 'static>(tasks: impl IntoIterator<Item = F>) -> Self {
         Self(tasks.into_iter().collect())
+    }
+
+    /// Lets the stage measure them, then stops them and waits for their results.
+    pub(crate) async fn measure(self, stage: &mut Stage, meters: &Meters, stop: &Stop) -> Result<Vec<T>, BenchError> {
+        let measured = stage.measure(meters).await;
+        stop.now();
+        let results = self.ended().await?;
+        measured.map(|()| results)
     }
 
     /// Waits for the end of all; what they gave, in no order. A cluster that has died answers nothing any more.

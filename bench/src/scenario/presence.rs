@@ -97,11 +97,7 @@ impl Load for PresenceLoad {
             let turns = Turns::new(pace, began, turns.number(task), turns.of());
             change(task, Arc::clone(pair), Arc::clone(&meters), stop.clone(), turns)
         };
-        let tasks = Tasks::start(self.pairs.iter().enumerate().map(task));
-        let measured = stage.measure(&meters).await;
-        stop.now();
-        tasks.ended().await?;
-        measured
+        Tasks::start(self.pairs.iter().enumerate().map(task)).measure(stage, &meters, &stop).await.map(drop)
     }
 }
 

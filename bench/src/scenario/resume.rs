@@ -58,12 +58,6 @@ pub struct ResumeSettings {
     pub body: BodySize,
 }
 
-impl Default for ResumeSettings {
-    fn default() -> Self {
-        Self { devices: 1_000, conversations: 10, missed: 5, within_s: 1.0, body: BodySize::Bytes(120) }
-    }
-}
-
 /// Devices that come and go.
 #[derive(Debug)]
 pub struct ResumeLoad {
@@ -177,8 +171,8 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, missed: usize, timing: Timing) -> 
         let ready = crew.ready(Pace::Closed).await?;
         crew.wait(timing.warm_up_s, 0).await?;
         let (peak, mut watching) = (Arc::new(AtomicU64::new(0)), JoinSet::new());
-        watching.spawn(watch(crew.target().clone(), Arc::clone(&peak)));
-        let before = Snapshot::take(crew.target()).await;
+        watching.spawn(watch(crew.target.clone(), Arc::clone(&peak)));
+        let before = Snapshot::take(crew.target).await;
         let (mut outcome, slowest) = crew.step(ready, repeat, &before).await?;
         drop(watching);
         outcome.figures.insert("all_up_to_date_s".into(), slowest.as_secs_f64());

@@ -42,12 +42,6 @@ pub struct SendSettings {
     pub body: BodySize,
 }
 
-impl Default for SendSettings {
-    fn default() -> Self {
-        Self { conversations: 64, window: 1_024, sessions: 1, body: BodySize::Bytes(256) }
-    }
-}
-
 /// Devices and conversations, ready to send.
 #[derive(Debug)]
 pub struct SendLoad {
@@ -117,11 +111,7 @@ impl Load for SendLoad {
         let turns = stage.gather(self.plan.lanes.len()).await?;
         let began = Instant::now();
         let lane = |n| self.lane(n, &turns).run(pace, began, Arc::clone(&meters), stop.clone());
-        let tasks = Tasks::start((0..self.plan.lanes.len()).map(lane));
-        let measured = stage.measure(&meters).await;
-        stop.now();
-        tasks.ended().await?;
-        measured?;
+        Tasks::start((0..self.plan.lanes.len()).map(lane)).measure(stage, &meters, &stop).await?;
         self.count().await
     }
 }

@@ -212,11 +212,19 @@ mod tests {
 
     #[test]
     fn works_travel_and_reports_have_their_settings_alone() {
-        let load = SendSettings::default();
+        let load = SendSettings { conversations: 64, window: 1_024, sessions: 1, body: BodySize::Bytes(256) };
         let send = Work::Send { load, pace: Pace::Open { rate_per_s: 0.1 }, find_p99_ms: Some(1.5), via_api: false };
-        for work in
-            [send, Work::Idle(IdleSettings { devices: 1_000, conversations: 0 }), Work::Mixed(MixedSettings::default())]
-        {
+        let mixed = MixedSettings {
+            users: 1_000,
+            conversations: 2_000,
+            largest: 1_000,
+            zipf: 1.0,
+            rate_per_s: 200.0,
+            churn: 5.0,
+            body: BodySize::Bytes(120),
+            seed: 1,
+        };
+        for work in [send, Work::Idle(IdleSettings { devices: 1_000, conversations: 0 }), Work::Mixed(mixed)] {
             let text = serde_json::to_vec(&work).unwrap();
             assert_eq!(serde_json::from_slice::<Work>(&text).unwrap(), work);
         }

@@ -26,12 +26,6 @@ pub struct Size {
     pub shards: u32,
 }
 
-impl Default for Size {
-    fn default() -> Self {
-        Self { brokers: 3, gateways: 1, shards: 16 }
-    }
-}
-
 /// Between two looks at a start that was given up.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 

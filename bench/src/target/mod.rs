@@ -72,15 +72,17 @@ impl Node {
 /// A cluster that runs, with the key that makes users.
 #[derive(Debug, Clone)]
 pub struct Target {
-    cluster_id: String,
+    pub(crate) cluster_id: String,
     nodes: Vec<Node>,
     app: AppId,
-    ca: PathBuf,
-    tls: ClientTls,
+    /// The file of the cluster's authority.
+    pub(crate) ca: PathBuf,
+    /// Trusts that authority. Connections that share it resume each other's TLS sessions.
+    pub(crate) tls: ClientTls,
     kid: String,
     private_key_pem: String,
     /// Names users and conversations of this run, which must not meet those of another.
-    run: String,
+    pub(crate) run: String,
     /// Of this worker among those of the run.
     place: usize,
 }
@@ -115,21 +117,6 @@ impl Target {
         Self { run: run.to_owned(), place, ..self }
     }
 
-    /// What users and conversations of this run are named by.
-    pub(crate) fn run(&self) -> &str {
-        &self.run
-    }
-
-    /// The number that the cluster's data carry.
-    pub fn cluster_id(&self) -> &str {
-        &self.cluster_id
-    }
-
-    /// The file of the cluster's authority.
-    pub fn ca(&self) -> &Path {
-        &self.ca
-    }
-
     /// All processes.
     pub fn nodes(&self) -> &[Node] {
         &self.nodes
@@ -156,16 +143,6 @@ impl Target {
         let first = self.place.checked_rem(all.len()).unwrap_or(0);
         all.rotate_left(first);
         all
-    }
-
-    /// Trust in the cluster's authority; connections that share it resume each other's TLS sessions.
-    pub fn tls(&self) -> &ClientTls {
-        &self.tls
-    }
-
-    /// The same without any memory of earlier connections, so that each handshake is a whole one.
-    pub fn forgetful_tls(&self) -> ClientTls {
-        self.tls.clone().forgetful()
     }
 
     /// A name that no other run has.

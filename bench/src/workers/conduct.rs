@@ -58,7 +58,7 @@ pub(super) struct Member {
 /// All workers of a run, as the coordinator has them.
 #[derive(Debug)]
 pub struct Crew<'a> {
-    target: &'a Target,
+    pub(crate) target: &'a Target,
     members: Vec<Member>,
     words: mpsc::Receiver<Said>,
     rhythm: Rhythm,
@@ -165,11 +165,6 @@ impl<'a> Crew<'a> {
         Ok((merge::joined(parts, now.since(before)), now))
     }
 
-    /// The cluster under load.
-    pub(crate) fn target(&self) -> &'a Target {
-        self.target
-    }
-
     /// Everybody gets ready; nobody has begun.
     pub(crate) async fn ready(&mut self, pace: Pace) -> Result<Readiness, BenchError> {
         self.order_all(&Order::Begin(pace)).await?;
@@ -253,7 +248,7 @@ impl<'a> Crew<'a> {
         if !self.observer.is_there() {
             return;
         }
-        let ((repeat, began), mut latencies) = (self.now, Histogram::new());
+        let ((repeat, began), mut latencies) = (self.now, Histogram::default());
         self.live.iter().for_each(|live| latencies.add(&live.latencies));
         let (count, errors) = self.live.iter().fold((0, 0), |(c, e), live| (c + live.count, e + live.errors));
         let elapsed = began.elapsed();

@@ -50,8 +50,8 @@ pub async fn gather<'a>(target: &'a Target, run: Run<'_>) -> Result<(Crew<'a>, V
         let hello = BenchHello {
             format: wire::FORMAT,
             version: env!("CARGO_PKG_VERSION").into(),
-            cluster_id: target.cluster_id().to_owned(),
-            run: format!("{}-{place}", target.run()),
+            cluster_id: target.cluster_id.clone(),
+            run: format!("{}-{place}", target.run),
             place: place as u32,
             watched,
             work: serde_json::to_vec(&share).map_err(BenchError::cluster)?.into(),

@@ -22,12 +22,12 @@ pub struct Keys {
 impl Keys {
     /// Files that are there: a certificate chain that the cluster's authority signed, and its private key.
     pub fn given(target: &Target, cert: PathBuf, key: PathBuf) -> Self {
-        Self { files: TlsFiles { ca: target.ca().to_owned(), cert, key }, _folder: None }
+        Self { files: TlsFiles { ca: target.ca.clone(), cert, key }, _folder: None }
     }
 
     /// A new certificate of a development cluster's authority, whose key lies in the cluster's folder.
     pub fn issued(target: &Target, name: &str) -> Result<Self, BenchError> {
-        let pki = target.ca().parent().unwrap_or_else(|| Path::new(".")).to_owned();
+        let pki = target.ca.parent().unwrap_or_else(|| Path::new(".")).to_owned();
         if !pki.join("ca.key").exists() {
             return Err(BenchError::Settings(format!(
                 "{} has no ca.key to make a certificate with: name one of the cluster's authority with --cert and --key",

@@ -51,22 +51,14 @@ pub(super) type Said = (usize, Result<Word, BenchError>);
 /// different workers follow each other as those of one would.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Turns {
-    tasks: Vec<u32>,
-    place: usize,
+    pub(super) tasks: Vec<u32>,
+    pub(super) place: usize,
 }
 
 impl Turns {
     /// Of the worker at `place`; each worker has so many tasks.
     pub(super) fn new(tasks: Vec<u32>, place: usize) -> Option<Self> {
         (place < tasks.len()).then_some(Self { tasks, place })
-    }
-
-    pub(super) fn tasks(&self) -> &[u32] {
-        &self.tasks
-    }
-
-    pub(super) fn place(&self) -> usize {
-        self.place
     }
 
     /// The number of this worker's `task`-th task among all tasks, from 0.

@@ -137,7 +137,7 @@ impl Service {
             ));
         }
         let target = Target::read(&self.dir).map_err(|error| (reason::FAILED, error.to_string()))?;
-        if target.cluster_id() != hello.cluster_id {
+        if target.cluster_id != hello.cluster_id {
             return Err((reason::CLUSTER, format!("{} is the folder of another cluster", self.dir.display())));
         }
         let named = !hello.run.is_empty() && hello.run.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');

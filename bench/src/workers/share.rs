@@ -114,8 +114,18 @@ mod tests {
     };
 
     fn send(conversations: usize, window: usize, sessions: usize) -> Work {
-        let load = SendSettings { conversations, window, sessions, ..SendSettings::default() };
+        let load = SendSettings { conversations, window, sessions, body: BodySize::Bytes(256) };
         Work::Send { load, pace: Pace::Closed, find_p99_ms: None, via_api: false }
+    }
+
+    fn resume(devices: usize) -> Work {
+        Work::Resume(ResumeSettings {
+            devices,
+            conversations: 10,
+            missed: 5,
+            within_s: 1.0,
+            body: BodySize::Bytes(120),
+        })
     }
 
     fn sum(shares: &[Work], of: impl Fn(&Work) -> usize) -> usize {
@@ -143,9 +153,9 @@ mod tests {
             for work in [
                 send(conversations, window, 1),
                 Work::Fanout { load: fanout, pace: Pace::Closed, find_p99_ms: None },
-                Work::Connect { load: ConnectSettings { concurrency: devices, ..ConnectSettings::default() }, pace: Pace::Closed },
+                Work::Connect { load: ConnectSettings { concurrency: devices, resumed: false, back: false }, pace: Pace::Closed },
                 Work::Idle(IdleSettings { devices, conversations: 2 }),
-                Work::Resume(ResumeSettings { devices, ..ResumeSettings::default() }),
+                resume(devices),
                 Work::History { load: history, pace: Pace::Closed },
             ] {
                 // What is too small for so many workers is refused as a whole.
@@ -175,7 +185,17 @@ mod tests {
         assert!(refused(&send(1, 64, 1), 2).contains("--conversations, not 1"));
         assert!(refused(&send(8, 1, 1), 2).contains("window of 1"));
         assert!(refused(&Work::Idle(IdleSettings { devices: 2, conversations: 0 }), 3).contains("2 devices"));
-        assert!(refused(&Work::Resume(ResumeSettings { devices: 10, ..Default::default() }), 2).contains("groups"));
-        assert!(refused(&Work::Mixed(MixedSettings::default()), 2).contains("two clocks"));
+        assert!(refused(&resume(10), 2).contains("groups"));
+        let mixed = MixedSettings {
+            users: 1_000,
+            conversations: 2_000,
+            largest: 1_000,
+            zipf: 1.0,
+            rate_per_s: 200.0,
+            churn: 5.0,
+            body: BodySize::Bytes(120),
+            seed: 1,
+        };
+        assert!(refused(&Work::Mixed(mixed), 2).contains("two clocks"));
     }
 }

@@ -32,7 +32,7 @@ use super::{
 };
 use crate::{
     BenchError, Observer, Outcome, Pace, Target, Timing,
-    body::Bodies,
+    body::{Bodies, BodySize},
     meter::{Meters, Tally},
     report::Machine,
     scenario::{Work, idle::IdleSettings, send::SendSettings},
@@ -143,7 +143,8 @@ impl BenchWorker for Fake {
 }
 
 fn work() -> Work {
-    Work::Send { load: SendSettings::default(), pace: Pace::Closed, find_p99_ms: None, via_api: false }
+    let load = SendSettings { conversations: 64, window: 1_024, sessions: 1, body: BodySize::Bytes(256) };
+    Work::Send { load, pace: Pace::Closed, find_p99_ms: None, via_api: false }
 }
 
 /// A whole run with these workers.
@@ -267,7 +268,7 @@ async fn who_has_no_key_of_the_cluster_is_refused() {
     let (target, workers) = (Target::read(dir.path()).unwrap(), [worker.address.clone()]);
     let (observer, work) = (Observer::default(), idle());
     let foreign = Keys::issued(&Target::read(other.path()).unwrap(), "bench-coordinator").unwrap();
-    for tls in [ClientTls::public(target.ca()).unwrap(), foreign.client().unwrap()] {
+    for tls in [ClientTls::public(&target.ca).unwrap(), foreign.client().unwrap()] {
         let run = Run { workers: &workers, tls: &tls, work: &work, observer: &observer };
         let Err(BenchError::Worker { worker, .. }) = soon(gather(&target, run)).await else { panic!("let in") };
         assert_eq!(worker, workers[0]);

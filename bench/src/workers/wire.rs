@@ -63,7 +63,7 @@ pub(super) fn order(order: Order) -> BenchOrder {
     let order = match order {
         Order::Begin(Pace::Closed) => WireOrder::Begin(BenchBegin { rate_per_s: 0.0 }),
         Order::Begin(Pace::Open { rate_per_s }) => WireOrder::Begin(BenchBegin { rate_per_s }),
-        Order::Go(turns) => WireOrder::Go(BenchGo { tasks: turns.tasks().to_vec(), place: turns.place() as u32 }),
+        Order::Go(turns) => WireOrder::Go(BenchGo { tasks: turns.tasks, place: turns.place as u32 }),
         Order::Cut => WireOrder::Cut(BenchCut {}),
         Order::Stop => WireOrder::Stop(BenchStop {}),
         Order::End => WireOrder::End(BenchEnd {}),

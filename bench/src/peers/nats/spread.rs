@@ -9,10 +9,7 @@ use async_nats::{
 };
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt, future::BoxFuture, stream};
-use tokio::{
-    task::{AbortHandle, JoinHandle},
-    time::sleep,
-};
+use tokio::{task::JoinSet, time::sleep};
 
 use super::{Led, Nats};
 use crate::{
@@ -27,18 +24,8 @@ const CONNECTING: usize = 16;
 /// Deliveries that a device takes at once, as long as they are there.
 const AT_ONCE: usize = 64;
 
-/// Ends a device's task with it.
-struct Device(AbortHandle);
-
-impl Drop for Device {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
-fn device<T>(task: &JoinHandle<T>) -> Device {
-    Device(task.abort_handle())
-}
+/// A device's task, which is aborted when this is dropped.
+type Device = JoinSet<()>;
 
 fn failed(what: &str) -> impl Fn(&dyn std::fmt::Display) -> PeerError + '_ {
     move |error| PeerError::failed(what, error)
@@ -74,7 +61,7 @@ impl Nats {
                 let made = made.map_err(|e| failed("make a durable consumer")(&e))?;
                 let messages =
                     self.at_its_leader(made, config).await?.messages().await.map_err(|e| failed("subscribe")(&e))?;
-                Ok::<_, PeerError>(device(&tokio::spawn(acknowledging(n, messages, spread))))
+                Ok::<_, PeerError>(Device::from_iter([acknowledging(n, messages, spread)]))
             }
         });
         let connected: Vec<Device> = connected.buffer_unordered(CONNECTING).try_collect().await?;
@@ -102,7 +89,7 @@ impl Nats {
                 let messages =
                     self.at_its_leader(made, config).await?.messages().await.map_err(|e| failed("subscribe")(&e))?;
                 let bodies = messages.filter_map(async |message| Some(message.ok()?.message.payload));
-                Ok::<_, PeerError>(device(&tokio::spawn(receiving(n, bodies, spread))))
+                Ok::<_, PeerError>(Device::from_iter([receiving(n, bodies, spread)]))
             }
         });
         let connected: Vec<Device> = connected.buffer_unordered(CONNECTING).try_collect().await?;
@@ -126,7 +113,7 @@ impl Nats {
                 // The answer to a ping comes after the subscription is known.
                 client.flush().await.map_err(|e| failed("subscribe")(&e))?;
                 let bodies = messages.map(|message: Message| message.payload);
-                Ok::<_, PeerError>(device(&tokio::spawn(with(client, receiving(n, bodies, spread)))))
+                Ok::<_, PeerError>(Device::from_iter([with(client, receiving(n, bodies, spread))]))
             }
         });
         let connected: Vec<Device> = connected.buffer_unordered(CONNECTING).try_collect().await?;
