@@ -197,7 +197,7 @@ impl Scenario {
             Ok(())
         };
         let ((), faults) = tokio::try_join!(working, self.breaking(processes, &progress))?;
-        let missing = workload.settle(SETTLE_WITHIN).await.missing;
+        let missing = workload.settle(SETTLE_WITHIN).await;
         Ok(Ran { faults, longest_stall: None, missing })
     }
 }

@@ -210,8 +210,8 @@ async fn chaos(
     };
     let ((), _, progressed) = tokio::join!(workload.run(), others, nemesis);
     violations.extend(progressed.err().map(|error| format!("L: no progress {PROGRESS:?} after healing: {error}")));
-    let settled = workload.settle(SETTLE).await;
-    violations.extend(settled.missing.into_iter().map(|missing| format!("L: {missing}")));
+    let missing = workload.settle(SETTLE).await;
+    violations.extend(missing.into_iter().map(|missing| format!("L: {missing}")));
     if let Some(background) = background {
         // What was stamped while clocks were ahead is due that much later. Moving all clocks is cheaper than waiting.
         let mut within = SETTLE;

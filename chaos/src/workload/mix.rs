@@ -1,8 +1,8 @@
 //! The weights of the operations. Each must be frequent enough to occur in a run of a few hundred.
 
 use super::{
-    Connect, Dice, actor::Actor, history::History, participants::Participants, read_mark::ReadMark,
-    reconnect::Reconnect, relate::Relate, retry::Retry, send::Send, tail::Tail,
+    Connect, Dice, actor::Actor, history::History, participants::Participants, read_mark, reconnect::Reconnect,
+    relate::Relate, retry::Retry, send::Send, tail,
 };
 
 /// An operation with what was left to chance decided.
@@ -11,8 +11,8 @@ pub(super) enum Mix {
     Send(Send),
     Retry(Retry),
     History(History),
-    Tail(Tail),
-    ReadMark(ReadMark),
+    Tail,
+    ReadMark,
     Participants(Participants),
     Reconnect(Reconnect),
     Relate(Relate),
@@ -26,8 +26,8 @@ impl Mix {
             38..46 => Self::Retry(Retry::sample(dice)),
             46..60 => Self::Relate(Relate::sample(dice)),
             60..74 => Self::History(History::sample(dice)),
-            74..84 => Self::Tail(Tail),
-            84..88 => Self::ReadMark(ReadMark),
+            74..84 => Self::Tail,
+            84..88 => Self::ReadMark,
             88..96 => Self::Participants(Participants::sample(dice)),
             _ => Self::Reconnect(Reconnect::sample(dice)),
         }
@@ -38,8 +38,8 @@ impl Mix {
             Self::Send(send) => send.execute(actor).await,
             Self::Retry(retry) => retry.execute(actor).await,
             Self::History(history) => history.execute(actor).await,
-            Self::Tail(tail) => tail.execute(actor).await,
-            Self::ReadMark(mark) => mark.execute(actor),
+            Self::Tail => tail::follow_any(actor).await,
+            Self::ReadMark => read_mark::execute(actor),
             Self::Participants(change) => change.execute(actor).await,
             Self::Reconnect(reconnect) => reconnect.execute(actor).await,
             Self::Relate(relate) => relate.execute(actor).await,

@@ -25,7 +25,7 @@ use tokio::task::JoinSet;
 
 use self::actor::Actor;
 pub(crate) use self::answers::outcome;
-pub use self::{dice::Dice, plan::Plan, settle::Settled};
+pub use self::{dice::Dice, plan::Plan};
 use crate::oracle::{Call, Device, Name, Recorder};
 
 /// How a device gets a session.
@@ -133,7 +133,7 @@ impl<C: Connect> Workload<C> {
 
     /// When all is healed: gives every device a new session, reads every conversation whole, and waits until every device
     /// has all that is its own. What is not there within this time, for each of the three, is named in the answer.
-    pub async fn settle(&mut self, within: Duration) -> Settled {
+    pub async fn settle(&mut self, within: Duration) -> Vec<String> {
         settle::settle(&self.stage, &mut self.actors, within).await
     }
 }

@@ -13,13 +13,6 @@ use crate::oracle::{Item, Membership};
 /// Between two attempts to read.
 const AGAIN: Duration = Duration::from_millis(200);
 
-/// How the end was.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Settled {
-    /// What did not come in time, each as a sentence; empty when all is well.
-    pub missing: Vec<String>,
-}
-
 /// A conversation that was read whole.
 struct Whole {
     place: Place,
@@ -28,17 +21,17 @@ struct Whole {
 }
 
 /// `within` is what each of the three steps may take: new sessions for all, whole conversations, all events at all devices.
-pub(super) async fn settle<C: Connect>(stage: &Stage<C>, actors: &mut [Actor<C>], within: Duration) -> Settled {
+pub(super) async fn settle<C: Connect>(stage: &Stage<C>, actors: &mut [Actor<C>], within: Duration) -> Vec<String> {
     // Nothing new: what was under way is decided by now, or never will be by these sessions.
     let missing = join_all(actors.iter_mut().map(|actor| anew(actor, within))).await;
-    let mut settled = Settled { missing: missing.into_iter().flatten().collect() };
+    let mut missing: Vec<String> = missing.into_iter().flatten().collect();
     let deadline = Instant::now() + within;
     let mut wholes = Vec::new();
     for place in &stage.places {
         let Some(owner) = actors.iter().find(|actor| actor.who == place.owner) else { continue };
         match whole(stage, owner, place, deadline).await {
             Ok(whole) => wholes.push(whole),
-            Err(error) => settled.missing.push(format!("{} cannot be read: {error}", place.name)),
+            Err(error) => missing.push(format!("{} cannot be read: {error}", place.name)),
         }
     }
     let wholes = &wholes;
@@ -55,11 +48,11 @@ pub(super) async fn settle<C: Connect>(stage: &Stage<C>, actors: &mut [Actor<C>]
     for actor in actors.iter() {
         for whole in mine(actor) {
             if let Err(what) = comes_to(actor, whole, deadline).await {
-                settled.missing.push(what);
+                missing.push(what);
             }
         }
     }
-    settled
+    missing
 }
 
 /// A new session for a device; else what is missing.

@@ -5,15 +5,10 @@ use stentor_client::{CursorStore, From, Seq};
 use super::{Connect, Place, actor::Actor, streams::Open};
 use crate::oracle::Start;
 
-/// A conversation is chosen when it is done.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Tail;
-
-impl Tail {
-    pub(super) async fn execute<C: Connect>(self, actor: &mut Actor<C>) {
-        if let Some(place) = actor.place() {
-            follow(actor, &place).await;
-        }
+/// Follows a random conversation.
+pub(super) async fn follow_any<C: Connect>(actor: &mut Actor<C>) {
+    if let Some(place) = actor.place() {
+        follow(actor, &place).await;
     }
 }
 
