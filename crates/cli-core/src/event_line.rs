@@ -10,7 +10,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use chrono::{Local, TimeZone};
 use serde::Serialize;
 use serde_json::{Value, json};
-use stentor_client::{About, AccessChange, Event, EventKind, Hidden, Related, Restriction, Role};
+use stentor_client::{About, AccessChange, Event, EventKind, Hidden, Item, Related, Restriction, Role};
 use stentor_proto::v1::{Details, Permissions, PollResult};
 
 use self::parts::{DetailsLine, EntityLine};
@@ -149,6 +149,14 @@ pub fn kind_from_name(name: &str) -> Result<EventKind, Failure> {
 /// An enum's value without its enum's name, in lower case.
 pub fn short(name: &str, prefix: &str) -> String {
     name.strip_prefix(prefix).unwrap_or(name).to_ascii_lowercase()
+}
+
+/// Prints an item of a history page.
+pub fn print_item(output: Output, conversation: &str, item: &Item) -> Result<(), Failure> {
+    match item {
+        Item::Event(event) => print(output, conversation, event),
+        Item::Hidden(hidden) => print_hidden(output, hidden),
+    }
 }
 
 /// Prints one event.

@@ -132,14 +132,13 @@ async fn serve(at: &Address, metrics: Metrics) -> Result<(), Failure> {
 fn print(output: Output, tried: &Result<Trip, Failed>) -> Result<(), Failure> {
     let ms = |took: Duration| took.as_micros() as f64 / 1e3;
     match tried {
-        Ok(Trip { ack, delivery }) if output.json() => {
-            output.value(&json!({ "result": "delivered", "ack_ms": ms(*ack), "delivery_ms": ms(*delivery) }))
+        Ok(Trip { ack, delivery }) => output.result(
+            &json!({ "result": "delivered", "ack_ms": ms(*ack), "delivery_ms": ms(*delivery) }),
+            &format!("delivered after {:.1} ms, acknowledged after {:.1} ms", ms(*delivery), ms(*ack)),
+        ),
+        Err(Failed { result, why }) => {
+            output.result(&json!({ "result": result, "why": why }), &format!("{result}: {why}"))
         }
-        Ok(Trip { ack, delivery }) => {
-            output.text(&format!("delivered after {:.1} ms, acknowledged after {:.1} ms", ms(*delivery), ms(*ack)))
-        }
-        Err(Failed { result, why }) if output.json() => output.value(&json!({ "result": result, "why": why })),
-        Err(Failed { result, why }) => output.text(&format!("{result}: {why}")),
     }?;
     output.flush()
 }

@@ -72,13 +72,6 @@ impl Query {
             Item::Hidden(_) => self.kind.is_none(),
         }
     }
-
-    fn print(&self, item: &Item, output: Output) -> Result<(), Failure> {
-        match item {
-            Item::Event(event) => event_line::print(output, self.conversation.as_str(), event),
-            Item::Hidden(hidden) => event_line::print_hidden(output, hidden),
-        }
-    }
 }
 
 fn is_event(item: &Item) -> bool {
@@ -129,7 +122,7 @@ async fn ascending(
             }
             if query.wants(&item) {
                 let item = below(item, before);
-                query.print(&item, output)?;
+                event_line::print_item(output, query.conversation.as_str(), &item)?;
                 left -= u64::from(is_event(&item));
             }
         }
@@ -164,7 +157,7 @@ async fn last(
             kept.push_front(item);
         }
     }
-    kept.iter().try_for_each(|item| query.print(item, output))
+    kept.iter().try_for_each(|item| event_line::print_item(output, query.conversation.as_str(), item))
 }
 
 #[cfg(test)]

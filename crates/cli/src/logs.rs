@@ -60,31 +60,6 @@ enum Line {
     Json,
 }
 
-impl Line {
-    /// With how many equal ones were left out before it.
-    fn write<S, N>(
-        &self,
-        context: &FmtContext<'_, S, N>,
-        mut writer: Writer<'_>,
-        event: &Event<'_>,
-        left_out: u64,
-    ) -> fmt::Result
-    where
-        S: Subscriber + for<'a> LookupSpan<'a>,
-        N: for<'a> FormatFields<'a> + 'static,
-    {
-        match self {
-            Self::Json => log_json::write(writer, event, left_out),
-            Self::Text(line) if left_out == 0 => line.format_event(context, writer, event),
-            Self::Text(format) => {
-                let mut line = String::new();
-                format.format_event(context, Writer::new(&mut line), event)?;
-                writeln!(writer, "{} ({left_out} more of these were left out)", line.trim_end())
-            }
-        }
-    }
-}
-
 /// A level alone is for our own lines; libraries say more when they are named, and less with everybody else.
 fn directives(asked: &str, is_node: bool) -> String {
     let parts = asked.split(',').map(str::trim).filter(|part| !part.is_empty());
@@ -110,18 +85,26 @@ where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
 {
-    fn format_event(&self, context: &FmtContext<'_, S, N>, writer: Writer<'_>, event: &Event<'_>) -> fmt::Result {
-        if *event.metadata().level() > Level::WARN {
-            return self.line.write(context, writer, event, 0);
+    fn format_event(&self, context: &FmtContext<'_, S, N>, mut writer: Writer<'_>, event: &Event<'_>) -> fmt::Result {
+        let mut left_out = 0;
+        if *event.metadata().level() <= Level::WARN {
+            let mut words = String::new();
+            context.format_fields(Writer::new(&mut words), event)?;
+            let mut hasher = DefaultHasher::new();
+            (event.metadata().target(), words).hash(&mut hasher);
+            let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+            let Some(skipped) = recent.admit(hasher.finish(), Instant::now()) else { return Ok(()) };
+            left_out = skipped;
         }
-        let mut words = String::new();
-        context.format_fields(Writer::new(&mut words), event)?;
-        let mut hasher = DefaultHasher::new();
-        (event.metadata().target(), words).hash(&mut hasher);
-        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        let admitted = recent.admit(hasher.finish(), Instant::now());
-        drop(recent);
-        admitted.map_or(Ok(()), |left_out| self.line.write(context, writer, event, left_out))
+        match &self.line {
+            Line::Json => log_json::write(writer, event, left_out),
+            Line::Text(format) if left_out == 0 => format.format_event(context, writer, event),
+            Line::Text(format) => {
+                let mut line = String::new();
+                format.format_event(context, Writer::new(&mut line), event)?;
+                writeln!(writer, "{} ({left_out} more of these were left out)", line.trim_end())
+            }
+        }
     }
 }
 

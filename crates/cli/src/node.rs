@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use stentor_broker::{Broker, BrokerConfig, ConfigError, ReadyError};
 use stentor_cli_core::{failure::Failure, output::Output, shutdown::terminated};
 use stentor_engine::health::NEWS;
@@ -23,15 +23,6 @@ pub(crate) struct NodeArgs {
     /// enough without it
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
-}
-
-/// What a node does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum NodeRole {
-    /// Hosts replicas
-    Broker,
-    /// Ends client connections
-    Gateway,
 }
 
 /// A node's configuration, not read yet.

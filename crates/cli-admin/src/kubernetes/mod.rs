@@ -36,9 +36,6 @@ async fn zone(pod: &PodArgs, node: &str, to: &Path, output: Output) -> Result<()
     let zone = found["metadata"]["labels"].get(ZONE).and_then(Value::as_str).unwrap_or_default();
     cluster_file::replace(to, zone.as_bytes())
         .map_err(|error| Failure::failed(format_args!("cannot write {}: {error}", to.display())))?;
-    match (output.json(), zone) {
-        (true, _) => output.value(&json!({ "node": node, "zone": zone })),
-        (false, "") => output.text(&format!("{node} has no label {ZONE}")),
-        (false, _) => output.text(&format!("{node} stands in {zone}")),
-    }
+    let text = if zone.is_empty() { format!("{node} has no label {ZONE}") } else { format!("{node} stands in {zone}") };
+    output.result(&json!({ "node": node, "zone": zone }), &text)
 }

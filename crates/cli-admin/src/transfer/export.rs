@@ -68,8 +68,7 @@ pub(crate) async fn run(
     out.close()?;
     let told = format!("{conversations} conversations, {events} events");
     match file {
-        Some(_) if output.json() => output.value(&json!({ "conversations": conversations, "events": events })),
-        Some(_) => output.text(&told),
+        Some(_) => output.result(&json!({ "conversations": conversations, "events": events }), &told),
         // The lines are the result.
         None => {
             output.news(&told);

@@ -74,8 +74,5 @@ async fn thread(client: &Client, id: &ConversationId, of: Seq, read: bool, outpu
 }
 
 fn print(id: &ConversationId, items: &[Item], output: Output) -> Result<(), Failure> {
-    items.iter().try_for_each(|item| match item {
-        Item::Event(event) => event_line::print(output, id.as_str(), event),
-        Item::Hidden(hidden) => event_line::print_hidden(output, hidden),
-    })
+    items.iter().try_for_each(|item| event_line::print_item(output, id.as_str(), item))
 }

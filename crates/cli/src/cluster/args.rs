@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-
-use crate::node::NodeRole;
+use stentor_cli_core::cluster_file::Role;
 
 /// Which cluster of processes.
 #[derive(Debug, Clone, Args)]
@@ -46,7 +45,7 @@ pub(crate) enum ClusterVerb {
     Add {
         /// What it does
         #[arg(long, value_enum)]
-        role: NodeRole,
+        role: Role,
         /// Where it stands: replicas of a shard stand in different zones, as far as there are some
         #[arg(long)]
         zone: Option<String>,

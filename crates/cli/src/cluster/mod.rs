@@ -28,7 +28,6 @@ use crate::{
     cluster::args::{ClusterVerb, SizeArgs},
     dev,
     layout::{self, Size},
-    node::NodeRole,
     ports::Ports,
 };
 
@@ -53,7 +52,6 @@ pub(crate) async fn run(verb: ClusterVerb, output: Output) -> Result<(), Failure
         ClusterVerb::Stop(node) => Folder::open(&node.folder.dir)?.stop(&[node.name], output).await,
         ClusterVerb::Kill(node) => Folder::open(&node.folder.dir)?.kill(&node.name).await,
         ClusterVerb::Add { role, zone, folder } => {
-            let role = if role == NodeRole::Broker { Role::Broker } else { Role::Gateway };
             Folder::open_to_change(&folder.dir).await?.add((role, zone), output).await
         }
         ClusterVerb::Remove { name, folder } => {

@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-
-use crate::node::NodeRole;
+use stentor_cli_core::cluster_file::Role;
 
 /// What to do with a node's configuration.
 #[derive(Debug, Subcommand)]
@@ -16,7 +15,7 @@ pub(crate) enum ConfigVerb {
         file: Option<PathBuf>,
         /// Whose it is; default: a gateway's if it has `quic_listen`
         #[arg(long, value_enum)]
-        role: Option<NodeRole>,
+        role: Option<Role>,
         /// Print results as JSON
         #[arg(id = "json", long = "json")]
         _json: bool,
@@ -25,7 +24,7 @@ pub(crate) enum ConfigVerb {
     PrintDefault {
         /// Whose
         #[arg(value_enum)]
-        role: NodeRole,
+        role: Role,
     },
     /// Make or renew a node's certificate, and the authority that signs it unless there is one
     Certificates {
@@ -36,7 +35,7 @@ pub(crate) enum ConfigVerb {
         name: String,
         /// What it may do
         #[arg(long, value_enum)]
-        role: NodeRole,
+        role: Role,
         /// A name or an IP address by which clients reach it; may be repeated
         #[arg(long = "host", value_name = "HOST")]
         hosts: Vec<String>,

@@ -8,11 +8,11 @@ use std::path::Path;
 use serde::Deserialize;
 use serde_json::json;
 use stentor_broker::BrokerConfig;
-use stentor_cli_core::{failure::Failure, output::Output};
+use stentor_cli_core::{cluster_file::Role, failure::Failure, output::Output};
 use stentor_gateway::GatewayConfig;
 use stentor_transport::{
     pki::Pki,
-    role::Role,
+    role,
     tls::{PublicFiles, TlsFiles},
 };
 
@@ -22,7 +22,7 @@ use crate::{
         certificates,
         finding::{Finding, State},
     },
-    node::{NodeRole, Source},
+    node::Source,
 };
 
 /// Every key of each kind of node.
@@ -36,15 +36,15 @@ const AUTHORITY: &str = "stentor CA";
 pub(crate) fn run(verb: ConfigVerb, output: Output) -> Result<(), Failure> {
     match verb {
         ConfigVerb::Check { file, role, .. } => check(file.as_deref(), role, output),
-        ConfigVerb::PrintDefault { role: NodeRole::Broker } => output.text(BROKER.trim_end()),
-        ConfigVerb::PrintDefault { role: NodeRole::Gateway } => output.text(GATEWAY.trim_end()),
+        ConfigVerb::PrintDefault { role: Role::Broker } => output.text(BROKER.trim_end()),
+        ConfigVerb::PrintDefault { role: Role::Gateway } => output.text(GATEWAY.trim_end()),
         ConfigVerb::Certificates { dir, name, role, hosts, .. } => make(&dir, &name, (role, &hosts), output),
     }
 }
 
 /// What is wrong with a configuration, and what may soon be.
 pub(crate) struct Checked {
-    pub(crate) role: NodeRole,
+    pub(crate) role: Role,
     pub(crate) mistakes: Vec<String>,
     pub(crate) certificates: Vec<Finding>,
 }
@@ -57,31 +57,31 @@ struct Keys {
 }
 
 /// Looks at a configuration as the node would, and does not stop at the first mistake.
-pub(crate) fn look(source: &Source, role: Option<NodeRole>) -> Checked {
+pub(crate) fn look(source: &Source, role: Option<Role>) -> Checked {
     let written = &source.written;
-    let usual = if written.has("quic_listen") { NodeRole::Gateway } else { NodeRole::Broker };
+    let usual = if written.has("quic_listen") { Role::Gateway } else { Role::Broker };
     let role = role.unwrap_or(usual);
     let mistakes = match role {
-        NodeRole::Broker => written.mistakes::<BrokerConfig>(BROKER),
-        NodeRole::Gateway => written.mistakes::<GatewayConfig>(GATEWAY),
+        Role::Broker => written.mistakes::<BrokerConfig>(BROKER),
+        Role::Gateway => written.mistakes::<GatewayConfig>(GATEWAY),
     };
     let mistakes = mistakes.iter().map(|mistake| source.told(mistake)).collect();
     let keys = written.part::<Keys>();
     let certificates = keys.map_or_else(Vec::new, |Keys { tls, public_tls }| {
         let public = public_tls.map(|files| files.in_folder(&source.folder));
-        let own = if role == NodeRole::Broker { Role::Broker } else { Role::Gateway };
+        let own = if role == Role::Broker { role::Role::Broker } else { role::Role::Gateway };
         certificates::of_node(&tls.in_folder(&source.folder), public.as_ref(), own)
     });
     Checked { role, mistakes, certificates }
 }
 
-fn check(file: Option<&Path>, role: Option<NodeRole>, output: Output) -> Result<(), Failure> {
+fn check(file: Option<&Path>, role: Option<Role>, output: Output) -> Result<(), Failure> {
     let Checked { role, mistakes, certificates } = look(&Source::new(file)?, role);
     let (problems, others): (Vec<_>, Vec<_>) = certificates.into_iter().partition(|it| it.state == State::Problem);
     let mistakes: Vec<String> = mistakes.into_iter().chain(problems.iter().map(Finding::in_short)).collect();
     let warnings = others.iter().filter(|finding| finding.state == State::Warning).map(Finding::in_short);
     let warnings: Vec<String> = warnings.collect();
-    let role = if role == NodeRole::Broker { "broker" } else { "gateway" };
+    let role = if role == Role::Broker { "broker" } else { "gateway" };
     if output.json() {
         output.value(&json!({ "role": role, "mistakes": mistakes, "warnings": warnings }))?;
     } else {
@@ -96,8 +96,8 @@ fn check(file: Option<&Path>, role: Option<NodeRole>, output: Output) -> Result<
     }
 }
 
-fn make(dir: &Path, name: &str, (role, hosts): (NodeRole, &[String]), output: Output) -> Result<(), Failure> {
-    let role = if role == NodeRole::Broker { Role::Broker } else { Role::Gateway };
+fn make(dir: &Path, name: &str, (role, hosts): (Role, &[String]), output: Output) -> Result<(), Failure> {
+    let role = if role == Role::Broker { role::Role::Broker } else { role::Role::Gateway };
     let pki = Pki::create_named(AUTHORITY, dir).map_err(Failure::failed)?;
     let files = pki.issue_node_at(name, role, hosts, dir).map_err(Failure::failed)?;
     let files = files.in_folder(&dir.canonicalize().map_err(Failure::failed)?);

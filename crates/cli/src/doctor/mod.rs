@@ -10,13 +10,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Deserialize;
-use stentor_cli_core::{args::ContextArgs, failure::Failure, output::Output};
+use stentor_cli_core::{args::ContextArgs, cluster_file::Role, failure::Failure, output::Output};
 
 use self::finding::{Finding, State};
-use crate::{
-    config,
-    node::{NodeRole, Source},
-};
+use crate::{config, node::Source};
 
 /// The key that says where a broker's data lie, whatever else there is.
 #[derive(Deserialize)]
@@ -46,7 +43,7 @@ pub(crate) async fn run(args: DoctorArgs, output: Output) -> Result<(), Failure>
         let checked = config::look(source, None);
         findings.push(configuration(&checked.mistakes));
         findings.extend(checked.certificates);
-        if checked.role == NodeRole::Broker {
+        if checked.role == Role::Broker {
             let own = source.written.part::<Data>().map(|data| source.folder.join(data.data_dir));
             data_dir = data_dir.or(own);
         }
