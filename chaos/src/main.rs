@@ -20,7 +20,7 @@ struct Args {
     /// How many lines are sent; operations of each device in `mixed`.
     #[arg(long)]
     size: Option<u64>,
-    /// At least so many faults must meet a run; in `all` exactly so many are made.
+    /// The minimum number of faults in a run; in `all`, the exact number.
     #[arg(long)]
     faults: Option<u64>,
     /// Decides what is left to chance, as far as processes let it.

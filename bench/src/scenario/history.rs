@@ -43,7 +43,7 @@ pub struct HistorySettings {
     /// Events of one page, the last ones
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=200))]
     pub page: u32,
-    /// Users who read, each his own conversations
+    /// Users who read, each their own conversations
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = parse::count(1..=1_000))]
     pub sessions: usize,
     /// Reads of one user at the same time

@@ -50,7 +50,7 @@ pub struct ResumeSettings {
     /// Messages that came in each conversation meanwhile
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = parse::count(0..=10_000))]
     pub missed: usize,
-    /// All connect within so many seconds
+    /// All connect within this many seconds
     #[arg(long = "within", value_name = "S", default_value_t = 1.0, value_parser = parse::seconds)]
     pub within_s: f64,
     /// Bytes of a message, or `real`: those of the bundled sample

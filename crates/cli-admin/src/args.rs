@@ -39,9 +39,9 @@ pub enum AdminVerb {
     },
     /// Read every byte of every replica, check the checksums, and compare the replicas
     Verify(ContextArgs),
-    /// Refuse the tokens that --user or his --device has, and end their connections; tokens issued later are good
+    /// Revoke the tokens of --user, or of one --device, and close their connections; tokens issued later stay valid
     #[command(mut_arg("user", |arg| arg.help("The user whose tokens are revoked")))]
-    #[command(mut_arg("device", |arg| arg.help("Only tokens of this device of his")))]
+    #[command(mut_arg("device", |arg| arg.help("Only the tokens of this device of the user")))]
     Revoke {
         #[command(flatten)]
         context: ContextArgs,
@@ -57,7 +57,7 @@ pub enum AdminVerb {
         #[arg(value_parser = retention)]
         time: Option<std::time::Duration>,
     },
-    /// Remove a user and all that he wrote, for good, and report what was removed
+    /// Permanently remove a user and everything they wrote, and report what was removed
     EraseUser {
         #[command(flatten)]
         context: ContextArgs,
@@ -84,7 +84,7 @@ pub enum AdminVerb {
     Top {
         #[command(flatten)]
         context: ContextArgs,
-        /// End after so many looks, one a second
+        /// Exit after this many updates, one per second
         #[arg(long)]
         count: Option<u64>,
     },
@@ -99,7 +99,7 @@ pub enum AdminVerb {
     Rebalance {
         #[command(flatten)]
         context: ContextArgs,
-        /// Only tell what is going to move
+        /// Only show what would move
         #[arg(long)]
         dry_run: bool,
     },
@@ -134,11 +134,11 @@ pub enum AdminVerb {
         /// Remove all brokers called PREFIX-n with n from this number on, the highest first
         #[arg(long, value_name = "N", requires = "prefix")]
         ordinals_from: Option<u32>,
-        /// What stands before the number of these
+        /// The part of their names before the number
         #[arg(long, requires = "ordinals_from")]
         prefix: Option<String>,
     },
-    /// Back a cluster up, and look after its backups
+    /// Back up a cluster and manage its backups
     #[command(subcommand)]
     Backup(BackupVerb),
     /// Bring a backup back into a cluster of any size, or one conversation beside the living one

@@ -60,7 +60,7 @@ pub struct CanaryArgs {
     /// Where /metrics and /livez are served [default: 0.0.0.0:7490, and nowhere with --count]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<Address>,
-    /// End after so many messages, with exit code 1 if one has failed
+    /// Exit after this many messages, with exit code 1 if one failed
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) count: Option<u64>,
 }

@@ -30,7 +30,7 @@ pub struct HistoryArgs {
     /// Only what comes before this seq
     #[arg(long, value_name = "N", conflicts_with = "after_seq")]
     pub(crate) before_seq: Option<u64>,
-    /// At most so many events; without --after-seq the last ones
+    /// At most this many events; without --after-seq the last ones
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) limit: Option<u64>,
     /// Only this kind of events

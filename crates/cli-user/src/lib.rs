@@ -27,7 +27,7 @@ use crate::{
 /// The user commands, in the order of `stentor --help`.
 #[derive(Debug, Subcommand)]
 pub enum UserVerb {
-    /// Create and look at conversations, add and remove participants
+    /// Create and show conversations, add and remove participants
     #[command(subcommand)]
     Conversation(ConversationVerb),
     /// Reply to messages, edit them, react to them
@@ -39,9 +39,9 @@ pub enum UserVerb {
     Tail(TailArgs),
     /// Read a conversation's events
     History(HistoryArgs),
-    /// See who is here, and set what others see
+    /// Show who is online, and set your own presence
     Presence(PresenceArgs),
-    /// See what users tell of themselves, and change one's own
+    /// Show user profiles, and change your own
     #[command(subcommand)]
     Profile(ProfileVerb),
     /// Block a user, or list who is blocked

@@ -37,13 +37,13 @@ pub struct PresenceArgs {
     pub(crate) verb: Option<PresenceVerb>,
     #[command(flatten)]
     context: ContextArgs,
-    /// Whose; default: everybody with whom the acting user has a direct conversation
+    /// The users to show; default: everybody who has a direct conversation with the acting user
     #[arg(value_name = "USER")]
     pub(crate) users: Vec<String>,
     /// Everybody in this conversation; may be repeated
     #[arg(long = "conversation", value_name = "ID")]
     pub(crate) conversations: Vec<String>,
-    /// Go on, and print who changes
+    /// Keep running, and print each change
     #[arg(long)]
     pub(crate) watch: bool,
 }
@@ -65,19 +65,19 @@ pub(crate) enum PresenceVerb {
     Set {
         #[command(flatten)]
         context: ContextArgs,
-        /// online: what his devices say; offline: others see him as offline
+        /// online: follow the user's devices; offline: appear offline to others
         #[arg(value_enum)]
         state: ShownState,
-        /// A line beside the name, at most 140 characters
+        /// A status text, at most 140 characters
         #[arg(long)]
         text: Option<String>,
-        /// State and text end after this: 90s, 30m, 8h, 2d
+        /// The state and text expire after this time: 90s, 30m, 8h, 2d
         #[arg(long = "for", value_name = "TIME", value_parser = duration)]
         lasts: Option<Duration>,
-        /// Others always see him as offline, or no longer
+        /// Whether the user always appears offline to others
         #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
         hidden: Option<bool>,
-        /// Others do not see when he was here last, or do again
+        /// Whether the user's last-seen time is hidden from others
         #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
         last_seen_hidden: Option<bool>,
     },
@@ -86,13 +86,13 @@ pub(crate) enum PresenceVerb {
 /// A state that can be set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ShownState {
-    /// What the devices say
+    /// The state that the user's devices report
     Online,
-    /// Not at the moment
+    /// Temporarily unavailable
     Away,
-    /// Not to be disturbed
+    /// Do not disturb
     Busy,
-    /// Not here, whatever the devices say
+    /// Appear offline, even while a device is connected
     Offline,
 }
 

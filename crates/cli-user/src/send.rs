@@ -65,13 +65,13 @@ pub struct SendArgs {
     /// An idempotency key: a repeat gets the first result (with --stdin: ID-<line>)
     #[arg(long, value_name = "ID")]
     pub(crate) client_id: Option<String>,
-    /// At most so many messages a second
+    /// At most this many messages per second
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) rate: Option<u32>,
-    /// At most so many unanswered messages
+    /// At most this many unacknowledged messages
     #[arg(long, value_name = "N", default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=1024))]
     pub(crate) window: u32,
-    /// Give up after so many seconds without progress
+    /// Give up after this many seconds without progress
     #[arg(long, value_name = "S", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(crate) timeout: u64,
     /// Send as an action ("/me waves") instead of a message

@@ -19,13 +19,13 @@ pub struct TailArgs {
     /// Start after this seq; default: after the head
     #[arg(long, value_name = "N")]
     pub(crate) after_seq: Option<u64>,
-    /// End after so many printed events
+    /// Exit after printing this many events
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) count: Option<u64>,
     /// Only this kind of events: message, action, created, participant_added…
     #[arg(long)]
     pub(crate) kind: Option<String>,
-    /// Fail when it has not ended after so many seconds
+    /// Fail if it has not finished after this many seconds
     #[arg(long, value_name = "S", value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(crate) timeout: Option<u64>,
 }

@@ -35,7 +35,7 @@ pub(crate) enum Verb {
     Token(TokenArgs),
     #[command(flatten)]
     User(UserVerb),
-    /// Look after a cluster
+    /// Administer a cluster
     #[command(subcommand)]
     Admin(AdminVerb),
     /// Run a cluster of real processes in a folder
@@ -51,7 +51,7 @@ pub(crate) enum Verb {
     /// Write and check configurations of nodes
     #[command(subcommand)]
     Config(ConfigVerb),
-    /// Look whether a machine and a cluster are as they should be, and tell what to do; exit code 1 if there is a problem
+    /// Check a machine and a cluster, and suggest fixes; exit code 1 if there is a problem
     Doctor(DoctorArgs),
     /// Prepare what a cluster on Kubernetes needs, from one of its pods
     #[command(subcommand)]

@@ -44,7 +44,7 @@ pub enum BackupVerb {
         #[arg(long, value_name = "ID")]
         backup: Option<String>,
     },
-    /// Take a conversation, or what is known of a user besides his messages, out of all backups
+    /// Remove a conversation, or a user's data other than their messages, from all backups
     Erase {
         #[command(flatten)]
         place: PlaceArgs,

@@ -57,7 +57,7 @@ pub struct SecretsArgs {
     /// A label for new Secrets; may be repeated
     #[arg(long = "label", value_name = "KEY=VALUE", value_parser = label)]
     pub(crate) labels: Vec<(String, String)>,
-    /// Renew a certificate that ends within so many days
+    /// Renew a certificate that expires within this many days
     #[arg(long, value_name = "DAYS", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=300))]
     pub(crate) renew_before: u32,
 }

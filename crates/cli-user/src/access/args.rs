@@ -26,7 +26,7 @@ pub enum AccessVerb {
         #[arg(long, conflicts_with = "time")]
         off: bool,
     },
-    /// Remove a user and do not let him in again
+    /// Remove a user and prevent them from rejoining
     Ban {
         #[command(flatten)]
         of: RestrictArgs,
@@ -67,7 +67,7 @@ pub enum AccessVerb {
     Accept(RestrictArgs),
     /// Do not let somebody in who has asked to join
     Refuse(RestrictArgs),
-    /// Tell what a user may do, and why not
+    /// Show what a user may do, and the reason for each refusal
     Explain {
         #[command(flatten)]
         at: InArgs,
@@ -137,7 +137,7 @@ pub enum LinkVerb {
         /// It ends after this time: 30m, 8h, 2d
         #[arg(long = "for", value_name = "TIME", value_parser = duration)]
         lasts: Option<Duration>,
-        /// So many users can join by it
+        /// The maximum number of users who can join with it
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
         uses: Option<u32>,
         /// Who uses it asks, and is let in by `accept`

@@ -23,7 +23,7 @@ pub enum ConversationVerb {
         /// A first participant besides the owner; may be repeated
         #[arg(long = "participant", value_name = "USER")]
         participants: Vec<String>,
-        /// Who joins later sees everything, or from his joining on
+        /// Whether new participants see all events, or only those since they joined
         #[arg(long, value_enum, default_value_t = HistoryShown::Joined)]
         history: HistoryShown,
     },
@@ -34,7 +34,7 @@ pub enum ConversationVerb {
         /// The user to add
         #[arg(value_name = "USER")]
         participant: String,
-        /// What he may do
+        /// The participant's role
         #[arg(long, value_enum)]
         role: Option<Role>,
     },
@@ -51,7 +51,7 @@ pub enum ConversationVerb {
     /// Group conversations in a space, which is a group or a channel itself
     #[command(subcommand)]
     Space(SpaceVerb),
-    /// Send a user a link for one use, in the direct conversation with him
+    /// Send a user a single-use link in a direct conversation
     Invite {
         #[command(flatten)]
         at: InArgs,
@@ -236,6 +236,6 @@ pub enum Role {
 pub enum HistoryShown {
     /// Everything from the first event on
     Full,
-    /// From his joining on
+    /// Only events since the participant joined
     Joined,
 }

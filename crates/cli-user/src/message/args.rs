@@ -21,13 +21,13 @@ pub enum MessageVerb {
         #[command(flatten)]
         entities: EntityArgs,
     },
-    /// Put other words in the place of one's own
+    /// Replace the text of your own message
     Edit {
         #[command(flatten)]
         at: InArgs,
         /// The message
         seq: u64,
-        /// What it says from now on
+        /// The new text
         text: String,
         #[command(flatten)]
         entities: EntityArgs,

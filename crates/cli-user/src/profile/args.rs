@@ -6,7 +6,7 @@ use stentor_cli_core::args::{ContextArgs, field};
 /// What to do with profiles.
 #[derive(Debug, Subcommand)]
 pub enum ProfileVerb {
-    /// Show what users tell of themselves
+    /// Show user profiles
     Show {
         #[command(flatten)]
         context: ContextArgs,
@@ -14,7 +14,7 @@ pub enum ProfileVerb {
         #[arg(value_name = "USER")]
         users: Vec<String>,
     },
-    /// Change what the acting user tells of himself; an empty text removes a value
+    /// Change the acting user's profile; an empty text removes a value
     Set {
         #[command(flatten)]
         context: ContextArgs,

@@ -27,11 +27,11 @@ pub(crate) enum BenchVerb {
         run: RunArgs,
         #[command(flatten)]
         load: ConnectSettings,
-        /// Open loop: so many connections a second
+        /// Open loop: connections per second
         #[arg(long, value_name = "N", value_parser = rate)]
         rate: Option<f64>,
     },
-    /// Devices that are connected and say nothing
+    /// Connected devices without traffic
     Idle {
         #[command(flatten)]
         run: RunArgs,
@@ -53,24 +53,24 @@ pub(crate) enum BenchVerb {
         run: RunArgs,
         #[command(flatten)]
         load: HistorySettings,
-        /// Open loop: so many pages a second
+        /// Open loop: pages per second
         #[arg(long, value_name = "N", value_parser = rate)]
         rate: Option<f64>,
     },
-    /// A day in small: large and small conversations, devices that come and go, receipts
+    /// A model of daily traffic: large and small conversations, reconnecting devices, receipts
     Mixed {
         #[command(flatten)]
         run: RunArgs,
         #[command(flatten)]
         load: MixedSettings,
     },
-    /// Users who come and go, until somebody who watches them is told
+    /// Presence changes, until a watching user is notified
     Presence {
         #[command(flatten)]
         run: RunArgs,
         #[command(flatten)]
         load: PresenceSettings,
-        /// Open loop: so many changes a second
+        /// Open loop: changes per second
         #[arg(long, value_name = "N", value_parser = rate)]
         rate: Option<f64>,
     },
@@ -179,10 +179,10 @@ pub(crate) struct SendBenchArgs {
     pub(crate) run: RunArgs,
     #[command(flatten)]
     pub(crate) load: SendSettings,
-    /// Open loop: so many messages a second; latencies count from when each was due
+    /// Open loop: messages per second; latencies count from when each was due
     #[arg(long, value_name = "N", value_parser = rate)]
     pub(crate) rate: Option<f64>,
-    /// Look for the highest rate at which 99 of 100 messages take at most so many ms
+    /// Find the highest rate at which 99 of 100 messages take at most this many ms
     #[arg(long, value_name = "MS", conflicts_with = "rate", value_parser = seconds)]
     pub(crate) find_p99: Option<f64>,
     /// Devices at gateways, or the brokers' gRPC API
@@ -197,10 +197,10 @@ pub(crate) struct FanoutBenchArgs {
     pub(crate) run: RunArgs,
     #[command(flatten)]
     pub(crate) load: FanoutSettings,
-    /// Open loop: so many messages a second, all conversations together
+    /// Open loop: messages per second, all conversations together
     #[arg(long, value_name = "N", value_parser = rate)]
     pub(crate) rate: Option<f64>,
-    /// Look for the highest rate at which 99 of 100 deliveries take at most so many ms
+    /// Find the highest rate at which 99 of 100 deliveries take at most this many ms
     #[arg(long, value_name = "MS", conflicts_with = "rate", value_parser = seconds)]
     pub(crate) find_p99: Option<f64>,
 }

@@ -46,7 +46,7 @@ pub(crate) enum ClusterVerb {
         /// What it does
         #[arg(long, value_enum)]
         role: Role,
-        /// Where it stands: replicas of a shard stand in different zones, as far as there are some
+        /// Its zone: replicas of a shard are placed in different zones where possible
         #[arg(long)]
         zone: Option<String>,
         #[command(flatten)]
@@ -77,7 +77,7 @@ pub(crate) struct SizeArgs {
     /// Data shards of a new cluster [default: 16]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(crate) shards: Option<u32>,
-    /// Where the nodes of a new cluster stand, in turn: a,b,c
+    /// The zones of a new cluster's nodes, assigned in turn: a,b,c
     #[arg(long, value_delimiter = ',')]
     pub(crate) zones: Vec<String>,
 }

@@ -8,7 +8,7 @@ use stentor_cli_core::cluster_file::Role;
 /// What to do with a node's configuration.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigVerb {
-    /// Tell all that is wrong with a configuration and its certificates; exit code 2 if anything is
+    /// Report all errors in a configuration and its certificates; exit code 2 if there are any
     Check {
         /// The file; without it, the environment alone
         #[arg(value_name = "FILE")]
@@ -28,7 +28,7 @@ pub(crate) enum ConfigVerb {
     },
     /// Make or renew a node's certificate, and the authority that signs it unless there is one
     Certificates {
-        /// Where all of them lie: ca.pem and ca.key, NAME.pem and NAME.key
+        /// The folder for ca.pem, ca.key, NAME.pem and NAME.key
         dir: PathBuf,
         /// The node's name
         #[arg(long, value_parser = name)]

@@ -100,7 +100,7 @@ pub enum ContentVerb {
         at: InArgs,
         /// An address, or an id that the application knows
         picture: String,
-        /// What stands for it where it cannot be shown
+        /// The emoji to show where the sticker cannot be displayed
         emoji: Option<String>,
     },
     /// Send a card with buttons
@@ -109,7 +109,7 @@ pub enum ContentVerb {
         at: InArgs,
         /// Its title
         title: String,
-        /// What stands below
+        /// The text below the title
         text: Option<String>,
         /// A button; may be repeated
         #[arg(long = "button", value_name = "LABEL=ID|URL", value_parser = field)]
