@@ -89,16 +89,15 @@ impl Bare {
     }
 
     async fn echo(&self, timing: Timing) -> Result<Outcome, PeerError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let mut echo = self.connect().await?;
         let (noting, stopped) = (Arc::clone(&meters), stop.clone());
         let task = tokio::spawn(async move {
-            let (frame, mut noted) = (frame(MESSAGE_BYTES), Vec::new());
+            let frame = frame(MESSAGE_BYTES);
             while !stopped.is_set() {
                 let began = Instant::now();
                 echo.once(&frame).await?;
-                noted.push(began.elapsed());
-                noting.units.note(0, &mut noted);
+                noting.units.note_one(0, began.elapsed());
             }
             echo.connection.close(0, "");
             Ok::<(), PeerError>(())
@@ -111,11 +110,11 @@ impl Bare {
 
     /// A device that comes, says one thing, gets an answer and goes: a greeting without its token.
     async fn handshakes(&self, window: usize, timing: Timing) -> Result<Outcome, PeerError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let callers = (0..window).map(|n| {
             let (meters, stop) = (&meters, &stop);
             async move {
-                let (frame, mut noted) = (frame(GREETING_BYTES), Vec::new());
+                let frame = frame(GREETING_BYTES);
                 while !stop.is_set() {
                     let began = Instant::now();
                     let greeted = async {
@@ -125,8 +124,7 @@ impl Bare {
                     };
                     match greeted.await {
                         Ok(echo) => {
-                            noted.push(began.elapsed());
-                            meters.units.note(n, &mut noted);
+                            meters.units.note_one(n, began.elapsed());
                             echo.connection.close(0, "");
                         }
                         Err(error) => meters.units.fail(n, &error),
@@ -225,7 +223,7 @@ impl Raw {
             return Err(failed(String::from_utf8_lossy(&ended.stderr).trim().to_owned()));
         }
         let baseline: Baseline = serde_json::from_slice(&ended.stdout).map_err(|error| failed(error.to_string()))?;
-        let mut took = Histogram::new();
+        let mut took = Histogram::default();
         baseline.batch_us.iter().for_each(|us| took.record(Duration::from_micros(*us)));
         let mut outcome = Outcome::counted(baseline.seconds, baseline.entries, 0, &took);
         outcome.flushes_per_message = outcome.per_unit(baseline.batches as f64);

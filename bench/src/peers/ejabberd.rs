@@ -145,7 +145,7 @@ impl Ejabberd {
             try_join(self.online(&one), self.online(&other)).await
         });
         let connected: Vec<_> = connected.buffered(CONNECTING).try_collect().await?;
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let tasks: Vec<_> = connected
             .into_iter()
             .enumerate()
@@ -158,24 +158,6 @@ impl Ejabberd {
         }
         outcome
     }
-
-    async fn put_under(&mut self, load: &Load, timing: Timing) -> Result<Outcome, PeerError> {
-        self.servers.iter_mut().try_for_each(Server::lives)?;
-        self.runs += 1;
-        let run = format!("run{}", self.runs);
-        match *load {
-            Load::Chat { pairs } => self.chat(&run, pairs, timing).await,
-            Load::Idle { connections } => {
-                let server = &*self;
-                let online = |n| {
-                    let name = format!("{run}-{n}");
-                    async move { server.online(&name).await }
-                };
-                idle::hold(&server.servers, connections, timing, online).await
-            }
-            _ => Err(PeerError::unable("ejabberd", load)),
-        }
-    }
 }
 
 /// One says something, and when the other has it, answers. Each message that arrived counts.
@@ -187,7 +169,6 @@ async fn talk(
     stop: Stop,
 ) -> Result<(), PeerError> {
     let (mut from, mut to) = (one, other);
-    let mut noted = Vec::new();
     let mut body = "*".repeat(MESSAGE_BYTES);
     while !stop.is_set() {
         let began = Instant::now();
@@ -198,8 +179,7 @@ async fn talk(
         body = timeout(ARRIVES_WITHIN, next_body(to.client()?))
             .await
             .map_err(|_| PeerError::failed("deliver a message", "it did not come"))??;
-        noted.push(began.elapsed());
-        meters.units.note(n, &mut noted);
+        meters.units.note_one(n, began.elapsed());
         std::mem::swap(&mut from, &mut to);
     }
     Ok(())
@@ -239,6 +219,22 @@ fn configuration(dir: &Path, port: u16, archive: bool) -> String {
 
 impl Peer for Ejabberd {
     fn run<'a>(&'a mut self, load: &'a Load, timing: Timing) -> LocalBoxFuture<'a, Result<Outcome, PeerError>> {
-        Box::pin(self.put_under(load, timing))
+        Box::pin(async move {
+            self.servers.iter_mut().try_for_each(Server::lives)?;
+            self.runs += 1;
+            let run = format!("run{}", self.runs);
+            match *load {
+                Load::Chat { pairs } => self.chat(&run, pairs, timing).await,
+                Load::Idle { connections } => {
+                    let server = &*self;
+                    let online = |n| {
+                        let name = format!("{run}-{n}");
+                        async move { server.online(&name).await }
+                    };
+                    idle::hold(&server.servers, connections, timing, online).await
+                }
+                _ => Err(PeerError::unable("ejabberd", load)),
+            }
+        })
     }
 }

@@ -2,7 +2,7 @@
 //! majority before it is acknowledged. It must get no advantage that the other servers lack.
 
 use std::{
-    path::{Path, PathBuf},
+    path::Path,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -62,8 +62,7 @@ pub struct Ours {
 impl Ours {
     /// Starts three brokers and a gateway with so many data shards.
     pub async fn start(binary: &Path, shards: u32, door: Door) -> Result<Self, PeerError> {
-        let binary: PathBuf = binary.to_owned();
-        let local = Local::start(&binary, Size { brokers: 3, gateways: 1, shards }).await?;
+        let local = Local::start(binary, Size { brokers: 3, gateways: 1, shards }).await?;
         let target = local.target()?;
         Ok(Self { local, target, shards, door, kept: None })
     }
@@ -121,7 +120,7 @@ impl Ours {
     ) -> Result<Vec<Outcome>, PeerError> {
         settled::settle(&self.target, self.shards).await?;
         let how = (Rhythm::Steady, pace, timing);
-        let mut outcomes = workers::alone(&self.target, load, how, &Observer::none()).await?;
+        let mut outcomes = workers::alone(&self.target, load, how, &Observer::default()).await?;
         let later = settled::settle(&self.target, self.shards).await?;
         outcomes.iter_mut().for_each(|outcome| settled::charge(outcome, timing, &later));
         Ok(outcomes)
@@ -147,7 +146,7 @@ impl Ours {
         let settings = IdleSettings { devices, conversations: 0 };
         let mut load = IdleLoad::prepare(&self.target, &settings)?;
         let how = (Rhythm::Adding, Pace::Closed, timing);
-        let mut outcomes = workers::alone(&self.target, &mut load, how, &Observer::none()).await?;
+        let mut outcomes = workers::alone(&self.target, &mut load, how, &Observer::default()).await?;
         load.close().await;
         for outcome in &mut outcomes {
             if let Some(bytes) = outcome.figures.get(IDLE_BYTES).copied() {
@@ -155,43 +154,6 @@ impl Ours {
             }
         }
         Ok(outcomes)
-    }
-
-    async fn put_under(&mut self, load: &Load, timing: Timing) -> Result<Outcome, PeerError> {
-        let timing = Timing { repeats: 1, ..timing };
-        self.target = self.local.target()?;
-        let one = FanoutSettings { body: BodySize::Bytes(MESSAGE_BYTES), ..FanoutSettings::default() };
-        let outcomes = match *load {
-            Load::Append { conversations, window } => self.append((conversations, window, 1), timing).await?,
-            Load::Spread { conversations, devices, window } => {
-                self.append((conversations, window, devices), timing).await?
-            }
-            Load::Cursors { devices, window } => {
-                let settings = FanoutSettings { devices, window, cursors: true, ..one };
-                self.fanout(settings, Pace::Closed, timing).await?
-            }
-            Load::Fanout { devices, rate_per_s } | Load::Broadcast { devices, rate_per_s } => {
-                let settings = FanoutSettings { devices, window: FLOOD_WINDOW, ..one };
-                let pace = rate_per_s.map_or(Pace::Closed, |rate_per_s| Pace::Open { rate_per_s });
-                self.fanout(settings, pace, timing).await?
-            }
-            Load::Chat { pairs } => self.chat(pairs, timing).await?,
-            Load::Idle { connections } => self.idle(connections, timing).await?,
-            Load::Handshakes { window, back } => {
-                let settings = ConnectSettings { concurrency: window, back, ..ConnectSettings::default() };
-                let mut load = ConnectLoad::prepare(&self.target, &settings)?;
-                let outcomes = self.measure(&mut load, Pace::Closed, timing).await?;
-                load.close().await;
-                outcomes
-            }
-            Load::Signals => {
-                let mut load = Signals(Some(self.pair(0).await?));
-                self.measure(&mut load, Pace::Closed, timing).await?
-            }
-            Load::Parked => vec![parked::hold(&self.target, timing).await?],
-            Load::Echo | Load::Raw => return Err(PeerError::unable("a Stentor cluster", load)),
-        };
-        outcomes.into_iter().next().ok_or_else(|| PeerError::failed("measure", "there was no outcome"))
     }
 }
 
@@ -205,7 +167,7 @@ struct Chat {
 
 impl workers::Load for Chat {
     async fn run(&mut self, _: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         stage.gather(self.pairs.len()).await?;
         let pairs = std::mem::take(&mut self.pairs).into_iter().enumerate();
         let tasks = Tasks::start(pairs.map(|(n, pair)| talk(n, pair, Arc::clone(&meters), stop.clone())));
@@ -219,7 +181,6 @@ impl workers::Load for Chat {
 /// One says something, and when it is acknowledged and the other has it, he answers. Each message that arrived counts.
 async fn talk(n: usize, (id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Result<(), BenchError> {
     let (mut from, mut to) = (&one, &other);
-    let mut noted = Vec::new();
     while !stop.is_set() {
         let began = Instant::now();
         let said = from.send_pipelined(&id, Message::bytes(String::new(), vec![0x2a; MESSAGE_BYTES])).await;
@@ -236,8 +197,7 @@ async fn talk(n: usize, (id, one, other): Pair, meters: Arc<Meters>, stop: Stop)
             Err(BenchError::Late("the end of a session".into()))
         };
         timeout(ARRIVES_WITHIN, comes).await.map_err(|_| BenchError::Late("a message".into()))??;
-        noted.push(began.elapsed());
-        meters.units.note(n, &mut noted);
+        meters.units.note_one(n, began.elapsed());
         std::mem::swap(&mut from, &mut to);
     }
     one.close().await;
@@ -250,7 +210,7 @@ struct Signals(Option<Pair>);
 
 impl workers::Load for Signals {
     async fn run(&mut self, _: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         stage.gather(1).await?;
         let pairs = self.0.take().into_iter();
         let tasks = Tasks::start(pairs.map(|pair| signal(pair, Arc::clone(&meters), stop.clone())));
@@ -264,7 +224,7 @@ impl workers::Load for Signals {
 /// The next signal when the last one has come. Until the first has, they go again: the gateway may not know yet that both
 /// follow the conversation. After that a lost one is an error.
 async fn signal((id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Result<(), BenchError> {
-    let (body, mut noted, mut patience) = (Bytes::from(vec![0x2a; MESSAGE_BYTES]), Vec::new(), SIGNAL_AGAIN);
+    let (body, mut patience) = (Bytes::from(vec![0x2a; MESSAGE_BYTES]), SIGNAL_AGAIN);
     let deadline = Instant::now() + ARRIVES_WITHIN;
     while !stop.is_set() {
         let began = Instant::now();
@@ -279,8 +239,7 @@ async fn signal((id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Resu
         match timeout(patience, comes).await {
             Ok(()) => {
                 patience = ARRIVES_WITHIN;
-                noted.push(began.elapsed());
-                meters.units.note(0, &mut noted);
+                meters.units.note_one(0, began.elapsed());
             }
             Err(_) if patience == SIGNAL_AGAIN && Instant::now() < deadline => {}
             Err(_) => return Err(BenchError::Late("a signal".into())),
@@ -293,6 +252,41 @@ async fn signal((id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Resu
 
 impl Peer for Ours {
     fn run<'a>(&'a mut self, load: &'a Load, timing: Timing) -> LocalBoxFuture<'a, Result<Outcome, PeerError>> {
-        Box::pin(self.put_under(load, timing))
+        Box::pin(async move {
+            let timing = Timing { repeats: 1, ..timing };
+            self.target = self.local.target()?;
+            let one = FanoutSettings { body: BodySize::Bytes(MESSAGE_BYTES), ..FanoutSettings::default() };
+            let outcomes = match *load {
+                Load::Append { conversations, window } => self.append((conversations, window, 1), timing).await?,
+                Load::Spread { conversations, devices, window } => {
+                    self.append((conversations, window, devices), timing).await?
+                }
+                Load::Cursors { devices, window } => {
+                    let settings = FanoutSettings { devices, window, cursors: true, ..one };
+                    self.fanout(settings, Pace::Closed, timing).await?
+                }
+                Load::Fanout { devices, rate_per_s } | Load::Broadcast { devices, rate_per_s } => {
+                    let settings = FanoutSettings { devices, window: FLOOD_WINDOW, ..one };
+                    let pace = rate_per_s.map_or(Pace::Closed, |rate_per_s| Pace::Open { rate_per_s });
+                    self.fanout(settings, pace, timing).await?
+                }
+                Load::Chat { pairs } => self.chat(pairs, timing).await?,
+                Load::Idle { connections } => self.idle(connections, timing).await?,
+                Load::Handshakes { window, back } => {
+                    let settings = ConnectSettings { concurrency: window, resumed: false, back };
+                    let mut load = ConnectLoad::prepare(&self.target, &settings)?;
+                    let outcomes = self.measure(&mut load, Pace::Closed, timing).await?;
+                    load.close().await;
+                    outcomes
+                }
+                Load::Signals => {
+                    let mut load = Signals(Some(self.pair(0).await?));
+                    self.measure(&mut load, Pace::Closed, timing).await?
+                }
+                Load::Parked => vec![parked::hold(&self.target, timing).await?],
+                Load::Echo | Load::Raw => return Err(PeerError::unable("a Stentor cluster", load)),
+            };
+            outcomes.into_iter().next().ok_or_else(|| PeerError::failed("measure", "there was no outcome"))
+        })
     }
 }

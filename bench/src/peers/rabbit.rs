@@ -108,7 +108,7 @@ impl Rabbit {
         let mut arguments = FieldTable::default();
         arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
         arguments.insert("x-quorum-initial-group-size".into(), AMQPValue::LongInt(SERVERS as i32));
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let mut channels = Vec::new();
         for n in 0..queues {
             let channel = self.channel(n).await?;
@@ -150,17 +150,6 @@ impl Rabbit {
         }
         outcome
     }
-
-    async fn put_under(&mut self, load: &Load, timing: Timing) -> Result<Outcome, PeerError> {
-        self.servers.iter_mut().try_for_each(Server::lives)?;
-        self.runs += 1;
-        match *load {
-            Load::Append { conversations, window } => {
-                self.append(&format!("run-{}", self.runs), conversations, window, timing).await
-            }
-            _ => Err(PeerError::unable("RabbitMQ", load)),
-        }
-    }
 }
 
 fn configuration(port: u16, between: u16) -> String {
@@ -179,6 +168,15 @@ fn configuration(port: u16, between: u16) -> String {
 
 impl Peer for Rabbit {
     fn run<'a>(&'a mut self, load: &'a Load, timing: Timing) -> LocalBoxFuture<'a, Result<Outcome, PeerError>> {
-        Box::pin(self.put_under(load, timing))
+        Box::pin(async move {
+            self.servers.iter_mut().try_for_each(Server::lives)?;
+            self.runs += 1;
+            match *load {
+                Load::Append { conversations, window } => {
+                    self.append(&format!("run-{}", self.runs), conversations, window, timing).await
+                }
+                _ => Err(PeerError::unable("RabbitMQ", load)),
+            }
+        })
     }
 }

@@ -7,7 +7,7 @@ use super::{
     idle, parked,
     works::{Metric, Side, Work},
 };
-use crate::Outcome;
+use crate::{Outcome, report::median};
 
 /// One figure beside another.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -68,18 +68,6 @@ pub fn value(outcome: &Outcome, metric: Metric) -> Option<f64> {
 
 fn per_core(cpu_us: f64) -> Option<f64> {
     (cpu_us > 0.0).then(|| 1e6 / cpu_us)
-}
-
-/// The middle one, or the mean of the two in the middle; `None` of nothing.
-pub fn median(values: &[f64]) -> Option<f64> {
-    let mut sorted = values.to_vec();
-    sorted.sort_by(f64::total_cmp);
-    let middle = sorted.len() / 2;
-    match sorted.len() {
-        0 => None,
-        n if n % 2 == 1 => Some(sorted[middle]),
-        _ => Some((sorted[middle - 1] + sorted[middle]) / 2.0),
-    }
 }
 
 /// The rows of one peer of a work. `pairs` are ours and theirs of each repeat; an error says why there are none.
@@ -196,7 +184,7 @@ mod tests {
     };
 
     fn outcome(rate: f64, cpu_us: f64) -> Outcome {
-        let mut outcome = Outcome::counted(1.0, rate as u64, 0, &Histogram::new());
+        let mut outcome = Outcome::counted(1.0, rate as u64, 0, &Histogram::default());
         (outcome.server_cpu_us, outcome.client_cpu_us) = (Some(cpu_us), Some(0.0));
         outcome
     }
@@ -256,10 +244,10 @@ mod tests {
     fn the_gateways_own_core_is_told_apart() {
         let spent = |us| Spent { user_us: us, ..Spent::default() };
         let servers = BTreeMap::from([("broker-1".to_owned(), spent(9_000)), ("gateway-1".to_owned(), spent(1_000))]);
-        let ours = Outcome::counted(1.0, 100, 0, &Histogram::new()).with_processes(spent(0), servers);
+        let ours = Outcome::counted(1.0, 100, 0, &Histogram::default()).with_processes(spent(0), servers);
         assert_eq!((value(&ours, Metric::GatewayPerCore), value(&ours, Metric::PerCore)), (Some(1e5), Some(1e4)));
         let servers = BTreeMap::from([("bare-quic".to_owned(), spent(1_000))]);
-        let bare = Outcome::counted(1.0, 100, 0, &Histogram::new()).with_processes(spent(0), servers);
+        let bare = Outcome::counted(1.0, 100, 0, &Histogram::default()).with_processes(spent(0), servers);
         assert_eq!(value(&bare, Metric::GatewayPerCore), Some(1e5));
     }
 

@@ -2,11 +2,11 @@
 //! log entry. A device never has two connections at once.
 
 use std::{
-    pin::pin,
     sync::Arc,
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, Incoming};
@@ -17,6 +17,7 @@ use crate::{
     BenchError, Target,
     meter::Meters,
     pace::{Pace, Turns},
+    parse,
     workers::{Load, Stage},
 };
 
@@ -26,20 +27,17 @@ const DEVICES_PER_TASK: usize = 64;
 const BACK_WITHIN: Duration = Duration::from_secs(30);
 
 /// How many connect.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct ConnectSettings {
-    /// Devices that connect at the same time.
+    /// Devices that connect at the same time
+    #[arg(long, value_name = "N", default_value_t = 16, value_parser = parse::count(1..=10_000))]
     pub concurrency: usize,
-    /// Devices resume their TLS sessions; else every handshake is a whole one.
+    /// Devices resume their TLS sessions
+    #[arg(long)]
     pub resumed: bool,
-    /// Devices go on with the sessions that they had; else each connection begins a new one.
+    /// Devices go on with the sessions that they had, as those do whose gateway was restarted
+    #[arg(long)]
     pub back: bool,
-}
-
-impl Default for ConnectSettings {
-    fn default() -> Self {
-        Self { concurrency: 16, resumed: false, back: false }
-    }
 }
 
 /// Tokens of all devices.
@@ -90,7 +88,7 @@ impl Load for ConnectLoad {
         if self.settings.back {
             self.arrive().await?;
         }
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let turns = stage.gather(self.tokens.len()).await?;
         let began = Instant::now();
         let task = |(task, tokens): (usize, &Arc<Vec<String>>)| {
@@ -106,11 +104,7 @@ impl Load for ConnectLoad {
             };
             caller.run()
         };
-        let tasks = Tasks::start(self.tokens.iter().enumerate().map(task));
-        let measured = stage.measure(&meters).await;
-        stop.now();
-        tasks.ended().await?;
-        measured
+        Tasks::start(self.tokens.iter().enumerate().map(task)).measure(stage, &meters, &stop).await.map(drop)
     }
 }
 
@@ -127,26 +121,15 @@ struct Caller {
 
 impl Caller {
     async fn run(mut self) {
-        let mut took = Vec::new();
-        let (tokens, stop) = (Arc::clone(&self.tokens), self.stop.clone());
-        let mut stopped = pin!(stop.wait());
-        for (n, token) in tokens.iter().enumerate().cycle() {
-            let began = tokio::select! {
-                biased;
-                began = self.turns.next() => began,
-                () = &mut stopped => return,
-            };
-            if stop.is_set() {
-                return;
-            }
+        for (n, token) in self.tokens.iter().enumerate().cycle() {
+            let Some(began) = self.turns.next(&self.stop).await else { return };
             let connected = match self.clients.get(n) {
                 Some(client) => come_back(client).await.map(|()| None),
                 None => connect(&self.target, &self.settings, self.task, token.clone()).await.map(Some),
             };
             match connected {
                 Ok(client) => {
-                    took.push(began.elapsed());
-                    self.meters.units.note(self.task, &mut took);
+                    self.meters.units.note_one(self.task, began.elapsed());
                     if let Some(client) = client {
                         client.close().await;
                     }
@@ -163,7 +146,7 @@ async fn connect(
     task: usize,
     token: String,
 ) -> Result<Client, BenchError> {
-    let tls = if settings.resumed { target.tls().clone() } else { target.forgetful_tls() };
+    let tls = if settings.resumed { target.tls.clone() } else { target.tls.clone().forgetful() };
     let builder = target.builder(task)?.tls(tls).token(token);
     builder.connect().await.map_err(BenchError::client("connect"))
 }

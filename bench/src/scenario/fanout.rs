@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, ClientError, EventKind, From, Incoming, Seq, UserId};
@@ -25,7 +26,8 @@ use super::{
 use crate::{
     BenchError, Pace, Target,
     body::{Bodies, BodySize, stamp_of},
-    meter::{Batch, Meters},
+    meter::Meters,
+    parse,
     workers::{Load, Stage, Turns},
 };
 
@@ -37,31 +39,41 @@ const DELIVERED_WITHIN: Duration = Duration::from_secs(120);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// Who gets what.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct FanoutSettings {
-    /// Conversations, each with devices of its own.
+    /// Conversations, each with devices of its own
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = parse::count(1..=10_000))]
     pub conversations: usize,
-    /// Devices of one conversation.
+    /// Devices of one conversation
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = parse::count(1..=20_000))]
     pub devices: usize,
-    /// Devices of one user, 1 to 250.
+    /// Devices of one user
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = parse::count(1..=250))]
     pub devices_per_user: usize,
-    /// Devices more in the first conversation that are connected and read nothing; they are not counted.
+    /// Devices more that read nothing; they are not counted
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = parse::count(0..=1_000))]
     pub stuck: usize,
-    /// Closed loop: messages of one conversation that not all devices have, at most.
-    pub window: usize,
-    /// How long bodies are.
-    pub body: BodySize,
-    /// Devices say what they have, and what counts is that their durable cursors move.
-    pub cursors: bool,
-    /// Further participants of each conversation, who are not connected.
+    /// Further participants of each conversation, who are not connected; 10,000 readers or more make it a channel
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = parse::count(0..1_000_000))]
     #[serde(default, skip_serializing_if = "is_default")]
     pub offline: usize,
-    /// Devices report each message as received and read, and one of each conversation asks for its unread count.
+    /// Devices report each message as received and read, and one of them asks for its unread count
+    #[arg(long)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub receipts: bool,
-    /// One device of each conversation signals after each message that its user is typing.
+    /// One device signals after each message that its user is typing
+    #[arg(long)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub typing: bool,
+    /// Closed loop: messages of one conversation that not all devices have, at most
+    #[arg(long, value_name = "N", default_value_t = 16, value_parser = parse::count(1..=100_000))]
+    pub window: usize,
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
+    pub body: BodySize,
+    /// Devices say what they have, and what counts is that their durable cursors move.
+    #[arg(skip)]
+    pub cursors: bool,
 }
 
 /// Reports of releases without a setting stay comparable.
@@ -149,7 +161,7 @@ impl FanoutLoad {
             _ => crowd::create_all(target, &sender_users, wanted).await?,
         };
         let gates = talks.iter().map(|_| Arc::new(Gate::new(s.devices, s.window))).collect();
-        let meters = Meters::new().with(SENT).with(LATE);
+        let meters = Meters::default().with(SENT).with(LATE);
         let meters = Arc::new(if s.cursors { meters.with(DELIVERY) } else { meters });
         let mut load = Self {
             target: target.clone(),
@@ -248,7 +260,7 @@ impl FanoutLoad {
             }
         }
         let readers = self.senders.iter().cloned().zip(self.talks.iter().cloned()).collect();
-        talk::count(readers).await.map(|_| ())
+        talk::count(readers).await
     }
 
     /// Ends all sessions.
@@ -265,11 +277,7 @@ impl Load for FanoutLoad {
         let turns = stage.gather(lanes).await?;
         let began = Instant::now();
         let lane = |n| self.lane(n, &turns, pace).run(pace, began, Arc::clone(&self.meters), stop.clone());
-        let lanes = Tasks::start((0..lanes).map(lane));
-        let measured = stage.measure(&self.meters).await;
-        stop.now();
-        lanes.ended().await?;
-        measured?;
+        Tasks::start((0..lanes).map(lane)).measure(stage, &self.meters, &stop).await?;
         self.count().await
     }
 }
@@ -304,7 +312,7 @@ impl Reader {
     }
 
     async fn run(self, meters: Arc<Meters>) {
-        let (mut noted, mut acked, mut open) = (Batch::default(), Batch::default(), Vec::new());
+        let (mut noted, mut acked, mut open) = (Vec::new(), Vec::new(), Vec::new());
         while let Some(first) = self.client.next().await {
             let now = Instant::now();
             let (mut next, mut received) = (Some(first), 0);
@@ -342,8 +350,8 @@ impl Reader {
                 }
             }
             // There is no such meter where deliveries are the units.
-            noted.hand_on(meters.other(DELIVERY), self.number);
-            acked.hand_on(&meters.units, self.number);
+            meters.other(DELIVERY).note(self.number, &mut noted);
+            meters.units.note(self.number, &mut acked);
             self.seen.received.fetch_add(received, Ordering::Relaxed);
             self.gate.deliver(received);
         }

@@ -2,11 +2,11 @@
 //! was written.
 
 use std::{
-    pin::pin,
     sync::{Arc, atomic::Ordering},
     time::Instant,
 };
 
+use clap::Args;
 use futures_util::future::{join_all, try_join_all};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,7 @@ use crate::{
     body::{Bodies, BodySize},
     meter::Meters,
     pace::{Pace, Turns},
+    parse,
     workers::{Load, Stage},
 };
 
@@ -31,26 +32,26 @@ const BURST: usize = 5;
 pub const READS_PER_SESSION: usize = 8;
 
 /// What is read.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct HistorySettings {
-    /// Conversations.
+    /// Conversations
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=1_000_000))]
     pub conversations: usize,
-    /// Messages in each.
+    /// Messages in each
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = parse::count(1..=1_000_000))]
     pub messages: usize,
-    /// Events of one page: the last ones.
+    /// Events of one page, the last ones
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=200))]
     pub page: u32,
-    /// Users who read, each his own conversations.
+    /// Users who read, each their own conversations
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = parse::count(1..=1_000))]
     pub sessions: usize,
-    /// Reads of one user at the same time, 1 to 8.
+    /// Reads of one user at the same time
+    #[arg(long, value_name = "N", default_value_t = 2, value_parser = parse::count(1..=8))]
     pub concurrency: usize,
-    /// How long bodies are.
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
     pub body: BodySize,
-}
-
-impl Default for HistorySettings {
-    fn default() -> Self {
-        Self { conversations: 1_000, messages: 100, page: 50, sessions: 4, concurrency: 2, body: BodySize::Bytes(120) }
-    }
 }
 
 /// Conversations that are full, and their readers.
@@ -91,7 +92,7 @@ impl HistoryLoad {
 
 impl Load for HistoryLoad {
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let tasks = self.readers.len() * self.settings.concurrency;
         let turns = stage.gather(tasks).await?;
         let began = Instant::now();
@@ -108,11 +109,7 @@ impl Load for HistoryLoad {
             };
             reader.run()
         });
-        let spawned = Tasks::start(spawned);
-        let measured = stage.measure(&meters).await;
-        stop.now();
-        spawned.ended().await?;
-        measured
+        Tasks::start(spawned).measure(stage, &meters, &stop).await.map(drop)
     }
 }
 
@@ -133,8 +130,7 @@ async fn fill(client: &Client, talks: &[Arc<Talk>], messages: usize, bodies: &Bo
         }
     }
     try_join_all(handles).await.map_err(BenchError::client("fill a conversation"))?;
-    talk::count(talks.iter().map(|talk| (client.clone(), Arc::clone(talk))).collect()).await?;
-    Ok(())
+    talk::count(talks.iter().map(|talk| (client.clone(), Arc::clone(talk))).collect()).await
 }
 
 struct Reader {
@@ -150,23 +146,10 @@ struct Reader {
 impl Reader {
     async fn run(mut self) {
         let mut random = StdRng::seed_from_u64(self.task as u64);
-        let (mut took, stop) = (Vec::new(), self.stop.clone());
-        let mut stopped = pin!(stop.wait());
-        loop {
-            let due = tokio::select! {
-                biased;
-                due = self.turns.next() => due,
-                () = &mut stopped => return,
-            };
-            if stop.is_set() {
-                return;
-            }
+        while let Some(due) = self.turns.next(&self.stop).await {
             let talk = &self.talks[random.random_range(0..self.talks.len())];
             match self.read(talk).await {
-                Ok(()) => {
-                    took.push(due.elapsed());
-                    self.meters.units.note(self.task, &mut took);
-                }
+                Ok(()) => self.meters.units.note_one(self.task, due.elapsed()),
                 Err(error) => self.meters.units.fail(self.task, &error),
             }
         }

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, From};
@@ -18,6 +19,7 @@ use crate::{
     BenchError, Outcome, Pace, Target, Timing, Usage,
     measure::Snapshot,
     meter::Meters,
+    parse,
     workers::{Crew, Load, Stage},
 };
 
@@ -29,18 +31,14 @@ const STILL_FOR: Duration = Duration::from_millis(500);
 const SETTLED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Who idles.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct IdleSettings {
-    /// Devices that each repeat adds, each of a user of its own.
+    /// Devices that each repeat adds
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=20_000))]
     pub devices: usize,
-    /// Conversations that each of them follows; all devices are in the same ones.
+    /// Conversations that each of them follows
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = parse::count(0..=1_000))]
     pub conversations: usize,
-}
-
-impl Default for IdleSettings {
-    fn default() -> Self {
-        Self { devices: 1_000, conversations: 0 }
-    }
 }
 
 /// Devices that are connected.
@@ -86,7 +84,7 @@ impl IdleLoad {
         }
         let began = Instant::now();
         let client = builder.connect().await.map_err(BenchError::client(format!("connect device {n}")))?;
-        meters.units.note(n, &mut vec![began.elapsed()]);
+        meters.units.note_one(n, began.elapsed());
         Ok(client)
     }
 
@@ -119,11 +117,11 @@ impl Load for IdleLoad {
         let talks = self.talks(self.repeats).await?;
         self.repeats += 1;
         stage.gather(self.settings.devices).await?;
-        let meters = Meters::new();
+        let meters = Meters::default();
         let added = self.add(&talks, &meters, stage).await?;
         stage.hand_over(&meters).await?;
         self.clients.extend(added);
-        stage.measure(&Meters::new()).await?;
+        stage.measure(&Meters::default()).await?;
         let lost = self.clients.iter().filter(|client| !client.is_connected()).count();
         if lost > 0 {
             return Err(BenchError::Wrong(format!("{lost} of {} devices lost their connection", self.clients.len())));
@@ -137,10 +135,10 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, timing: Timing) -> Result<Vec<Outc
     let (mut outcomes, mut connections) = (Vec::new(), 0);
     for repeat in 1..=timing.repeats {
         let ready = crew.ready(Pace::Closed).await?;
-        let before = settled(crew.target()).await;
-        let began = Snapshot::take(crew.target()).await;
+        let before = settled(crew.target).await;
+        let began = Snapshot::take(crew.target).await;
         let (mut outcome, _) = crew.step(ready, repeat, &began).await?;
-        let after = settled(crew.target()).await;
+        let after = settled(crew.target).await;
         for (name, memory) in [("anonymous", |u: &Usage| u.anonymous_kib), ("resident", |u: &Usage| u.rss_kib)]
             as [(&str, fn(&Usage) -> u64); 2]
         {
@@ -161,7 +159,7 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, timing: Timing) -> Result<Vec<Outc
 /// What everybody uses while nobody says anything.
 async fn hold(crew: &mut Crew<'_>, repeat: u32, timing: Timing, outcome: &mut Outcome) -> Result<(), BenchError> {
     crew.wait(timing.warm_up_s, 0).await?;
-    let before = Snapshot::take(crew.target()).await;
+    let before = Snapshot::take(crew.target).await;
     crew.cut().await?;
     let (quiet, _) = crew.repeat(repeat, timing.seconds, &before).await?;
     let share = |us: u64| us as f64 / 1e4 / quiet.seconds.max(1e-9);

@@ -13,6 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, future::join_all, stream};
 use parking_lot::Mutex;
 use rand::{
@@ -35,7 +36,8 @@ use super::{
 use crate::{
     BenchError, Pace, Target,
     body::{Bodies, BodySize, stamp_of},
-    meter::{Batch, Meters},
+    meter::Meters,
+    parse,
     workers::{Load, Stage, Turns},
 };
 
@@ -57,39 +59,32 @@ const READ_ONE_IN: u64 = 3;
 const RESUMED: &str = "resumed";
 
 /// The day's size.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct MixedSettings {
-    /// Users who read, each with one device.
+    /// Users who read, each with one device
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=20_000))]
     pub users: usize,
-    /// Conversations.
+    /// Conversations: of ten, seven have one reader, two 2 to 20, one 20 to `--largest`
+    #[arg(long, value_name = "N", default_value_t = 2000, value_parser = parse::count(1..=1_000_000))]
     pub conversations: usize,
-    /// Readers of the largest conversation; at most all users.
+    /// Readers of the largest conversation
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=10_000))]
     pub largest: usize,
-    /// How much livelier the liveliest ones are.
+    /// Of a writer's conversations the n-th liveliest of all gets messages in proportion to 1 / n^ZIPF
+    #[arg(long, value_name = "ZIPF", default_value_t = 1.0, value_parser = parse::seconds)]
     pub zipf: f64,
-    /// Messages per second, all conversations together.
+    /// Messages a second
+    #[arg(long = "rate", value_name = "N", default_value_t = 200.0, value_parser = parse::rate)]
     pub rate_per_s: f64,
-    /// Devices of a thousand that go away each second.
+    /// Devices of a thousand that go away each second
+    #[arg(long, value_name = "N", default_value_t = 5.0, value_parser = parse::seconds)]
     pub churn: f64,
-    /// How long bodies are.
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
     pub body: BodySize,
-    /// The same number draws the same day.
+    /// The same number draws the same day
+    #[arg(long, value_name = "N", default_value_t = 1)]
     pub seed: u64,
-}
-
-impl Default for MixedSettings {
-    fn default() -> Self {
-        Self {
-            users: 1_000,
-            conversations: 2_000,
-            largest: 1_000,
-            zipf: 1.0,
-            rate_per_s: 200.0,
-            churn: 5.0,
-            body: BodySize::Bytes(120),
-            seed: 1,
-        }
-    }
 }
 
 /// What is drawn before anything happens.
@@ -209,7 +204,7 @@ impl MixedLoad {
 impl Load for MixedLoad {
     /// Everybody connects before and leaves after the day.
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let meters = Arc::new(Meters::new().with(SENT).with(LATE).with(RESUMED));
+        let meters = Arc::new(Meters::default().with(SENT).with(LATE).with(RESUMED));
         let (reading, writing) = (Stop::default(), Stop::default());
         let load = &*self;
         let connected = stream::iter(0..load.settings.users).map(|n| Person::connect(load, n, &meters, &reading));
@@ -259,7 +254,7 @@ impl Person {
             stop: stop.clone(),
             random: StdRng::seed_from_u64(load.settings.seed ^ n as u64),
         };
-        let mut nothing = Batch::default();
+        let mut nothing = Vec::new();
         while let Some(incoming) = person.client.next().await {
             if matches!(incoming, Incoming::UpToDate) {
                 return Ok(person);
@@ -295,7 +290,7 @@ impl Person {
     }
 
     async fn come_back(&mut self, began: Instant) -> Result<(), BenchError> {
-        let mut noted = Batch::default();
+        let mut noted = Vec::new();
         loop {
             let Some(incoming) = self.client.next().await else {
                 return Err(BenchError::Cluster(format!("the session of {} ended", self.user)));
@@ -305,13 +300,13 @@ impl Person {
             }
             self.take(incoming, Instant::now(), Some(began), &mut noted)?;
         }
-        noted.hand_on(&self.meters.units, self.n);
-        self.meters.other(RESUMED).note(self.n, &mut vec![began.elapsed()]);
+        self.meters.units.note(self.n, &mut noted);
+        self.meters.other(RESUMED).note_one(self.n, began.elapsed());
         Ok(())
     }
 
     async fn read_until(&mut self, leave_at: Instant) -> Result<(), BenchError> {
-        let mut noted = Batch::default();
+        let mut noted = Vec::new();
         while !self.stop.is_set() && Instant::now() < leave_at {
             let look_again = leave_at.min(Instant::now() + Duration::from_millis(500));
             let client = self.client.clone();
@@ -328,7 +323,7 @@ impl Person {
                 self.take(incoming, now, None, &mut noted)?;
                 next = client.next().now_or_never().flatten();
             }
-            noted.hand_on(&self.meters.units, self.n);
+            self.meters.units.note(self.n, &mut noted);
         }
         Ok(())
     }
@@ -339,7 +334,7 @@ impl Person {
         incoming: Incoming,
         now: Instant,
         back: Option<Instant>,
-        noted: &mut Batch,
+        noted: &mut Vec<Duration>,
     ) -> Result<(), BenchError> {
         let Incoming::Event { conversation, event } = incoming else { return Ok(()) };
         let seq = event.seq.0;
@@ -373,7 +368,16 @@ mod tests {
 
     #[test]
     fn a_day_has_small_and_large_conversations_and_lively_ones() {
-        let settings = MixedSettings { users: 500, conversations: 400, largest: 300, ..MixedSettings::default() };
+        let settings = MixedSettings {
+            users: 500,
+            conversations: 400,
+            largest: 300,
+            zipf: 1.0,
+            rate_per_s: 200.0,
+            churn: 5.0,
+            body: BodySize::Bytes(120),
+            seed: 1,
+        };
         let day = Day::draw(&settings).unwrap();
         let sizes: Vec<usize> = day.readers.iter().map(Vec::len).collect();
         assert_eq!(sizes.iter().filter(|&&size| size == 1).count(), 280);

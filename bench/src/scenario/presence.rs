@@ -2,11 +2,11 @@
 //! one change, timed until the watcher receives it.
 
 use std::{
-    pin::pin,
     sync::Arc,
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, Create, Incoming, PresenceState, UserId};
@@ -17,6 +17,7 @@ use crate::{
     BenchError, Target,
     meter::Meters,
     pace::{Pace, Turns},
+    parse,
     workers::{Load, Stage},
 };
 
@@ -26,16 +27,11 @@ const AT_ONCE: usize = 32;
 const TOLD_WITHIN: Duration = Duration::from_secs(10);
 
 /// How many.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct PresenceSettings {
-    /// Users who change, each watched by another one.
+    /// Users who change, each watched by another one at the next gateway
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = parse::count(1..=10_000))]
     pub pairs: usize,
-}
-
-impl Default for PresenceSettings {
-    fn default() -> Self {
-        Self { pairs: 100 }
-    }
 }
 
 /// Everybody, connected.
@@ -94,40 +90,24 @@ async fn told(watches: &Client, state: PresenceState) -> Result<(), BenchError> 
 
 impl Load for PresenceLoad {
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::new()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         let turns = stage.gather(self.pairs.len()).await?;
         let began = Instant::now();
         let task = |(task, pair): (usize, &Arc<Pair>)| {
             let turns = Turns::new(pace, began, turns.number(task), turns.of());
             change(task, Arc::clone(pair), Arc::clone(&meters), stop.clone(), turns)
         };
-        let tasks = Tasks::start(self.pairs.iter().enumerate().map(task));
-        let measured = stage.measure(&meters).await;
-        stop.now();
-        tasks.ended().await?;
-        measured
+        Tasks::start(self.pairs.iter().enumerate().map(task)).measure(stage, &meters, &stop).await.map(drop)
     }
 }
 
 async fn change(task: usize, pair: Arc<Pair>, meters: Arc<Meters>, stop: Stop, mut turns: Turns) {
-    let mut took = Vec::new();
-    let mut stopped = pin!(stop.wait());
     for is_foreground in [false, true].into_iter().cycle() {
-        let began = tokio::select! {
-            biased;
-            began = turns.next() => began,
-            () = &mut stopped => break,
-        };
-        if stop.is_set() {
-            break;
-        }
+        let Some(began) = turns.next(&stop).await else { break };
         pair.changes.set_foreground(is_foreground);
         let state = if is_foreground { PresenceState::Online } else { PresenceState::Away };
         match told(&pair.watches, state).await {
-            Ok(()) => {
-                took.push(began.elapsed());
-                meters.units.note(task, &mut took);
-            }
+            Ok(()) => meters.units.note_one(task, began.elapsed()),
             Err(error) => meters.units.fail(task, &error),
         }
     }

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::Args;
 use futures_util::{StreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, ConversationId, EventKind, Incoming, Message, Seq, UserId};
@@ -24,6 +25,7 @@ use crate::{
     body::{Bodies, BodySize},
     measure::Snapshot,
     meter::Meters,
+    parse,
     workers::{Crew, Load, Stage},
 };
 
@@ -37,24 +39,23 @@ const LEAVING: usize = 64;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Who was away.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct ResumeSettings {
-    /// Devices, each of a user of its own.
+    /// Devices, each of a user of its own
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = parse::count(1..=20_000))]
     pub devices: usize,
-    /// Conversations of each, ten users in one.
+    /// Conversations of each, ten users in one
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = parse::count(1..=1_000))]
     pub conversations: usize,
-    /// Messages that came in each conversation meanwhile.
+    /// Messages that came in each conversation meanwhile
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = parse::count(0..=10_000))]
     pub missed: usize,
-    /// All connect within so many seconds.
+    /// All connect within this many seconds
+    #[arg(long = "within", value_name = "S", default_value_t = 1.0, value_parser = parse::seconds)]
     pub within_s: f64,
-    /// How long bodies are.
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
     pub body: BodySize,
-}
-
-impl Default for ResumeSettings {
-    fn default() -> Self {
-        Self { devices: 1_000, conversations: 10, missed: 5, within_s: 1.0, body: BodySize::Bytes(120) }
-    }
 }
 
 /// Devices that come and go.
@@ -87,7 +88,7 @@ impl ResumeLoad {
         });
         let talks = talk::create_all(wanted.collect::<Result<_, BenchError>>()?, None).await?;
         let load = Self { target: target.clone(), settings: s, writers, talks, bodies, sent: 0 };
-        leave(load.come_back(0, 0.0, &Arc::new(Meters::new()), || {}).await?).await;
+        leave(load.come_back(0, 0.0, &Arc::new(Meters::default()), || {}).await?).await;
         Ok(load)
     }
 
@@ -103,8 +104,7 @@ impl ResumeLoad {
         join_all(self.writers.iter().map(Client::flush)).await;
         self.sent += self.settings.missed;
         let writers = (0..self.talks.len()).map(|at| self.writers[at % WRITERS].clone());
-        talk::count(writers.zip(self.talks.iter().cloned()).collect()).await?;
-        Ok(())
+        talk::count(writers.zip(self.talks.iter().cloned()).collect()).await
     }
 
     /// All devices connect and get what they missed. `fraction` of the time between two of them is waited first: those of
@@ -148,11 +148,11 @@ impl Load for ResumeLoad {
     async fn run(&mut self, _: Pace, stage: &mut Stage) -> Result<(), BenchError> {
         self.miss().await?;
         let turns = stage.gather(self.settings.devices).await?;
-        let meters = Arc::new(Meters::new());
+        let meters = Arc::new(Meters::default());
         let told = || stage.tell(&meters);
         let clients = self.come_back(self.settings.missed, turns.fraction(), &meters, told).await?;
         stage.hand_over(&meters).await?;
-        stage.measure(&Meters::new()).await?;
+        stage.measure(&Meters::default()).await?;
         leave(clients).await;
         Ok(())
     }
@@ -171,8 +171,8 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, missed: usize, timing: Timing) -> 
         let ready = crew.ready(Pace::Closed).await?;
         crew.wait(timing.warm_up_s, 0).await?;
         let (peak, mut watching) = (Arc::new(AtomicU64::new(0)), JoinSet::new());
-        watching.spawn(watch(crew.target().clone(), Arc::clone(&peak)));
-        let before = Snapshot::take(crew.target()).await;
+        watching.spawn(watch(crew.target.clone(), Arc::clone(&peak)));
+        let before = Snapshot::take(crew.target).await;
         let (mut outcome, slowest) = crew.step(ready, repeat, &before).await?;
         drop(watching);
         outcome.figures.insert("all_up_to_date_s".into(), slowest.as_secs_f64());
@@ -227,7 +227,7 @@ impl Device {
             let (user, missed) = (&self.user, self.missed);
             return Err(BenchError::Wrong(format!("{user} got {messages} of {missed} messages")));
         }
-        self.meters.units.note(self.n, &mut vec![self.due.elapsed()]);
+        self.meters.units.note_one(self.n, self.due.elapsed());
         last.iter().for_each(|(conversation, seq)| client.delivered(conversation, *seq));
         Ok(client)
     }

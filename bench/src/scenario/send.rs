@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Instant};
 
+use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, UserId};
@@ -17,6 +18,7 @@ use crate::{
     body::{Bodies, BodySize},
     meter::Meters,
     pace::Pace,
+    parse,
     workers::{Load, Stage, Turns},
 };
 
@@ -24,22 +26,20 @@ use crate::{
 const CONNECTING: usize = 32;
 
 /// What is sent, and by how many.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
 pub struct SendSettings {
-    /// Conversations, each with the same share.
+    /// Conversations, each with the same share
+    #[arg(long, value_name = "N", default_value_t = 64, value_parser = parse::count(1..=10_000_000))]
     pub conversations: usize,
-    /// Unanswered messages at most, all together.
+    /// Unanswered messages at most, all together
+    #[arg(long, value_name = "N", default_value_t = 1024, value_parser = parse::count(1..=1_000_000))]
     pub window: usize,
-    /// Devices that send, at least; as many more as the window needs.
+    /// Devices that send, at least; as many more as the window needs (256 messages each)
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = parse::count(1..=100_000))]
     pub sessions: usize,
-    /// How long bodies are.
+    /// Bytes of a message, or `real`: those of the bundled sample
+    #[arg(long = "size", value_name = "BYTES|real", default_value = "real", value_parser = parse::size)]
     pub body: BodySize,
-}
-
-impl Default for SendSettings {
-    fn default() -> Self {
-        Self { conversations: 64, window: 1_024, sessions: 1, body: BodySize::Bytes(256) }
-    }
 }
 
 /// Devices and conversations, ready to send.
@@ -75,11 +75,6 @@ impl SendLoad {
         Ok(Self { clients, talks, plan, bodies: Arc::new(bodies), owners })
     }
 
-    /// How many devices send.
-    pub fn sessions(&self) -> usize {
-        self.plan.sessions
-    }
-
     fn lane(&self, n: usize, turns: &Turns) -> Lane {
         let plan = &self.plan.lanes[n];
         Lane {
@@ -95,7 +90,7 @@ impl SendLoad {
         }
     }
 
-    async fn count(&self) -> Result<usize, BenchError> {
+    async fn count(&self) -> Result<(), BenchError> {
         let readers = self.owners.iter().map(|&owner| self.clients[owner].clone());
         talk::count(readers.zip(self.talks.iter().cloned()).collect()).await
     }
@@ -108,7 +103,7 @@ impl SendLoad {
 
 impl Load for SendLoad {
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let mut meters = Meters::new();
+        let mut meters = Meters::default();
         if matches!(pace, Pace::Open { .. }) {
             meters = meters.with(LATE);
         }
@@ -116,12 +111,8 @@ impl Load for SendLoad {
         let turns = stage.gather(self.plan.lanes.len()).await?;
         let began = Instant::now();
         let lane = |n| self.lane(n, &turns).run(pace, began, Arc::clone(&meters), stop.clone());
-        let tasks = Tasks::start((0..self.plan.lanes.len()).map(lane));
-        let measured = stage.measure(&meters).await;
-        stop.now();
-        tasks.ended().await?;
-        measured?;
-        self.count().await.map(|_| ())
+        Tasks::start((0..self.plan.lanes.len()).map(lane)).measure(stage, &meters, &stop).await?;
+        self.count().await
     }
 }
 

@@ -26,12 +26,6 @@ pub struct Size {
     pub shards: u32,
 }
 
-impl Default for Size {
-    fn default() -> Self {
-        Self { brokers: 3, gateways: 1, shards: 16 }
-    }
-}
-
 /// Between two looks at a start that was given up.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
@@ -75,11 +69,6 @@ impl Local {
     /// How to use it.
     pub fn target(&self) -> Result<Target, BenchError> {
         Target::read(self.folder.path())
-    }
-
-    /// Where it lies.
-    pub fn dir(&self) -> &Path {
-        self.folder.path()
     }
 
     fn command(&self, arguments: &[&str]) -> std::process::Command {

@@ -33,28 +33,29 @@ const PAGE: u32 = 500;
 /// Calls the verb.
 pub(crate) async fn run(api: &Api, verb: AccessVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        AccessVerb::Permissions { conversation, needed, .. } => {
+        AccessVerb::Permissions { at, needed } => {
             let change = change(&needed);
             if change == Permissions::default() {
-                return show(api, conversation, output).await;
+                return show(api, at.conversation, output).await;
             }
-            set(api, conversation, change, output).await
+            set(api, at.conversation, change, output).await
         }
-        AccessVerb::Slow { conversation, time, .. } => {
+        AccessVerb::Slow { at, time, .. } => {
             let seconds = time.map_or(0, |time| u32::try_from(time.as_secs()).unwrap_or(u32::MAX));
-            set(api, conversation, Permissions { slow_mode_s: Some(seconds), ..Permissions::default() }, output).await
+            set(api, at.conversation, Permissions { slow_mode_s: Some(seconds), ..Permissions::default() }, output)
+                .await
         }
         AccessVerb::Ban { of, lasts } => restrict(api, of, (Restriction::Ban, lasts, false), output).await,
-        AccessVerb::Unban { of } => restrict(api, of, (Restriction::Ban, None, true), output).await,
+        AccessVerb::Unban(of) => restrict(api, of, (Restriction::Ban, None, true), output).await,
         AccessVerb::Mute { of, lasts } => restrict(api, of, (Restriction::Mute, lasts, false), output).await,
-        AccessVerb::Unmute { of } => restrict(api, of, (Restriction::Mute, None, true), output).await,
-        AccessVerb::Bans { conversation, .. } => bans(api, checked(conversation)?, output).await,
+        AccessVerb::Unmute(of) => restrict(api, of, (Restriction::Mute, None, true), output).await,
+        AccessVerb::Bans(at) => bans(api, checked(at.conversation)?, output).await,
         AccessVerb::Link(verb) => link(api, verb, output).await,
         AccessVerb::Join { link, .. } => join(api, link, output).await,
-        AccessVerb::Requests { conversation, .. } => requests(api, checked(conversation)?, output).await,
-        AccessVerb::Accept { of } => answer(api, of, false, output).await,
-        AccessVerb::Refuse { of } => answer(api, of, true, output).await,
-        AccessVerb::Explain { conversation, subject, .. } => explain(api, conversation, subject, output).await,
+        AccessVerb::Requests(at) => requests(api, checked(at.conversation)?, output).await,
+        AccessVerb::Accept(of) => answer(api, of, false, output).await,
+        AccessVerb::Refuse(of) => answer(api, of, true, output).await,
+        AccessVerb::Explain { at, subject } => explain(api, at.conversation, subject, output).await,
     }
 }
 
@@ -120,13 +121,9 @@ async fn bans(api: &Api, conversation: String, output: Output) -> Result<(), Fai
     loop {
         let page = api.call::<conversations::ListBans>(request.clone()).await?;
         for ban in page.bans {
-            if output.json() {
-                let until_ms = Some(ban.until_ms).filter(|&until_ms| until_ms > 0);
-                let value = json!({ "user": ban.user, "by": ban.by, "since_ms": ban.since_ms, "until_ms": until_ms });
-                output.value(&value)?;
-            } else {
-                output.text(&format!("{}{}, by {}", ban.user, until(ban.until_ms), ban.by))?;
-            }
+            let until_ms = Some(ban.until_ms).filter(|&until_ms| until_ms > 0);
+            let value = json!({ "user": ban.user, "by": ban.by, "since_ms": ban.since_ms, "until_ms": until_ms });
+            output.result(&value, &format!("{}{}, by {}", ban.user, until(ban.until_ms), ban.by))?;
         }
         request.after = page.next;
         if request.after.is_empty() {
@@ -141,20 +138,17 @@ fn until(until_ms: u64) -> String {
 
 async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        LinkVerb::Create { conversation, lasts, uses, approval, client_id, .. } => {
-            let (conversation, max_uses) = (checked(conversation)?, uses.unwrap_or_default());
+        LinkVerb::Create { at, lasts, uses, approval, client_id } => {
+            let (conversation, max_uses) = (checked(at.conversation)?, uses.unwrap_or_default());
             let client_id = client_id.unwrap_or_default();
             let request = CreateLinkRequest { conversation, for_ms: ms(lasts), max_uses, approval, client_id };
             let made = api.call::<conversations::CreateLink>(request).await?;
-            if !output.json() {
-                return output.text(&made.token);
-            }
             let mut value = link_value(&made.link.unwrap_or_default());
             value["token"] = json!(made.token);
-            output.value(&value)
+            output.result(&value, &made.token)
         }
-        LinkVerb::List { conversation, .. } => {
-            let request = ListLinksRequest { conversation: checked(conversation)? };
+        LinkVerb::List(at) => {
+            let request = ListLinksRequest { conversation: checked(at.conversation)? };
             let links = api.call::<conversations::ListLinks>(request).await?.links;
             if output.json() {
                 return links.iter().try_for_each(|link| output.value(&link_value(link)));
@@ -169,12 +163,10 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
                 let approval = if link.approval { "yes" } else { "no" };
                 vec![link.link.clone(), link.created_by.clone(), uses, ends, approval.to_owned()]
             };
-            let mut rows = vec![["link", "by", "uses", "ends", "approval"].map(str::to_owned).to_vec()];
-            rows.extend(links.iter().map(row));
-            output.table(&rows)
+            output.table(&["link", "by", "uses", "ends", "approval"], links.iter().map(row))
         }
-        LinkVerb::Revoke { conversation, link, .. } => {
-            let request = RevokeLinkRequest { conversation: checked(conversation)?, link, ..Default::default() };
+        LinkVerb::Revoke { at, link } => {
+            let request = RevokeLinkRequest { conversation: checked(at.conversation)?, link, ..Default::default() };
             tell(output, api.call::<conversations::RevokeLink>(request).await?.seq)
         }
     }
@@ -191,11 +183,9 @@ fn link_value(link: &JoinLink) -> Value {
 async fn join(api: &Api, token: String, output: Output) -> Result<(), Failure> {
     let request = JoinRequest { token, ..JoinRequest::default() };
     let joined = api.call::<conversations::Join>(request).await?;
-    if output.json() {
-        return output.value(&json!({ "conversation": joined.conversation, "waiting": joined.waiting }));
-    }
+    let value = json!({ "conversation": joined.conversation, "waiting": joined.waiting });
     let waits = if joined.waiting { ", when somebody lets you in" } else { "" };
-    output.text(&format!("{}{waits}", joined.conversation))
+    output.result(&value, &format!("{}{waits}", joined.conversation))
 }
 
 async fn requests(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
@@ -203,11 +193,8 @@ async fn requests(api: &Api, conversation: String, output: Output) -> Result<(),
     loop {
         let page = api.call::<conversations::ListApplicants>(request.clone()).await?;
         for who in page.applicants {
-            if output.json() {
-                output.value(&json!({ "user": who.user, "asked_ms": who.asked_ms, "link": who.link }))?;
-            } else {
-                output.text(&format!("{} since {}, by {}", who.user, moment(who.asked_ms), who.link))?;
-            }
+            let value = json!({ "user": who.user, "asked_ms": who.asked_ms, "link": who.link });
+            output.result(&value, &format!("{} since {}, by {}", who.user, moment(who.asked_ms), who.link))?;
         }
         request.after = page.next;
         if request.after.is_empty() {
@@ -240,10 +227,9 @@ async fn explain(api: &Api, conversation: String, user: Option<String>, output: 
         let may: serde_json::Map<String, Value> = entries.map(entry).collect();
         return output.value(&json!({ "user": told.user, "role": role(told.role()), "may": may }));
     }
-    let mut rows = vec![["", "allowed", "needed", "why not"].map(str::to_owned).to_vec()];
-    rows.extend(entries.map(|(permission, needed, refusal)| {
+    let rows = entries.map(|(permission, needed, refusal)| {
         let allowed = if refusal.is_none() { "yes" } else { "no" };
         vec![permission, allowed.into(), needed, refusal.map(|refusal| refusal.message.clone()).unwrap_or_default()]
-    }));
-    output.table(&rows)
+    });
+    output.table(&["", "allowed", "needed", "why not"], rows)
 }

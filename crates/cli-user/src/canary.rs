@@ -60,7 +60,7 @@ pub struct CanaryArgs {
     /// Where /metrics and /livez are served [default: 0.0.0.0:7490, and nowhere with --count]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<Address>,
-    /// End after so many messages, with exit code 1 if one has failed
+    /// Exit after this many messages, with exit code 1 if one failed
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) count: Option<u64>,
 }
@@ -132,14 +132,13 @@ async fn serve(at: &Address, metrics: Metrics) -> Result<(), Failure> {
 fn print(output: Output, tried: &Result<Trip, Failed>) -> Result<(), Failure> {
     let ms = |took: Duration| took.as_micros() as f64 / 1e3;
     match tried {
-        Ok(Trip { ack, delivery }) if output.json() => {
-            output.value(&json!({ "result": "delivered", "ack_ms": ms(*ack), "delivery_ms": ms(*delivery) }))
+        Ok(Trip { ack, delivery }) => output.result(
+            &json!({ "result": "delivered", "ack_ms": ms(*ack), "delivery_ms": ms(*delivery) }),
+            &format!("delivered after {:.1} ms, acknowledged after {:.1} ms", ms(*delivery), ms(*ack)),
+        ),
+        Err(Failed { result, why }) => {
+            output.result(&json!({ "result": result, "why": why }), &format!("{result}: {why}"))
         }
-        Ok(Trip { ack, delivery }) => {
-            output.text(&format!("delivered after {:.1} ms, acknowledged after {:.1} ms", ms(*delivery), ms(*ack)))
-        }
-        Err(Failed { result, why }) if output.json() => output.value(&json!({ "result": result, "why": why })),
-        Err(Failed { result, why }) => output.text(&format!("{result}: {why}")),
     }?;
     output.flush()
 }

@@ -30,7 +30,7 @@ pub struct HistoryArgs {
     /// Only what comes before this seq
     #[arg(long, value_name = "N", conflicts_with = "after_seq")]
     pub(crate) before_seq: Option<u64>,
-    /// At most so many events; without --after-seq the last ones
+    /// At most this many events; without --after-seq the last ones
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) limit: Option<u64>,
     /// Only this kind of events
@@ -70,13 +70,6 @@ impl Query {
             Item::Event(event) => self.kind.is_none_or(|kind| kind == event.kind),
             // Who asks for one kind of events is not after where the others are.
             Item::Hidden(_) => self.kind.is_none(),
-        }
-    }
-
-    fn print(&self, item: &Item, output: Output) -> Result<(), Failure> {
-        match item {
-            Item::Event(event) => event_line::print(output, self.conversation.as_str(), event),
-            Item::Hidden(hidden) => event_line::print_hidden(output, hidden),
         }
     }
 }
@@ -129,7 +122,7 @@ async fn ascending(
             }
             if query.wants(&item) {
                 let item = below(item, before);
-                query.print(&item, output)?;
+                event_line::print_item(output, query.conversation.as_str(), &item)?;
                 left -= u64::from(is_event(&item));
             }
         }
@@ -164,7 +157,7 @@ async fn last(
             kept.push_front(item);
         }
     }
-    kept.iter().try_for_each(|item| query.print(item, output))
+    kept.iter().try_for_each(|item| event_line::print_item(output, query.conversation.as_str(), item))
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ pub(crate) async fn set(api: &Api, verb: ConversationVerb, output: Output) -> Re
     let Some(request) = request(verb) else { return Ok(()) };
     ConversationId::new(&request.conversation)?;
     api.call::<users::SetView>(request.clone()).await?;
-    if output.json() { output.value(&json!({ "conversation": request.conversation })) } else { output.text("set") }
+    output.result(&json!({ "conversation": request.conversation }), "set")
 }
 
 fn request(verb: ConversationVerb) -> Option<SetViewRequest> {
@@ -30,8 +30,8 @@ fn request(verb: ConversationVerb) -> Option<SetViewRequest> {
             let mute_for_ms = lasts.map_or(0, |lasts| lasts.as_millis() as u64);
             SetViewRequest { muted: Some(!kept.remove), mute_for_ms, ..of(kept) }
         }
-        ConversationVerb::Draft { conversation, text, .. } => {
-            SetViewRequest { conversation, draft: Some(text), ..SetViewRequest::default() }
+        ConversationVerb::Draft { at, text } => {
+            SetViewRequest { conversation: at.conversation, draft: Some(text), ..SetViewRequest::default() }
         }
         _ => return None,
     })

@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-
-use crate::node::NodeRole;
+use stentor_cli_core::cluster_file::Role;
 
 /// Which cluster of processes.
 #[derive(Debug, Clone, Args)]
@@ -15,6 +14,15 @@ pub(crate) struct FolderArgs {
     /// Print results as JSON
     #[arg(id = "json", long = "json")]
     _json: bool,
+}
+
+/// One node of a cluster.
+#[derive(Debug, Args)]
+pub(crate) struct NamedArgs {
+    /// broker-1, gateway-1…
+    pub(crate) name: String,
+    #[command(flatten)]
+    pub(crate) folder: FolderArgs,
 }
 
 /// What to do with a cluster of processes. The processes go on when the command has ended.
@@ -28,32 +36,17 @@ pub(crate) enum ClusterVerb {
         size: SizeArgs,
     },
     /// Start a node; ends when it is ready
-    Start {
-        /// broker-1, gateway-1…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
+    Start(NamedArgs),
     /// Stop a node with SIGTERM and wait for its end
-    Stop {
-        /// broker-1, gateway-1…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
+    Stop(NamedArgs),
     /// Stop a node with SIGKILL
-    Kill {
-        /// broker-1, gateway-1…
-        name: String,
-        #[command(flatten)]
-        folder: FolderArgs,
-    },
+    Kill(NamedArgs),
     /// Add a node and start it
     Add {
         /// What it does
         #[arg(long, value_enum)]
-        role: NodeRole,
-        /// Where it stands: replicas of a shard stand in different zones, as far as there are some
+        role: Role,
+        /// Its zone: replicas of a shard are placed in different zones where possible
         #[arg(long)]
         zone: Option<String>,
         #[command(flatten)]
@@ -84,7 +77,7 @@ pub(crate) struct SizeArgs {
     /// Data shards of a new cluster [default: 16]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(crate) shards: Option<u32>,
-    /// Where the nodes of a new cluster stand, in turn: a,b,c
+    /// The zones of a new cluster's nodes, assigned in turn: a,b,c
     #[arg(long, value_delimiter = ',')]
     pub(crate) zones: Vec<String>,
 }

@@ -28,7 +28,6 @@ use crate::{
     cluster::args::{ClusterVerb, SizeArgs},
     dev,
     layout::{self, Size},
-    node::NodeRole,
     ports::Ports,
 };
 
@@ -49,11 +48,10 @@ pub(crate) async fn run(verb: ClusterVerb, output: Output) -> Result<(), Failure
             folder.start_all(output).await?;
             folder.print_status(output, true)
         }
-        ClusterVerb::Start { name, folder } => Folder::open_to_change(&folder.dir).await?.start(&[name], output).await,
-        ClusterVerb::Stop { name, folder } => Folder::open(&folder.dir)?.stop(&[name], output).await,
-        ClusterVerb::Kill { name, folder } => Folder::open(&folder.dir)?.kill(&name).await,
+        ClusterVerb::Start(node) => Folder::open_to_change(&node.folder.dir).await?.start(&[node.name], output).await,
+        ClusterVerb::Stop(node) => Folder::open(&node.folder.dir)?.stop(&[node.name], output).await,
+        ClusterVerb::Kill(node) => Folder::open(&node.folder.dir)?.kill(&node.name).await,
         ClusterVerb::Add { role, zone, folder } => {
-            let role = if role == NodeRole::Broker { Role::Broker } else { Role::Gateway };
             Folder::open_to_change(&folder.dir).await?.add((role, zone), output).await
         }
         ClusterVerb::Remove { name, folder } => {
@@ -322,13 +320,12 @@ impl Folder {
             return output.value(&serde_json::json!({ "cluster_id": self.file.cluster_id, "nodes": nodes }));
         }
         let cell = |address: Option<SocketAddr>| Cell::from(address.map_or("-".to_owned(), |a| a.to_string()));
-        let mut rows = vec![["node", "state", "pid", "api", "quic", "http"].map(Cell::from).to_vec()];
-        rows.extend(nodes.iter().map(|status| {
+        let rows = nodes.iter().map(|status| {
             let (node, pid) = (&status.node, status.node.pid.map_or("-".to_owned(), |pid| pid.to_string()));
             let state = Cell::verdict(status.state == NodeState::Running, status.state.text());
             vec![node.name.as_str().into(), state, pid.into(), cell(node.api), cell(node.quic), cell(node.http)]
-        }));
-        output.table(&rows)?;
+        });
+        output.table(&["node", "state", "pid", "api", "quic", "http"], rows)?;
         let gateway =
             nodes.iter().filter(|status| status.state == NodeState::Running).find_map(|status| status.node.quic);
         if with_urls { dev::urls::print(&self.file, gateway, None, output) } else { Ok(()) }

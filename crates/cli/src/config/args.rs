@@ -3,20 +3,19 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-
-use crate::node::NodeRole;
+use stentor_cli_core::cluster_file::Role;
 
 /// What to do with a node's configuration.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigVerb {
-    /// Tell all that is wrong with a configuration and its certificates; exit code 2 if anything is
+    /// Report all errors in a configuration and its certificates; exit code 2 if there are any
     Check {
         /// The file; without it, the environment alone
         #[arg(value_name = "FILE")]
         file: Option<PathBuf>,
         /// Whose it is; default: a gateway's if it has `quic_listen`
         #[arg(long, value_enum)]
-        role: Option<NodeRole>,
+        role: Option<Role>,
         /// Print results as JSON
         #[arg(id = "json", long = "json")]
         _json: bool,
@@ -25,18 +24,18 @@ pub(crate) enum ConfigVerb {
     PrintDefault {
         /// Whose
         #[arg(value_enum)]
-        role: NodeRole,
+        role: Role,
     },
     /// Make or renew a node's certificate, and the authority that signs it unless there is one
     Certificates {
-        /// Where all of them lie: ca.pem and ca.key, NAME.pem and NAME.key
+        /// The folder for ca.pem, ca.key, NAME.pem and NAME.key
         dir: PathBuf,
         /// The node's name
         #[arg(long, value_parser = name)]
         name: String,
         /// What it may do
         #[arg(long, value_enum)]
-        role: NodeRole,
+        role: Role,
         /// A name or an IP address by which clients reach it; may be repeated
         #[arg(long = "host", value_name = "HOST")]
         hosts: Vec<String>,

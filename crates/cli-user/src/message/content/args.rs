@@ -3,16 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use stentor_cli_core::args::{ContextArgs, duration, field};
-
-/// Who does something, and where.
-#[derive(Debug, Args)]
-pub struct InArgs {
-    #[command(flatten)]
-    pub(crate) context: ContextArgs,
-    /// The conversation
-    pub(crate) conversation: String,
-}
+use stentor_cli_core::args::{InArgs, duration, field};
 
 /// Parts of a text that are marked, each where it stands first.
 #[derive(Debug, Default, Args)]
@@ -109,7 +100,7 @@ pub enum ContentVerb {
         at: InArgs,
         /// An address, or an id that the application knows
         picture: String,
-        /// What stands for it where it cannot be shown
+        /// The emoji to show where the sticker cannot be displayed
         emoji: Option<String>,
     },
     /// Send a card with buttons
@@ -118,7 +109,7 @@ pub enum ContentVerb {
         at: InArgs,
         /// Its title
         title: String,
-        /// What stands below
+        /// The text below the title
         text: Option<String>,
         /// A button; may be repeated
         #[arg(long = "button", value_name = "LABEL=ID|URL", value_parser = field)]
