@@ -35,7 +35,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.v1.Event.access")
         .boxed(".stentor.v1.Event.details")
         .boxed(".stentor.v1.Conversation.details")
-        .boxed(".stentor.internal.v1.LookupDone.result.traces")
+        .boxed(".stentor.internal.v1.LookupDone.result.user_data")
         .boxed(".stentor.internal.v1.LookupDone.result.show")
         // The transport crate owns sockets; generated clients take any tower service.
         .build_transport(false)

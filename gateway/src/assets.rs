@@ -8,10 +8,10 @@ use stentor_transport::{
     origins::Origins,
 };
 
-use crate::{ConfigError, GatewayConfig, config::Pages};
+use crate::{ConfigError, GatewayConfig, config::WebApps};
 
 /// Adds the assets that the configuration enables to `routes`.
-pub(crate) fn beside(routes: Routes, assets: &[File], on: Pages, origins: &Origins) -> Routes {
+pub(crate) fn beside(routes: Routes, assets: &[File], on: WebApps, origins: &Origins) -> Routes {
     let is_off = |path: &str| path.starts_with("/chat/") && !on.chat || path.starts_with("/console/") && !on.console;
     let files: Vec<File> = assets.iter().filter(|file| !is_off(file.path)).copied().collect();
     assets::beside(routes, &files, on.chat.then_some("/chat/"), origins)

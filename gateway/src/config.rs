@@ -51,9 +51,9 @@ pub struct GatewayConfig {
     /// The web pages that may call and connect besides the cluster's own, as browsers name them (`https://chat.example`).
     #[serde(default)]
     pub origins: Vec<String>,
-    /// Which of its own pages it serves.
-    #[serde(default, skip_serializing_if = "Pages::is_default")]
-    pub pages: Pages,
+    /// The web apps that it serves.
+    #[serde(default, skip_serializing_if = "WebApps::is_default")]
+    pub pages: WebApps,
     /// Bounds that an operator may move.
     #[serde(default)]
     pub limits: GatewayLimits,
@@ -65,23 +65,23 @@ pub struct GatewayConfig {
     pub traces: Option<TracesConfig>,
 }
 
-/// The gateway's own web pages; all unless told.
+/// The web apps that the gateway serves; all by default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Pages {
+pub struct WebApps {
     /// At `/chat/`.
     pub chat: bool,
     /// At `/console/`.
     pub console: bool,
 }
 
-impl Default for Pages {
+impl Default for WebApps {
     fn default() -> Self {
         Self { chat: true, console: true }
     }
 }
 
-impl Pages {
+impl WebApps {
     fn is_default(&self) -> bool {
         *self == Self::default()
     }

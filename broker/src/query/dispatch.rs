@@ -136,7 +136,7 @@ pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, now: StampMs) 
         What::Conversations(query) => Done::Conversations(run(cx, None, query).await?),
         What::Directory(query) => Done::Conversations(run(cx, None, query).await?),
         What::Presence(query) => Done::Presence(run(cx, None, query).await?),
-        What::Traces(query) => Done::Traces(Box::pin(run(cx, None, query)).await?.into()),
+        What::UserData(query) => Done::UserData(Box::pin(run(cx, None, query)).await?.into()),
         what => {
             let (path, request, done) = released_lookups::query(what).ok_or(Reason::Malformed)?;
             done(run_public(cx, path, request.clone()).await?)

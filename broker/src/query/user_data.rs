@@ -14,7 +14,9 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes,
     ids::{AppId, ConversationId, Seq, UserId, key_crc},
-    internal::{ErasurePlace, ForgetEvents, ForgetParticipant, ForgetRows, Traces, erasure_place::Stage, forget::Step},
+    internal::{
+        ErasurePlace, ForgetEvents, ForgetParticipant, ForgetRows, UserData, erasure_place::Stage, forget::Step,
+    },
     reason::Reason,
     record,
     v1::{EraseUserResponse, EventKind},
@@ -42,7 +44,7 @@ struct Search<'a> {
 
 /// Only brokers send it, in the name of the user who is being erased.
 impl Query for ErasurePlace {
-    type Response = Traces;
+    type Response = UserData;
     type Access = Caller;
 
     async fn run(&self, cx: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
@@ -77,30 +79,36 @@ impl Search<'_> {
         }
     }
 
-    fn traces(&self, id: &ConversationId, step: Option<Step>, found: EraseUserResponse, next: ErasurePlace) -> Traces {
+    fn response(
+        &self,
+        id: &ConversationId,
+        step: Option<Step>,
+        found: EraseUserResponse,
+        next: ErasurePlace,
+    ) -> UserData {
         let command = step.map(|step| command::encode(&command::forget(&self.app, id, &self.user, step)));
-        Traces { command: command.unwrap_or_default(), found: Some(found), next: Some(next) }
+        UserData { command: command.unwrap_or_default(), found: Some(found), next: Some(next) }
     }
 
     /// The next conversation that knows him, which he leaves.
-    async fn conversation(&self, after: Option<ConversationId>) -> Result<Traces, NotRead> {
+    async fn conversation(&self, after: Option<ConversationId>) -> Result<UserData, NotRead> {
         let (reader, user) = (&self.hosted.reader, self.user.as_str());
         let after = after.map(|id| self.entity(&id).head());
         let heads = reader.heads(after.as_ref(), SEARCHED, |parts, _| parts.app == self.app.as_str().as_bytes());
         let ids = heads.iter().map(|(key, _)| id_of(key)).collect::<Result<Vec<_>, _>>()?;
-        let Some(last) = ids.last() else { return Ok(Traces::default()) };
+        let Some(last) = ids.last() else { return Ok(UserData::default()) };
         let entities: Vec<_> = ids.iter().map(|id| self.entity(id)).collect();
         let marks: Vec<_> = entities.iter().flat_map(|of| MARKS.map(|kind| of.key(kind, &[user.as_bytes()]))).collect();
         let marked = reader.rows(marks.clone()).await?.into_iter().zip(marks).find_map(|(row, key)| row.map(|_| key));
         let sends = entities.iter().map(|of| forget::prefix(of, Kind::SendState, user)).collect();
         let Some(first) = reader.send_states(sends, 1).await?.into_iter().chain(marked).min() else {
-            return Ok(Traces { next: Some(self.place(Stage::Search, last)), ..Traces::default() });
+            return Ok(UserData { next: Some(self.place(Stage::Search, last)), ..UserData::default() });
         };
         let id = id_of(&first)?;
         let direct = id.direct_users().filter(|(a, b)| [*a, *b].contains(&user)).map(|_| id.to_string());
         let found = EraseUserResponse { conversations: 1, direct: direct.into_iter().collect(), ..Default::default() };
         let leave = Step::Leave(ForgetParticipant { heir: self.heir(&id).await? });
-        Ok(self.traces(&id, Some(leave), found, self.place(Stage::Events, &id)))
+        Ok(self.response(&id, Some(leave), found, self.place(Stage::Events, &id)))
     }
 
     /// Of the first other participants the one with the highest role, who has been there for longest.
@@ -119,11 +127,11 @@ impl Search<'_> {
         }
     }
 
-    async fn events(&self, id: &ConversationId, after: Seq) -> Result<Traces, NotRead> {
+    async fn events(&self, id: &ConversationId, after: Seq) -> Result<UserData, NotRead> {
         let (app, user) = (self.app.as_str(), self.user.as_str());
         let Reader { entity, view, .. } = Reader::open(self.hosted, app, id.as_str(), user, true).await?;
         let Some((from, to)) = view.visible(after).next() else {
-            return Ok(Traces { next: Some(self.place(Stage::Rows, id)), ..Traces::default() });
+            return Ok(UserData { next: Some(self.place(Stage::Rows, id)), ..UserData::default() });
         };
         let (upto, crc) = (to.min(Seq(from.0 + AT_ONCE as u64 - 1)), key_crc(app.as_bytes(), id.as_str().as_bytes()));
         let records = self.hosted.reader.events(&entity, from, upto, limits::PAGE_BYTES).await?;
@@ -141,10 +149,10 @@ impl Search<'_> {
         // Others may write faster than this reads.
         let stage = if seq >= view.head().0 { Stage::Rows } else { Stage::Events };
         let step = (events != ForgetEvents::default()).then_some(Step::Events(events));
-        Ok(self.traces(id, step, found, ErasurePlace { seq, ..self.place(stage, id) }))
+        Ok(self.response(id, step, found, ErasurePlace { seq, ..self.place(stage, id) }))
     }
 
-    async fn rows(&self, id: &ConversationId, place: &ErasurePlace) -> Result<Traces, NotRead> {
+    async fn rows(&self, id: &ConversationId, place: &ErasurePlace) -> Result<UserData, NotRead> {
         let (entity, user) = (self.entity(id), self.user.as_str());
         let mut after = place.row.as_ref().and_then(|row| entity.named(row));
         let done = KINDS.iter().position(|&kind| Some(kind) == after.as_ref().and_then(RowKey::kind));
@@ -160,7 +168,7 @@ impl Search<'_> {
             }
         }
         let found = EraseUserResponse { rows: rows.len() as u64, ..Default::default() };
-        Ok(self.traces(id, (!rows.is_empty()).then_some(Step::Rows(ForgetRows { rows })), found, next))
+        Ok(self.response(id, (!rows.is_empty()).then_some(Step::Rows(ForgetRows { rows })), found, next))
     }
 
     async fn scan(&self, of: RowKey, after: Option<RowKey>, limit: usize) -> Result<Vec<(RowKey, Row)>, NotRead> {
@@ -175,7 +183,7 @@ impl Search<'_> {
         Ok(keys.into_iter().zip(rows).filter_map(|(key, row)| Some((key, row?))).collect())
     }
 
-    async fn own_rows(&self, place: &ErasurePlace) -> Result<Traces, NotRead> {
+    async fn own_rows(&self, place: &ErasurePlace) -> Result<UserData, NotRead> {
         let user = Entity::user(self.app.as_str(), self.user.as_str());
         let after = place.row.as_ref().and_then(|row| user.named(row));
         let rows = self.hosted.reader.scan(user.as_bytes(), after.as_ref(), AT_ONCE).await?;
@@ -186,6 +194,6 @@ impl Search<'_> {
         let own = user.key(Kind::User, &[]).name();
         rows.retain(|row| *row != own);
         rows.extend(next.is_none().then_some(own));
-        Ok(Traces { command: command::encode(&command::forget_user(&self.app, &self.user, rows)), found, next })
+        Ok(UserData { command: command::encode(&command::forget_user(&self.app, &self.user, rows)), found, next })
     }
 }

@@ -109,8 +109,8 @@ pub fn apply_command(
     }
     match &command.op {
         Some(op) if operation::kind(op).1 <= ctx.level => {
-            let mut call = Call { rows, ctx, records, effects: &mut out.effects, command: &command };
-            operation::apply(op, &mut call, &mut out.outcomes)
+            let mut txn = Txn { rows, ctx, records, effects: &mut out.effects, command: &command };
+            operation::apply(op, &mut txn, &mut out.outcomes)
         }
         // Nobody proposes it at that level, and a build that ends there would not know it.
         _ => {
@@ -134,7 +134,7 @@ pub fn chain(hash: u64, bundle: &[u8]) -> u64 {
 }
 
 /// One command in progress. Ids in `command` were checked by [`operation::check`].
-pub(crate) struct Call<'a, R> {
+pub(crate) struct Txn<'a, R> {
     pub(crate) rows: &'a mut R,
     pub(crate) ctx: &'a Context,
     pub(crate) command: &'a Command,
@@ -142,7 +142,7 @@ pub(crate) struct Call<'a, R> {
     records: &'a mut BytesMut,
 }
 
-impl<R: Rows> Call<'_, R> {
+impl<R: Rows> Txn<'_, R> {
     /// The limits at the entry's level.
     pub(crate) fn rules(&self) -> &'static Rules {
         self.ctx.rules()

@@ -8,7 +8,7 @@ use stentor_proto::{
     internal,
 };
 
-use crate::{rows::BadRow, rules::ROOM};
+use crate::{rows::BadRow, rules::LEVEL_4};
 
 /// Everything that the table says about one kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -317,7 +317,7 @@ impl Kind {
 
     /// The lowest level at which a command may restore or erase rows of these kinds.
     pub(crate) fn level_of(numbers: impl Iterator<Item = u32>) -> ApplyLevel {
-        numbers.filter_map(Self::from_number).map(|kind| kind.policy().since).fold(ROOM, Ord::max)
+        numbers.filter_map(Self::from_number).map(|kind| kind.policy().since).fold(LEVEL_4, Ord::max)
     }
 }
 

@@ -9,7 +9,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::text,
     effect::Outcome,
     key::{Entity, RowKey},
@@ -69,7 +69,7 @@ pub(crate) trait Operation {
     fn prefetch(&self, _entity: &Entity, _visit: &mut dyn FnMut(RowKey)) {}
 
     /// Applies it. Must read all rows before it writes any, since a missing row restarts the command.
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Self::Outcomes, ApplyError>;
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Self::Outcomes, ApplyError>;
 
     /// The number of outcomes.
     fn outcomes(&self) -> usize {
@@ -116,10 +116,10 @@ macro_rules! operations {
         /// See [`Operation::apply`].
         pub(crate) fn apply<R: Rows>(
             op: &Op,
-            call: &mut Call<'_, R>,
+            txn: &mut Txn<'_, R>,
             outcomes: &mut Vec<Outcome>,
         ) -> Result<(), ApplyError> {
-            match op { $(Op::$name(op) => op.apply(call)?.put(outcomes),)* }
+            match op { $(Op::$name(op) => op.apply(txn)?.put(outcomes),)* }
             Ok(())
         }
 

@@ -8,10 +8,10 @@ use stentor_proto::{
     v1::{Conversation, ConversationKind, ExplainResponse, Explanation, Permission, Permissions, Refusal, Role},
 };
 
-use crate::{access, effect::Outcome, rows::MOST, rules::ROOM};
+use crate::{access, effect::Outcome, rows::MOST, rules::LEVEL_4};
 
 /// The first level that knows settings, bans, mutes and links.
-pub const SINCE: ApplyLevel = ROOM;
+pub const SINCE: ApplyLevel = LEVEL_4;
 /// When something ends that has no end.
 pub const NEVER: u64 = MOST - 1;
 /// All that can be asked about.

@@ -123,13 +123,13 @@ const FIRST: Rules = Rules {
 /// Level 4 and later: old stays and devices are evicted instead of locking their user out. Frozen.
 const FOURTH: Rules = Rules { stays_make_room: true, devices: 512, ..FIRST };
 
-/// The first level that evicts a user's old devices, stays and conversations at their limits.
-pub const ROOM: ApplyLevel = ApplyLevel(4);
+/// The level of release 0.2.0. It adds operations, and evicts old devices, stays and conversations at their limits.
+pub const LEVEL_4: ApplyLevel = ApplyLevel(4);
 
 impl Rules {
     /// The limits at a level.
     pub fn at(level: ApplyLevel) -> &'static Self {
-        if level < ROOM { &FIRST } else { &FOURTH }
+        if level < LEVEL_4 { &FIRST } else { &FOURTH }
     }
 }
 

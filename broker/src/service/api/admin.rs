@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use stentor_api::{caller, while_good};
-use stentor_engine::rules::ROOM;
+use stentor_engine::rules::LEVEL_4;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::BrokerInfo,
@@ -96,11 +96,11 @@ admin_table! { |api, node, admin, metadata, request|
     note_backup(NoteBackup) => backup::note(node, request.begun_ms).await.map(|()| v1::NoteBackupResponse {}),
     hold(Hold) => api.handlers().hold(&admin, request).await,
     retention(Retention) => {
-        api.handlers().check_level(ROOM).map_err(refused)?;
+        api.handlers().check_level(LEVEL_4).map_err(refused)?;
         apps::retention(node, &admin.app, request.retention_ms).await.map(|ms| v1::RetentionResponse { retention_ms: ms })
     },
     erase_user(EraseUser) => {
-        api.handlers().check_level(ROOM).map_err(refused)?;
+        api.handlers().check_level(LEVEL_4).map_err(refused)?;
         erase::user(node, &admin, request).await
     },
     find_conversations(FindConversations) => inspect::find(api, &admin, request).await,

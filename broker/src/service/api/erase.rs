@@ -6,7 +6,7 @@ use stentor_engine::effect::Outcome;
 use stentor_proto::{
     Message,
     ids::{META_SHARD, ShardId, UserId},
-    internal::{ErasurePlace, Lookup, Traces, erasure_place::Stage, lookup, lookup_done},
+    internal::{ErasurePlace, Lookup, UserData, erasure_place::Stage, lookup, lookup_done},
     reason::Reason,
     v1::{EraseUserRequest, EraseUserResponse, Refusal, RevokeRequest},
 };
@@ -76,12 +76,12 @@ impl Erasure<'_> {
     /// Removes what is found at one place; the next place.
     async fn step(&self, place: ErasurePlace, report: &mut EraseUserResponse) -> Result<Option<ErasurePlace>, Refusal> {
         let (shard, stage) = (ShardId(place.shard), place.stage());
-        let (app, user, what) = (self.app.into(), self.user.into(), Some(lookup::What::Traces(place)));
+        let (app, user, what) = (self.app.into(), self.user.into(), Some(lookup::What::UserData(place)));
         let asked = Lookup { shard: shard.0, app, user, what, ..Lookup::default() };
-        let lookup_done::Result::Traces(traces) = router::lookup(self.node, asked).await? else {
+        let lookup_done::Result::UserData(user_data) = router::lookup(self.node, asked).await? else {
             return Err(Reason::Internal.refusal());
         };
-        let Traces { command, found, mut next } = *traces;
+        let UserData { command, found, mut next } = *user_data;
         let outcome =
             if command.is_empty() { Outcome::Done } else { router::propose(self.node, shard, command).await? };
         match (outcome, &mut next) {

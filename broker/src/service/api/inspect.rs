@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use stentor_api::Cluster;
-use stentor_engine::{gossip::device_hash, rules::ROOM};
+use stentor_engine::{gossip::device_hash, rules::LEVEL_4};
 use stentor_proto::{
     ids::{BrokerId, ConversationId, META_SHARD, ShardId, Slot, UserId},
     internal::{Lookup, UserState, lookup, lookup_done},
@@ -43,7 +43,7 @@ pub(super) async fn find(
     asked: FindConversationsRequest,
 ) -> Result<FindConversationsResponse, Refusal> {
     let calls = &api.handlers();
-    calls.check_level(ROOM)?;
+    calls.check_level(LEVEL_4)?;
     let view = api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let limit = if asked.limit == 0 { PAGE } else { asked.limit.min(PAGE) };
     let first = view.slots.shard_of_id(admin.app.as_str(), &asked.after).filter(|_| !asked.after.is_empty());
@@ -117,7 +117,7 @@ async fn head_at(api: &Api, broker: BrokerId, mut metadata: MetadataMap, id: &Co
 pub(super) async fn user(api: &Api, admin: &Claims, asked: InspectUserRequest) -> Result<InspectUserResponse, Refusal> {
     let him = &Claims { user: UserId::from_field("user", &asked.user)?, ..admin.clone() };
     let calls = api.handlers();
-    calls.check_level(ROOM)?;
+    calls.check_level(LEVEL_4)?;
     let shard = api.shard_of(&him.app, &asked.user).map_err(Reason::refusal)?;
     let page = lookup::What::Conversations(ListRequest { after: asked.after, limit: PAGE, archived: None });
     let list = Lookup { only: asked.conversation, ..question(him, shard, page) };

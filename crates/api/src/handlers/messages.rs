@@ -1,6 +1,6 @@
 //! Sends messages, and reads history, receipt counts and a device's send state.
 
-use stentor_engine::{command, effect::Outcome, limits, rules::ROOM};
+use stentor_engine::{command, effect::Outcome, limits, rules::LEVEL_4};
 use stentor_proto::{
     ids::ConversationId,
     internal::{ClientKey, Command, Read, ReadThread, RunItem, SendRun},
@@ -91,7 +91,7 @@ impl Handlers {
             return Err(Reason::AdminOnly.refusal());
         }
         if request.thread > 0 {
-            self.check_level(ROOM)?;
+            self.check_level(LEVEL_4)?;
         }
         let read = Read {
             id: 0,
@@ -125,7 +125,7 @@ impl Handlers {
         request: CountReceiptsRequest,
     ) -> Result<CountReceiptsResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
-        self.check_level(ROOM)?;
+        self.check_level(LEVEL_4)?;
         Reason::Malformed.at_most("seqs", request.seqs.len(), limits::LIST_PAGE as usize, "entries")?;
         self.query::<CountReceipts>(claims, conversation.as_str(), &request).await
     }

@@ -11,13 +11,13 @@ use stentor_proto::{
 use super::head;
 use crate::{
     access,
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::{self, bytes},
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -32,7 +32,7 @@ impl Operation for Blocked {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -45,26 +45,26 @@ impl Operation for Blocked {
         visit(entity.details());
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let refuse = |reason| Ok(Outcome::refused(reason));
-        let entity = Entity::conversation(call.app(), call.target());
-        let Some(head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
         if head.kind() != ConversationKind::Direct {
             return refuse(Reason::BadKind);
         }
-        let participant = state::read::<ParticipantRow>(call.rows, &entity.participant(command::text(&self.user)))?;
+        let participant = state::read::<ParticipantRow>(txn.rows, &entity.participant(command::text(&self.user)))?;
         if participant.and_then(access::role).is_none() {
             return refuse(Reason::NotAParticipant);
         }
-        let mut row = state::read::<DetailsRow>(call.rows, &entity.details())?.cloned().unwrap_or_default();
+        let mut row = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
         match row.blocked.iter_mut().find(|told| told.user == self.user) {
             Some(told) if self.seq <= told.seq => return Ok(Outcome::Done),
             Some(told) => (told.seq, told.lifted) = (self.seq, self.lifted),
             None => row.blocked.push(Blocked { user: state::own(&self.user), ..self.clone() }),
         }
         let is_blocked = row.blocked.iter().any(|told| !told.lifted);
-        call.rows.put(entity.details(), row.into());
-        let head = state::change::<ConversationRow>(call.rows, &entity.head())?;
+        txn.rows.put(entity.details(), row.into());
+        let head = state::change::<ConversationRow>(txn.rows, &entity.head())?;
         (head.details, head.blocked) = (true, is_blocked);
         Ok(Outcome::Done)
     }

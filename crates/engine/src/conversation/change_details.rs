@@ -14,7 +14,7 @@ use stentor_proto::{
 
 use super::{accepted, client_id, expire, guard::rights_of, head, prefetch_client_key, send::crc_of, vanish};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
@@ -23,7 +23,7 @@ use crate::{
     operation::{Operation, Scope, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -47,7 +47,7 @@ impl Operation for ChangeDetails {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
@@ -65,39 +65,39 @@ impl Operation for ChangeDetails {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let refuse = |reason| Ok(Outcome::refused(reason));
         let (Some(actor), Some(details)) = (&self.actor, &self.details) else { return refuse(Reason::Malformed) };
-        let entity = Entity::conversation(call.app(), call.target());
-        let Some(head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
         let hash = keys::hash_of_details(self);
-        let key = keys::find(call, &entity, actor, self.client_key.as_ref(), hash)?;
+        let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match key.known {
             Known::First { .. } => return Ok(key.repeat(head.version)),
             Known::Reused => return refuse(Reason::ClientIdReused),
             Known::Absent | Known::NoKey => {}
         }
-        let rights = rights_of(call, &entity, actor, &head)?;
-        if let Err(denied) = may_change(details, &rights, call.ctx.shown()) {
+        let rights = rights_of(txn, &entity, actor, &head)?;
+        if let Err(denied) = may_change(details, &rights, txn.ctx.shown()) {
             return Ok(denied.outcome(SendNo(0)));
         }
         if self.expect_version.is_some_and(|version| version != head.version) {
             return refuse(Reason::WrongVersion);
         }
-        let mut row = state::read::<DetailsRow>(call.rows, &entity.details())?.cloned().unwrap_or_default();
+        let mut row = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
         let now = row.details.get_or_insert_default();
         change(now, details);
         if now.fields.len() > FIELDS || check_space(&now.conversations).is_err() {
             return refuse(Reason::BadDetails);
         }
-        let insert = match keys::admit(call, &entity, actor, key, hash)? {
+        let insert = match keys::admit(txn, &entity, actor, key, hash)? {
             Ok(insert) => insert,
             Err(reason) => return refuse(reason),
         };
         if let Some(insert) = insert {
-            insert.write_change(call, Seq(head.next_seq), head.version + 1, None)?;
+            insert.write_change(txn, Seq(head.next_seq), head.version + 1, None)?;
         }
-        write(self, call, &entity, &head, row)
+        write(self, txn, &entity, &head, row)
     }
 
     fn body_crc(&self) -> u32 {
@@ -209,7 +209,7 @@ pub fn recount(row: &mut DetailsRow, event: &EventHeader, body: &Bytes) {
 
 fn write<R: Rows>(
     change: &ChangeDetails,
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     head: &ConversationRow,
     row: DetailsRow,
@@ -221,25 +221,25 @@ fn write<R: Rows>(
         sender: actor.user,
         device: actor.device,
         client_id: client_id(change.client_key.as_ref()),
-        stamp_ms: call.ctx.stamp.0,
-        time_ms: call.ctx.time_ms,
+        stamp_ms: txn.ctx.stamp.0,
+        time_ms: txn.ctx.time_ms,
         version,
         epoch: head.epoch,
         relation: Relation::Details as i32,
         ..EventHeader::default()
     };
     let body = encoded(change.details.as_ref());
-    let record_bytes = call.append(entity, &header, (&body, call.command.body_crc));
+    let record_bytes = txn.append(entity, &header, (&body, txn.command.body_crc));
     let vanishes = row.details.as_ref().is_some_and(|details| details.vanish_after_ms.is_some());
     let expires = row.details.as_ref().is_some_and(|details| details.retention_ms.is_some());
-    call.rows.put(entity.details(), row.into());
-    let row = state::change::<ConversationRow>(call.rows, &entity.head())?;
+    txn.rows.put(entity.details(), row.into());
+    let row = state::change::<ConversationRow>(txn.rows, &entity.head())?;
     row.next_seq += 1;
     row.version = version;
     row.event_bytes += record_bytes as u64;
     row.details = true;
     (row.vanishes, row.expires) = (vanishes, expires);
-    Ok(accepted(call, Seq(head.next_seq), version))
+    Ok(accepted(txn, Seq(head.next_seq), version))
 }
 
 #[cfg(test)]

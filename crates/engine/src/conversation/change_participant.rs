@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     access,
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::{self, bytes},
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
@@ -85,8 +85,8 @@ impl Operation for ChangeParticipant {
         prefetch_client_key(entity, actor, self.client_key.as_ref(), visit);
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
@@ -104,59 +104,59 @@ pub(super) struct Subject {
 
 impl Subject {
     pub(super) fn read<R: Rows>(
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         user: &str,
         head: &ConversationRow,
     ) -> Result<Self, ApplyError> {
-        let gate = Gate::read(call, entity, user, head)?;
-        let row = state::read::<ParticipantRow>(call.rows, &entity.participant(user))?;
+        let gate = Gate::read(txn, entity, user, head)?;
+        let row = state::read::<ParticipantRow>(txn.rows, &entity.participant(user))?;
         let stays = row.map(|row| row.stays.clone()).unwrap_or_default();
         let last_role = row.map(|row| row.role()).filter(|&role| role != Role::Unspecified);
         Ok(Self { role: row.and_then(access::role), last_role, stays, known: row.is_some(), gate })
     }
 }
 
-fn apply<R: Rows>(call: &mut Call<'_, R>, change: &ChangeParticipant) -> Result<Outcome, ApplyError> {
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, change: &ChangeParticipant) -> Result<Outcome, ApplyError> {
     let Some(actor) = &change.actor else { return Ok(Outcome::refused(Reason::Malformed)) };
-    let entity = Entity::conversation(call.app(), call.target());
+    let entity = Entity::conversation(txn.app(), txn.target());
     let head_key = entity.head();
-    let Some(head) = head(call, &head_key)? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
+    let Some(head) = head(txn, &head_key)? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
     let hash = keys::hash_of_change(change);
-    let key = keys::find(call, &entity, actor, change.client_key.as_ref(), hash)?;
+    let key = keys::find(txn, &entity, actor, change.client_key.as_ref(), hash)?;
     match key.known {
         Known::First { .. } => return Ok(key.repeat(head.version)),
         Known::Reused => return Ok(Outcome::refused(Reason::ClientIdReused)),
         Known::Absent | Known::NoKey => {}
     }
-    let rights = rights_of(call, &entity, actor, &head)?;
-    let subject = Subject::read(call, &entity, command::text(&change.user), &head)?;
-    let new_role = match judge(call, change, &rights, &head, &subject) {
+    let rights = rights_of(txn, &entity, actor, &head)?;
+    let subject = Subject::read(txn, &entity, command::text(&change.user), &head)?;
+    let new_role = match judge(txn, change, &rights, &head, &subject) {
         Ok(role) => role,
         Err(denied) => return Ok(denied.outcome(SendNo(0))),
     };
-    let insert = match keys::admit(call, &entity, actor, key, hash)? {
+    let insert = match keys::admit(txn, &entity, actor, key, hash)? {
         Ok(insert) => insert,
         Err(reason) => return Ok(Outcome::refused(reason)),
     };
     let seq = Seq(head.next_seq);
     let version = head.version + 1;
-    write(call, change, &entity, (&head, &subject), new_role)?;
+    write(txn, change, &entity, (&head, &subject), new_role)?;
     if let Some(insert) = insert {
-        insert.write_change(call, seq, version, None)?;
+        insert.write_change(txn, seq, version, None)?;
     }
-    Ok(accepted(call, seq, version))
+    Ok(accepted(txn, seq, version))
 }
 
 /// Whether the change may be made; the role that the subject has afterwards, or had until now.
 fn judge<R: Rows>(
-    call: &Call<'_, R>,
+    txn: &Txn<'_, R>,
     change: &ChangeParticipant,
     rights: &Rights,
     head: &ConversationRow,
     subject: &Subject,
 ) -> Result<Role, Denied> {
-    let now = call.ctx.shown();
+    let now = txn.ctx.shown();
     if rights.role().is_none() {
         return Err(Reason::NotAParticipant.into());
     }
@@ -173,7 +173,7 @@ fn judge<R: Rows>(
                 role => role,
             };
             rights.may_admit(role, now)?;
-            judge_add(call, head, subject)?;
+            judge_add(txn, head, subject)?;
             Ok(role)
         }
         Change::Remove => {
@@ -196,12 +196,12 @@ fn judge<R: Rows>(
 }
 
 /// Whether somebody can come in, whoever wants it.
-pub(super) fn judge_add<R: Rows>(call: &Call<'_, R>, head: &ConversationRow, subject: &Subject) -> Result<(), Denied> {
-    let rules = call.rules();
+pub(super) fn judge_add<R: Rows>(txn: &Txn<'_, R>, head: &ConversationRow, subject: &Subject) -> Result<(), Denied> {
+    let rules = txn.rules();
     if subject.role.is_some() {
         return Err(Reason::AlreadyParticipant.into());
     }
-    subject.gate.check(call)?;
+    subject.gate.check(txn)?;
     if head.participants >= max_participants(head.kind(), rules) {
         return Err(Reason::TooManyParticipants.into());
     }
@@ -218,7 +218,7 @@ pub(super) fn judge_remove(head: &ConversationRow, role: Role) -> Result<(), Rea
 }
 
 pub(super) fn write<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     change: &ChangeParticipant,
     entity: &Entity,
     (head, subject): (&ConversationRow, &Subject),
@@ -233,12 +233,12 @@ pub(super) fn write<R: Rows>(
     };
     let event = MembershipEvent { kind, seq, version, subject: &change.user, role };
     let actor = change.actor.clone().unwrap_or_default();
-    let mut header = event.header(call, &actor);
+    let mut header = event.header(txn, &actor);
     header.client_id = client_id(change.client_key.as_ref());
     header.epoch = head.epoch;
-    let record_bytes = call.append(entity, &header, (&[], 0));
-    write_subject(call, change, entity, (head, subject), role)?;
-    let row = state::change::<ConversationRow>(call.rows, &entity.head())?;
+    let record_bytes = txn.append(entity, &header, (&[], 0));
+    write_subject(txn, change, entity, (head, subject), role)?;
+    let row = state::change::<ConversationRow>(txn.rows, &entity.head())?;
     row.next_seq += 1;
     row.version = version.0;
     row.event_bytes += record_bytes as u64;
@@ -251,31 +251,31 @@ pub(super) fn write<R: Rows>(
         None => {}
     }
     if let Some(removed) = moved {
-        outbox(call, entity, seq, &change.user, removed);
+        outbox(txn, entity, seq, &change.user, removed);
     }
     Ok(())
 }
 
 fn write_subject<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     change: &ChangeParticipant,
     entity: &Entity,
     (head, subject): (&ConversationRow, &Subject),
     role: Role,
 ) -> Result<(), ApplyError> {
     let user = command::text(&change.user);
-    let (key, most) = (entity.participant(user), call.rules().stays);
+    let (key, most) = (entity.participant(user), txn.rules().stays);
     let seq = Seq(head.next_seq);
     let joined = Stay { from: access::first_seen(head, &subject.stays, seq).0, to: 0 };
     if change.change() == Change::Add {
-        subject.gate.open(call, entity, user);
+        subject.gate.open(txn, entity, user);
     }
     if !subject.known {
         let row = ParticipantRow { role: role as i32, stays: vec![joined], ..ParticipantRow::default() };
-        call.rows.put(key, row.into());
+        txn.rows.put(key, row.into());
         return Ok(());
     }
-    let row = state::change::<ParticipantRow>(call.rows, &key)?;
+    let row = state::change::<ParticipantRow>(txn.rows, &key)?;
     row.role = role as i32;
     match change.change() {
         Change::Add => {

@@ -20,7 +20,7 @@ use super::{
     client_id, default_role, head, outbox, prefetch_client_key,
 };
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
@@ -70,8 +70,8 @@ impl Operation for Create {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
@@ -87,37 +87,37 @@ fn check_direct(command: &Command, actor: &Actor, participants: &[Bytes]) -> Res
     if command.target == expected { Ok(()) } else { Err(wrong()) }
 }
 
-fn apply<R: Rows>(call: &mut Call<'_, R>, create: &Create) -> Result<Outcome, ApplyError> {
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, create: &Create) -> Result<Outcome, ApplyError> {
     let Some(actor) = &create.actor else { return Ok(Outcome::refused(Reason::Malformed)) };
-    let entity = Entity::conversation(call.app(), call.target());
+    let entity = Entity::conversation(txn.app(), txn.target());
     let head_key = entity.head();
     let hash = keys::hash_of_create(create);
-    let key = keys::find(call, &entity, actor, create.client_key.as_ref(), hash)?;
-    if let Some(head) = head(call, &head_key)? {
+    let key = keys::find(txn, &entity, actor, create.client_key.as_ref(), hash)?;
+    if let Some(head) = head(txn, &head_key)? {
         if head.kind() == ConversationKind::Direct && head.participants < 2 {
-            come_back(call, &entity, &head, actor)?;
+            come_back(txn, &entity, &head, actor)?;
         }
         return Ok(existing(create, &head, &key));
     }
-    if call.rows.get(&head_key)?.is_some() {
+    if txn.rows.get(&head_key)?.is_some() {
         // It is just being restored.
         return Ok(Outcome::refused(Reason::AlreadyExists));
     }
-    let insert = match keys::admit(call, &entity, actor, key, hash)? {
+    let insert = match keys::admit(txn, &entity, actor, key, hash)? {
         Ok(insert) => insert,
         Err(reason) => return Ok(Outcome::refused(reason)),
     };
     let mut conversation = ConversationRow {
         kind: create.kind,
         history_full: create.history_full,
-        created_ms: call.ctx.stamp.0,
+        created_ms: txn.ctx.stamp.0,
         first_seq: 1,
         next_seq: 1,
         ..ConversationRow::default()
     };
     let direct = create.kind() == ConversationKind::Direct;
     let creator_role = if direct { Role::Writer } else { Role::Owner };
-    let mut joiner = Joiner { call, entity: &entity, actor, create, head: &mut conversation };
+    let mut joiner = Joiner { txn, entity: &entity, actor, create, head: &mut conversation };
     joiner.join(EventKind::Created, &actor.user, creator_role);
     let mut seen = BTreeSet::from([&actor.user]);
     for user in &create.participants {
@@ -126,27 +126,27 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, create: &Create) -> Result<Outcome, Ap
         }
     }
     let version = conversation.version;
-    call.rows.put(head_key, conversation.into());
+    txn.rows.put(head_key, conversation.into());
     if let Some(insert) = insert {
-        insert.write(call, Seq(1))?;
+        insert.write(txn, Seq(1))?;
     }
-    Ok(accepted(call, Seq(1), version))
+    Ok(accepted(txn, Seq(1), version))
 }
 
 /// The id of an erased user was given again. Its new user sees nothing of what was.
 fn come_back<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     head: &ConversationRow,
     actor: &Actor,
 ) -> Result<(), ApplyError> {
-    let subject = Subject::read(call, entity, command::text(&actor.user), head)?;
+    let subject = Subject::read(txn, entity, command::text(&actor.user), head)?;
     if subject.role.is_some() {
         return Ok(());
     }
     let (user, head) = (actor.user.clone(), ConversationRow { history_full: false, ..*head });
     let add = ChangeParticipant { actor: Some(actor.clone()), user, change: Change::Add as i32, ..Default::default() };
-    change_participant::write(call, &add, entity, (&head, &subject), Role::Writer)
+    change_participant::write(txn, &add, entity, (&head, &subject), Role::Writer)
 }
 
 /// A direct conversation is there or it is made: both users may ask. Any other belongs to who made it with this key.
@@ -162,7 +162,7 @@ fn existing(create: &Create, head: &ConversationRow, key: &keys::Lookup) -> Outc
 
 /// Lets the first participants in, each by an event of its own.
 struct Joiner<'c, 'a, R> {
-    call: &'c mut Call<'a, R>,
+    txn: &'c mut Txn<'a, R>,
     entity: &'c Entity,
     actor: &'c Actor,
     create: &'c Create,
@@ -184,15 +184,15 @@ impl<R: Rows> Joiner<'_, '_, R> {
         let none = Bytes::new();
         let subject = if created { &none } else { user };
         let event = MembershipEvent { kind, seq, version: Version(head.version), subject, role };
-        let mut header = event.header(self.call, self.actor);
+        let mut header = event.header(self.txn, self.actor);
         if created {
             header.conversation_kind = self.create.kind;
             header.client_id = client_id(self.create.client_key.as_ref());
         }
-        head.event_bytes += self.call.append(self.entity, &header, (&[], 0)) as u64;
+        head.event_bytes += self.txn.append(self.entity, &header, (&[], 0)) as u64;
         let participant = ParticipantRow { role: role as i32, stays: vec![stay], ..ParticipantRow::default() };
         let name = command::text(user);
-        self.call.rows.put(self.entity.participant(name), participant.into());
-        outbox(self.call, self.entity, seq, user, false);
+        self.txn.rows.put(self.entity.participant(name), participant.into());
+        outbox(self.txn, self.entity, seq, user, false);
     }
 }

@@ -9,13 +9,13 @@ use stentor_proto::{
 
 use super::{erase, head, send};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope},
     rows::{MOST, Rows},
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -32,7 +32,7 @@ impl Operation for Due {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -45,61 +45,61 @@ impl Operation for Due {
         visit(entity.due(self.at_ms, self.no));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::conversation(call.app(), call.target());
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let entity = Entity::conversation(txn.app(), txn.target());
         let key = entity.due(self.at_ms, self.no);
-        let Some(head) = head(call, &entity.head())? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
-        let row = state::read::<DueRow>(call.rows, &key)?.cloned();
-        let Some(row) = row.filter(|_| self.at_ms <= call.ctx.stamp.0) else { return Ok(Outcome::Done) };
+        let Some(head) = head(txn, &entity.head())? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
+        let row = state::read::<DueRow>(txn.rows, &key)?.cloned();
+        let Some(row) = row.filter(|_| self.at_ms <= txn.ctx.stamp.0) else { return Ok(Outcome::Done) };
         if row.item.is_some() {
-            return send_now(call, &entity, self.no, (key, row));
+            return send_now(txn, &entity, self.no, (key, row));
         }
-        vanish(call, &entity, &head, (key, row))?;
+        vanish(txn, &entity, &head, (key, row))?;
         Ok(Outcome::Done)
     }
 }
 
 /// Sends it as its author would. If he may not any more, it stays for him to see why.
 fn send_now<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     no: u64,
     (key, mut row): (RowKey, DueRow),
 ) -> Result<Outcome, ApplyError> {
-    let mut details = state::read::<DetailsRow>(call.rows, &entity.details())?.cloned().unwrap_or_default();
+    let mut details = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
     let run = SendRun { actor: row.actor.clone(), items: row.item.iter().cloned().collect(), ..SendRun::default() };
-    let outcome = send::apply(call, &run)?.pop().unwrap_or(Outcome::Done);
+    let outcome = send::apply(txn, &run)?.pop().unwrap_or(Outcome::Done);
     // All was read that this needs, so that nothing is sent twice.
-    call.rows.remove(&key);
+    txn.rows.remove(&key);
     match outcome {
         // It only waits for its turn.
-        Outcome::Barred { reason: Reason::SlowMode, until, .. } => call.rows.put(entity.due(until.0, no), row.into()),
+        Outcome::Barred { reason: Reason::SlowMode, until, .. } => txn.rows.put(entity.due(until.0, no), row.into()),
         // Who has left could neither see nor take back what he wrote.
         Outcome::Refused { reason, .. } | Outcome::Barred { reason, .. } if reason != Reason::NotAParticipant => {
             row.refused = reason as u32;
-            call.rows.put(entity.due(MOST, no), row.into());
+            txn.rows.put(entity.due(MOST, no), row.into());
         }
         _ => {
             details.scheduled = details.scheduled.saturating_sub(1);
-            call.rows.put(entity.details(), details.into());
+            txn.rows.put(entity.details(), details.into());
         }
     }
     Ok(Outcome::Done)
 }
 
 fn vanish<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     head: &ConversationRow,
     (key, row): (RowKey, DueRow),
 ) -> Result<(), ApplyError> {
     let (contents, later) = split(&row.vanish);
     let (replies, left) = row.replies.into_iter().partition(|reply| contents.contains(&reply.seq));
-    erase::many(call, entity, head, &ForgetEvents { contents, replies, ..ForgetEvents::default() })?;
+    erase::many(txn, entity, head, &ForgetEvents { contents, replies, ..ForgetEvents::default() })?;
     if later.is_empty() {
-        call.rows.remove(&key);
+        txn.rows.remove(&key);
     } else {
-        call.rows.put(key, DueRow { vanish: later, replies: left, ..DueRow::default() }.into());
+        txn.rows.put(key, DueRow { vanish: later, replies: left, ..DueRow::default() }.into());
     }
     Ok(())
 }

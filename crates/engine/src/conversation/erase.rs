@@ -10,7 +10,7 @@ use stentor_proto::{
 
 use super::relate::{deletion, is_empty};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     key::Entity,
     rows::Rows,
     state,
@@ -25,8 +25,8 @@ pub fn stretch_of(seq: Seq) -> Seq {
 }
 
 /// Whether an event has lost its content.
-pub(super) fn is_erased<R: Rows>(call: &mut Call<'_, R>, entity: &Entity, seq: Seq) -> Result<bool, ApplyError> {
-    let row = state::read::<ErasedRow>(call.rows, &entity.erased(stretch_of(seq)))?;
+pub(super) fn is_erased<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, seq: Seq) -> Result<bool, ApplyError> {
+    let row = state::read::<ErasedRow>(txn.rows, &entity.erased(stretch_of(seq)))?;
     Ok(row.is_some_and(|row| row.parts.iter().any(|part| part.from <= seq.0 && seq.0 <= part.to)))
 }
 
@@ -35,39 +35,39 @@ pub(super) fn is_erased<R: Rows>(call: &mut Call<'_, R>, entity: &Entity, seq: S
 pub(super) struct Erasing(BTreeMap<Seq, ErasedRow>);
 
 impl Erasing {
-    pub(super) fn read<R: Rows>(call: &mut Call<'_, R>, entity: &Entity, seqs: &[u64]) -> Result<Self, ApplyError> {
+    pub(super) fn read<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, seqs: &[u64]) -> Result<Self, ApplyError> {
         let mut erasing = Self::default();
-        erasing.mark(call, entity, seqs, |row| &mut row.parts)?;
+        erasing.mark(txn, entity, seqs, |row| &mut row.parts)?;
         Ok(erasing)
     }
 
     /// Adds events to one of the lists of their rows.
     fn mark<R: Rows>(
         &mut self,
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         seqs: &[u64],
         list: fn(&mut ErasedRow) -> &mut Vec<Stay>,
     ) -> Result<(), ApplyError> {
         for &seq in seqs {
             let first = stretch_of(Seq(seq));
-            let row = state::read::<ErasedRow>(call.rows, &entity.erased(first))?;
+            let row = state::read::<ErasedRow>(txn.rows, &entity.erased(first))?;
             add(list(self.0.entry(first).or_insert_with(|| row.cloned().unwrap_or_default())), seq);
         }
         Ok(())
     }
 
     /// Writes them; whether there are any.
-    pub(super) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity) -> bool {
+    pub(super) fn write<R: Rows>(self, txn: &mut Txn<'_, R>, entity: &Entity) -> bool {
         let is_any = !self.0.is_empty();
-        self.0.into_iter().for_each(|(first, row)| call.rows.put(entity.erased(first), row.into()));
+        self.0.into_iter().for_each(|(first, row)| txn.rows.put(entity.erased(first), row.into()));
         is_any
     }
 }
 
 /// Erases many events with all that is said of them, and tells nobody. Nothing may be read afterwards.
 pub(super) fn many<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     head: &ConversationRow,
     events: &ForgetEvents,
@@ -75,9 +75,9 @@ pub(super) fn many<R: Rows>(
     let mut related = BTreeMap::new();
     if head.related {
         let all = events.contents.iter().copied().chain(events.replies.iter().map(|reply| reply.to));
-        all.clone().for_each(|seq| call.rows.expect(&entity.related(Seq(seq))));
+        all.clone().for_each(|seq| txn.rows.expect(&entity.related(Seq(seq))));
         for seq in all {
-            if let Some(row) = state::read::<RelatedRow>(call.rows, &entity.related(Seq(seq)))? {
+            if let Some(row) = state::read::<RelatedRow>(txn.rows, &entity.related(Seq(seq)))? {
                 related.entry(seq).or_insert_with(|| row.clone());
             }
         }
@@ -91,18 +91,18 @@ pub(super) fn many<R: Rows>(
     for reply in &events.replies {
         related.entry(reply.to).and_modify(|row| row.replies.retain(|&seq| seq != reply.seq));
     }
-    let mut erasing = Erasing::read(call, entity, &erased)?;
-    erasing.mark(call, entity, &events.senders, |row| &mut row.senders)?;
-    erasing.mark(call, entity, &events.subjects, |row| &mut row.subjects)?;
-    if !unpinned.is_empty() && call.rows.get(&entity.details())?.is_some() {
-        state::change::<DetailsRow>(call.rows, &entity.details())?.pinned.retain(|seq| !unpinned.contains(seq));
+    let mut erasing = Erasing::read(txn, entity, &erased)?;
+    erasing.mark(txn, entity, &events.senders, |row| &mut row.senders)?;
+    erasing.mark(txn, entity, &events.subjects, |row| &mut row.subjects)?;
+    if !unpinned.is_empty() && txn.rows.get(&entity.details())?.is_some() {
+        state::change::<DetailsRow>(txn.rows, &entity.details())?.pinned.retain(|seq| !unpinned.contains(seq));
     }
     for (seq, row) in related {
         let key = entity.related(Seq(seq));
-        if is_empty(&row) { call.rows.remove(&key) } else { call.rows.put(key, row.into()) }
+        if is_empty(&row) { txn.rows.remove(&key) } else { txn.rows.put(key, row.into()) }
     }
-    let is_any = erasing.write(call, entity);
-    state::change::<ConversationRow>(call.rows, &entity.head())?.erased |= is_any;
+    let is_any = erasing.write(txn, entity);
+    state::change::<ConversationRow>(txn.rows, &entity.head())?.erased |= is_any;
     Ok(())
 }
 

@@ -13,14 +13,14 @@ use super::{
     relate::view,
 };
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     key::{Entity, Kind, RowKey},
     kinds::Expiry,
     operation::{Operation, Scope},
     rows::{Row, Rows},
-    rules::ROOM,
+    rules::LEVEL_4,
     state,
 };
 
@@ -68,7 +68,7 @@ impl Operation for Expire {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        if self.first_seq == 0 { ApplyLevel(1) } else { ROOM }
+        if self.first_seq == 0 { ApplyLevel(1) } else { LEVEL_4 }
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
@@ -78,46 +78,46 @@ impl Operation for Expire {
             .for_each(visit);
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let refuse = |reason| Ok(Outcome::refused(reason));
         if self.first_seq == 0 {
             // The answer of the first release.
             return refuse(Reason::NotBuilt);
         }
-        let entity = Entity::conversation(call.app(), call.target());
-        let Some(mut head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
-        if call.rows.get(&entity.hold())?.is_some() {
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let Some(mut head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        if txn.rows.get(&entity.hold())?.is_some() {
             return refuse(Reason::LegalHold);
         }
         if self.first_seq > head.next_seq {
             return refuse(Reason::UnknownEvent);
         }
         let first = Seq(self.first_seq.max(head.first_seq));
-        let kept = view(call, &entity, &Actor { admin: true, ..Actor::default() }, &head)?;
+        let kept = view(txn, &entity, &Actor { admin: true, ..Actor::default() }, &head)?;
         let count = kept.visible(Seq(0)).map(|(from, to)| to.next().min(first).0.saturating_sub(from.0)).sum();
-        let details = state::read::<DetailsRow>(call.rows, &entity.details())?;
+        let details = state::read::<DetailsRow>(txn.rows, &entity.details())?;
         let details = details.filter(|row| row.pinned.iter().any(|&seq| seq < first.0)).cloned();
         let rows = self.rows.iter().filter(|row| is_expired(row, first));
         let rows: Vec<_> = rows.filter_map(|row| entity.named(row)).collect();
         // Edits are younger than their message, and have its words.
         let mut edits = Vec::new();
         for key in &rows {
-            if let Some(Row::Related(row)) = call.rows.get(key)? {
+            if let Some(Row::Related(row)) = txn.rows.get(key)? {
                 edits.extend(row.edits.iter().filter(|&&seq| seq >= first.0));
             }
         }
-        let erasing = Erasing::read(call, &entity, &edits)?;
+        let erasing = Erasing::read(txn, &entity, &edits)?;
         // From here on nothing is read.
-        head.erased |= erasing.write(call, &entity);
+        head.erased |= erasing.write(txn, &entity);
         if let Some(mut details) = details {
             details.pinned.retain(|&seq| seq >= first.0);
-            call.rows.put(entity.details(), details.into());
+            txn.rows.put(entity.details(), details.into());
         }
-        rows.iter().for_each(|key| call.rows.remove(key));
+        rows.iter().for_each(|key| txn.rows.remove(key));
         head.first_seq = first.0;
-        call.rows.put(entity.head(), head.into());
-        call.rows.expire_events(&entity, first, count);
-        call.rows.scrub(&entity);
+        txn.rows.put(entity.head(), head.into());
+        txn.rows.expire_events(&entity, first, count);
+        txn.rows.scrub(&entity);
         Ok(Outcome::Done)
     }
 }

@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     access,
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     key::{Entity, Kind, Parts, RowKey},
@@ -183,42 +183,42 @@ impl Operation for Forget {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let refuse = |reason| Ok(Outcome::refused(reason));
-        let entity = Entity::conversation(call.app(), call.target());
-        let Some(head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
-        if call.rows.get(&entity.hold())?.is_some() {
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        if txn.rows.get(&entity.hold())?.is_some() {
             return refuse(Reason::LegalHold);
         }
         match &self.step {
-            Some(Step::Leave(step)) => leave(call, &entity, head, (&self.user, &step.heir))?,
+            Some(Step::Leave(step)) => leave(txn, &entity, head, (&self.user, &step.heir))?,
             Some(Step::Events(events)) if seqs(events).into_iter().flatten().all(|&seq| seq < head.next_seq) => {
-                erase::many(call, &entity, &head, events)?;
+                erase::many(txn, &entity, &head, events)?;
             }
-            Some(Step::Rows(named)) => rows(call, &entity, command::text(&self.user), &named.rows)?,
+            Some(Step::Rows(named)) => rows(txn, &entity, command::text(&self.user), &named.rows)?,
             _ => return refuse(Reason::Malformed),
         }
-        call.rows.scrub(&entity);
+        txn.rows.scrub(&entity);
         Ok(Outcome::Done)
     }
 }
 
 /// He leaves as if by himself, a direct conversation too. The last owner hands over first.
 fn leave<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     mut head: ConversationRow,
     (user, heir): (&Bytes, &Bytes),
 ) -> Result<(), ApplyError> {
-    let subject = Subject::read(call, entity, command::text(user), &head)?;
-    let successor = Subject::read(call, entity, command::text(heir), &head)?;
+    let subject = Subject::read(txn, entity, command::text(user), &head)?;
+    let successor = Subject::read(txn, entity, command::text(heir), &head)?;
     let Some(role) = subject.role else { return Ok(()) };
-    let details = state::read::<DetailsRow>(call.rows, &entity.details())?;
+    let details = state::read::<DetailsRow>(txn.rows, &entity.details())?;
     if details.is_some_and(|row| row.blocked.iter().any(|told| told.user == user)) {
-        let blocks = &mut state::change::<DetailsRow>(call.rows, &entity.details())?.blocked;
+        let blocks = &mut state::change::<DetailsRow>(txn.rows, &entity.details())?.blocked;
         blocks.retain(|told| told.user != user);
         let is_blocked = blocks.iter().any(|told| !told.lifted);
-        state::change::<ConversationRow>(call.rows, &entity.head())?.blocked = is_blocked;
+        state::change::<ConversationRow>(txn.rows, &entity.head())?.blocked = is_blocked;
     }
     let change = |whom: &Bytes, change: Change| ChangeParticipant {
         actor: Some(Actor { user: user.clone(), ..Actor::default() }),
@@ -227,35 +227,35 @@ fn leave<R: Rows>(
         ..ChangeParticipant::default()
     };
     if judge_remove(&head, role).is_err() && successor.role.is_some() {
-        change_participant::write(call, &change(heir, Change::Role), entity, (&head, &successor), Role::Owner)?;
-        head = *state::change::<ConversationRow>(call.rows, &entity.head())?;
+        change_participant::write(txn, &change(heir, Change::Role), entity, (&head, &successor), Role::Owner)?;
+        head = *state::change::<ConversationRow>(txn.rows, &entity.head())?;
     }
-    change_participant::write(call, &change(user, Change::Remove), entity, (&head, &subject), role)?;
+    change_participant::write(txn, &change(user, Change::Remove), entity, (&head, &subject), role)?;
     // His list goes altogether, and must not come back by this news.
-    call.rows.remove(&outbox_key(entity, Seq(head.next_seq), user));
+    txn.rows.remove(&outbox_key(entity, Seq(head.next_seq), user));
     Ok(())
 }
 
-fn rows<R: Rows>(call: &mut Call<'_, R>, entity: &Entity, user: &str, names: &[RowName]) -> Result<(), ApplyError> {
+fn rows<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, user: &str, names: &[RowName]) -> Result<(), ApplyError> {
     let mut left = BTreeMap::new();
     for key in names.iter().filter_map(|name| entity.named(name)) {
-        if let Some(row) = call.rows.get(&key)?.cloned() {
+        if let Some(row) = txn.rows.get(&key)?.cloned() {
             left.insert(key.clone(), without(&key, row, user));
         }
     }
     let gone = |kind| left.iter().filter(|(key, row)| row.is_none() && key.kind() == Some(kind)).count() as u32;
-    if gone(Kind::Due) > 0 && call.rows.get(&entity.details())?.is_some() {
-        let details = state::change::<DetailsRow>(call.rows, &entity.details())?;
+    if gone(Kind::Due) > 0 && txn.rows.get(&entity.details())?.is_some() {
+        let details = state::change::<DetailsRow>(txn.rows, &entity.details())?;
         details.scheduled = details.scheduled.saturating_sub(gone(Kind::Due));
     }
     if gone(Kind::ClientOrder) > 0 {
         // A scope relies on all of its keys.
-        call.rows.remove(&prefix(entity, Kind::ClientScope, user));
+        txn.rows.remove(&prefix(entity, Kind::ClientScope, user));
     }
     for (key, row) in left {
         match row {
-            Some(row) => call.rows.put(key, row),
-            None => call.rows.remove(&key),
+            Some(row) => txn.rows.put(key, row),
+            None => txn.rows.remove(&key),
         }
     }
     Ok(())

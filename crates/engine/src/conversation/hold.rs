@@ -8,13 +8,13 @@ use stentor_proto::{
 
 use super::head;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, check_actor},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -28,7 +28,7 @@ impl Operation for Hold {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -40,19 +40,19 @@ impl Operation for Hold {
         visit(entity.hold());
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::conversation(call.app(), call.target());
-        if head(call, &entity.head())?.is_none() {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let entity = Entity::conversation(txn.app(), txn.target());
+        if head(txn, &entity.head())?.is_none() {
             return Ok(Outcome::refused(Reason::UnknownConversation));
         }
-        let is_held = state::read::<HoldRow>(call.rows, &entity.hold())?.is_some();
+        let is_held = state::read::<HoldRow>(txn.rows, &entity.hold())?.is_some();
         match (is_held, self.release) {
             (false, false) => {
                 let by = self.actor.as_ref().map(|actor| state::own(&actor.user)).unwrap_or_default();
-                call.rows.put(entity.hold(), HoldRow { since_ms: call.ctx.shown().0, by }.into());
+                txn.rows.put(entity.hold(), HoldRow { since_ms: txn.ctx.shown().0, by }.into());
             }
             // Checkpoints see that it goes, and take out what is deleted.
-            (true, true) => call.rows.remove(&entity.hold()),
+            (true, true) => txn.rows.remove(&entity.hold()),
             _ => {}
         }
         Ok(Outcome::Done)

@@ -10,7 +10,7 @@ use stentor_proto::{
 
 use crate::{
     access,
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     key::Entity,
     rows::Rows,
     state,
@@ -29,20 +29,16 @@ fn names(item: &RunItem) -> impl Iterator<Item = &str> {
 }
 
 impl Mentioned {
-    pub(super) fn read<R: Rows>(
-        call: &mut Call<'_, R>,
-        entity: &Entity,
-        items: &[RunItem],
-    ) -> Result<Self, ApplyError> {
+    pub(super) fn read<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, items: &[RunItem]) -> Result<Self, ApplyError> {
         for user in items.iter().flat_map(names) {
-            call.rows.expect(&entity.participant(user));
-            call.rows.expect(&entity.mentions(user));
+            txn.rows.expect(&entity.participant(user));
+            txn.rows.expect(&entity.mentions(user));
         }
         let mut rows = BTreeMap::new();
         for user in items.iter().flat_map(names) {
-            let role = state::read::<ParticipantRow>(call.rows, &entity.participant(user))?.and_then(access::role);
+            let role = state::read::<ParticipantRow>(txn.rows, &entity.participant(user))?.and_then(access::role);
             if user.is_empty() || role.is_some() {
-                let row = state::read::<MentionsRow>(call.rows, &entity.mentions(user))?;
+                let row = state::read::<MentionsRow>(txn.rows, &entity.mentions(user))?;
                 rows.insert(user.to_owned(), (row.cloned().unwrap_or_default(), false));
             }
         }
@@ -61,10 +57,10 @@ impl Mentioned {
     }
 
     /// Writes the rows; whether there are any.
-    pub(super) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity) -> bool {
+    pub(super) fn write<R: Rows>(self, txn: &mut Txn<'_, R>, entity: &Entity) -> bool {
         let mut is_any = false;
         for (user, (row, _)) in self.0.into_iter().filter(|(_, (_, has_changed))| *has_changed) {
-            call.rows.put(entity.mentions(&user), row.into());
+            txn.rows.put(entity.mentions(&user), row.into());
             is_any = true;
         }
         is_any

@@ -34,7 +34,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command, dedup,
     effect::{Effect, Outcome},
     key::{Entity, Kind, RowKey},
@@ -71,8 +71,8 @@ fn prefetch_client_key(entity: &Entity, actor: &Actor, key: Option<&ClientKey>, 
 }
 
 /// A conversation's header row, by value: it is small and has no memory of its own.
-fn head<R: Rows>(call: &mut Call<'_, R>, key: &RowKey) -> Result<Option<ConversationRow>, ApplyError> {
-    Ok(state::read::<ConversationRow>(call.rows, key)?.cloned().filter(|head| !restore::is_under_way(head)))
+fn head<R: Rows>(txn: &mut Txn<'_, R>, key: &RowKey) -> Result<Option<ConversationRow>, ApplyError> {
+    Ok(state::read::<ConversationRow>(txn.rows, key)?.cloned().filter(|head| !restore::is_under_way(head)))
 }
 
 /// The client id of a key, empty where none was chosen.
@@ -90,14 +90,14 @@ struct MembershipEvent<'a> {
 }
 
 impl MembershipEvent<'_> {
-    fn header<R: Rows>(&self, call: &Call<'_, R>, actor: &Actor) -> EventHeader {
+    fn header<R: Rows>(&self, txn: &Txn<'_, R>, actor: &Actor) -> EventHeader {
         EventHeader {
             seq: self.seq.0,
             kind: self.kind as i32,
             sender: actor.user.clone(),
             device: actor.device.clone(),
-            stamp_ms: call.ctx.stamp.0,
-            time_ms: call.ctx.time_ms,
+            stamp_ms: txn.ctx.stamp.0,
+            time_ms: txn.ctx.time_ms,
             subject: self.subject.clone(),
             role: self.role as i32,
             version: self.version.0,
@@ -107,16 +107,16 @@ impl MembershipEvent<'_> {
 }
 
 /// The item that tells a user's shard; its key is (seq of the membership event, user).
-fn outbox<R: Rows>(call: &mut Call<'_, R>, entity: &Entity, item: Seq, user: &Bytes, removed: bool) {
+fn outbox<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, item: Seq, user: &Bytes, removed: bool) {
     let row = OutboxRow { user: state::own(user), seq: item.0, removed };
-    call.rows.put(outbox_key(entity, item, user), row.into());
-    call.effects.push(Effect::Tasks);
+    txn.rows.put(outbox_key(entity, item, user), row.into());
+    txn.effects.push(Effect::Tasks);
 }
 
 fn outbox_key(entity: &Entity, item: Seq, user: &[u8]) -> RowKey {
     entity.key(Kind::Outbox, &[&item.0.to_be_bytes(), user])
 }
 
-fn accepted<R: Rows>(call: &Call<'_, R>, seq: Seq, version: u64) -> Outcome {
-    Outcome::Accepted { seq, stamp: call.ctx.shown(), repeat: false, version: Version(version) }
+fn accepted<R: Rows>(txn: &Txn<'_, R>, seq: Seq, version: u64) -> Outcome {
+    Outcome::Accepted { seq, stamp: txn.ctx.shown(), repeat: false, version: Version(version) }
 }

@@ -11,7 +11,7 @@ use stentor_proto::{
 
 use super::vanish;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     key::Entity,
     rows::Rows,
     state,
@@ -59,7 +59,7 @@ pub(super) struct Opening {
 impl Opening {
     /// Readers come with their positions before and now.
     pub(super) fn read<'a, R: Rows>(
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         head: &ConversationRow,
         readers: impl Iterator<Item = (&'a Bytes, (u64, u64))>,
@@ -68,11 +68,11 @@ impl Opening {
         if !head.unopened {
             return Ok(opening);
         }
-        opening.left = state::read::<UnopenedRow>(call.rows, &entity.unopened())?.cloned().unwrap_or_default();
+        opening.left = state::read::<UnopenedRow>(txn.rows, &entity.unopened())?.cloned().unwrap_or_default();
         for (reader, way) in readers {
             for Unopened { from, to, after_ms, reply_to, .. } in take(&mut opening.left, reader, way) {
-                let at_ms = vanish::at_ms(call.ctx.shown().0, after_ms);
-                let row = state::read::<DueRow>(call.rows, &entity.due(at_ms, 0))?;
+                let at_ms = vanish::at_ms(txn.ctx.shown().0, after_ms);
+                let row = state::read::<DueRow>(txn.rows, &entity.due(at_ms, 0))?;
                 let row = opening.due.entry(at_ms).or_insert_with(|| row.cloned().unwrap_or_default());
                 vanish::add(row, Stay { from, to }, reply_to);
                 opening.told.push((reader.clone(), Stay { from, to }, at_ms));
@@ -81,7 +81,7 @@ impl Opening {
         Ok(opening)
     }
 
-    pub(super) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity, mut head: ConversationRow) {
+    pub(super) fn write<R: Rows>(self, txn: &mut Txn<'_, R>, entity: &Entity, mut head: ConversationRow) {
         if self.told.is_empty() {
             return;
         }
@@ -89,8 +89,8 @@ impl Opening {
             let header = EventHeader {
                 seq: head.next_seq,
                 sender,
-                stamp_ms: call.ctx.stamp.0,
-                time_ms: call.ctx.time_ms,
+                stamp_ms: txn.ctx.stamp.0,
+                time_ms: txn.ctx.time_ms,
                 version: head.version,
                 epoch: head.epoch,
                 relation: Relation::Opened as i32,
@@ -99,15 +99,15 @@ impl Opening {
                 vanishes_ms,
                 ..EventHeader::default()
             };
-            head.event_bytes += call.append(entity, &header, (&[], 0)) as u64;
+            head.event_bytes += txn.append(entity, &header, (&[], 0)) as u64;
             head.next_seq += 1;
         }
-        self.due.into_iter().for_each(|(at_ms, row)| call.rows.put(entity.due(at_ms, 0), row.into()));
+        self.due.into_iter().for_each(|(at_ms, row)| txn.rows.put(entity.due(at_ms, 0), row.into()));
         (head.due, head.unopened) = (true, !self.left.parts.is_empty());
         match head.unopened {
-            true => call.rows.put(entity.unopened(), self.left.into()),
-            false => call.rows.remove(&entity.unopened()),
+            true => txn.rows.put(entity.unopened(), self.left.into()),
+            false => txn.rows.remove(&entity.unopened()),
         }
-        call.rows.put(entity.head(), head.into());
+        txn.rows.put(entity.head(), head.into());
     }
 }

@@ -8,7 +8,7 @@ use stentor_proto::{
 
 use super::outbox_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::{self, bytes},
     effect::Outcome,
     key::{Entity, RowKey},
@@ -41,10 +41,10 @@ impl Operation for OutboxDone {
         visit(entity.head());
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::conversation(call.app(), call.target());
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let entity = Entity::conversation(txn.app(), txn.target());
         for (&item, user) in self.item.iter().zip(&self.user) {
-            call.rows.remove(&outbox_key(&entity, Seq(item), user));
+            txn.rows.remove(&outbox_key(&entity, Seq(item), user));
         }
         Ok(Outcome::Done)
     }

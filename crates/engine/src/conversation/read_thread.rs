@@ -11,14 +11,14 @@ use super::{
     relate::{reply, view},
 };
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, check_actor},
     related,
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -32,7 +32,7 @@ impl Operation for ReadThread {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -44,12 +44,12 @@ impl Operation for ReadThread {
         self.actor.iter().for_each(|actor| visit(entity.participant(command::text(&actor.user))));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let refuse = |reason| Ok(Outcome::refused(reason));
         let Some(actor) = &self.actor else { return refuse(Reason::Malformed) };
-        let entity = Entity::conversation(call.app(), call.target());
-        let Some(head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
-        let view = view(call, &entity, actor, &head)?;
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        let view = view(txn, &entity, actor, &head)?;
         if let Err(reason) = view.may_read() {
             return refuse(reason);
         }
@@ -57,10 +57,10 @@ impl Operation for ReadThread {
             return refuse(Reason::UnknownEvent);
         }
         let key = entity.related(Seq(self.seq));
-        let Some(row) = state::read::<RelatedRow>(call.rows, &key)? else { return Ok(Outcome::Done) };
+        let Some(row) = state::read::<RelatedRow>(txn.rows, &key)? else { return Ok(Outcome::Done) };
         let unread = related::unread_replies(row, command::text(&actor.user));
         if let Some(&last) = unread.iter().rfind(|&&seq| self.upto_seq == 0 || seq <= self.upto_seq) {
-            reply::has_read(state::change::<RelatedRow>(call.rows, &key)?, &actor.user, last);
+            reply::has_read(state::change::<RelatedRow>(txn.rows, &key)?, &actor.user, last);
         }
         Ok(Outcome::Done)
     }

@@ -11,7 +11,7 @@ use stentor_proto::{
 use super::{head, opened::Opening, tally};
 use crate::{
     access,
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::{Effect, Outcome},
     key::{Entity, RowKey},
@@ -57,9 +57,9 @@ impl Operation for Receive {
         self.positions.iter().for_each(|told| visit(entity.participant(command::text(&told.user))));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::conversation(call.app(), call.target());
-        let Some(head) = head(call, &entity.head())? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let Some(head) = head(txn, &entity.head())? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
         if head.blocked {
             // It would tell one of them when the other is here.
             return Ok(Outcome::Done);
@@ -67,7 +67,7 @@ impl Operation for Receive {
         let (last, mut moved) = (head.next_seq.saturating_sub(1), Vec::new());
         for told in &self.positions {
             let key = entity.participant(command::text(&told.user));
-            let row = state::read::<ParticipantRow>(call.rows, &key)?;
+            let row = state::read::<ParticipantRow>(txn.rows, &key)?;
             let Some(before) = row.filter(|row| access::role(row).is_some()).map(position) else { continue };
             let read = told.read.min(last).max(before.1);
             // Who has read something has received it, on whichever device.
@@ -77,27 +77,27 @@ impl Operation for Receive {
             }
         }
         let readers = moved.iter().map(|(_, before, now)| (&now.user, (*before, now.read)));
-        let opening = Opening::read(call, &entity, &head, readers)?;
+        let opening = Opening::read(txn, &entity, &head, readers)?;
         let mut counts = match head.kind() == ConversationKind::Channel && !moved.is_empty() {
-            true => Some(state::read::<TallyRow>(call.rows, &entity.tally())?.cloned().unwrap_or_default()),
+            true => Some(state::read::<TallyRow>(txn.rows, &entity.tally())?.cloned().unwrap_or_default()),
             false => None,
         };
         // From here on nothing is read.
         for (key, _, now) in &moved {
-            let row = state::change::<ParticipantRow>(call.rows, key)?;
+            let row = state::change::<ParticipantRow>(txn.rows, key)?;
             // He may stand there twice.
             let before = position(row);
             (row.delivered, row.read) = (row.delivered.max(now.delivered), row.read.max(now.read));
             counts.iter_mut().for_each(|counts| tally::moved(counts, before, position(row)));
         }
         if let Some(counts) = counts {
-            call.rows.put(entity.tally(), counts.into());
+            txn.rows.put(entity.tally(), counts.into());
         }
-        opening.write(call, &entity, head);
+        opening.write(txn, &entity, head);
         if !moved.is_empty() {
-            let (app, conversation) = (call.command.app.clone(), call.command.target.clone());
+            let (app, conversation) = (txn.command.app.clone(), txn.command.target.clone());
             let positions = moved.into_iter().map(|(.., position)| position).collect();
-            call.effects.push(Effect::Received { app, conversation, participants: head.participants, positions });
+            txn.effects.push(Effect::Received { app, conversation, participants: head.participants, positions });
         }
         Ok(Outcome::Done)
     }

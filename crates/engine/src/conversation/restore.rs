@@ -10,7 +10,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    apply::{ApplyError, Call, FIRST_RESULTS},
+    apply::{ApplyError, FIRST_RESULTS, Txn},
     command,
     effect::{Effect, Outcome},
     key::{Class, Entity, Kind, RowKey},
@@ -50,10 +50,10 @@ impl Operation for Restore {
         visit(entity.gaps());
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let refuse = |reason| Ok(Outcome::refused(reason));
-        let entity = Entity::conversation(call.app(), call.target());
-        let known = state::read::<ConversationRow>(call.rows, &entity.head())?.cloned();
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let known = state::read::<ConversationRow>(txn.rows, &entity.head())?.cloned();
         let decoded = |told| Row::restored(told).map(|(kind, row)| (entity.key(kind, &[&told.sub]), row));
         let Some(rows) = self.rows.iter().map(decoded).collect::<Option<Vec<_>>>() else {
             return refuse(Reason::Malformed);
@@ -64,7 +64,7 @@ impl Operation for Restore {
             let repeated = end.is_some_and(|end| next_seq(end, self.leap) == head.next_seq && is_as_before(end, head));
             return if repeated { Ok(Outcome::Done) } else { refuse(Reason::AlreadyExists) };
         }
-        let gaps = state::read::<GapsRow>(call.rows, &entity.gaps())?.cloned().unwrap_or_default();
+        let gaps = state::read::<GapsRow>(txn.rows, &entity.gaps())?.cloned().unwrap_or_default();
         let first = self.first_seq.max(1);
         let begun =
             ConversationRow { first_seq: first, next_seq: first, version: self.source, ..ConversationRow::default() };
@@ -73,7 +73,7 @@ impl Operation for Restore {
             return refuse(Reason::WrongVersion);
         }
         let Some(new) = new_records(self, &head) else { return refuse(Reason::WrongVersion) };
-        let crc = call.command.key_crc;
+        let crc = txn.command.key_crc;
         if new.iter().any(|(seq, event)| !is_event(event, *seq, crc)) {
             return refuse(Reason::Damaged);
         }
@@ -83,10 +83,10 @@ impl Operation for Restore {
         }
         // From here on nothing is read.
         for (seq, event) in &new {
-            call.rows.append_event(&entity, *seq, event);
+            txn.rows.append_event(&entity, *seq, event);
         }
         head.next_seq = next.0;
-        write(call, &entity, head, gaps, rows, self.leap);
+        write(txn, &entity, head, gaps, rows, self.leap);
         Ok(Outcome::Done)
     }
 }
@@ -121,7 +121,7 @@ fn is_event(event: &Bytes, seq: Seq, crc: u32) -> bool {
 }
 
 fn write<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     mut head: ConversationRow,
     mut gaps: GapsRow,
@@ -133,14 +133,14 @@ fn write<R: Rows>(
             Row::Conversation(end) => head = end,
             Row::Gaps(row) => gaps = row,
             // A replica of an older release drops these fields when it decodes the row.
-            Row::ClientKey(row) if call.ctx.level < FIRST_RESULTS => {
-                call.rows.put(key, ClientKeyRow { version: 0, salt: None, ..row }.into());
+            Row::ClientKey(row) if txn.ctx.level < FIRST_RESULTS => {
+                txn.rows.put(key, ClientKeyRow { version: 0, salt: None, ..row }.into());
             }
             row => {
                 if matches!(row, Row::Outbox(_)) {
-                    call.effects.push(Effect::Tasks);
+                    txn.effects.push(Effect::Tasks);
                 }
-                call.rows.put(key, row);
+                txn.rows.put(key, row);
             }
         }
     }
@@ -150,9 +150,9 @@ fn write<R: Rows>(
         head.next_seq = next;
     }
     if !gaps.gaps.is_empty() {
-        call.rows.put(entity.gaps(), gaps.into());
+        txn.rows.put(entity.gaps(), gaps.into());
     }
-    call.rows.put(entity.head(), head.into());
+    txn.rows.put(entity.head(), head.into());
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use stentor_proto::{
 
 use super::{guard::rights_of, head, prefetch_client_key, send::content};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
@@ -17,7 +17,7 @@ use crate::{
     operation::{Operation, Scope, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -36,7 +36,7 @@ impl Operation for Schedule {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
@@ -61,24 +61,24 @@ impl Operation for Schedule {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::conversation(call.app(), call.target());
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let entity = Entity::conversation(txn.app(), txn.target());
         let Some(actor) = &self.actor else { return Ok(Outcome::refused(Reason::Malformed)) };
-        let Some(mut head) = head(call, &entity.head())? else {
+        let Some(mut head) = head(txn, &entity.head())? else {
             return Ok(Outcome::refused(Reason::UnknownConversation));
         };
         // A leader may be gone before it has answered, and the message may be sent until it is asked for again.
         let hash = keys::hash_of_access(10, &Schedule { actor: None, client_key: None, ..self.clone() });
-        let client_key = keys::find(call, &entity, actor, self.client_key.as_ref(), hash)?;
+        let client_key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match client_key.known {
             Known::First { .. } => return Ok(Outcome::Done),
             Known::Reused => return Ok(Outcome::refused(Reason::ClientIdReused)),
             Known::Absent | Known::NoKey => {}
         }
-        let rights = rights_of(call, &entity, actor, &head)?;
+        let rights = rights_of(txn, &entity, actor, &head)?;
         let key = entity.due(self.at_ms, self.no);
-        let there = state::read::<DueRow>(call.rows, &key)?.map(|row| row.actor.clone());
-        let mut details = state::read::<DetailsRow>(call.rows, &entity.details())?.cloned().unwrap_or_default();
+        let there = state::read::<DueRow>(txn.rows, &key)?.map(|row| row.actor.clone());
+        let mut details = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
         if there.is_some() && !self.cancel {
             return Ok(Outcome::Done);
         }
@@ -86,25 +86,25 @@ impl Operation for Schedule {
             let is_own = there.flatten().is_some_and(|by| by.user == actor.user || actor.admin);
             if is_own { Ok(()) } else { Err(Reason::UnknownEvent.into()) }
         } else {
-            may_wait(self, call, &rights, details.scheduled)
+            may_wait(self, txn, &rights, details.scheduled)
         };
         if let Err(denied) = judged {
             return Ok(denied.outcome(SendNo(0)));
         }
-        match keys::admit(call, &entity, actor, client_key, hash)? {
-            Ok(insert) => insert.map_or(Ok(()), |insert| insert.write(call, Seq(0)))?,
+        match keys::admit(txn, &entity, actor, client_key, hash)? {
+            Ok(insert) => insert.map_or(Ok(()), |insert| insert.write(txn, Seq(0)))?,
             Err(reason) => return Ok(Outcome::refused(reason)),
         }
         if self.cancel {
             details.scheduled = details.scheduled.saturating_sub(1);
-            call.rows.remove(&key);
+            txn.rows.remove(&key);
         } else {
             details.scheduled += 1;
             (head.details, head.due) = (true, true);
-            call.rows.put(key, row(self, actor).into());
-            call.rows.put(entity.head(), head.into());
+            txn.rows.put(key, row(self, actor).into());
+            txn.rows.put(entity.head(), head.into());
         }
-        call.rows.put(entity.details(), details.into());
+        txn.rows.put(entity.details(), details.into());
         Ok(Outcome::Done)
     }
 
@@ -114,8 +114,8 @@ impl Operation for Schedule {
 }
 
 /// Whether it may be sent then, as things are now.
-fn may_wait<R: Rows>(schedule: &Schedule, call: &Call<'_, R>, rights: &Rights, waiting: u32) -> Result<(), Denied> {
-    let now = call.ctx.shown();
+fn may_wait<R: Rows>(schedule: &Schedule, txn: &Txn<'_, R>, rights: &Rights, waiting: u32) -> Result<(), Denied> {
+    let now = txn.ctx.shown();
     rights.may(Permission::Send, now)?;
     if !(now.0 + 1..=now.0.saturating_add(AHEAD_MS)).contains(&schedule.at_ms) {
         return Err(Reason::BadTime.into());

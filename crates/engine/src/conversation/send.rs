@@ -24,7 +24,7 @@ use super::{
     vanish::{self, Vanishes},
 };
 use crate::{
-    apply::{ApplyError, Call, Context, RUNS},
+    apply::{ApplyError, Context, RUNS, Txn},
     command,
     dedup::{
         client_id::{self as keys, Insert, Known},
@@ -180,8 +180,8 @@ impl Operation for Send {
         alone(self, 0).prefetch(entity, visit);
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Vec<Outcome>, ApplyError> {
-        apply(call, &alone(self, call.command.body_crc))
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Vec<Outcome>, ApplyError> {
+        apply(txn, &alone(self, txn.command.body_crc))
     }
 
     fn body_crc(&self) -> u32 {
@@ -272,8 +272,8 @@ impl Operation for SendRun {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Vec<Outcome>, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Vec<Outcome>, ApplyError> {
+        apply(txn, self)
     }
 
     fn outcomes(&self) -> usize {
@@ -321,48 +321,48 @@ pub(super) fn check_content(content_type: &[u8], body_bytes: usize, rules: &Rule
 }
 
 /// Sends in a row: each is judged and decided as if it had come alone, in order. An outcome for each.
-pub(super) fn apply<R: Rows>(call: &mut Call<'_, R>, run: &SendRun) -> Result<Vec<Outcome>, ApplyError> {
+pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<Outcome>, ApplyError> {
     // `check` has seen the actor.
     let actor = &run.actor.clone().unwrap_or_default();
     let user = command::text(&actor.user);
-    let entity = Entity::conversation(call.app(), call.target());
+    let entity = Entity::conversation(txn.app(), txn.target());
     let head_key = entity.head();
-    let mut head = head(call, &head_key)?;
-    let mut voice = Voice::read(call, &entity, actor, head.as_ref())?;
-    let mut key = key_of(call, &entity, actor, run, head.is_some())?;
-    let mut beside = Beside::read(call, &entity, (actor, head.as_ref()), &run.items)?;
+    let mut head = head(txn, &head_key)?;
+    let mut voice = Voice::read(txn, &entity, actor, head.as_ref())?;
+    let mut key = key_of(txn, &entity, actor, run, head.is_some())?;
+    let mut beside = Beside::read(txn, &entity, (actor, head.as_ref()), &run.items)?;
     let numbered = run.send_no > 0;
     let state_key = entity.send_state(user, command::text(&actor.device));
-    let row = if numbered { state::read::<SendStateRow>(call.rows, &state_key)? } else { None };
+    let row = if numbered { state::read::<SendStateRow>(txn.rows, &state_key)? } else { None };
     let state = SendCount { exists: row.is_some(), key: state_key };
     // From here on nothing is read, so that what is written stays.
     let mut outcomes = Vec::with_capacity(run.items.len());
     let mut fresh = Vec::with_capacity(run.items.len());
     for (place, item) in run.items.iter().enumerate() {
         let claim = Claim::of(run, place, item);
-        let known = if numbered { answered(call.ctx, row, fresh.len() as u64, &claim, head.as_ref())? } else { None };
+        let known = if numbered { answered(txn.ctx, row, fresh.len() as u64, &claim, head.as_ref())? } else { None };
         if known.is_none() {
             fresh.push((place, claim));
         }
         // Its place, until it is decided.
         outcomes.push(known.unwrap_or(Outcome::Done));
     }
-    let (mut results, mut event_bytes, rules) = (Vec::with_capacity(fresh.len()), 0, call.rules());
+    let (mut results, mut event_bytes, rules) = (Vec::with_capacity(fresh.len()), 0, txn.rules());
     for (place, claim) in &fresh {
         let Some(item) = run.items.get(*place) else { continue };
-        let may_send = voice.may_send(call.ctx.shown());
+        let may_send = voice.may_send(txn.ctx.shown());
         let outcome = match decide(item, head.as_mut(), may_send, (&key, &beside.answers), rules) {
             Ok(Decision::Append(head)) => {
-                voice.has_sent(call.ctx.shown());
-                head.messages += u64::from(call.ctx.level >= COUNTED);
+                voice.has_sent(txn.ctx.shown());
+                head.messages += u64::from(txn.ctx.level >= COUNTED);
                 let seq = Seq(head.next_seq);
                 let vanishes = beside.count(item, actor, seq);
-                event_bytes += append(call, &entity, actor, (claim.send_no, vanishes), item, head) as u64;
+                event_bytes += append(txn, &entity, actor, (claim.send_no, vanishes), item, head) as u64;
                 head.next_seq += 1;
                 if let Key::Admitted(insert) = std::mem::replace(&mut key, Key::None) {
-                    insert.write(call, seq)?;
+                    insert.write(txn, seq)?;
                 }
-                accepted(call, seq, head.version)
+                accepted(txn, seq, head.version)
             }
             Ok(Decision::Repeat(outcome)) => outcome,
             Err(denied) => denied.outcome(SendNo(claim.send_no)),
@@ -373,13 +373,13 @@ pub(super) fn apply<R: Rows>(call: &mut Call<'_, R>, run: &SendRun) -> Result<Ve
         }
     }
     if let Some(mut head) = head.filter(|_| event_bytes > 0) {
-        beside.write(call, &entity, &mut head);
+        beside.write(txn, &entity, &mut head);
         head.event_bytes += event_bytes;
-        *state::change::<ConversationRow>(call.rows, &head_key)? = head;
-        voice.write(call, &entity, user)?;
+        *state::change::<ConversationRow>(txn.rows, &head_key)? = head;
+        voice.write(txn, &entity, user)?;
     }
     if let Some((_, last)) = fresh.last().filter(|_| numbered) {
-        state.consume(call.rows, call.ctx, last, results)?;
+        state.consume(txn.rows, txn.ctx, last, results)?;
     }
     Ok(outcomes)
 }
@@ -398,23 +398,23 @@ enum Key {
 
 /// Only a send that is alone has a key. One that would be refused anyhow may have one that is none.
 fn key_of<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     actor: &Actor,
     run: &SendRun,
     exists: bool,
 ) -> Result<Key, ApplyError> {
     let [item] = &run.items[..] else { return Ok(Key::None) };
-    if item.client_key.is_none() || !exists || item.refused != 0 || content(item, call.rules()).is_err() {
+    if item.client_key.is_none() || !exists || item.refused != 0 || content(item, txn.rules()).is_err() {
         return Ok(Key::None);
     }
     let hash = keys::hash_of_send(item);
-    let key = keys::find(call, entity, actor, item.client_key.as_ref(), hash)?;
+    let key = keys::find(txn, entity, actor, item.client_key.as_ref(), hash)?;
     Ok(match key.known {
         Known::NoKey => Key::None,
         Known::First { seq, stamp } => Key::First(seq, stamp),
         Known::Reused => Key::Refused(Reason::ClientIdReused),
-        Known::Absent => match keys::admit(call, entity, actor, key, hash)? {
+        Known::Absent => match keys::admit(txn, entity, actor, key, hash)? {
             Ok(insert) => insert.map_or(Key::None, Key::Admitted),
             Err(reason) => Key::Refused(reason),
         },
@@ -500,7 +500,7 @@ fn repeated(result: &SendResult, last: u64, head: Option<&ConversationRow>) -> O
 
 /// Appends the event under the head's next seq; the head's row is the caller's to change. Returns the record's length.
 fn append<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     actor: &Actor,
     (send_no, vanishes): (u64, Vanishes),
@@ -517,17 +517,17 @@ fn append<R: Rows>(
         client_id: client_id(item.client_key.as_ref()),
         content_type: item.content_type.clone(),
         sent_at_ms: item.sent_at_ms,
-        stamp_ms: call.ctx.stamp.0,
-        time_ms: call.ctx.time_ms,
+        stamp_ms: txn.ctx.stamp.0,
+        time_ms: txn.ctx.time_ms,
         version: head.version,
         epoch: head.epoch,
         relation: if item.reply_to > 0 { Relation::Reply as i32 } else { 0 },
         about_seq: item.reply_to,
-        message_no: if call.ctx.level >= COUNTED { head.messages } else { 0 },
+        message_no: if txn.ctx.level >= COUNTED { head.messages } else { 0 },
         vanishes_ms: vanishes.at_ms,
         vanish_after_read_ms: vanishes.after_read_ms,
         entities: item.entities.clone(),
         ..EventHeader::default()
     };
-    call.append(entity, &header, (&item.body, item.body_crc))
+    txn.append(entity, &header, (&item.body, item.body_crc))
 }

@@ -12,7 +12,7 @@ use stentor_proto::{
 
 use super::opened;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     key::Entity,
     rows::Rows,
     state,
@@ -73,23 +73,23 @@ pub(super) struct Vanishing {
 impl Vanishing {
     /// Costs nothing where nothing vanishes.
     pub(super) fn read<R: Rows>(
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         head: Option<&ConversationRow>,
         items: &[RunItem],
     ) -> Result<Self, ApplyError> {
-        let mut vanishing = Self { now_ms: call.ctx.shown().0, ..Self::default() };
+        let mut vanishing = Self { now_ms: txn.ctx.shown().0, ..Self::default() };
         if head.is_some_and(|head| head.vanishes) {
-            let row = state::read::<DetailsRow>(call.rows, &entity.details())?;
+            let row = state::read::<DetailsRow>(txn.rows, &entity.details())?;
             let details = row.and_then(|row| row.details.as_ref());
             vanishing.usual = details.map(|set| (set.vanish_after_ms(), set.vanish_from_read())).unwrap_or_default();
         }
         for item in items {
             let Some(Vanishes { at_ms, after_read_ms }) = vanishing.of(item) else { continue };
-            let row = state::read::<DueRow>(call.rows, &entity.due(at_ms, 0))?;
+            let row = state::read::<DueRow>(txn.rows, &entity.due(at_ms, 0))?;
             vanishing.rows.entry(at_ms).or_insert_with(|| (row.cloned().unwrap_or_default(), false));
             if after_read_ms > 0 {
-                let row = state::read::<UnopenedRow>(call.rows, &entity.unopened())?;
+                let row = state::read::<UnopenedRow>(txn.rows, &entity.unopened())?;
                 vanishing.unopened.get_or_insert_with(|| row.cloned().unwrap_or_default());
             }
         }
@@ -120,13 +120,13 @@ impl Vanishing {
     }
 
     /// Writes the rows; the head says that they are there.
-    pub(super) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity, head: &mut ConversationRow) {
+    pub(super) fn write<R: Rows>(self, txn: &mut Txn<'_, R>, entity: &Entity, head: &mut ConversationRow) {
         for (at_ms, (row, _)) in self.rows.into_iter().filter(|(_, (_, has_changed))| *has_changed) {
-            call.rows.put(entity.due(at_ms, 0), row.into());
+            txn.rows.put(entity.due(at_ms, 0), row.into());
             head.due = true;
         }
         if let Some(row) = self.unopened.filter(|row| !row.parts.is_empty()) {
-            call.rows.put(entity.unopened(), row.into());
+            txn.rows.put(entity.unopened(), row.into());
             head.unopened = true;
         }
     }

@@ -15,7 +15,7 @@ use twox_hash::XxHash3_64;
 
 use super::send_no::hash_words;
 use crate::{
-    apply::{ApplyError, Call, FIRST_RESULTS},
+    apply::{ApplyError, FIRST_RESULTS, Txn},
     effect::Outcome,
     key::{Entity, Kind, RowKey},
     rows::Rows,
@@ -78,7 +78,7 @@ pub(crate) fn prefetch(entity: &Entity, user: &str, client_id: &[u8], visit: &mu
 
 /// Looks a command's key up in its caller's scope.
 pub(crate) fn find<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     actor: &Actor,
     key: Option<&ClientKey>,
@@ -88,7 +88,7 @@ pub(crate) fn find<R: Rows>(
         return Ok(Lookup { known: Known::NoKey, client_id: Bytes::new(), first_try_ms: 0, first: None });
     };
     let row_key = key_of(entity, crate::command::text(&actor.user), &key.client_id);
-    let first = state::read::<ClientKeyRow>(call.rows, &row_key)?;
+    let first = state::read::<ClientKeyRow>(txn.rows, &row_key)?;
     let known = match first {
         None => Known::Absent,
         #[cfg(feature = "planted")]
@@ -102,7 +102,7 @@ pub(crate) fn find<R: Rows>(
 /// Whether a command with this key, which is not known, may be accepted; if so, the insert to write with it. The inner
 /// error is a final refusal.
 pub(crate) fn admit<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     actor: &Actor,
     key: Lookup,
@@ -113,8 +113,8 @@ pub(crate) fn admit<R: Rows>(
     }
     let user = crate::command::text(&actor.user);
     let scope_key = scope_key(entity, user);
-    let scope = state::read::<ClientScopeRow>(call.rows, &scope_key)?.cloned().unwrap_or_default();
-    if key.first_try_ms > call.ctx.stamp.0.saturating_add(call.rules().first_try_ahead_ms) {
+    let scope = state::read::<ClientScopeRow>(txn.rows, &scope_key)?.cloned().unwrap_or_default();
+    if key.first_try_ms > txn.ctx.stamp.0.saturating_add(txn.rules().first_try_ahead_ms) {
         return Ok(Err(Reason::FirstTryInFuture));
     }
     if key.first_try_ms > 0 && key.first_try_ms <= scope.forgotten_upto_ms {
@@ -127,7 +127,7 @@ pub(crate) fn admit<R: Rows>(
         scope,
         row: ClientKeyRow {
             // Told to whoever asks again; the order's row has the stamp, which decides when the key goes.
-            stamp_ms: call.ctx.shown().0,
+            stamp_ms: txn.ctx.shown().0,
             command_hash: hash,
             first_try_ms: key.first_try_ms,
             order: scope.next_order,
@@ -136,7 +136,7 @@ pub(crate) fn admit<R: Rows>(
         client_id: state::own(&key.client_id),
         drop: Vec::new(),
     };
-    insert.plan(call, entity, user)?;
+    insert.plan(txn, entity, user)?;
     Ok(Ok(Some(Box::new(insert))))
 }
 
@@ -154,8 +154,8 @@ pub(crate) struct Insert {
 
 impl Insert {
     /// Carries the scope over the insert and over at most `evictions_per_insert` evictions.
-    fn plan<R: Rows>(&mut self, call: &mut Call<'_, R>, entity: &Entity, user: &str) -> Result<(), ApplyError> {
-        let (stamp_ms, rules) = (call.ctx.stamp.0, call.rules());
+    fn plan<R: Rows>(&mut self, txn: &mut Txn<'_, R>, entity: &Entity, user: &str) -> Result<(), ApplyError> {
+        let (stamp_ms, rules) = (txn.ctx.stamp.0, txn.rules());
         let scope = &mut self.scope;
         if scope.first_order == scope.next_order {
             scope.oldest_ms = stamp_ms;
@@ -171,7 +171,7 @@ impl Insert {
                 break;
             }
             let oldest_key = order_key(entity, user, scope.first_order);
-            let oldest = state::read::<ClientOrderRow>(call.rows, &oldest_key)?;
+            let oldest = state::read::<ClientOrderRow>(txn.rows, &oldest_key)?;
             let oldest = oldest.ok_or_else(|| ApplyError::Damaged(format!("{oldest_key:?} is missing")))?;
             scope.forgotten_upto_ms = scope.forgotten_upto_ms.max(oldest.first_try_ms);
             scope.bytes = scope.bytes.saturating_sub(cost(&oldest.client_id, rules));
@@ -179,7 +179,7 @@ impl Insert {
             self.drop.push(key_of(entity, user, &oldest.client_id));
             self.drop.push(oldest_key);
             scope.oldest_ms =
-                match state::read::<ClientOrderRow>(call.rows, &order_key(entity, user, scope.first_order))? {
+                match state::read::<ClientOrderRow>(txn.rows, &order_key(entity, user, scope.first_order))? {
                     Some(next) => next.stamp_ms,
                     None => stamp_ms,
                 };
@@ -190,29 +190,29 @@ impl Insert {
     /// As [`Self::write`], and keeps what [`Lookup::repeat`] needs.
     pub(crate) fn write_change<R: Rows>(
         mut self,
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         seq: Seq,
         version: u64,
         salt: Option<Salt>,
     ) -> Result<(), ApplyError> {
-        if call.ctx.level >= FIRST_RESULTS {
+        if txn.ctx.level >= FIRST_RESULTS {
             (self.row.version, self.row.salt) = (version, salt);
         }
-        self.write(call, seq)
+        self.write(txn, seq)
     }
 
     /// Writes it all; `seq` is the key's first result.
-    pub(crate) fn write<R: Rows>(mut self, call: &mut Call<'_, R>, seq: Seq) -> Result<(), ApplyError> {
+    pub(crate) fn write<R: Rows>(mut self, txn: &mut Txn<'_, R>, seq: Seq) -> Result<(), ApplyError> {
         self.row.seq = seq.0;
         let order = ClientOrderRow {
             client_id: self.client_id,
             first_try_ms: self.row.first_try_ms,
-            stamp_ms: call.ctx.stamp.0,
+            stamp_ms: txn.ctx.stamp.0,
         };
-        call.rows.put(self.key, self.row.into());
-        call.rows.put(self.order_key, order.into());
-        self.drop.iter().for_each(|key| call.rows.remove(key));
-        call.rows.put(self.scope_key, self.scope.into());
+        txn.rows.put(self.key, self.row.into());
+        txn.rows.put(self.order_key, order.into());
+        self.drop.iter().for_each(|key| txn.rows.remove(key));
+        txn.rows.put(self.scope_key, self.scope.into());
         Ok(())
     }
 }

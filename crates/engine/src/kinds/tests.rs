@@ -231,7 +231,7 @@ fn only_streamed_classes_claim_to_be_in_chunks() {
 /// Nodes of different releases continue each other's erasures.
 #[test]
 fn released_kinds_are_erased_in_their_released_order() {
-    let released = forget::KINDS.iter().filter(|kind| kind.policy().since <= ROOM).map(|&kind| kind as u8);
+    let released = forget::KINDS.iter().filter(|kind| kind.policy().since <= LEVEL_4).map(|&kind| kind as u8);
     assert_eq!(released.collect::<Vec<_>>(), [8, 9, 0x12, 0x10, 0x14, 0x13, 4, 6, 5, 3, 0x11, 0x0f, 2]);
 }
 

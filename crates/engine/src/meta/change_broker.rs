@@ -9,12 +9,12 @@ use stentor_proto::{
 
 use super::{broker_key, is_text, placement_key};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     operation::{Operation, Scope},
     rows::Rows,
-    rules::ROOM,
+    rules::LEVEL_4,
     state,
 };
 
@@ -34,30 +34,30 @@ impl Operation for ChangeBroker {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
-fn apply<R: Rows>(call: &mut Call<'_, R>, change: &ChangeBroker) -> Result<Outcome, ApplyError> {
-    let rules = call.rules();
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, change: &ChangeBroker) -> Result<Outcome, ApplyError> {
+    let rules = txn.rules();
     let bad_zone = change.zone.as_ref().is_some_and(|zone| zone.len() > rules.meta_text_bytes || !is_text(zone));
     let state = change.state.map(BrokerState::try_from).transpose();
     let Ok(state) = state.map_err(|_| ()).and_then(|state| if bad_zone { Err(()) } else { Ok(state) }) else {
         return Ok(Outcome::refused(Reason::Malformed));
     };
     let key = broker_key(change.broker);
-    let known = state::read::<BrokerRow>(call.rows, &key)?.is_some_and(|row| row.broker.is_some());
+    let known = state::read::<BrokerRow>(txn.rows, &key)?.is_some_and(|row| row.broker.is_some());
     if !known {
         return Ok(Outcome::refused(Reason::UnknownBroker));
     }
-    if state == Some(BrokerState::Removed) && has_replicas(call, change.broker)? {
+    if state == Some(BrokerState::Removed) && has_replicas(txn, change.broker)? {
         return Ok(Outcome::refused(Reason::TooFewBrokers));
     }
-    let row = state::change::<BrokerRow>(call.rows, &key)?;
+    let row = state::change::<BrokerRow>(txn.rows, &key)?;
     if let Some(zone) = &change.zone {
         row.zone = state::own(zone);
     }
@@ -67,8 +67,8 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, change: &ChangeBroker) -> Result<Outco
     Ok(Outcome::Done)
 }
 
-fn has_replicas<R: Rows>(call: &mut Call<'_, R>, broker: u32) -> Result<bool, ApplyError> {
-    let placement = state::read::<PlacementRow>(call.rows, &placement_key())?;
+fn has_replicas<R: Rows>(txn: &mut Txn<'_, R>, broker: u32) -> Result<bool, ApplyError> {
+    let placement = state::read::<PlacementRow>(txn.rows, &placement_key())?;
     let of_broker = |id: &u64| ReplicaId::from_u64(*id).broker.0 == broker;
     Ok(placement.is_some_and(|row| row.shards.iter().flat_map(|shard| &shard.replicas).any(of_broker)))
 }

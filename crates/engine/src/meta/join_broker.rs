@@ -9,12 +9,12 @@ use stentor_proto::{
 
 use super::{FIRST_INCARNATION, broker_key, cluster_key, numbers};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     operation::{Operation, Scope},
     rows::Rows,
-    rules::ROOM,
+    rules::LEVEL_4,
     state,
 };
 
@@ -27,23 +27,23 @@ impl Operation for JoinBroker {
     const SCOPE: Scope = Scope::Meta;
     type Outcomes = Outcome;
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
 /// Gives an empty directory of a broker the next incarnation, once. It takes nobody's place yet: the number may never
 /// reach a disk.
-fn apply<R: Rows>(call: &mut Call<'_, R>, join: &JoinBroker) -> Result<Outcome, ApplyError> {
-    let Some(cluster) = state::read::<ClusterRow>(call.rows, &cluster_key())? else {
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, join: &JoinBroker) -> Result<Outcome, ApplyError> {
+    let Some(cluster) = state::read::<ClusterRow>(txn.rows, &cluster_key())? else {
         return Ok(Outcome::refused(Reason::Unavailable));
     };
     if cluster.cluster_id != join.cluster_id {
         return Ok(Outcome::refused(Reason::WrongCluster));
     }
     let key = broker_key(join.broker);
-    let given = state::read::<BrokerRow>(call.rows, &key)?.map(|row| numbers(row).1);
-    let may_be_new = join.broker > 0 && join.expect_given == 0 && call.ctx.level >= ROOM;
+    let given = state::read::<BrokerRow>(txn.rows, &key)?.map(|row| numbers(row).1);
+    let may_be_new = join.broker > 0 && join.expect_given == 0 && txn.ctx.level >= LEVEL_4;
     if given.is_none() && !may_be_new {
         return Ok(Outcome::refused(Reason::UnknownBroker));
     }
@@ -56,8 +56,8 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, join: &JoinBroker) -> Result<Outcome, 
         return Ok(Outcome::refused(Reason::WrongVersion));
     };
     match given {
-        Some(_) => state::change::<BrokerRow>(call.rows, &key)?.given = next,
-        None => call.rows.put(key, BrokerRow { given: next, ..BrokerRow::default() }.into()),
+        Some(_) => state::change::<BrokerRow>(txn.rows, &key)?.given = next,
+        None => txn.rows.put(key, BrokerRow { given: next, ..BrokerRow::default() }.into()),
     }
     Ok(Outcome::Joined { incarnation: Incarnation(next) })
 }

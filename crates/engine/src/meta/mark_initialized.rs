@@ -8,7 +8,7 @@ use stentor_proto::{
 
 use super::{broker_key, numbers, placement_key, replace};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     operation::{Operation, Scope},
@@ -25,17 +25,17 @@ impl Operation for MarkInitialized {
     const SCOPE: Scope = Scope::Meta;
     type Outcomes = Outcome;
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
 /// Notes a shard's first commit, and gives places of lost directories to their successors: until now nobody could have
 /// filled them.
-fn apply<R: Rows>(call: &mut Call<'_, R>, mark: &MarkInitialized) -> Result<Outcome, ApplyError> {
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, mark: &MarkInitialized) -> Result<Outcome, ApplyError> {
     let key = placement_key();
     let shard = ShardId(mark.shard);
-    let before = state::read::<PlacementRow>(call.rows, &key)?.cloned().unwrap_or_default();
+    let before = state::read::<PlacementRow>(txn.rows, &key)?.cloned().unwrap_or_default();
     let Some(place) = before.shards.iter().position(|placed| ShardId(placed.shard) == shard) else {
         return Ok(Outcome::refused(Reason::UnknownShard));
     };
@@ -45,11 +45,11 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, mark: &MarkInitialized) -> Result<Outc
     let mut placed = ShardPlacement { initialized: true, ..before.shards[place].clone() };
     let mut replaced = false;
     for replica in before.shards[place].replicas.iter().map(|&id| ReplicaId::from_u64(id)) {
-        let row = state::read::<BrokerRow>(call.rows, &broker_key(replica.broker.0))?;
+        let row = state::read::<BrokerRow>(txn.rows, &broker_key(replica.broker.0))?;
         let incarnation = Incarnation(row.map_or(0, |row| numbers(row).0));
         replaced |= replace(&mut placed, ReplicaId { incarnation, ..replica });
     }
-    let row = state::change::<PlacementRow>(call.rows, &key)?;
+    let row = state::change::<PlacementRow>(txn.rows, &key)?;
     if let Some(now) = row.shards.get_mut(place) {
         *now = placed;
     }

@@ -8,12 +8,12 @@ use stentor_proto::{
 
 use super::cluster_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     operation::{Operation, Scope},
     rows::Rows,
-    rules::ROOM,
+    rules::LEVEL_4,
     state,
 };
 
@@ -27,14 +27,14 @@ impl Operation for NoteBackup {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        if state::read::<ClusterRow>(call.rows, &cluster_key())?.is_none() {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        if state::read::<ClusterRow>(txn.rows, &cluster_key())?.is_none() {
             return Ok(Outcome::refused(Reason::Unavailable));
         }
-        let cluster = state::change::<ClusterRow>(call.rows, &cluster_key())?;
+        let cluster = state::change::<ClusterRow>(txn.rows, &cluster_key())?;
         cluster.backup_ms = cluster.backup_ms.max(self.begun_ms);
         Ok(Outcome::Done)
     }

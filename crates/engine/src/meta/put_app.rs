@@ -8,7 +8,7 @@ use stentor_proto::{
 
 use super::{app_key, is_text};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::{self, bytes},
     effect::Outcome,
     operation::{Operation, Scope},
@@ -25,14 +25,14 @@ impl Operation for PutApp {
     const SCOPE: Scope = Scope::Meta;
     type Outcomes = Outcome;
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
 /// Adds an app or replaces its keys.
-fn apply<R: Rows>(call: &mut Call<'_, R>, put: &PutApp) -> Result<Outcome, ApplyError> {
-    let rules = call.rules();
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, put: &PutApp) -> Result<Outcome, ApplyError> {
+    let rules = txn.rules();
     let Ok(app) = AppId::check(&put.name) else { return Ok(Outcome::refused(Reason::BadId)) };
     let text = |b: &[u8]| b.len() <= rules.meta_text_bytes && is_text(b);
     let usable = |key: &SigningKey| {
@@ -49,6 +49,6 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, put: &PutApp) -> Result<Outcome, Apply
         dev: key.dev,
     });
     let row = AppRow { keys: keys.collect() };
-    call.rows.put(app_key(app), row.into());
+    txn.rows.put(app_key(app), row.into());
     Ok(Outcome::Done)
 }

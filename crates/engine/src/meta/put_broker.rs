@@ -8,7 +8,7 @@ use stentor_proto::{
 
 use super::{broker_key, is_text, numbers, placement_key, replace};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     operation::{Operation, Scope},
@@ -25,22 +25,22 @@ impl Operation for PutBroker {
     const SCOPE: Scope = Scope::Meta;
     type Outcomes = Outcome;
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
 /// Adds a broker or replaces its addresses. Its incarnation never goes back, and after the first one it is one that was
 /// given. A higher one takes the places of the one before in every shard that has committed; one that never has keeps
 /// its first members, since another set of them could begin it a second time.
-fn apply<R: Rows>(call: &mut Call<'_, R>, put: &PutBroker) -> Result<Outcome, ApplyError> {
-    let rules = call.rules();
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, put: &PutBroker) -> Result<Outcome, ApplyError> {
+    let rules = txn.rules();
     let text = |b: &[u8]| !b.is_empty() && b.len() <= rules.meta_text_bytes && is_text(b);
     if put.broker == 0 || put.incarnation == 0 || ![&put.name, &put.peer, &put.api].into_iter().all(|b| text(b)) {
         return Ok(Outcome::refused(Reason::Malformed));
     }
     let key = broker_key(put.broker);
-    let before = state::read::<BrokerRow>(call.rows, &key)?.cloned();
+    let before = state::read::<BrokerRow>(txn.rows, &key)?.cloned();
     let (last, given) = before.as_ref().map_or((0, put.incarnation), numbers);
     if put.incarnation < last || put.incarnation > given {
         return Ok(Outcome::refused(Reason::WrongVersion));
@@ -49,7 +49,7 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, put: &PutBroker) -> Result<Outcome, Ap
         return Ok(Outcome::Done);
     }
     // Everything is read before anything is written.
-    let placement = state::read::<PlacementRow>(call.rows, &placement_key())?.cloned();
+    let placement = state::read::<PlacementRow>(txn.rows, &placement_key())?.cloned();
     let broker = PutBroker {
         name: state::own(&put.name),
         peer: state::own(&put.peer),
@@ -62,14 +62,14 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, put: &PutBroker) -> Result<Outcome, Ap
         // With another directory it is welcome again.
         state = BrokerState::Unspecified as i32;
     }
-    call.rows.put(key, BrokerRow { broker: Some(broker), given, state, ..before }.into());
+    txn.rows.put(key, BrokerRow { broker: Some(broker), given, state, ..before }.into());
     if let Some(mut placement) = placement.filter(|_| last != 0 && put.incarnation > last) {
         let successor = ReplicaId { broker: BrokerId(put.broker), incarnation: Incarnation(put.incarnation) };
         for placed in placement.shards.iter_mut().filter(|placed| placed.initialized) {
             replace(placed, successor);
         }
         placement.version += 1;
-        call.rows.put(placement_key(), placement.into());
+        txn.rows.put(placement_key(), placement.into());
     }
     Ok(Outcome::Done)
 }

@@ -9,12 +9,12 @@ use stentor_proto::{
 
 use super::cluster_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     operation::{Operation, Scope},
     rows::Rows,
-    rules::ROOM,
+    rules::LEVEL_4,
     state,
 };
 
@@ -28,15 +28,15 @@ impl Operation for PutGossipKey {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let rules = call.rules();
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let rules = txn.rules();
         if self.key.len() != rules.gossip_key_bytes {
             return Ok(Outcome::refused(Reason::Malformed));
         }
-        let Some(cluster) = state::read::<ClusterRow>(call.rows, &cluster_key())? else {
+        let Some(cluster) = state::read::<ClusterRow>(txn.rows, &cluster_key())? else {
             return Ok(Outcome::refused(Reason::Unavailable));
         };
         let newest = cluster.gossip_keys.first().cloned().unwrap_or_default();
@@ -46,7 +46,7 @@ impl Operation for PutGossipKey {
         if newest != self.after {
             return Ok(Outcome::refused(Reason::WrongVersion));
         }
-        let keys = &mut state::change::<ClusterRow>(call.rows, &cluster_key())?.gossip_keys;
+        let keys = &mut state::change::<ClusterRow>(txn.rows, &cluster_key())?.gossip_keys;
         keys.insert(0, state::own(&self.key));
         keys.truncate(rules.gossip_keys);
         Ok(Outcome::Done)

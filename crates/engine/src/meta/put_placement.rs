@@ -8,7 +8,7 @@ use stentor_proto::{
 
 use super::placement_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     operation::{Operation, Scope},
@@ -26,19 +26,19 @@ impl Operation for PutPlacement {
     const SCOPE: Scope = Scope::Meta;
     type Outcomes = Outcome;
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
 /// Replaces the placement if nobody has since `expect_version`. A shard that was initialized stays so.
-fn apply<R: Rows>(call: &mut Call<'_, R>, put: &PutPlacement) -> Result<Outcome, ApplyError> {
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, put: &PutPlacement) -> Result<Outcome, ApplyError> {
     let key = placement_key();
-    let before = state::read::<PlacementRow>(call.rows, &key)?.cloned().unwrap_or_default();
+    let before = state::read::<PlacementRow>(txn.rows, &key)?.cloned().unwrap_or_default();
     if before.version != put.expect_version {
         return Ok(Outcome::refused(Reason::WrongVersion));
     }
-    let (version, rules) = (before.version + 1, call.rules());
+    let (version, rules) = (before.version + 1, txn.rules());
     let too_many = |shard: &ShardPlacement| shard.replicas.len() > rules.replicas;
     if put.shards.len() > rules.shards as usize + 1 || put.shards.iter().any(too_many) {
         return Ok(Outcome::refused(Reason::Malformed));
@@ -50,6 +50,6 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, put: &PutPlacement) -> Result<Outcome,
     for shard in &mut shards {
         shard.initialized |= before.shards.iter().any(|old| old.shard == shard.shard && old.initialized);
     }
-    call.rows.put(key, PlacementRow { version, shards }.into());
+    txn.rows.put(key, PlacementRow { version, shards }.into());
     Ok(Outcome::Done)
 }

@@ -9,13 +9,13 @@ use stentor_proto::{
 
 use super::retention_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     conversation::expire,
     effect::Outcome,
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
 };
 
 /// Sets an app's retention; 0: events stay.
@@ -28,7 +28,7 @@ impl Operation for PutRetention {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
@@ -36,11 +36,11 @@ impl Operation for PutRetention {
         expire::check(Reason::BadTime, self.retention_ms)
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let key = retention_key(command::text(&self.app));
         match self.retention_ms {
-            0 => call.rows.remove(&key),
-            retention_ms => call.rows.put(key, RetentionRow { retention_ms }.into()),
+            0 => txn.rows.remove(&key),
+            retention_ms => txn.rows.put(key, RetentionRow { retention_ms }.into()),
         }
         Ok(Outcome::Done)
     }

@@ -8,7 +8,7 @@ use stentor_proto::{
 
 use super::cluster_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     operation::{Operation, Scope},
@@ -29,15 +29,15 @@ impl Operation for RaiseLevel {
         ApplyLevel(4)
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        if ApplyLevel(self.level) > call.ctx.level {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        if ApplyLevel(self.level) > txn.ctx.level {
             return Ok(Outcome::refused(Reason::Malformed));
         }
-        let Some(cluster) = state::read::<ClusterRow>(call.rows, &cluster_key())? else {
+        let Some(cluster) = state::read::<ClusterRow>(txn.rows, &cluster_key())? else {
             return Ok(Outcome::refused(Reason::Unavailable));
         };
         if cluster.level < self.level {
-            state::change::<ClusterRow>(call.rows, &cluster_key())?.level = self.level;
+            state::change::<ClusterRow>(txn.rows, &cluster_key())?.level = self.level;
         }
         Ok(Outcome::Done)
     }

@@ -8,12 +8,12 @@ use stentor_proto::{
 
 use super::revoked_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -30,7 +30,7 @@ impl Operation for Revoke {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _command: &Command, _rules: &Rules) -> Result<(), Reason> {
@@ -43,14 +43,14 @@ impl Operation for Revoke {
         if self.device.is_empty() { Ok(()) } else { id(DeviceId::check(&self.device)).map(drop) }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let (key, now_ms) = (revoked_key(), call.ctx.shown().0);
-        let mut row = state::read::<RevokedRow>(call.rows, &key)?.cloned().unwrap_or_default();
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let (key, now_ms) = (revoked_key(), txn.ctx.shown().0);
+        let mut row = state::read::<RevokedRow>(txn.rows, &key)?.cloned().unwrap_or_default();
         if row.revoked.iter().any(|old| covers(old, self)) {
             return Ok(Outcome::Done);
         }
         row.revoked.retain(|old| old.until_ms > now_ms && !covers(self, old));
-        if row.revoked.len() >= call.rules().revocations {
+        if row.revoked.len() >= txn.rules().revocations {
             return Ok(Outcome::refused(Reason::TooManyRevocations));
         }
         row.revoked.push(Revoke {
@@ -60,7 +60,7 @@ impl Operation for Revoke {
             device: state::own(&self.device),
             ..*self
         });
-        call.rows.put(key, row.into());
+        txn.rows.put(key, row.into());
         Ok(Outcome::Done)
     }
 }

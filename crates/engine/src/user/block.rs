@@ -10,13 +10,13 @@ use stentor_proto::{
 
 use super::{blocked_key, user_key};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::{self, bytes},
     effect::{Effect, Outcome},
     key::{Entity, RowKey},
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -38,7 +38,7 @@ impl Operation for Block {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, command: &Command, _: &Rules) -> Result<(), Refusal> {
@@ -52,31 +52,31 @@ impl Operation for Block {
     }
 
     /// Answers with what the user lets others see: that he blocks somebody is a part of it.
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::user(call.app(), call.target());
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let entity = Entity::user(txn.app(), txn.target());
         let (user_key, key) = (user_key(&entity), blocked_key(&entity, command::text(&self.user)));
-        let mut user = state::read::<UserRow>(call.rows, &user_key)?.cloned().unwrap_or_default();
-        let before = state::read::<BlockedRow>(call.rows, &key)?.copied();
+        let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
+        let before = state::read::<BlockedRow>(txn.rows, &key)?.copied();
         let was_blocked = before.is_some_and(|before| !before.lifted);
         let mut status = user.status.take().unwrap_or_default();
         // The conversation may be restored from a moment at which there was a block, which it is told to forget.
         if before.is_some_and(|before| before.lifted == self.lift) {
-            wake_runner(call, &user);
+            wake_runner(txn, &user);
             return Ok(Outcome::StatusSet(status));
         }
         if !self.lift && user.blocks >= BLOCKS {
             return Ok(Outcome::refused(Reason::TooManyBlocks));
         }
         // From here on nothing is read.
-        let seq = super::change_list(call, &mut user).0;
+        let seq = super::change_list(txn, &mut user).0;
         user.blocks = user.blocks.saturating_sub(u32::from(was_blocked)) + u32::from(!self.lift);
         user.untold += u32::from(before.is_none_or(|before| before.told));
         status.blocks = user.blocks > 0;
         // Whoever watches him looks again.
         status.version += 1;
-        wake_runner(call, &user);
-        call.rows.put(key, BlockedRow { seq, lifted: self.lift, told: false }.into());
-        call.rows.put(user_key, UserRow { status: Some(status.clone()), ..user }.into());
+        wake_runner(txn, &user);
+        txn.rows.put(key, BlockedRow { seq, lifted: self.lift, told: false }.into());
+        txn.rows.put(user_key, UserRow { status: Some(status.clone()), ..user }.into());
         Ok(Outcome::StatusSet(status))
     }
 }
@@ -86,7 +86,7 @@ impl Operation for BlockTold {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -98,44 +98,44 @@ impl Operation for BlockTold {
         visit(blocked_key(user, command::text(&self.user)));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::user(call.app(), call.target());
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let entity = Entity::user(txn.app(), txn.target());
         let (user_key, key) = (user_key(&entity), blocked_key(&entity, command::text(&self.user)));
-        let has_row = state::read::<UserRow>(call.rows, &user_key)?.is_some();
-        let row = state::read::<BlockedRow>(call.rows, &key)?.copied();
+        let has_row = state::read::<UserRow>(txn.rows, &user_key)?.is_some();
+        let row = state::read::<BlockedRow>(txn.rows, &key)?.copied();
         // It may have changed meanwhile.
         let Some(row) = row.filter(|row| has_row && row.seq == self.seq && !row.told) else { return Ok(Outcome::Done) };
         match row.lifted {
-            true => call.rows.remove(&key),
-            false => call.rows.put(key, BlockedRow { told: true, ..row }.into()),
+            true => txn.rows.remove(&key),
+            false => txn.rows.put(key, BlockedRow { told: true, ..row }.into()),
         }
-        let user = state::change::<UserRow>(call.rows, &user_key)?;
+        let user = state::change::<UserRow>(txn.rows, &user_key)?;
         user.untold = user.untold.saturating_sub(1);
         Ok(Outcome::Done)
     }
 }
 
 /// Starts the user's pending blocks without waiting for the task runner's next poll.
-pub(super) fn wake_runner<R: Rows>(call: &mut Call<'_, R>, user: &UserRow) {
+pub(super) fn wake_runner<R: Rows>(txn: &mut Txn<'_, R>, user: &UserRow) {
     if user.untold > 0 {
-        call.effects.push(Effect::Tasks);
+        txn.effects.push(Effect::Tasks);
     }
 }
 
 /// The user is in this conversation now. If it is that with somebody whom he blocks, it has not heard so. Nothing may be read
 /// afterwards.
 pub(super) fn begin<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     user: &mut UserRow,
     conversation: &str,
 ) -> Result<(), ApplyError> {
-    let other = partner(conversation, call.target()).filter(|_| user.blocks > 0);
+    let other = partner(conversation, txn.target()).filter(|_| user.blocks > 0);
     let Some(key) = other.map(|other| blocked_key(entity, other)) else { return Ok(()) };
-    if let Some(row) = state::read::<BlockedRow>(call.rows, &key)?.copied().filter(|row| !row.lifted && row.told) {
-        call.rows.put(key, BlockedRow { told: false, ..row }.into());
+    if let Some(row) = state::read::<BlockedRow>(txn.rows, &key)?.copied().filter(|row| !row.lifted && row.told) {
+        txn.rows.put(key, BlockedRow { told: false, ..row }.into());
         user.untold += 1;
-        wake_runner(call, user);
+        wake_runner(txn, user);
     }
     Ok(())
 }

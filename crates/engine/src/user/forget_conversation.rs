@@ -11,13 +11,13 @@ use stentor_proto::{
 
 use super::{conversation_key, read_key, user_key};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::{self, bytes},
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -33,7 +33,7 @@ impl Operation for ForgetConversation {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
@@ -50,8 +50,8 @@ impl Operation for ForgetConversation {
         cursor_keys(user, self).for_each(visit);
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        forget(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        forget(txn, self)
     }
 }
 
@@ -62,26 +62,26 @@ fn cursor_keys<'f>(user: &'f Entity, forget: &'f ForgetConversation) -> impl Ite
     delivered.chain([read_key(user, conversation)])
 }
 
-fn forget<R: Rows>(call: &mut Call<'_, R>, forget: &ForgetConversation) -> Result<Outcome, ApplyError> {
-    let entity = Entity::user(call.app(), call.target());
+fn forget<R: Rows>(txn: &mut Txn<'_, R>, forget: &ForgetConversation) -> Result<Outcome, ApplyError> {
+    let entity = Entity::user(txn.app(), txn.target());
     let (user_key, key) = (user_key(&entity), conversation_key(&entity, command::text(&forget.conversation)));
-    let has_row = state::read::<UserRow>(call.rows, &user_key)?.is_some();
-    let long_ago = call.ctx.stamp.0.saturating_sub(call.rules().left_kept_ms);
-    let row = state::read::<UserConversationRow>(call.rows, &key)?;
+    let has_row = state::read::<UserRow>(txn.rows, &user_key)?.is_some();
+    let long_ago = txn.ctx.stamp.0.saturating_sub(txn.rules().left_kept_ms);
+    let row = state::read::<UserConversationRow>(txn.rows, &key)?;
     if !row.is_some_and(|row| row.removed && row.left_ms <= long_ago) {
         // He is back, or it is gone already.
         return Ok(Outcome::Done);
     }
     let mut cursors = BTreeSet::new();
     for key in cursor_keys(&entity, forget) {
-        if state::read::<CursorRow>(call.rows, &key)?.is_some() {
+        if state::read::<CursorRow>(txn.rows, &key)?.is_some() {
             cursors.insert(key);
         }
     }
-    call.rows.remove(&key);
-    cursors.iter().for_each(|key| call.rows.remove(key));
+    txn.rows.remove(&key);
+    cursors.iter().for_each(|key| txn.rows.remove(key));
     if has_row {
-        let user = state::change::<UserRow>(call.rows, &user_key)?;
+        let user = state::change::<UserRow>(txn.rows, &user_key)?;
         user.cursors = user.cursors.saturating_sub(cursors.len() as u32);
     }
     Ok(Outcome::Done)

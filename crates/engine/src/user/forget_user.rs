@@ -7,7 +7,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     conversation::forget::AT_ONCE,
     effect::Outcome,
@@ -15,7 +15,7 @@ use crate::{
     kinds::Erasure,
     operation::{Operation, Scope},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
 };
 
 /// Removes these rows of a user.
@@ -28,7 +28,7 @@ impl Operation for ForgetUser {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -36,11 +36,11 @@ impl Operation for ForgetUser {
         if self.rows.len() <= AT_ONCE && self.rows.iter().all(is_his) { Ok(()) } else { Err(Reason::Malformed) }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let user = Entity::user(call.app(), call.target());
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let user = Entity::user(txn.app(), txn.target());
         let is_owned = |key: &RowKey| key.kind().is_some_and(|kind| kind.policy().erasure == Erasure::Owned);
-        self.rows.iter().filter_map(|row| user.named(row)).filter(is_owned).for_each(|key| call.rows.remove(&key));
-        call.rows.scrub(&user);
+        self.rows.iter().filter_map(|row| user.named(row)).filter(is_owned).for_each(|key| txn.rows.remove(&key));
+        txn.rows.scrub(&user);
         Ok(Outcome::Done)
     }
 }

@@ -18,11 +18,11 @@ use stentor_proto::{ids::Seq, internal::UserRow};
 pub use open_session::opened;
 
 use crate::{
-    apply::Call,
+    apply::Txn,
     effect::{Crowd, Effect},
     key::{Entity, Kind, RowKey},
     rows::Rows,
-    rules::ROOM,
+    rules::LEVEL_4,
 };
 
 /// The user's own row.
@@ -36,24 +36,24 @@ pub fn head(user: &UserRow) -> Seq {
 }
 
 /// Says that the command's user has much; see [`Effect::Crowded`].
-fn crowded<R: Rows>(call: &mut Call<'_, R>, with: Crowd) {
-    let (app, user) = (call.command.app.clone(), call.command.target.clone());
-    call.effects.push(Effect::Crowded { app, user, with });
+fn crowded<R: Rows>(txn: &mut Txn<'_, R>, with: Crowd) {
+    let (app, user) = (txn.command.app.clone(), txn.command.target.clone());
+    txn.effects.push(Effect::Crowded { app, user, with });
 }
 
 /// Says that the user's own stream has moved to this head.
-fn changed<R: Rows>(call: &mut Call<'_, R>, head: Seq) {
-    let (app, user) = (call.command.app.clone(), call.command.target.clone());
-    call.effects.push(Effect::UserChanged { app, user, head });
+fn changed<R: Rows>(txn: &mut Txn<'_, R>, head: Seq) {
+    let (app, user) = (txn.command.app.clone(), txn.command.target.clone());
+    txn.effects.push(Effect::UserChanged { app, user, head });
 }
 
 /// Gives a change of his list the next seq of the user's own stream, and says so. Nothing may be read afterwards.
-fn change_list<R: Rows>(call: &mut Call<'_, R>, user: &mut UserRow) -> Seq {
+fn change_list<R: Rows>(txn: &mut Txn<'_, R>, user: &mut UserRow) -> Seq {
     let head = head(user).next();
     user.next_seq = head.next().0;
-    changed(call, head);
-    if call.ctx.level >= ROOM && head.0.is_multiple_of(call.rules().list_changes) {
-        crowded(call, Crowd::Conversations);
+    changed(txn, head);
+    if txn.ctx.level >= LEVEL_4 && head.0.is_multiple_of(txn.rules().list_changes) {
+        crowded(txn, Crowd::Conversations);
     }
     head
 }

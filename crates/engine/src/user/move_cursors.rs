@@ -10,13 +10,13 @@ use stentor_proto::{
 
 use super::{device_key, read_key, set_view, user_key};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::{self, bytes},
     effect::{Crowd, Outcome},
     key::{Entity, RowKey},
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -59,8 +59,8 @@ impl Operation for MoveCursors {
         keys(user, self).for_each(|(key, _)| visit(key));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
@@ -73,12 +73,12 @@ fn keys<'m>(user: &'m Entity, moves: &'m MoveCursors) -> impl Iterator<Item = (R
 }
 
 /// Moves cursors forwards; a move backwards changes nothing and is no error.
-fn apply<R: Rows>(call: &mut Call<'_, R>, moves: &MoveCursors) -> Result<Outcome, ApplyError> {
-    let entity = Entity::user(call.app(), call.target());
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, moves: &MoveCursors) -> Result<Outcome, ApplyError> {
+    let entity = Entity::user(txn.app(), txn.target());
     let user_key = user_key(&entity);
-    let mut user = state::read::<UserRow>(call.rows, &user_key)?.cloned().unwrap_or_default();
+    let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
     let device_key = device_key(&entity, command::text(&moves.device));
-    let device = state::read::<DeviceRow>(call.rows, &device_key)?.map(|device| (device.session_no, device.used_ms));
+    let device = state::read::<DeviceRow>(txn.rows, &device_key)?.map(|device| (device.session_no, device.used_ms));
     let used_ms = match device {
         None => return Ok(Outcome::refused(Reason::UnknownDevice)),
         Some((current, _)) if moves.session_no < current => return Ok(Outcome::refused(Reason::SessionSuperseded)),
@@ -89,7 +89,7 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, moves: &MoveCursors) -> Result<Outcome
     let mut ahead = BTreeMap::new();
     let mut new_rows = 0;
     for (key, seq) in keys(&entity, moves) {
-        let row = state::read::<CursorRow>(call.rows, &key)?;
+        let row = state::read::<CursorRow>(txn.rows, &key)?;
         if seq <= row.map_or(0, |row| row.seq) {
             continue;
         }
@@ -100,23 +100,23 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, moves: &MoveCursors) -> Result<Outcome
         });
         *entry = seq.max(*entry);
     }
-    let marked = set_view::marks(call, &entity, &user, moves)?;
-    if new_rows > 0 && user.cursors.saturating_add(new_rows) > call.rules().cursors {
-        if call.ctx.level >= ROOM {
-            super::crowded(call, Crowd::Cursors);
+    let marked = set_view::marks(txn, &entity, &user, moves)?;
+    if new_rows > 0 && user.cursors.saturating_add(new_rows) > txn.rules().cursors {
+        if txn.ctx.level >= LEVEL_4 {
+            super::crowded(txn, Crowd::Cursors);
         }
         return Ok(Outcome::refused(Reason::TooManyConversations));
     }
-    let now_ms = call.ctx.stamp.0;
-    if call.ctx.level >= ROOM && now_ms >= used_ms.saturating_add(call.rules().device_used_step_ms) {
-        state::change::<DeviceRow>(call.rows, &device_key)?.used_ms = now_ms;
+    let now_ms = txn.ctx.stamp.0;
+    if txn.ctx.level >= LEVEL_4 && now_ms >= used_ms.saturating_add(txn.rules().device_used_step_ms) {
+        state::change::<DeviceRow>(txn.rows, &device_key)?.used_ms = now_ms;
     }
     for (key, seq) in ahead {
-        call.rows.put(key, CursorRow { seq }.into());
+        txn.rows.put(key, CursorRow { seq }.into());
     }
-    set_view::unmark(call, &mut user, &marked)?;
+    set_view::unmark(txn, &mut user, &marked)?;
     if new_rows > 0 || !marked.is_empty() {
-        call.rows.put(user_key, UserRow { cursors: user.cursors + new_rows, ..user }.into());
+        txn.rows.put(user_key, UserRow { cursors: user.cursors + new_rows, ..user }.into());
     }
     Ok(Outcome::Done)
 }

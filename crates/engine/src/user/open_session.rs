@@ -10,13 +10,13 @@ use stentor_proto::{
 
 use super::{device_key, user_key};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::{self, bytes},
     effect::{Crowd, Outcome},
     key::{Entity, RowKey},
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -40,8 +40,8 @@ impl Operation for OpenSession {
         visit(device_key(user, command::text(&self.device)));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        open(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        open(txn, self)
     }
 }
 
@@ -54,12 +54,12 @@ pub fn opened(command: &Command) -> Option<(RowKey, RowKey, &Bytes)> {
 }
 
 /// Begins a session, or tells the number of the one that this nonce began.
-fn open<R: Rows>(call: &mut Call<'_, R>, open: &OpenSession) -> Result<Outcome, ApplyError> {
-    let entity = Entity::user(call.app(), call.target());
+fn open<R: Rows>(txn: &mut Txn<'_, R>, open: &OpenSession) -> Result<Outcome, ApplyError> {
+    let entity = Entity::user(txn.app(), txn.target());
     let (user_key, device_key) = (user_key(&entity), device_key(&entity, command::text(&open.device)));
-    let user = state::read::<UserRow>(call.rows, &user_key)?.cloned().unwrap_or_default();
+    let user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
     let status = user.status.clone();
-    let device = state::read::<DeviceRow>(call.rows, &device_key)?;
+    let device = state::read::<DeviceRow>(txn.rows, &device_key)?;
     if let Some(device) = device {
         if device.nonce == open.nonce {
             return Ok(Outcome::SessionOpened { session_no: SessionNo(device.session_no), status });
@@ -67,19 +67,19 @@ fn open<R: Rows>(call: &mut Call<'_, R>, open: &OpenSession) -> Result<Outcome, 
         if device.superseded.iter().any(|old| old.nonce == open.nonce) {
             return Ok(Outcome::refused(Reason::SessionSuperseded));
         }
-    } else if user.devices >= call.ctx.rules().devices {
+    } else if user.devices >= txn.ctx.rules().devices {
         // Said again: who should have made room may have gone.
-        if call.ctx.level >= ROOM {
-            super::crowded(call, Crowd::Devices);
+        if txn.ctx.level >= LEVEL_4 {
+            super::crowded(txn, Crowd::Devices);
         }
         return Ok(Outcome::refused(Reason::TooManyDevices));
     }
     let session_no = user.next_session_no.max(1);
     let nonce = state::own(&open.nonce);
-    let (known, rules) = (device.is_some(), call.ctx.rules());
-    let used_ms = if call.ctx.level >= ROOM { call.ctx.stamp.0 } else { 0 };
+    let (known, rules) = (device.is_some(), txn.ctx.rules());
+    let used_ms = if txn.ctx.level >= LEVEL_4 { txn.ctx.stamp.0 } else { 0 };
     if known {
-        let row = state::change::<DeviceRow>(call.rows, &device_key)?;
+        let row = state::change::<DeviceRow>(txn.rows, &device_key)?;
         if row.superseded.len() >= rules.superseded_nonces {
             row.superseded.remove(0);
         }
@@ -88,13 +88,13 @@ fn open<R: Rows>(call: &mut Call<'_, R>, open: &OpenSession) -> Result<Outcome, 
         row.session_no = session_no;
         row.used_ms = used_ms;
     } else {
-        let row = DeviceRow { nonce, session_no, superseded: Vec::new(), registered_ms: call.ctx.stamp.0, used_ms };
-        call.rows.put(device_key, row.into());
+        let row = DeviceRow { nonce, session_no, superseded: Vec::new(), registered_ms: txn.ctx.stamp.0, used_ms };
+        txn.rows.put(device_key, row.into());
     }
     let devices = user.devices + u32::from(!known);
-    call.rows.put(user_key, UserRow { devices, next_session_no: session_no + 1, ..user }.into());
+    txn.rows.put(user_key, UserRow { devices, next_session_no: session_no + 1, ..user }.into());
     if !known && devices > rules.devices_kept {
-        super::crowded(call, Crowd::Devices);
+        super::crowded(txn, Crowd::Devices);
     }
     Ok(Outcome::SessionOpened { session_no: SessionNo(session_no), status })
 }

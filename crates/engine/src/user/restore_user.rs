@@ -9,7 +9,7 @@ use stentor_proto::{
 
 use super::{block, user_key};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     key::{Class, Entity, Kind, RowKey},
@@ -41,9 +41,9 @@ impl Operation for RestoreUser {
         self.rows.iter().filter_map(|row| Some(user.key(Kind::from_number(row.kind)?, &[&row.sub]))).for_each(visit);
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::user(call.app(), call.target());
-        let mut user = state::read::<UserRow>(call.rows, &user_key(&entity))?.cloned().unwrap_or_default();
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let entity = Entity::user(txn.app(), txn.target());
+        let mut user = state::read::<UserRow>(txn.rows, &user_key(&entity))?.cloned().unwrap_or_default();
         let mut new = Vec::with_capacity(self.rows.len());
         for told in &self.rows {
             let Some((kind, row)) = Row::restored(told) else { return Ok(Outcome::refused(Reason::Malformed)) };
@@ -56,17 +56,17 @@ impl Operation for RestoreUser {
                 continue;
             }
             let key = entity.key(kind, &[&told.sub]);
-            if call.rows.get(&key)?.is_none() {
+            if txn.rows.get(&key)?.is_none() {
                 new.push((key, row));
             }
         }
         // From here on nothing is read.
         for (key, mut row) in new {
             count(&mut user, &mut row);
-            call.rows.put(key, row);
+            txn.rows.put(key, row);
         }
-        block::wake_runner(call, &user);
-        call.rows.put(user_key(&entity), user.into());
+        block::wake_runner(txn, &user);
+        txn.rows.put(user_key(&entity), user.into());
         Ok(Outcome::Done)
     }
 }

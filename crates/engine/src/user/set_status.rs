@@ -9,13 +9,13 @@ use stentor_proto::{
 
 use super::user_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -29,7 +29,7 @@ impl Operation for SetStatus {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
@@ -42,9 +42,9 @@ impl Operation for SetStatus {
         visit(user_key(user));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let key = user_key(&Entity::user(call.app(), call.target()));
-        let user = state::read::<UserRow>(call.rows, &key)?.cloned().unwrap_or_default();
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let key = user_key(&Entity::user(txn.app(), txn.target()));
+        let user = state::read::<UserRow>(txn.rows, &key)?.cloned().unwrap_or_default();
         let before = user.status.clone().unwrap_or_default();
         let status = Box::new(UserStatus {
             state: self.state,
@@ -55,7 +55,7 @@ impl Operation for SetStatus {
             version: before.version + 1,
             blocks: before.blocks,
         });
-        call.rows.put(key, UserRow { status: Some(status.clone()), ..user }.into());
+        txn.rows.put(key, UserRow { status: Some(status.clone()), ..user }.into());
         Ok(Outcome::StatusSet(status))
     }
 }

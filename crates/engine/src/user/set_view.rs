@@ -12,14 +12,14 @@ use stentor_proto::{
 
 use super::{conversation_key, draft_key, user_key};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     conversation::send::crc_of,
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -48,7 +48,7 @@ impl Operation for SetView {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -66,16 +66,16 @@ impl Operation for SetView {
         visit(draft_key(user, command::text(&self.conversation)));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::user(call.app(), call.target());
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        let entity = Entity::user(txn.app(), txn.target());
         let conversation = command::text(&self.conversation);
         let (user_key, key, draft_key) =
             (user_key(&entity), conversation_key(&entity, conversation), draft_key(&entity, conversation));
-        let mut user = state::read::<UserRow>(call.rows, &user_key)?.cloned().unwrap_or_default();
-        let listed = state::read::<UserConversationRow>(call.rows, &key)?.cloned().filter(|row| !row.removed);
+        let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
+        let listed = state::read::<UserConversationRow>(txn.rows, &key)?.cloned().filter(|row| !row.removed);
         let Some(listed) = listed else { return Ok(Outcome::refused(Reason::NotAParticipant)) };
         let draft = self.draft.as_ref().map(|draft| command::text(draft));
-        let written = state::read::<DraftRow>(call.rows, &draft_key)?.map_or("", |row| &row.text);
+        let written = state::read::<DraftRow>(txn.rows, &draft_key)?.map_or("", |row| &row.text);
         let has_new_words = draft.is_some_and(|draft| draft != written);
         let before = listed.view.unwrap_or_default();
         let view = changed(&before, self);
@@ -87,14 +87,14 @@ impl Operation for SetView {
         }
         // From here on nothing is read.
         match draft.filter(|_| has_new_words) {
-            Some("") => call.rows.remove(&draft_key),
-            Some(text) => call.rows.put(draft_key, DraftRow { text: text.to_owned() }.into()),
+            Some("") => txn.rows.remove(&draft_key),
+            Some(text) => txn.rows.put(draft_key, DraftRow { text: text.to_owned() }.into()),
             None => {}
         }
         user.marked = (user.marked + u32::from(view.unread)).saturating_sub(u32::from(before.unread));
-        let user_seq = super::change_list(call, &mut user).0;
-        call.rows.put(key, UserConversationRow { user_seq, view: Some(view), ..listed }.into());
-        call.rows.put(user_key, user.into());
+        let user_seq = super::change_list(txn, &mut user).0;
+        txn.rows.put(key, UserConversationRow { user_seq, view: Some(view), ..listed }.into());
+        txn.rows.put(user_key, user.into());
         Ok(Outcome::Done)
     }
 
@@ -118,7 +118,7 @@ fn changed(before: &ViewRow, set: &SetView) -> ViewRow {
 /// The conversations that a user has marked as unread and now reads, though perhaps nothing new. Nearly nobody has marked one,
 /// and then nothing more is read.
 pub(super) fn marks<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     user: &UserRow,
     moves: &MoveCursors,
@@ -126,7 +126,7 @@ pub(super) fn marks<R: Rows>(
     let mut marked = BTreeSet::new();
     for moved in moves.read.iter().filter(|_| user.marked > 0) {
         let key = conversation_key(entity, command::text(&moved.conversation));
-        let row = state::read::<UserConversationRow>(call.rows, &key)?;
+        let row = state::read::<UserConversationRow>(txn.rows, &key)?;
         if row.and_then(|row| row.view.as_ref()).is_some_and(|view| view.unread) {
             marked.insert(key);
         }
@@ -136,17 +136,17 @@ pub(super) fn marks<R: Rows>(
 
 /// Ends these marks. Nothing may be read afterwards.
 pub(super) fn unmark<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     user: &mut UserRow,
     marked: &BTreeSet<RowKey>,
 ) -> Result<(), ApplyError> {
     if marked.is_empty() {
         return Ok(());
     }
-    let user_seq = super::change_list(call, user).0;
+    let user_seq = super::change_list(txn, user).0;
     user.marked = user.marked.saturating_sub(marked.len() as u32);
     for key in marked {
-        let row = state::change::<UserConversationRow>(call.rows, key)?;
+        let row = state::change::<UserConversationRow>(txn.rows, key)?;
         row.user_seq = user_seq;
         row.view.get_or_insert_default().unread = false;
     }

@@ -11,7 +11,7 @@ use stentor_proto::{
 
 use super::profile_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     conversation::{
         change_details::{FIELDS, TEXT_BYTES, change_fields, change_text, check_fields},
@@ -22,7 +22,7 @@ use crate::{
     key::{Entity, RowKey},
     operation::{Operation, Scope},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -39,7 +39,7 @@ impl Operation for UpdateProfile {
     type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        ROOM
+        LEVEL_4
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
@@ -55,10 +55,10 @@ impl Operation for UpdateProfile {
         visit(profile_key(user));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let Some(change) = &self.profile else { return Ok(Outcome::refused(Reason::Malformed)) };
-        let key = profile_key(&Entity::user(call.app(), call.target()));
-        let mut row = state::read::<ProfileRow>(call.rows, &key)?.cloned().unwrap_or_default();
+        let key = profile_key(&Entity::user(txn.app(), txn.target()));
+        let mut row = state::read::<ProfileRow>(txn.rows, &key)?.cloned().unwrap_or_default();
         let now = row.profile.get_or_insert_default();
         change_text(&mut now.name, &change.name);
         change_text(&mut now.picture, &change.picture);
@@ -67,9 +67,9 @@ impl Operation for UpdateProfile {
             return Ok(Outcome::refused(Reason::BadProfile));
         }
         if *now == Profile::default() {
-            call.rows.remove(&key)
+            txn.rows.remove(&key)
         } else {
-            call.rows.put(key, row.into())
+            txn.rows.put(key, row.into())
         }
         Ok(Outcome::Done)
     }

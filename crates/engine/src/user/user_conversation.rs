@@ -9,13 +9,13 @@ use stentor_proto::{
 
 use super::{block, conversation_key, draft_key, user_key};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command::{self, bytes},
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -45,49 +45,49 @@ impl Operation for UserConversation {
         visit(conversation_key(user, command::text(&self.conversation)));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(call, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        apply(txn, self)
     }
 }
 
-fn apply<R: Rows>(call: &mut Call<'_, R>, item: &UserConversation) -> Result<Outcome, ApplyError> {
-    let entity = Entity::user(call.app(), call.target());
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, item: &UserConversation) -> Result<Outcome, ApplyError> {
+    let entity = Entity::user(txn.app(), txn.target());
     let (user_key, key) = (user_key(&entity), conversation_key(&entity, command::text(&item.conversation)));
-    let mut user = state::read::<UserRow>(call.rows, &user_key)?.cloned().unwrap_or_default();
-    let before = state::read::<UserConversationRow>(call.rows, &key)?;
+    let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
+    let before = state::read::<UserConversationRow>(txn.rows, &key)?;
     if before.is_some_and(|before| item.seq <= before.seq) {
         return Ok(Outcome::Done);
     }
     let was_in = before.is_some_and(|before| !before.removed);
     let view = before.and_then(|before| before.view.clone());
     let is_in = !item.removed;
-    if is_in && !was_in && user.conversations >= call.ctx.rules().conversations {
+    if is_in && !was_in && user.conversations >= txn.ctx.rules().conversations {
         return Ok(Outcome::refused(Reason::TooManyConversations));
     }
     let conversations = (user.conversations + u32::from(is_in)).saturating_sub(u32::from(was_in));
-    if call.ctx.level < OWN_STREAM {
+    if txn.ctx.level < OWN_STREAM {
         let row = UserConversationRow { seq: item.seq, removed: item.removed, ..UserConversationRow::default() };
-        call.rows.put(key, row.into());
+        txn.rows.put(key, row.into());
         if was_in != is_in {
-            call.rows.put(user_key, UserRow { conversations, ..user }.into());
+            txn.rows.put(user_key, UserRow { conversations, ..user }.into());
         }
         return Ok(Outcome::Done);
     }
     if is_in {
-        block::begin(call, &entity, &mut user, command::text(&item.conversation))?;
+        block::begin(txn, &entity, &mut user, command::text(&item.conversation))?;
     }
     // From here on nothing is read. Also where he was in and is in: a removal and an addition may have lain between, and a
     // stream may have ended.
-    let head = super::change_list(call, &mut user);
-    let left_ms = if call.ctx.level >= ROOM && item.removed { call.ctx.stamp.0 } else { 0 };
+    let head = super::change_list(txn, &mut user);
+    let left_ms = if txn.ctx.level >= LEVEL_4 && item.removed { txn.ctx.stamp.0 } else { 0 };
     if let Some(view) = view.as_ref().filter(|_| item.removed) {
         user.marked = user.marked.saturating_sub(u32::from(view.unread));
-        call.rows.remove(&draft_key(&entity, command::text(&item.conversation)));
+        txn.rows.remove(&draft_key(&entity, command::text(&item.conversation)));
     }
     let view = view.filter(|_| is_in);
-    call.rows
+    txn.rows
         .put(key, UserConversationRow { seq: item.seq, removed: item.removed, user_seq: head.0, left_ms, view }.into());
-    call.rows.put(user_key, UserRow { conversations, ..user }.into());
+    txn.rows.put(user_key, UserRow { conversations, ..user }.into());
     Ok(Outcome::Done)
 }
 

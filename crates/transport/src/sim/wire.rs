@@ -383,12 +383,12 @@ impl WireState {
     }
 }
 
-/// Calls that a listener has not taken yet.
+/// Connections that a listener has not accepted yet.
 #[derive(Debug, Default)]
-pub(crate) struct Backlog(Mutex<Calls>);
+pub(crate) struct Backlog(Mutex<Pending>);
 
 #[derive(Debug, Default)]
-struct Calls {
+struct Pending {
     waiting: VecDeque<Arc<Wire>>,
     waker: Option<Waker>,
     closed: bool,
@@ -396,27 +396,27 @@ struct Calls {
 
 impl Backlog {
     pub(crate) fn push(&self, wire: Arc<Wire>) {
-        let mut calls = self.0.lock();
-        calls.waiting.push_back(wire);
-        wake(&mut calls.waker);
+        let mut pending = self.0.lock();
+        pending.waiting.push_back(wire);
+        wake(&mut pending.waker);
     }
 
     pub(crate) fn close(&self) {
-        let mut calls = self.0.lock();
-        calls.closed = true;
-        wake(&mut calls.waker);
+        let mut pending = self.0.lock();
+        pending.closed = true;
+        wake(&mut pending.waker);
     }
 
     /// `None` once closed.
     pub(crate) fn poll_next(&self, context: &mut Context<'_>) -> Poll<Option<Arc<Wire>>> {
-        let mut calls = self.0.lock();
-        if calls.closed {
+        let mut pending = self.0.lock();
+        if pending.closed {
             return Poll::Ready(None);
         }
-        match calls.waiting.pop_front() {
+        match pending.waiting.pop_front() {
             Some(wire) => Poll::Ready(Some(wire)),
             None => {
-                calls.waker = Some(context.waker().clone());
+                pending.waker = Some(context.waker().clone());
                 Poll::Pending
             }
         }

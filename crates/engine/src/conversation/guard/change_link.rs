@@ -11,7 +11,7 @@ use stentor_proto::{
 
 use super::{Change, LINK_NAME_BYTES, Stop, answer, told};
 use crate::{
-    apply::{ApplyError, Call, FIRST_RESULTS},
+    apply::{ApplyError, FIRST_RESULTS, Txn},
     command,
     conversation::{default_role, prefetch_client_key},
     dedup::client_id as keys,
@@ -59,39 +59,39 @@ impl Operation for ChangeLink {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        answer(apply(call, self))
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        answer(apply(txn, self))
     }
 }
 
-fn apply<R: Rows>(call: &mut Call<'_, R>, asked: &ChangeLink) -> Result<Outcome, Stop> {
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, asked: &ChangeLink) -> Result<Outcome, Stop> {
     // Each attempt draws a new salt, and so has another token. Neither makes it another request.
     let hash = if asked.salt.is_none() { asked.hash.clone() } else { Bytes::new() };
     let request = ChangeLink { actor: None, client_key: None, hash, salt: None, ..asked.clone() };
     let hash = keys::hash_of_access(8, &request);
-    let mut change = Change::begin(call, asked.actor.as_ref(), asked.client_key.as_ref(), hash)?;
+    let mut change = Change::begin(txn, asked.actor.as_ref(), asked.client_key.as_ref(), hash)?;
     change.salt = asked.salt;
-    change.rights.may_admit(default_role(change.head.kind()), call.ctx.shown())?;
-    let mut row = change.links(call)?;
+    change.rights.may_admit(default_role(change.head.kind()), txn.ctx.shown())?;
+    let mut row = change.links(txn)?;
     let link = if asked.revoke {
         let Some(at) = row.links.iter().position(|link| link.hash.starts_with(&asked.hash)) else {
             return Ok(Outcome::Done);
         };
         row.links.remove(at)
     } else {
-        make(call, asked, &mut row)?
+        make(txn, asked, &mut row)?
     };
-    let insert = change.admit(call)?;
-    call.rows.put(change.entity.links(), row.into());
+    let insert = change.admit(txn)?;
+    txn.rows.put(change.entity.links(), row.into());
     change.head.gated = true;
     let told = AccessChange { link: Some(told(&link)), revoked: asked.revoke, ..AccessChange::default() };
     let about = (Relation::Link, &Bytes::new());
-    let seq = change.tell(call, asked.client_key.as_ref(), about, &told)?;
-    Ok(change.end(call, insert, seq)?)
+    let seq = change.tell(txn, asked.client_key.as_ref(), about, &told)?;
+    Ok(change.end(txn, insert, seq)?)
 }
 
-fn make<R: Rows>(call: &Call<'_, R>, asked: &ChangeLink, row: &mut LinksRow) -> Result<LinkRow, Reason> {
-    let now = call.ctx.shown();
+fn make<R: Rows>(txn: &Txn<'_, R>, asked: &ChangeLink, row: &mut LinksRow) -> Result<LinkRow, Reason> {
+    let now = txn.ctx.shown();
     if row.links.len() >= LINKS {
         row.links.retain(|link| !is_over(link, now.0));
     }
@@ -104,7 +104,7 @@ fn make<R: Rows>(call: &Call<'_, R>, asked: &ChangeLink, row: &mut LinksRow) -> 
     let link = LinkRow {
         hash: state::own(&asked.hash),
         by: asked.actor.as_ref().map(|actor| state::own(&actor.user)).unwrap_or_default(),
-        created_ms: call.ctx.shown().0,
+        created_ms: txn.ctx.shown().0,
         ends_ms: rights::end(rights::lasting(now, asked.for_ms)),
         max_uses: asked.max_uses,
         uses: 0,

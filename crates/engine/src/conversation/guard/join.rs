@@ -14,7 +14,7 @@ use super::{
     change_link::{HASH_BYTES, is_over},
 };
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     conversation::{
         change_participant::{Subject, judge_add, write},
@@ -66,102 +66,102 @@ impl Operation for Join {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         answer(match (self.hash.is_empty(), self.user.is_empty()) {
-            (true, true) => come_from_space(call, self),
-            (true, false) => let_in(call, self),
-            (false, _) => come(call, self),
+            (true, true) => come_from_space(txn, self),
+            (true, false) => let_in(txn, self),
+            (false, _) => come(txn, self),
         })
     }
 }
 
-fn begin<'c, R: Rows>(call: &mut Call<'_, R>, join: &'c Join) -> Result<Change<'c>, Stop> {
+fn begin<'c, R: Rows>(txn: &mut Txn<'_, R>, join: &'c Join) -> Result<Change<'c>, Stop> {
     let hash = keys::hash_of_access(9, &Join { actor: None, client_key: None, ..join.clone() });
-    Change::begin(call, join.actor.as_ref(), join.client_key.as_ref(), hash)
+    Change::begin(txn, join.actor.as_ref(), join.client_key.as_ref(), hash)
 }
 
 /// The answer for somebody who takes part already.
-fn is_in<R: Rows>(call: &Call<'_, R>, change: &Change<'_>, subject: &Subject) -> Outcome {
+fn is_in<R: Rows>(txn: &Txn<'_, R>, change: &Change<'_>, subject: &Subject) -> Outcome {
     let seq = Seq(subject.stays.last().map_or(0, |stay| stay.from));
-    Outcome::Accepted { seq, stamp: call.ctx.shown(), repeat: true, version: Version(change.head.version) }
+    Outcome::Accepted { seq, stamp: txn.ctx.shown(), repeat: true, version: Version(change.head.version) }
 }
 
 /// A participant of a space comes.
-fn come_from_space<R: Rows>(call: &mut Call<'_, R>, join: &Join) -> Result<Outcome, Stop> {
-    let change = begin(call, join)?;
+fn come_from_space<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
+    let change = begin(txn, join)?;
     let user = &change.actor.user;
-    let subject = Subject::read(call, &change.entity, command::text(user), &change.head)?;
+    let subject = Subject::read(txn, &change.entity, command::text(user), &change.head)?;
     if subject.role.is_some() {
-        return Ok(is_in(call, &change, &subject));
+        return Ok(is_in(txn, &change, &subject));
     }
-    let details = state::read::<DetailsRow>(call.rows, &change.entity.details())?.and_then(|row| row.details.as_ref());
+    let details = state::read::<DetailsRow>(txn.rows, &change.entity.details())?.and_then(|row| row.details.as_ref());
     if details.is_none_or(|details| join.space != details.open_to()) {
         return Err(Reason::PermissionDenied.into());
     }
-    enter(call, join, change, (user, &subject), None)
+    enter(txn, join, change, (user, &subject), None)
 }
 
 /// Somebody comes by a link.
-fn come<R: Rows>(call: &mut Call<'_, R>, join: &Join) -> Result<Outcome, Stop> {
-    let mut change = begin(call, join)?;
+fn come<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
+    let mut change = begin(txn, join)?;
     let user = &change.actor.user;
-    let mut row = change.links(call)?;
+    let mut row = change.links(txn)?;
     let link = row.links.iter_mut().find(|link| link.hash == join.hash).ok_or(Reason::UnknownLink)?;
-    let subject = Subject::read(call, &change.entity, command::text(user), &change.head)?;
+    let subject = Subject::read(txn, &change.entity, command::text(user), &change.head)?;
     if subject.role.is_some() {
-        return Ok(is_in(call, &change, &subject));
+        return Ok(is_in(txn, &change, &subject));
     }
-    subject.gate.check(call)?;
-    if is_over(link, call.ctx.shown().0) {
+    subject.gate.check(txn)?;
+    if is_over(link, txn.ctx.shown().0) {
         return Err(Reason::LinkEnded.into());
     }
     if !link.approval {
         link.uses = link.uses.saturating_add(1);
-        return enter(call, join, change, (user, &subject), Some(row));
+        return enter(txn, join, change, (user, &subject), Some(row));
     }
     if subject.gate.asked_by.is_some() {
         return Ok(Outcome::Done);
     }
     let name = state::own(&link.hash.slice(..LINK_NAME_BYTES));
-    let insert = change.admit(call)?;
-    let applicant = ApplicantRow { asked_ms: call.ctx.shown().0, link: name };
-    call.rows.put(change.entity.applicant(command::text(user)), applicant.into());
+    let insert = change.admit(txn)?;
+    let applicant = ApplicantRow { asked_ms: txn.ctx.shown().0, link: name };
+    txn.rows.put(change.entity.applicant(command::text(user)), applicant.into());
     let about = (Relation::AskedToJoin, user);
-    change.tell(call, join.client_key.as_ref(), about, &AccessChange::default())?;
-    Ok(change.end(call, insert, Seq(0))?)
+    change.tell(txn, join.client_key.as_ref(), about, &AccessChange::default())?;
+    Ok(change.end(txn, insert, Seq(0))?)
 }
 
 /// Somebody who may invite answers who has asked.
-fn let_in<R: Rows>(call: &mut Call<'_, R>, join: &Join) -> Result<Outcome, Stop> {
-    let mut change = begin(call, join)?;
-    change.rights.may_admit(default_role(change.head.kind()), call.ctx.shown())?;
-    let subject = Subject::read(call, &change.entity, command::text(&join.user), &change.head)?;
+fn let_in<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
+    let mut change = begin(txn, join)?;
+    change.rights.may_admit(default_role(change.head.kind()), txn.ctx.shown())?;
+    let subject = Subject::read(txn, &change.entity, command::text(&join.user), &change.head)?;
     let Some(name) = subject.gate.asked_by.clone() else { return Ok(Outcome::Done) };
     if !join.refuse {
-        let mut row = change.links(call)?;
+        let mut row = change.links(txn)?;
         let link = row.links.iter_mut().find(|link| link.hash.starts_with(&name));
         let row = link.map(|link| link.uses = link.uses.saturating_add(1)).map(|()| row);
-        return enter(call, join, change, (&join.user, &subject), row);
+        return enter(txn, join, change, (&join.user, &subject), row);
     }
-    let insert = change.admit(call)?;
-    call.rows.remove(&change.entity.applicant(command::text(&join.user)));
+    let insert = change.admit(txn)?;
+    txn.rows.remove(&change.entity.applicant(command::text(&join.user)));
     let told = AccessChange { refused: true, ..AccessChange::default() };
-    let seq = change.tell(call, join.client_key.as_ref(), (Relation::AskedToJoin, &join.user), &told)?;
-    Ok(change.end(call, insert, seq)?)
+    let seq = change.tell(txn, join.client_key.as_ref(), (Relation::AskedToJoin, &join.user), &told)?;
+    Ok(change.end(txn, insert, seq)?)
 }
 
 /// The user takes part from now on.
 fn enter<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     join: &Join,
     mut change: Change<'_>,
     (user, subject): (&Bytes, &Subject),
     links: Option<LinksRow>,
 ) -> Result<Outcome, Stop> {
-    judge_add(call, &change.head, subject)?;
-    let insert = change.admit(call)?;
+    judge_add(txn, &change.head, subject)?;
+    let insert = change.admit(txn)?;
     if let Some(links) = links {
-        call.rows.put(change.entity.links(), links.into());
+        txn.rows.put(change.entity.links(), links.into());
     }
     // Who was made a reader does not write again by leaving and coming back.
     let usual = default_role(change.head.kind());
@@ -173,8 +173,8 @@ fn enter<R: Rows>(
         client_key: join.client_key.clone(),
         ..ChangeParticipant::default()
     };
-    write(call, &add, &change.entity, (&change.head, subject), role)?;
+    write(txn, &add, &change.entity, (&change.head, subject), role)?;
     let seq = Seq(change.head.next_seq);
     change.head.version += 1;
-    Ok(change.end(call, insert, seq)?)
+    Ok(change.end(txn, insert, seq)?)
 }

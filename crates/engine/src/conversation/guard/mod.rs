@@ -25,7 +25,7 @@ pub use self::recount::Recount;
 pub(super) use self::voice::Voice;
 use super::{accepted, client_id, head, send::crc_of};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     dedup::client_id::{self as keys, Insert, Known, Lookup},
     effect::Outcome,
@@ -58,13 +58,13 @@ pub fn link_name(name: &[u8]) -> String {
 
 /// What somebody may do, read from the rows.
 pub(super) fn rights_of<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     actor: &Actor,
     head: &ConversationRow,
 ) -> Result<Rights, ApplyError> {
-    let access = if head.ruled { state::read::<AccessRow>(call.rows, &entity.access())?.copied() } else { None };
-    let participant = state::read::<ParticipantRow>(call.rows, &entity.participant(command::text(&actor.user)))?;
+    let access = if head.ruled { state::read::<AccessRow>(txn.rows, &entity.access())?.copied() } else { None };
+    let participant = state::read::<ParticipantRow>(txn.rows, &entity.participant(command::text(&actor.user)))?;
     Ok(Rights::new(head, participant, access.as_ref(), actor.admin))
 }
 
@@ -117,15 +117,15 @@ struct Change<'c> {
 impl<'c> Change<'c> {
     /// Ends with the first answer if the same was asked before.
     fn begin<R: Rows>(
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         actor: Option<&'c Actor>,
         client_key: Option<&ClientKey>,
         hash: u64,
     ) -> Result<Self, Stop> {
         let actor = actor.ok_or(Reason::Malformed)?;
-        let entity = Entity::conversation(call.app(), call.target());
-        let head = head(call, &entity.head())?.ok_or(Reason::UnknownConversation)?;
-        let key = keys::find(call, &entity, actor, client_key, hash)?;
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let head = head(txn, &entity.head())?.ok_or(Reason::UnknownConversation)?;
+        let key = keys::find(txn, &entity, actor, client_key, hash)?;
         match key.known {
             Known::First { seq: Seq(0), .. } => return Err(Stop::Answer(Outcome::Done)),
             Known::First { .. } => return Err(Stop::Answer(key.repeat(head.version))),
@@ -135,27 +135,27 @@ impl<'c> Change<'c> {
         if head.kind() == ConversationKind::Direct {
             return Err(Reason::DirectIsFixed.into());
         }
-        let rights = rights_of(call, &entity, actor, &head)?;
+        let rights = rights_of(txn, &entity, actor, &head)?;
         Ok(Self { actor, entity, head, rights, key, hash, salt: None })
     }
 
     /// By which links users join.
-    fn links<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<LinksRow, ApplyError> {
+    fn links<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<LinksRow, ApplyError> {
         if !self.head.gated {
             return Ok(LinksRow::default());
         }
-        Ok(state::read::<LinksRow>(call.rows, &self.entity.links())?.cloned().unwrap_or_default())
+        Ok(state::read::<LinksRow>(txn.rows, &self.entity.links())?.cloned().unwrap_or_default())
     }
 
     /// Reads the last that is needed: from here on it is written.
-    fn admit<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Option<Box<Insert>>, Stop> {
-        Ok(keys::admit(call, &self.entity, self.actor, self.key.clone(), self.hash)??)
+    fn admit<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Option<Box<Insert>>, Stop> {
+        Ok(keys::admit(txn, &self.entity, self.actor, self.key.clone(), self.hash)??)
     }
 
     /// Appends the event that tells the participants, and writes the head.
     fn tell<R: Rows>(
         &mut self,
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         client_key: Option<&ClientKey>,
         (relation, subject): (Relation, &Bytes),
         change: &AccessChange,
@@ -166,8 +166,8 @@ impl<'c> Change<'c> {
             sender: self.actor.user.clone(),
             device: self.actor.device.clone(),
             client_id: client_id(client_key),
-            stamp_ms: call.ctx.stamp.0,
-            time_ms: call.ctx.time_ms,
+            stamp_ms: txn.ctx.stamp.0,
+            time_ms: txn.ctx.time_ms,
             subject: subject.clone(),
             version: self.head.version,
             epoch: self.head.epoch,
@@ -175,23 +175,18 @@ impl<'c> Change<'c> {
             ..EventHeader::default()
         };
         let body = change.encode_to_vec();
-        self.head.event_bytes += call.append(&self.entity, &header, (&body, crc_of(&body))) as u64;
+        self.head.event_bytes += txn.append(&self.entity, &header, (&body, crc_of(&body))) as u64;
         self.head.next_seq += 1;
-        *state::change::<ConversationRow>(call.rows, &self.entity.head())? = self.head;
+        *state::change::<ConversationRow>(txn.rows, &self.entity.head())? = self.head;
         Ok(seq)
     }
 
     /// Keeps the client key with its result, which it tells.
-    fn end<R: Rows>(
-        &self,
-        call: &mut Call<'_, R>,
-        insert: Option<Box<Insert>>,
-        seq: Seq,
-    ) -> Result<Outcome, ApplyError> {
+    fn end<R: Rows>(&self, txn: &mut Txn<'_, R>, insert: Option<Box<Insert>>, seq: Seq) -> Result<Outcome, ApplyError> {
         if let Some(insert) = insert {
-            insert.write_change(call, seq, self.head.version, self.salt)?;
+            insert.write_change(txn, seq, self.head.version, self.salt)?;
         }
-        Ok(if seq == Seq(0) { Outcome::Done } else { accepted(call, seq, self.head.version) })
+        Ok(if seq == Seq(0) { Outcome::Done } else { accepted(txn, seq, self.head.version) })
     }
 }
 
@@ -206,7 +201,7 @@ pub(super) struct Gate {
 impl Gate {
     /// Of a conversation without bans and links there is nothing to read.
     pub(super) fn read<R: Rows>(
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         user: &str,
         head: &ConversationRow,
@@ -214,23 +209,23 @@ impl Gate {
         if !head.gated {
             return Ok(Self::default());
         }
-        let banned_until_ms = state::read::<BanRow>(call.rows, &entity.ban(user))?.map_or(0, |ban| ban.until_ms);
-        let asked = state::read::<ApplicantRow>(call.rows, &entity.applicant(user))?;
+        let banned_until_ms = state::read::<BanRow>(txn.rows, &entity.ban(user))?.map_or(0, |ban| ban.until_ms);
+        let asked = state::read::<ApplicantRow>(txn.rows, &entity.applicant(user))?;
         Ok(Self { banned_until_ms, asked_by: asked.map(|row| row.link.clone()) })
     }
 
     /// Whether he may come in at all.
-    pub(super) fn check<R>(&self, call: &Call<'_, R>) -> Result<(), Denied> {
-        rights::check_ban(self.banned_until_ms, call.ctx.shown())
+    pub(super) fn check<R>(&self, txn: &Txn<'_, R>) -> Result<(), Denied> {
+        rights::check_ban(self.banned_until_ms, txn.ctx.shown())
     }
 
     /// He is in: a ban that has ended and what he has asked are over.
-    pub(super) fn open<R: Rows>(&self, call: &mut Call<'_, R>, entity: &Entity, user: &str) {
+    pub(super) fn open<R: Rows>(&self, txn: &mut Txn<'_, R>, entity: &Entity, user: &str) {
         if self.banned_until_ms > 0 {
-            call.rows.remove(&entity.ban(user));
+            txn.rows.remove(&entity.ban(user));
         }
         if self.asked_by.is_some() {
-            call.rows.remove(&entity.applicant(user));
+            txn.rows.remove(&entity.applicant(user));
         }
     }
 }

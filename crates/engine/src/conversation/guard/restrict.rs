@@ -10,7 +10,7 @@ use stentor_proto::{
 
 use super::{Change, Stop, answer, ends};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     conversation::{
         change_participant::{Subject, judge_remove, write},
@@ -56,24 +56,24 @@ impl Operation for Restrict {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        answer(apply(call, self))
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        answer(apply(txn, self))
     }
 }
 
-fn apply<R: Rows>(call: &mut Call<'_, R>, restrict: &Restrict) -> Result<Outcome, Stop> {
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, restrict: &Restrict) -> Result<Outcome, Stop> {
     let asked = Restrict { actor: None, client_key: None, ..restrict.clone() };
     let hash = keys::hash_of_access(7, &asked);
-    let change = Change::begin(call, restrict.actor.as_ref(), restrict.client_key.as_ref(), hash)?;
-    let subject = Subject::read(call, &change.entity, command::text(&restrict.user), &change.head)?;
-    change.rights.may_rule(subject.role.unwrap_or(Role::Reader), call.ctx.shown())?;
+    let change = Change::begin(txn, restrict.actor.as_ref(), restrict.client_key.as_ref(), hash)?;
+    let subject = Subject::read(txn, &change.entity, command::text(&restrict.user), &change.head)?;
+    change.rights.may_rule(subject.role.unwrap_or(Role::Reader), txn.ctx.shown())?;
     if change.actor.user == restrict.user {
         return Err(Reason::PermissionDenied.into());
     }
-    let until_ms = if restrict.lift { 0 } else { rights::lasting(call.ctx.shown(), restrict.for_ms) };
+    let until_ms = if restrict.lift { 0 } else { rights::lasting(txn.ctx.shown(), restrict.for_ms) };
     match restrict.restriction() {
-        Restriction::Mute => mute(call, restrict, change, &subject, until_ms),
-        _ => ban(call, restrict, change, &subject, until_ms),
+        Restriction::Mute => mute(txn, restrict, change, &subject, until_ms),
+        _ => ban(txn, restrict, change, &subject, until_ms),
     }
 }
 
@@ -83,7 +83,7 @@ fn is_same(before_ms: u64, then_ms: u64, now: StampMs) -> bool {
 }
 
 fn mute<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     restrict: &Restrict,
     mut change: Change<'_>,
     subject: &Subject,
@@ -93,21 +93,21 @@ fn mute<R: Rows>(
         return Err(Reason::NotAParticipant.into());
     }
     let key = change.entity.participant(command::text(&restrict.user));
-    let Some(before_ms) = state::read::<ParticipantRow>(call.rows, &key)?.map(|row| row.muted_until_ms) else {
+    let Some(before_ms) = state::read::<ParticipantRow>(txn.rows, &key)?.map(|row| row.muted_until_ms) else {
         return Ok(Outcome::Done);
     };
-    if is_same(before_ms, until_ms, call.ctx.shown()) {
+    if is_same(before_ms, until_ms, txn.ctx.shown()) {
         return Ok(Outcome::Done);
     }
-    let insert = change.admit(call)?;
-    state::change::<ParticipantRow>(call.rows, &key)?.muted_until_ms = until_ms;
+    let insert = change.admit(txn)?;
+    state::change::<ParticipantRow>(txn.rows, &key)?.muted_until_ms = until_ms;
     let about = (Relation::Restricted, &restrict.user);
-    let seq = change.tell(call, restrict.client_key.as_ref(), about, &told(restrict, until_ms))?;
-    Ok(change.end(call, insert, seq)?)
+    let seq = change.tell(txn, restrict.client_key.as_ref(), about, &told(restrict, until_ms))?;
+    Ok(change.end(txn, insert, seq)?)
 }
 
 fn ban<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     restrict: &Restrict,
     mut change: Change<'_>,
     subject: &Subject,
@@ -115,23 +115,23 @@ fn ban<R: Rows>(
 ) -> Result<Outcome, Stop> {
     let user = command::text(&restrict.user);
     let is_in = subject.role.filter(|_| !restrict.lift);
-    if is_in.is_none() && is_same(subject.gate.banned_until_ms, until_ms, call.ctx.shown()) {
+    if is_in.is_none() && is_same(subject.gate.banned_until_ms, until_ms, txn.ctx.shown()) {
         return Ok(Outcome::Done);
     }
     if let Some(role) = is_in {
         judge_remove(&change.head, role)?;
     }
-    let insert = change.admit(call)?;
+    let insert = change.admit(txn)?;
     // Neither an old ban nor what he has asked outlives this.
-    subject.gate.open(call, &change.entity, user);
+    subject.gate.open(txn, &change.entity, user);
     if !restrict.lift {
         let by = state::own(&change.actor.user);
-        let row = BanRow { until_ms, since_ms: call.ctx.shown().0, by };
-        call.rows.put(change.entity.ban(user), row.into());
+        let row = BanRow { until_ms, since_ms: txn.ctx.shown().0, by };
+        txn.rows.put(change.entity.ban(user), row.into());
         change.head.gated = true;
     }
     let about = (Relation::Restricted, &restrict.user);
-    let seq = change.tell(call, restrict.client_key.as_ref(), about, &told(restrict, until_ms))?;
+    let seq = change.tell(txn, restrict.client_key.as_ref(), about, &told(restrict, until_ms))?;
     if let Some(role) = is_in {
         let removal = ChangeParticipant {
             actor: Some(change.actor.clone()),
@@ -139,10 +139,10 @@ fn ban<R: Rows>(
             change: change_participant::Change::Remove as i32,
             ..ChangeParticipant::default()
         };
-        write(call, &removal, &change.entity, (&change.head, subject), role)?;
+        write(txn, &removal, &change.entity, (&change.head, subject), role)?;
         change.head.version += 1;
     }
-    Ok(change.end(call, insert, seq)?)
+    Ok(change.end(txn, insert, seq)?)
 }
 
 fn told(restrict: &Restrict, until_ms: u64) -> AccessChange {

@@ -9,7 +9,7 @@ use stentor_proto::{
 
 use super::{Change, Stop, answer};
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     conversation::prefetch_client_key,
     dedup::client_id as keys,
@@ -57,17 +57,17 @@ impl Operation for SetPermissions {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        answer(apply(call, self))
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+        answer(apply(txn, self))
     }
 }
 
-fn apply<R: Rows>(call: &mut Call<'_, R>, set: &SetPermissions) -> Result<Outcome, Stop> {
+fn apply<R: Rows>(txn: &mut Txn<'_, R>, set: &SetPermissions) -> Result<Outcome, Stop> {
     let asked = set.permissions.unwrap_or_default();
     let hash = keys::hash_of_access(6, &asked);
-    let mut change = Change::begin(call, set.actor.as_ref(), set.client_key.as_ref(), hash)?;
+    let mut change = Change::begin(txn, set.actor.as_ref(), set.client_key.as_ref(), hash)?;
     let row =
-        if change.head.ruled { state::read::<AccessRow>(call.rows, &change.entity.access())?.copied() } else { None };
+        if change.head.ruled { state::read::<AccessRow>(txn.rows, &change.entity.access())?.copied() } else { None };
     let now = row.and_then(|row| row.permissions).unwrap_or_default();
     let mut then = now;
     merge(&mut then, &asked);
@@ -75,25 +75,25 @@ fn apply<R: Rows>(call: &mut Call<'_, R>, set: &SetPermissions) -> Result<Outcom
     let before_and_after = rights::ALL.map(|permission| (change.rights.needed(permission), after.needed(permission)));
     let changed = before_and_after.into_iter().filter(|(before, after)| before != after);
     let highest = changed.map(|(before, after)| before.max(after)).max().unwrap_or(Role::Reader);
-    change.rights.may_rule(highest, call.ctx.shown())?;
+    change.rights.may_rule(highest, txn.ctx.shown())?;
     if set.expect_version.is_some_and(|version| version != change.head.version) {
         return Err(Reason::WrongVersion.into());
     }
     if then == now {
         return Ok(Outcome::Done);
     }
-    let insert = change.admit(call)?;
+    let insert = change.admit(txn)?;
     let key = change.entity.access();
     change.head.ruled = then != Permissions::default();
     match change.head.ruled {
-        true => call.rows.put(key, AccessRow { permissions: Some(then) }.into()),
-        false => call.rows.remove(&key),
+        true => txn.rows.put(key, AccessRow { permissions: Some(then) }.into()),
+        false => txn.rows.remove(&key),
     }
     change.head.version += 1;
     let told = AccessChange { permissions: Some(asked), ..AccessChange::default() };
     let about = (Relation::Permissions, &bytes::Bytes::new());
-    let seq = change.tell(call, set.client_key.as_ref(), about, &told)?;
-    Ok(change.end(call, insert, seq)?)
+    let seq = change.tell(txn, set.client_key.as_ref(), about, &told)?;
+    Ok(change.end(txn, insert, seq)?)
 }
 
 fn roles(permissions: &Permissions) -> [Option<i32>; 6] {

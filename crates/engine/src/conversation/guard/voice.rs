@@ -10,7 +10,7 @@ use stentor_proto::{
 use super::rights_of;
 use crate::{
     access,
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     key::Entity,
     rights::{Denied, Rights},
@@ -29,7 +29,7 @@ pub(in crate::conversation) struct Voice {
 
 impl Voice {
     pub(in crate::conversation) fn read<R: Rows>(
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         actor: &Actor,
         head: Option<&ConversationRow>,
@@ -37,10 +37,10 @@ impl Voice {
         if actor.admin {
             return Ok(Self { role: Some(Role::Owner), rights: None, has_sent: false });
         }
-        let row = state::read::<ParticipantRow>(call.rows, &entity.participant(command::text(&actor.user)))?;
+        let row = state::read::<ParticipantRow>(txn.rows, &entity.participant(command::text(&actor.user)))?;
         let (role, was_muted) = (row.and_then(access::role), row.is_some_and(|row| row.muted_until_ms > 0));
         let ruled = head.filter(|head| head.ruled || head.blocked || was_muted);
-        let rights = ruled.map(|head| rights_of(call, entity, actor, head)).transpose()?;
+        let rights = ruled.map(|head| rights_of(txn, entity, actor, head)).transpose()?;
         Ok(Self { role, rights, has_sent: false })
     }
 
@@ -57,12 +57,12 @@ impl Voice {
 
     pub(in crate::conversation) fn write<R: Rows>(
         self,
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         user: &str,
     ) -> Result<(), ApplyError> {
         if self.has_sent {
-            state::change::<ParticipantRow>(call.rows, &entity.participant(user))?.sent_ms = call.ctx.shown().0;
+            state::change::<ParticipantRow>(txn.rows, &entity.participant(user))?.sent_ms = txn.ctx.shown().0;
         }
         Ok(())
     }

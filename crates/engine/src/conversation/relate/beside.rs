@@ -7,7 +7,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     conversation::erase::Erasing,
     key::Entity,
     rows::Rows,
@@ -39,25 +39,23 @@ pub(super) struct Beside {
 impl Beside {
     /// Reads them and changes the copies; the inner error is a refusal.
     pub(super) fn read<R: Rows>(
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         also: Also,
         seq: u64,
     ) -> Result<Result<Self, Reason>, ApplyError> {
-        let erasing = Erasing::read(call, entity, &also.erase)?;
+        let erasing = Erasing::read(txn, entity, &also.erase)?;
         let unanswered = match also.unanswered {
             0 => None,
-            answered => {
-                state::read::<RelatedRow>(call.rows, &entity.related(Seq(answered)))?.cloned().map(|mut row| {
-                    row.replies.retain(|&reply| reply != seq);
-                    (Seq(answered), row)
-                })
-            }
+            answered => state::read::<RelatedRow>(txn.rows, &entity.related(Seq(answered)))?.cloned().map(|mut row| {
+                row.replies.retain(|&reply| reply != seq);
+                (Seq(answered), row)
+            }),
         };
         let details = match also.pinned {
             None => None,
             Some(is_pinned) => {
-                let mut row = state::read::<DetailsRow>(call.rows, &entity.details())?.cloned().unwrap_or_default();
+                let mut row = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
                 row.pinned.retain(|&pinned| pinned != seq);
                 if is_pinned {
                     row.pinned.push(seq);
@@ -72,15 +70,15 @@ impl Beside {
     }
 
     /// Writes them; whether something was erased, and whether there are details.
-    pub(super) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity) -> (bool, bool) {
+    pub(super) fn write<R: Rows>(self, txn: &mut Txn<'_, R>, entity: &Entity) -> (bool, bool) {
         if let Some((seq, row)) = self.unanswered {
             let key = entity.related(seq);
-            if super::is_empty(&row) { call.rows.remove(&key) } else { call.rows.put(key, row.into()) }
+            if super::is_empty(&row) { txn.rows.remove(&key) } else { txn.rows.put(key, row.into()) }
         }
         let has_details = self.details.is_some();
         if let Some(row) = self.details {
-            call.rows.put(entity.details(), row.into());
+            txn.rows.put(entity.details(), row.into());
         }
-        (self.erasing.write(call, entity), has_details)
+        (self.erasing.write(txn, entity), has_details)
     }
 }

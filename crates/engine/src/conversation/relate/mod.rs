@@ -21,7 +21,7 @@ use self::beside::{Also, Beside};
 use super::{accepted, client_id, erase, guard::rights_of, head, prefetch_client_key, send::crc_of};
 use crate::{
     access::{self, View},
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
@@ -109,13 +109,13 @@ impl Operation for Relate {
         }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let refuse = |reason| Ok(Outcome::refused(reason));
         let (Some(actor), Some(kind)) = (&self.actor, kind(self.relation)) else { return refuse(Reason::Malformed) };
-        let entity = Entity::conversation(call.app(), call.target());
-        let Some(head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
         let hash = keys::hash_of_relate(self);
-        let client_key = keys::find(call, &entity, actor, self.client_key.as_ref(), hash)?;
+        let client_key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match client_key.known {
             Known::First { seq: Seq(0), .. } => return Ok(Outcome::Done),
             Known::First { seq, stamp } => {
@@ -124,39 +124,39 @@ impl Operation for Relate {
             Known::Reused => return refuse(Reason::ClientIdReused),
             Known::Absent | Known::NoKey => {}
         }
-        let view = view(call, &entity, actor, &head)?;
-        let rights = rights_of(call, &entity, actor, &head)?;
-        let by = By { user: actor.user.clone(), admin: actor.admin, rights, now: call.ctx.shown() };
+        let view = view(txn, &entity, actor, &head)?;
+        let rights = rights_of(txn, &entity, actor, &head)?;
+        let by = By { user: actor.user.clone(), admin: actor.admin, rights, now: txn.ctx.shown() };
         if let Err(denied) = allowed(kind, self, &by, &view) {
             return Ok(denied.outcome(SendNo(0)));
         }
-        let is_erased = head.erased && erase::is_erased(call, &entity, Seq(self.seq))?;
+        let is_erased = head.erased && erase::is_erased(txn, &entity, Seq(self.seq))?;
         if is_erased && self.relation() != Relation::Deleted {
             // Nothing more can be done about a message that is deleted.
             return refuse(Reason::UnknownEvent);
         }
         let mut related =
-            state::read::<RelatedRow>(call.rows, &entity.related(Seq(self.seq)))?.cloned().unwrap_or_default();
+            state::read::<RelatedRow>(txn.rows, &entity.related(Seq(self.seq)))?.cloned().unwrap_or_default();
         let also = match kind.count(&mut related, self, head.next_seq) {
             Ok(also) => also.filter(|_| !is_erased),
             Err(reason) => return refuse(reason),
         };
         let seq = Seq(if also.is_some() { head.next_seq } else { 0 });
-        let beside = match also.map(|also| Beside::read(call, &entity, also, self.seq)).transpose()? {
+        let beside = match also.map(|also| Beside::read(txn, &entity, also, self.seq)).transpose()? {
             Some(Err(reason)) => return refuse(reason),
             Some(Ok(beside)) => Some(beside),
             None => None,
         };
-        let insert = match keys::admit(call, &entity, actor, client_key, hash)? {
+        let insert = match keys::admit(txn, &entity, actor, client_key, hash)? {
             Ok(insert) => insert,
             Err(reason) => return refuse(reason),
         };
         if let Some(insert) = insert {
-            insert.write(call, seq)?;
+            insert.write(txn, seq)?;
         }
         let Some(beside) = beside else { return Ok(Outcome::Done) };
-        write(self, call, &entity, &head, (related, beside))?;
-        Ok(accepted(call, seq, head.version))
+        write(self, txn, &entity, &head, (related, beside))?;
+        Ok(accepted(txn, seq, head.version))
     }
 
     fn body_crc(&self) -> u32 {
@@ -166,15 +166,15 @@ impl Operation for Relate {
 
 /// What an actor sees.
 pub(super) fn view<R: Rows>(
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     actor: &Actor,
     head: &ConversationRow,
 ) -> Result<View, ApplyError> {
     let participant =
-        state::read::<ParticipantRow>(call.rows, &entity.participant(command::text(&actor.user)))?.cloned();
+        state::read::<ParticipantRow>(txn.rows, &entity.participant(command::text(&actor.user)))?.cloned();
     let gaps = match access::may_have_gaps(head) {
-        true => state::read::<GapsRow>(call.rows, &entity.gaps())?.cloned(),
+        true => state::read::<GapsRow>(txn.rows, &entity.gaps())?.cloned(),
         false => None,
     };
     let view = if actor.admin { View::admin(*head) } else { View::new(*head, participant) };
@@ -206,7 +206,7 @@ fn allowed(kind: &dyn Kind, relate: &Relate, by: &By, view: &View) -> Result<(),
 /// The event that tells of it, what is counted with the earlier one, and what changes beside it.
 fn write<R: Rows>(
     relate: &Relate,
-    call: &mut Call<'_, R>,
+    txn: &mut Txn<'_, R>,
     entity: &Entity,
     head: &ConversationRow,
     (related, beside): (RelatedRow, Beside),
@@ -218,8 +218,8 @@ fn write<R: Rows>(
         device: actor.device,
         client_id: client_id(relate.client_key.as_ref()),
         content_type: relate.content_type.clone(),
-        stamp_ms: call.ctx.stamp.0,
-        time_ms: call.ctx.time_ms,
+        stamp_ms: txn.ctx.stamp.0,
+        time_ms: txn.ctx.time_ms,
         version: head.version,
         epoch: head.epoch,
         relation: relate.relation,
@@ -229,15 +229,15 @@ fn write<R: Rows>(
         entities: relate.entities.clone(),
         ..EventHeader::default()
     };
-    let record_bytes = call.append(entity, &header, (&relate.body, call.command.body_crc));
+    let record_bytes = txn.append(entity, &header, (&relate.body, txn.command.body_crc));
     let key = entity.related(Seq(relate.seq));
     if is_empty(&related) {
-        call.rows.remove(&key);
+        txn.rows.remove(&key);
     } else {
-        call.rows.put(key, related.into());
+        txn.rows.put(key, related.into());
     }
-    let (erased, details) = beside.write(call, entity);
-    let row = state::change::<ConversationRow>(call.rows, &entity.head())?;
+    let (erased, details) = beside.write(txn, entity);
+    let row = state::change::<ConversationRow>(txn.rows, &entity.head())?;
     row.next_seq += 1;
     row.event_bytes += record_bytes as u64;
     row.related = true;

@@ -9,7 +9,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     key::Entity,
     rows::Rows,
     state,
@@ -35,7 +35,7 @@ struct Counted {
 impl Answered {
     /// Reads what is known of them, which nearly always are none.
     pub(in crate::conversation) fn read<R: Rows>(
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         (actor, head): (&Actor, Option<&ConversationRow>),
         items: &[RunItem],
@@ -43,14 +43,14 @@ impl Answered {
         let (mut answered, mut hidden) = (BTreeMap::new(), BTreeSet::new());
         let mut seqs = items.iter().map(|item| item.reply_to).filter(|&seq| seq > 0).peekable();
         let view = match head.filter(|_| seqs.peek().is_some()) {
-            Some(head) => Some(super::view(call, entity, actor, head)?),
+            Some(head) => Some(super::view(txn, entity, actor, head)?),
             None => None,
         };
         for seq in seqs {
             // What comes before it in the run is his own.
             let is_there = head.is_some_and(|head| seq < head.next_seq);
             hidden.extend(view.as_ref().is_some_and(|view| is_there && !view.sees(Seq(seq))).then_some(seq));
-            let row = state::read::<RelatedRow>(call.rows, &entity.related(Seq(seq)))?;
+            let row = state::read::<RelatedRow>(txn.rows, &entity.related(Seq(seq)))?;
             answered
                 .entry(seq)
                 .or_insert_with(|| Counted { row: row.cloned().unwrap_or_default(), has_changed: false });
@@ -77,10 +77,10 @@ impl Answered {
     }
 
     /// Writes the counts; whether there are any.
-    pub(in crate::conversation) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity) -> bool {
+    pub(in crate::conversation) fn write<R: Rows>(self, txn: &mut Txn<'_, R>, entity: &Entity) -> bool {
         let mut is_any = false;
         for (seq, Counted { row, .. }) in self.rows.into_iter().filter(|(_, counted)| counted.has_changed) {
-            call.rows.put(entity.related(Seq(seq)), row.into());
+            txn.rows.put(entity.related(Seq(seq)), row.into());
             is_any = true;
         }
         is_any

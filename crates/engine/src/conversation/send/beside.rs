@@ -6,7 +6,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     conversation::{
         mentions::Mentioned,
         relate::reply::Answered,
@@ -24,15 +24,15 @@ pub(super) struct Beside {
 
 impl Beside {
     pub(super) fn read<R: Rows>(
-        call: &mut Call<'_, R>,
+        txn: &mut Txn<'_, R>,
         entity: &Entity,
         (actor, head): (&Actor, Option<&ConversationRow>),
         items: &[RunItem],
     ) -> Result<Self, ApplyError> {
         Ok(Self {
-            answers: Answered::read(call, entity, (actor, head), items)?,
-            mentioned: Mentioned::read(call, entity, items)?,
-            vanishing: Vanishing::read(call, entity, head, items)?,
+            answers: Answered::read(txn, entity, (actor, head), items)?,
+            mentioned: Mentioned::read(txn, entity, items)?,
+            vanishing: Vanishing::read(txn, entity, head, items)?,
         })
     }
 
@@ -44,9 +44,9 @@ impl Beside {
     }
 
     /// Writes them; the head says that they are there.
-    pub(super) fn write<R: Rows>(self, call: &mut Call<'_, R>, entity: &Entity, head: &mut ConversationRow) {
-        head.related |= self.answers.write(call, entity);
-        head.mentions |= self.mentioned.write(call, entity);
-        self.vanishing.write(call, entity, head);
+    pub(super) fn write<R: Rows>(self, txn: &mut Txn<'_, R>, entity: &Entity, head: &mut ConversationRow) {
+        head.related |= self.answers.write(txn, entity);
+        head.mentions |= self.mentioned.write(txn, entity);
+        self.vanishing.write(txn, entity, head);
     }
 }
