@@ -2,7 +2,7 @@
 //! next, who can see what. There is no I/O here; time and random seeds are arguments.
 
 #![forbid(unsafe_code)]
-#![allow(refining_impl_trait_internal, reason = "each `Operation::check` chooses its error type")]
+#![allow(refining_impl_trait_internal, reason = "each `Operation` chooses its result types")]
 
 pub mod entities;
 // Outside `cfg_if!`, because its exported macro is used by path.

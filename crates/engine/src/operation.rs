@@ -2,7 +2,7 @@
 //! file, add its message to `command.proto`, and add its name to the list below.
 
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, BadId, ClientId, ConversationId, DeviceId, UserId},
+    ids::{AppId, ApplyLevel, BadId, ClientId, ConversationId, DeviceId, SendNo, UserId},
     internal::{Actor, ClientKey, Command, command::Op},
     reason::Reason,
     v1::Refusal,
@@ -13,7 +13,8 @@ use crate::{
     command::text,
     effect::Outcome,
     key::{Entity, RowKey},
-    rows::Rows,
+    rights::Denied,
+    rows::{NotLoaded, Rows},
     rules::Rules,
 };
 
@@ -42,16 +43,56 @@ impl Outcomes for Vec<Outcome> {
     }
 }
 
+/// Why an operation returns early: it has its outcome, usually a refusal, or it cannot be applied.
+pub(crate) enum Stop {
+    Answer(Outcome),
+    Error(ApplyError),
+}
+
+impl From<ApplyError> for Stop {
+    fn from(error: ApplyError) -> Self {
+        Self::Error(error)
+    }
+}
+
+impl From<NotLoaded> for Stop {
+    fn from(row: NotLoaded) -> Self {
+        Self::Error(row.into())
+    }
+}
+
+impl From<Denied> for Stop {
+    fn from(denied: Denied) -> Self {
+        Self::Answer(denied.outcome(SendNo(0)))
+    }
+}
+
+impl From<Reason> for Stop {
+    fn from(reason: Reason) -> Self {
+        Self::Answer(Outcome::refused(reason))
+    }
+}
+
+/// Pushes the outcomes of an operation, whether it returned early or not.
+fn finish(applied: Result<impl Outcomes, impl Into<Stop>>, outcomes: &mut Vec<Outcome>) -> Result<(), ApplyError> {
+    match applied.map_err(Into::<Stop>::into) {
+        Ok(done) => done.put(outcomes),
+        Err(Stop::Answer(outcome)) => outcomes.push(outcome),
+        Err(Stop::Error(error)) => return Err(error),
+    }
+    Ok(())
+}
+
 /// One kind of command. Its behaviour at a released apply level must never change.
 pub(crate) trait Operation {
     /// The kind of entity that it changes.
     const SCOPE: Scope;
-    /// [`Outcome`], or several.
-    type Outcomes: Outcomes;
+    /// The first level that supports it.
+    const SINCE: ApplyLevel = ApplyLevel(1);
 
     /// The first level that supports it with all the fields it has set. Below that, replicas refuse it.
     fn since(&self) -> ApplyLevel {
-        ApplyLevel(1)
+        Self::SINCE
     }
 
     /// Validates the ids and structure that `apply` relies on to build keys. A command that fails changes nothing.
@@ -69,7 +110,7 @@ pub(crate) trait Operation {
     fn prefetch(&self, _entity: &Entity, _visit: &mut dyn FnMut(RowKey)) {}
 
     /// Applies it. Must read all rows before it writes any, since a missing row restarts the command.
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Self::Outcomes, ApplyError>;
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<impl Outcomes, impl Into<Stop>>;
 
     /// The number of outcomes.
     fn outcomes(&self) -> usize {
@@ -119,8 +160,7 @@ macro_rules! operations {
             txn: &mut Txn<'_, R>,
             outcomes: &mut Vec<Outcome>,
         ) -> Result<(), ApplyError> {
-            match op { $(Op::$name(op) => op.apply(txn)?.put(outcomes),)* }
-            Ok(())
+            match op { $(Op::$name(op) => finish(op.apply(txn), outcomes),)* }
         }
 
         /// See [`Operation::outcomes`].

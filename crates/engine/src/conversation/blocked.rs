@@ -8,14 +8,14 @@ use stentor_proto::{
     v1::ConversationKind,
 };
 
-use super::head;
+use super::load;
 use crate::{
     access,
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command::{self, bytes},
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -29,11 +29,7 @@ pub fn blocked(app: &AppId, conversation: &ConversationId, user: &UserId, seq: u
 
 impl Operation for Blocked {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         id(UserId::check(&self.user)).map(drop)
@@ -45,16 +41,14 @@ impl Operation for Blocked {
         visit(entity.details());
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let refuse = |reason| Ok(Outcome::refused(reason));
-        let entity = Entity::conversation(txn.app(), txn.target());
-        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let (entity, head) = load(txn)?;
         if head.kind() != ConversationKind::Direct {
-            return refuse(Reason::BadKind);
+            return Err(Reason::BadKind.into());
         }
         let participant = state::read::<ParticipantRow>(txn.rows, &entity.participant(command::text(&self.user)))?;
         if participant.and_then(access::role).is_none() {
-            return refuse(Reason::NotAParticipant);
+            return Err(Reason::NotAParticipant.into());
         }
         let mut row = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
         match row.blocked.iter_mut().find(|told| told.user == self.user) {

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, StampMs},
+    ids::{AppId, ApplyLevel, ConversationId, Seq, StampMs},
     internal::{ChangeDetails, Command, ConversationRow, DetailsRow, command::Op},
     reason::Reason,
     text::quoted,
     v1::{Details, EventHeader, Permission, Refusal, Relation, Role},
 };
 
-use super::{accepted, client_id, expire, guard::rights_of, head, prefetch_client_key, send::crc_of, vanish};
+use super::{accepted, client_id, expire, guard::rights_of, load, next_header, prefetch_actor, send::crc_of, vanish};
 use crate::{
     apply::{ApplyError, Txn},
     command,
@@ -20,7 +20,7 @@ use crate::{
     effect::Outcome,
     entities::check_text,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key},
+    operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
     rules::{LEVEL_4, Rules},
@@ -44,11 +44,7 @@ pub fn change_details(app: &AppId, conversation: &ConversationId, change: Change
 
 impl Operation for ChangeDetails {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
@@ -59,45 +55,34 @@ impl Operation for ChangeDetails {
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
         visit(entity.head());
         visit(entity.details());
-        if let Some(actor) = &self.actor {
-            visit(entity.participant(command::text(&actor.user)));
-            prefetch_client_key(entity, actor, self.client_key.as_ref(), visit);
-        }
+        prefetch_actor(entity, self.actor.as_ref(), self.client_key.as_ref(), visit);
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let refuse = |reason| Ok(Outcome::refused(reason));
-        let (Some(actor), Some(details)) = (&self.actor, &self.details) else { return refuse(Reason::Malformed) };
-        let entity = Entity::conversation(txn.app(), txn.target());
-        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let (Some(actor), Some(details)) = (&self.actor, &self.details) else { return Err(Reason::Malformed.into()) };
+        let (entity, head) = load(txn)?;
         let hash = keys::hash_of_details(self);
         let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match key.known {
             Known::First { .. } => return Ok(key.repeat(head.version)),
-            Known::Reused => return refuse(Reason::ClientIdReused),
+            Known::Reused => return Err(Reason::ClientIdReused.into()),
             Known::Absent | Known::NoKey => {}
         }
         let rights = rights_of(txn, &entity, actor, &head)?;
-        if let Err(denied) = may_change(details, &rights, txn.ctx.shown()) {
-            return Ok(denied.outcome(SendNo(0)));
-        }
+        may_change(details, &rights, txn.ctx.shown())?;
         if self.expect_version.is_some_and(|version| version != head.version) {
-            return refuse(Reason::WrongVersion);
+            return Err(Reason::WrongVersion.into());
         }
         let mut row = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
         let now = row.details.get_or_insert_default();
         change(now, details);
         if now.fields.len() > FIELDS || check_space(&now.conversations).is_err() {
-            return refuse(Reason::BadDetails);
+            return Err(Reason::BadDetails.into());
         }
-        let insert = match keys::admit(txn, &entity, actor, key, hash)? {
-            Ok(insert) => insert,
-            Err(reason) => return refuse(reason),
-        };
-        if let Some(insert) = insert {
-            insert.write_change(txn, Seq(head.next_seq), head.version + 1, None)?;
+        if let Some(insert) = keys::admit(txn, &entity, actor, key, hash)?? {
+            insert.write_change(txn, Seq(head.next_seq), head.version + 1, None);
         }
-        write(self, txn, &entity, &head, row)
+        Ok(write(self, txn, &entity, &head, row)?)
     }
 
     fn body_crc(&self) -> u32 {
@@ -217,16 +202,10 @@ fn write<R: Rows>(
     let actor = change.actor.clone().unwrap_or_default();
     let version = head.version + 1;
     let header = EventHeader {
-        seq: head.next_seq,
-        sender: actor.user,
-        device: actor.device,
         client_id: client_id(change.client_key.as_ref()),
-        stamp_ms: txn.ctx.stamp.0,
-        time_ms: txn.ctx.time_ms,
         version,
-        epoch: head.epoch,
         relation: Relation::Details as i32,
-        ..EventHeader::default()
+        ..next_header(txn, head, &actor)
     };
     let body = encoded(change.details.as_ref());
     let record_bytes = txn.append(entity, &header, (&body, txn.command.body_crc));

@@ -2,7 +2,7 @@
 //! nobody can grant or change a role above their own.
 
 use stentor_proto::{
-    ids::{AppId, ConversationId, SendNo, Seq, UserId, Version},
+    ids::{AppId, ConversationId, Seq, UserId, Version},
     internal::{
         Actor, ChangeParticipant, Command, ConversationRow, ParticipantRow, Stay, change_participant::Change,
         command::Op,
@@ -14,7 +14,7 @@ use stentor_proto::{
 use super::{
     MembershipEvent, accepted, client_id, default_role,
     guard::{Gate, rights_of},
-    head, max_participants, outbox, prefetch_client_key,
+    load, max_participants, outbox, prefetch_client_key,
 };
 use crate::{
     access,
@@ -23,7 +23,7 @@ use crate::{
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key, id},
+    operation::{Operation, Scope, Stop, check_actor, check_client_key, id},
     rights::{Denied, Rights},
     rows::Rows,
     rules::Rules,
@@ -63,7 +63,6 @@ fn change(actor: Actor, user: &UserId, change: Change, role: Role) -> ChangePart
 
 impl Operation for ChangeParticipant {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
@@ -85,8 +84,27 @@ impl Operation for ChangeParticipant {
         prefetch_client_key(entity, actor, self.client_key.as_ref(), visit);
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(txn, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
+        let (entity, head) = load(txn)?;
+        let hash = keys::hash_of_change(self);
+        let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
+        match key.known {
+            Known::First { .. } => return Ok(key.repeat(head.version)),
+            Known::Reused => return Err(Reason::ClientIdReused.into()),
+            Known::Absent | Known::NoKey => {}
+        }
+        let rights = rights_of(txn, &entity, actor, &head)?;
+        let subject = Subject::read(txn, &entity, command::text(&self.user), &head)?;
+        let new_role = judge(txn, self, &rights, &head, &subject)?;
+        let insert = keys::admit(txn, &entity, actor, key, hash)??;
+        let seq = Seq(head.next_seq);
+        let version = head.version + 1;
+        write(txn, self, &entity, (&head, &subject), new_role)?;
+        if let Some(insert) = insert {
+            insert.write_change(txn, seq, version, None);
+        }
+        Ok(accepted(txn, seq, version))
     }
 }
 
@@ -115,37 +133,6 @@ impl Subject {
         let last_role = row.map(|row| row.role()).filter(|&role| role != Role::Unspecified);
         Ok(Self { role: row.and_then(access::role), last_role, stays, known: row.is_some(), gate })
     }
-}
-
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, change: &ChangeParticipant) -> Result<Outcome, ApplyError> {
-    let Some(actor) = &change.actor else { return Ok(Outcome::refused(Reason::Malformed)) };
-    let entity = Entity::conversation(txn.app(), txn.target());
-    let head_key = entity.head();
-    let Some(head) = head(txn, &head_key)? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
-    let hash = keys::hash_of_change(change);
-    let key = keys::find(txn, &entity, actor, change.client_key.as_ref(), hash)?;
-    match key.known {
-        Known::First { .. } => return Ok(key.repeat(head.version)),
-        Known::Reused => return Ok(Outcome::refused(Reason::ClientIdReused)),
-        Known::Absent | Known::NoKey => {}
-    }
-    let rights = rights_of(txn, &entity, actor, &head)?;
-    let subject = Subject::read(txn, &entity, command::text(&change.user), &head)?;
-    let new_role = match judge(txn, change, &rights, &head, &subject) {
-        Ok(role) => role,
-        Err(denied) => return Ok(denied.outcome(SendNo(0))),
-    };
-    let insert = match keys::admit(txn, &entity, actor, key, hash)? {
-        Ok(insert) => insert,
-        Err(reason) => return Ok(Outcome::refused(reason)),
-    };
-    let seq = Seq(head.next_seq);
-    let version = head.version + 1;
-    write(txn, change, &entity, (&head, &subject), new_role)?;
-    if let Some(insert) = insert {
-        insert.write_change(txn, seq, version, None)?;
-    }
-    Ok(accepted(txn, seq, version))
 }
 
 /// Whether the change may be made; the role that the subject has afterwards, or had until now.

@@ -25,7 +25,7 @@ use crate::{
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key},
+    operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rows::Rows,
     rules::Rules,
 };
@@ -37,7 +37,6 @@ pub fn create(app: &AppId, conversation: &ConversationId, create: Create) -> Com
 
 impl Operation for Create {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
 
     fn check(&self, command: &Command, rules: &Rules) -> Result<(), Refusal> {
         let actor = check_actor(self.actor.as_ref())?;
@@ -70,8 +69,47 @@ impl Operation for Create {
         }
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(txn, self)
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
+        let entity = Entity::conversation(txn.app(), txn.target());
+        let head_key = entity.head();
+        let hash = keys::hash_of_create(self);
+        let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
+        if let Some(head) = head(txn, &head_key)? {
+            if head.kind() == ConversationKind::Direct && head.participants < 2 {
+                come_back(txn, &entity, &head, actor)?;
+            }
+            return Ok(existing(self, &head, &key));
+        }
+        if txn.rows.get(&head_key)?.is_some() {
+            // It is just being restored.
+            return Err(Reason::AlreadyExists.into());
+        }
+        let insert = keys::admit(txn, &entity, actor, key, hash)??;
+        let mut conversation = ConversationRow {
+            kind: self.kind,
+            history_full: self.history_full,
+            created_ms: txn.ctx.stamp.0,
+            first_seq: 1,
+            next_seq: 1,
+            ..ConversationRow::default()
+        };
+        let direct = self.kind() == ConversationKind::Direct;
+        let creator_role = if direct { Role::Writer } else { Role::Owner };
+        let mut joiner = Joiner { txn, entity: &entity, actor, create: self, head: &mut conversation };
+        joiner.join(EventKind::Created, &actor.user, creator_role);
+        let mut seen = BTreeSet::from([&actor.user]);
+        for user in &self.participants {
+            if seen.insert(user) {
+                joiner.join(EventKind::ParticipantAdded, user, default_role(self.kind()));
+            }
+        }
+        let version = conversation.version;
+        txn.rows.put(head_key, conversation.into());
+        if let Some(insert) = insert {
+            insert.write(txn, Seq(1));
+        }
+        Ok(accepted(txn, Seq(1), version))
     }
 }
 
@@ -85,52 +123,6 @@ fn check_direct(command: &Command, actor: &Actor, participants: &[Bytes]) -> Res
     let expected = [DIRECT_PREFIX.as_bytes(), a, b"/", b].concat();
     let wrong = || Reason::BadId.invalid("conversation", quoted(&command.target), quoted(&expected));
     if command.target == expected { Ok(()) } else { Err(wrong()) }
-}
-
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, create: &Create) -> Result<Outcome, ApplyError> {
-    let Some(actor) = &create.actor else { return Ok(Outcome::refused(Reason::Malformed)) };
-    let entity = Entity::conversation(txn.app(), txn.target());
-    let head_key = entity.head();
-    let hash = keys::hash_of_create(create);
-    let key = keys::find(txn, &entity, actor, create.client_key.as_ref(), hash)?;
-    if let Some(head) = head(txn, &head_key)? {
-        if head.kind() == ConversationKind::Direct && head.participants < 2 {
-            come_back(txn, &entity, &head, actor)?;
-        }
-        return Ok(existing(create, &head, &key));
-    }
-    if txn.rows.get(&head_key)?.is_some() {
-        // It is just being restored.
-        return Ok(Outcome::refused(Reason::AlreadyExists));
-    }
-    let insert = match keys::admit(txn, &entity, actor, key, hash)? {
-        Ok(insert) => insert,
-        Err(reason) => return Ok(Outcome::refused(reason)),
-    };
-    let mut conversation = ConversationRow {
-        kind: create.kind,
-        history_full: create.history_full,
-        created_ms: txn.ctx.stamp.0,
-        first_seq: 1,
-        next_seq: 1,
-        ..ConversationRow::default()
-    };
-    let direct = create.kind() == ConversationKind::Direct;
-    let creator_role = if direct { Role::Writer } else { Role::Owner };
-    let mut joiner = Joiner { txn, entity: &entity, actor, create, head: &mut conversation };
-    joiner.join(EventKind::Created, &actor.user, creator_role);
-    let mut seen = BTreeSet::from([&actor.user]);
-    for user in &create.participants {
-        if seen.insert(user) {
-            joiner.join(EventKind::ParticipantAdded, user, default_role(create.kind()));
-        }
-    }
-    let version = conversation.version;
-    txn.rows.put(head_key, conversation.into());
-    if let Some(insert) = insert {
-        insert.write(txn, Seq(1))?;
-    }
-    Ok(accepted(txn, Seq(1), version))
 }
 
 /// The id of an erased user was given again. Its new user sees nothing of what was.

@@ -7,15 +7,15 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{erase, head, send};
+use super::{erase, load, send};
 use crate::{
     apply::{ApplyError, Txn},
     command,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::{MOST, Rows},
-    rules::{LEVEL_4, Rules},
+    rules::LEVEL_4,
     state,
 };
 
@@ -29,15 +29,7 @@ pub fn due(app: &AppId, conversation: &ConversationId, at_ms: u64, no: u64) -> C
 
 impl Operation for Due {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
-
-    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
-        Ok(())
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
         visit(entity.head());
@@ -45,14 +37,13 @@ impl Operation for Due {
         visit(entity.due(self.at_ms, self.no));
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::conversation(txn.app(), txn.target());
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let (entity, head) = load(txn)?;
         let key = entity.due(self.at_ms, self.no);
-        let Some(head) = head(txn, &entity.head())? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
         let row = state::read::<DueRow>(txn.rows, &key)?.cloned();
         let Some(row) = row.filter(|_| self.at_ms <= txn.ctx.stamp.0) else { return Ok(Outcome::Done) };
         if row.item.is_some() {
-            return send_now(txn, &entity, self.no, (key, row));
+            return Ok(send_now(txn, &entity, self.no, (key, row))?);
         }
         vanish(txn, &entity, &head, (key, row))?;
         Ok(Outcome::Done)

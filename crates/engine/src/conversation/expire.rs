@@ -9,16 +9,16 @@ use stentor_proto::{
 
 use super::{
     erase::{Erasing, stretch_of},
-    head,
+    load,
     relate::view,
 };
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
     key::{Entity, Kind, RowKey},
     kinds::Expiry,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::{Row, Rows},
     rules::LEVEL_4,
     state,
@@ -65,7 +65,6 @@ pub fn is_expired(row: &RowName, first: Seq) -> bool {
 
 impl Operation for Expire {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
         if self.first_seq == 0 { ApplyLevel(1) } else { LEVEL_4 }
@@ -78,19 +77,17 @@ impl Operation for Expire {
             .for_each(visit);
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let refuse = |reason| Ok(Outcome::refused(reason));
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         if self.first_seq == 0 {
             // The answer of the first release.
-            return refuse(Reason::NotBuilt);
+            return Err(Reason::NotBuilt.into());
         }
-        let entity = Entity::conversation(txn.app(), txn.target());
-        let Some(mut head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+        let (entity, mut head) = load(txn)?;
         if txn.rows.get(&entity.hold())?.is_some() {
-            return refuse(Reason::LegalHold);
+            return Err(Reason::LegalHold.into());
         }
         if self.first_seq > head.next_seq {
-            return refuse(Reason::UnknownEvent);
+            return Err(Reason::UnknownEvent.into());
         }
         let first = Seq(self.first_seq.max(head.first_seq));
         let kept = view(txn, &entity, &Actor { admin: true, ..Actor::default() }, &head)?;

@@ -21,7 +21,7 @@ use stentor_proto::{
 
 use super::{
     change_participant::{self, Subject, judge_remove},
-    erase, head, outbox_key,
+    erase, load, outbox_key,
     relate::is_empty,
 };
 use crate::{
@@ -31,7 +31,7 @@ use crate::{
     effect::Outcome,
     key::{Entity, Kind, Parts, RowKey},
     kinds::{Erasure, Sub},
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::{Row, Rows},
     rules::Rules,
     state,
@@ -156,7 +156,6 @@ fn seqs(events: &ForgetEvents) -> [&Vec<u64>; 3] {
 
 impl Operation for Forget {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
         let rows = if let Some(Step::Rows(named)) = &self.step { &named.rows[..] } else { &[] };
@@ -183,12 +182,10 @@ impl Operation for Forget {
         }
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let refuse = |reason| Ok(Outcome::refused(reason));
-        let entity = Entity::conversation(txn.app(), txn.target());
-        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let (entity, head) = load(txn)?;
         if txn.rows.get(&entity.hold())?.is_some() {
-            return refuse(Reason::LegalHold);
+            return Err(Reason::LegalHold.into());
         }
         match &self.step {
             Some(Step::Leave(step)) => leave(txn, &entity, head, (&self.user, &step.heir))?,
@@ -196,7 +193,7 @@ impl Operation for Forget {
                 erase::many(txn, &entity, &head, events)?;
             }
             Some(Step::Rows(named)) => rows(txn, &entity, command::text(&self.user), &named.rows)?,
-            _ => return refuse(Reason::Malformed),
+            _ => return Err(Reason::Malformed.into()),
         }
         txn.rows.scrub(&entity);
         Ok(Outcome::Done)

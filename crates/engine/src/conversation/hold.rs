@@ -6,13 +6,13 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::head;
+use super::load;
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor},
+    operation::{Operation, Scope, Stop, check_actor},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -25,11 +25,7 @@ pub fn hold(app: &AppId, conversation: &ConversationId, hold: Hold) -> Command {
 
 impl Operation for Hold {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         if check_actor(self.actor.as_ref())?.admin { Ok(()) } else { Err(Reason::AdminOnly) }
@@ -40,11 +36,8 @@ impl Operation for Hold {
         visit(entity.hold());
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::conversation(txn.app(), txn.target());
-        if head(txn, &entity.head())?.is_none() {
-            return Ok(Outcome::refused(Reason::UnknownConversation));
-        }
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let (entity, _) = load(txn)?;
         let is_held = state::read::<HoldRow>(txn.rows, &entity.hold())?.is_some();
         match (is_held, self.release) {
             (false, false) => {

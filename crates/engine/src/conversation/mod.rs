@@ -30,6 +30,7 @@ use bytes::Bytes;
 use stentor_proto::{
     ids::{Seq, Version},
     internal::{Actor, ClientKey, ConversationRow, OutboxRow},
+    reason::Reason,
     v1::{ConversationKind, EventHeader, EventKind, Role},
 };
 
@@ -38,6 +39,7 @@ use crate::{
     command, dedup,
     effect::{Effect, Outcome},
     key::{Entity, Kind, RowKey},
+    operation::Stop,
     rows::Rows,
     rules::Rules,
     state,
@@ -70,9 +72,37 @@ fn prefetch_client_key(entity: &Entity, actor: &Actor, key: Option<&ClientKey>, 
     }
 }
 
+/// Visits the actor's participant row and the rows of the idempotency key.
+fn prefetch_actor(entity: &Entity, actor: Option<&Actor>, key: Option<&ClientKey>, visit: &mut dyn FnMut(RowKey)) {
+    let Some(actor) = actor else { return };
+    visit(entity.participant(command::text(&actor.user)));
+    prefetch_client_key(entity, actor, key, visit);
+}
+
 /// A conversation's header row, by value: it is small and has no memory of its own.
 fn head<R: Rows>(txn: &mut Txn<'_, R>, key: &RowKey) -> Result<Option<ConversationRow>, ApplyError> {
     Ok(state::read::<ConversationRow>(txn.rows, key)?.cloned().filter(|head| !restore::is_under_way(head)))
+}
+
+/// The command's conversation with its head row; refuses the command if there is none.
+fn load<R: Rows>(txn: &mut Txn<'_, R>) -> Result<(Entity, ConversationRow), Stop> {
+    let entity = Entity::conversation(txn.app(), txn.target());
+    let head = head(txn, &entity.head())?.ok_or(Reason::UnknownConversation)?;
+    Ok((entity, head))
+}
+
+/// The header fields that the conversation's next event takes from the entry, the head row and its sender.
+fn next_header<R: Rows>(txn: &Txn<'_, R>, head: &ConversationRow, actor: &Actor) -> EventHeader {
+    EventHeader {
+        seq: head.next_seq,
+        sender: actor.user.clone(),
+        device: actor.device.clone(),
+        stamp_ms: txn.ctx.stamp.0,
+        time_ms: txn.ctx.time_ms,
+        version: head.version,
+        epoch: head.epoch,
+        ..EventHeader::default()
+    }
 }
 
 /// The client id of a key, empty where none was chosen.

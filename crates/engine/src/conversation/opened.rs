@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use stentor_proto::{
-    internal::{ConversationRow, DueRow, Stay, Unopened, UnopenedRow},
+    internal::{Actor, ConversationRow, DueRow, Stay, Unopened, UnopenedRow},
     v1::{EventHeader, Relation},
 };
 
-use super::vanish;
+use super::{next_header, vanish};
 use crate::{
     apply::{ApplyError, Txn},
     key::Entity,
@@ -87,17 +87,12 @@ impl Opening {
         }
         for (sender, part, vanishes_ms) in self.told {
             let header = EventHeader {
-                seq: head.next_seq,
                 sender,
-                stamp_ms: txn.ctx.stamp.0,
-                time_ms: txn.ctx.time_ms,
-                version: head.version,
-                epoch: head.epoch,
                 relation: Relation::Opened as i32,
                 from_seq: part.from,
                 about_seq: part.to,
                 vanishes_ms,
-                ..EventHeader::default()
+                ..next_header(txn, &head, &Actor::default())
             };
             head.event_bytes += txn.append(entity, &header, (&[], 0)) as u64;
             head.next_seq += 1;

@@ -28,7 +28,6 @@ pub fn outbox_done(app: &AppId, conversation: &ConversationId, items: &[(Seq, Us
 
 impl Operation for OutboxDone {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
         if self.item.len() != self.user.len() || self.item.len() > rules.outbox_done_items {

@@ -7,15 +7,15 @@ use stentor_proto::{
 };
 
 use super::{
-    head,
+    load,
     relate::{reply, view},
 };
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor},
+    operation::{Operation, Scope, Stop, check_actor},
     related,
     rows::Rows,
     rules::{LEVEL_4, Rules},
@@ -29,11 +29,7 @@ pub fn read_thread(app: &AppId, conversation: &ConversationId, read: ReadThread)
 
 impl Operation for ReadThread {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         check_actor(self.actor.as_ref()).map(drop)
@@ -44,17 +40,13 @@ impl Operation for ReadThread {
         self.actor.iter().for_each(|actor| visit(entity.participant(command::text(&actor.user))));
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let refuse = |reason| Ok(Outcome::refused(reason));
-        let Some(actor) = &self.actor else { return refuse(Reason::Malformed) };
-        let entity = Entity::conversation(txn.app(), txn.target());
-        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
+        let (entity, head) = load(txn)?;
         let view = view(txn, &entity, actor, &head)?;
-        if let Err(reason) = view.may_read() {
-            return refuse(reason);
-        }
+        view.may_read()?;
         if !view.sees(Seq(self.seq)) {
-            return refuse(Reason::UnknownEvent);
+            return Err(Reason::UnknownEvent.into());
         }
         let key = entity.related(Seq(self.seq));
         let Some(row) = state::read::<RelatedRow>(txn.rows, &key)? else { return Ok(Outcome::Done) };

@@ -8,14 +8,14 @@ use stentor_proto::{
     v1::ConversationKind,
 };
 
-use super::{head, opened::Opening, tally};
+use super::{load, opened::Opening, tally};
 use crate::{
     access,
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::{Effect, Outcome},
     key::{Entity, RowKey},
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::Rules,
     state,
@@ -39,11 +39,7 @@ pub fn position(row: &ParticipantRow) -> (u64, u64) {
 
 impl Operation for Receive {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        SINCE
-    }
+    const SINCE: ApplyLevel = SINCE;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         if self.positions.len() > POSITIONS {
@@ -57,9 +53,8 @@ impl Operation for Receive {
         self.positions.iter().for_each(|told| visit(entity.participant(command::text(&told.user))));
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::conversation(txn.app(), txn.target());
-        let Some(head) = head(txn, &entity.head())? else { return Ok(Outcome::refused(Reason::UnknownConversation)) };
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let (entity, head) = load(txn)?;
         if head.blocked {
             // It would tell one of them when the other is here.
             return Ok(Outcome::Done);

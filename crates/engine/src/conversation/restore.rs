@@ -10,11 +10,11 @@ use stentor_proto::{
 };
 
 use crate::{
-    apply::{ApplyError, FIRST_RESULTS, Txn},
+    apply::{FIRST_RESULTS, Txn},
     command,
     effect::{Effect, Outcome},
     key::{Class, Entity, Kind, RowKey},
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::{MOST, Row, Rows, is_restorable},
     rules::Rules,
     state,
@@ -32,7 +32,6 @@ pub(super) fn is_under_way(head: &ConversationRow) -> bool {
 
 impl Operation for Restore {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
         Kind::level_of(self.rows.iter().map(|row| row.kind))
@@ -50,19 +49,16 @@ impl Operation for Restore {
         visit(entity.gaps());
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let refuse = |reason| Ok(Outcome::refused(reason));
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let entity = Entity::conversation(txn.app(), txn.target());
         let known = state::read::<ConversationRow>(txn.rows, &entity.head())?.cloned();
         let decoded = |told| Row::restored(told).map(|(kind, row)| (entity.key(kind, &[&told.sub]), row));
-        let Some(rows) = self.rows.iter().map(decoded).collect::<Option<Vec<_>>>() else {
-            return refuse(Reason::Malformed);
-        };
+        let rows = self.rows.iter().map(decoded).collect::<Option<Vec<_>>>().ok_or(Reason::Malformed)?;
         let end = rows.iter().find_map(|(_, row)| if let Row::Conversation(end) = row { Some(end) } else { None });
         if let Some(head) = known.as_ref().filter(|head| !is_under_way(head)) {
             // The last part may come twice, as each of the others.
             let repeated = end.is_some_and(|end| next_seq(end, self.leap) == head.next_seq && is_as_before(end, head));
-            return if repeated { Ok(Outcome::Done) } else { refuse(Reason::AlreadyExists) };
+            return if repeated { Ok(Outcome::Done) } else { Err(Reason::AlreadyExists.into()) };
         }
         let gaps = state::read::<GapsRow>(txn.rows, &entity.gaps())?.cloned().unwrap_or_default();
         let first = self.first_seq.max(1);
@@ -70,16 +66,16 @@ impl Operation for Restore {
             ConversationRow { first_seq: first, next_seq: first, version: self.source, ..ConversationRow::default() };
         let mut head = known.unwrap_or(begun);
         if head.version != self.source {
-            return refuse(Reason::WrongVersion);
+            return Err(Reason::WrongVersion.into());
         }
-        let Some(new) = new_records(self, &head) else { return refuse(Reason::WrongVersion) };
+        let new = new_records(self, &head).ok_or(Reason::WrongVersion)?;
         let crc = txn.command.key_crc;
         if new.iter().any(|(seq, event)| !is_event(event, *seq, crc)) {
-            return refuse(Reason::Damaged);
+            return Err(Reason::Damaged.into());
         }
         let next = new.last().map_or(Seq(head.next_seq), |(seq, _)| seq.next());
         if end.is_some_and(|end| is_under_way(end) || !is_whole(end, Seq(head.first_seq), next)) {
-            return refuse(Reason::WrongVersion);
+            return Err(Reason::WrongVersion.into());
         }
         // From here on nothing is read.
         for (seq, event) in &new {

@@ -1,20 +1,20 @@
 //! Schedules and cancels messages. They are stored in the conversation until the shard's leader fires their timer.
 
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq},
+    ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{Actor, Command, DetailsRow, DueRow, RunItem, Schedule, command::Op},
     reason::Reason,
     v1::{Permission, Refusal},
 };
 
-use super::{guard::rights_of, head, prefetch_client_key, send::content};
+use super::{guard::rights_of, load, prefetch_actor, send::content};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key},
+    operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
     rules::{LEVEL_4, Rules},
@@ -33,11 +33,7 @@ pub fn schedule(app: &AppId, conversation: &ConversationId, schedule: Schedule) 
 
 impl Operation for Schedule {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
@@ -55,24 +51,18 @@ impl Operation for Schedule {
         visit(entity.head());
         visit(entity.details());
         visit(entity.due(self.at_ms, self.no));
-        if let Some(actor) = &self.actor {
-            visit(entity.participant(command::text(&actor.user)));
-            prefetch_client_key(entity, actor, self.client_key.as_ref(), visit);
-        }
+        prefetch_actor(entity, self.actor.as_ref(), self.client_key.as_ref(), visit);
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let entity = Entity::conversation(txn.app(), txn.target());
-        let Some(actor) = &self.actor else { return Ok(Outcome::refused(Reason::Malformed)) };
-        let Some(mut head) = head(txn, &entity.head())? else {
-            return Ok(Outcome::refused(Reason::UnknownConversation));
-        };
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
+        let (entity, mut head) = load(txn)?;
         // A leader may be gone before it has answered, and the message may be sent until it is asked for again.
         let hash = keys::hash_of_access(10, &Schedule { actor: None, client_key: None, ..self.clone() });
         let client_key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match client_key.known {
             Known::First { .. } => return Ok(Outcome::Done),
-            Known::Reused => return Ok(Outcome::refused(Reason::ClientIdReused)),
+            Known::Reused => return Err(Reason::ClientIdReused.into()),
             Known::Absent | Known::NoKey => {}
         }
         let rights = rights_of(txn, &entity, actor, &head)?;
@@ -82,18 +72,13 @@ impl Operation for Schedule {
         if there.is_some() && !self.cancel {
             return Ok(Outcome::Done);
         }
-        let judged = if self.cancel {
-            let is_own = there.flatten().is_some_and(|by| by.user == actor.user || actor.admin);
-            if is_own { Ok(()) } else { Err(Reason::UnknownEvent.into()) }
-        } else {
-            may_wait(self, txn, &rights, details.scheduled)
-        };
-        if let Err(denied) = judged {
-            return Ok(denied.outcome(SendNo(0)));
+        if !self.cancel {
+            may_wait(self, txn, &rights, details.scheduled)?;
+        } else if !there.flatten().is_some_and(|by| by.user == actor.user || actor.admin) {
+            return Err(Reason::UnknownEvent.into());
         }
-        match keys::admit(txn, &entity, actor, client_key, hash)? {
-            Ok(insert) => insert.map_or(Ok(()), |insert| insert.write(txn, Seq(0)))?,
-            Err(reason) => return Ok(Outcome::refused(reason)),
+        if let Some(insert) = keys::admit(txn, &entity, actor, client_key, hash)?? {
+            insert.write(txn, Seq(0));
         }
         if self.cancel {
             details.scheduled = details.scheduled.saturating_sub(1);

@@ -19,7 +19,7 @@ use self::beside::Beside;
 use super::{
     accepted, client_id, entities,
     guard::Voice,
-    head, prefetch_client_key,
+    head, next_header, prefetch_client_key,
     relate::reply::Answered,
     vanish::{self, Vanishes},
 };
@@ -155,7 +155,6 @@ fn refused_item(sent_at_ms: u64, refused: u32) -> RunItem {
 
 impl Operation for Send {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Vec<Outcome>;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         let actor = check_actor(self.actor.as_ref())?;
@@ -191,38 +190,25 @@ impl Operation for Send {
 
 /// A send of the first release, as a run of one.
 fn alone(send: &Send, body_crc: u32) -> SendRun {
-    let Send {
-        actor,
-        send_no,
-        done_no,
-        client_key,
-        kind,
-        content_type,
-        sent_at_ms,
-        body,
-        expect_version,
-        expect_epoch,
-        refused,
-        session_no,
-    } = send.clone();
+    let send = send.clone();
     let item = RunItem {
         body_crc,
-        kind,
-        content_type,
-        sent_at_ms,
-        body,
-        refused,
-        client_key,
-        expect_version,
-        expect_epoch,
+        kind: send.kind,
+        content_type: send.content_type,
+        sent_at_ms: send.sent_at_ms,
+        body: send.body,
+        refused: send.refused,
+        client_key: send.client_key,
+        expect_version: send.expect_version,
+        expect_epoch: send.expect_epoch,
         ..RunItem::default()
     };
+    let Send { actor, send_no, done_no, session_no, .. } = send;
     SendRun { actor, send_no, done_no, session_no, items: vec![item] }
 }
 
 impl Operation for SendRun {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Vec<Outcome>;
 
     fn since(&self) -> ApplyLevel {
         let plain = |item: &RunItem| {
@@ -360,7 +346,7 @@ pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<
                 event_bytes += append(txn, &entity, actor, (claim.send_no, vanishes), item, head) as u64;
                 head.next_seq += 1;
                 if let Key::Admitted(insert) = std::mem::replace(&mut key, Key::None) {
-                    insert.write(txn, seq)?;
+                    insert.write(txn, seq);
                 }
                 accepted(txn, seq, head.version)
             }
@@ -509,25 +495,18 @@ fn append<R: Rows>(
 ) -> usize {
     let kind = if item.kind() == EventKind::Unspecified { EventKind::Message } else { item.kind() };
     let header = EventHeader {
-        seq: head.next_seq,
         kind: kind as i32,
-        sender: actor.user.clone(),
-        device: actor.device.clone(),
         send_no,
         client_id: client_id(item.client_key.as_ref()),
         content_type: item.content_type.clone(),
         sent_at_ms: item.sent_at_ms,
-        stamp_ms: txn.ctx.stamp.0,
-        time_ms: txn.ctx.time_ms,
-        version: head.version,
-        epoch: head.epoch,
         relation: if item.reply_to > 0 { Relation::Reply as i32 } else { 0 },
         about_seq: item.reply_to,
         message_no: if txn.ctx.level >= COUNTED { head.messages } else { 0 },
         vanishes_ms: vanishes.at_ms,
         vanish_after_read_ms: vanishes.after_read_ms,
         entities: item.entities.clone(),
-        ..EventHeader::default()
+        ..next_header(txn, head, actor)
     };
     txn.append(entity, &header, (&item.body, item.body_crc))
 }

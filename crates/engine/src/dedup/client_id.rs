@@ -188,21 +188,15 @@ impl Insert {
     }
 
     /// As [`Self::write`], and keeps what [`Lookup::repeat`] needs.
-    pub(crate) fn write_change<R: Rows>(
-        mut self,
-        txn: &mut Txn<'_, R>,
-        seq: Seq,
-        version: u64,
-        salt: Option<Salt>,
-    ) -> Result<(), ApplyError> {
+    pub(crate) fn write_change<R: Rows>(mut self, txn: &mut Txn<'_, R>, seq: Seq, version: u64, salt: Option<Salt>) {
         if txn.ctx.level >= FIRST_RESULTS {
             (self.row.version, self.row.salt) = (version, salt);
         }
-        self.write(txn, seq)
+        self.write(txn, seq);
     }
 
     /// Writes it all; `seq` is the key's first result.
-    pub(crate) fn write<R: Rows>(mut self, txn: &mut Txn<'_, R>, seq: Seq) -> Result<(), ApplyError> {
+    pub(crate) fn write<R: Rows>(mut self, txn: &mut Txn<'_, R>, seq: Seq) {
         self.row.seq = seq.0;
         let order = ClientOrderRow {
             client_id: self.client_id,
@@ -213,7 +207,6 @@ impl Insert {
         txn.rows.put(self.order_key, order.into());
         self.drop.iter().for_each(|key| txn.rows.remove(key));
         txn.rows.put(self.scope_key, self.scope.into());
-        Ok(())
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{
     apply::{ApplyError, Txn},
     command,
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     rules::LEVEL_4,
     state,
@@ -31,40 +31,31 @@ pub fn put_broker_state(broker: u32, state: BrokerState) -> Command {
 
 impl Operation for ChangeBroker {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
+    const SINCE: ApplyLevel = LEVEL_4;
 
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let rules = txn.rules();
+        if self.zone.as_ref().is_some_and(|zone| zone.len() > rules.meta_text_bytes || !is_text(zone)) {
+            return Err(Reason::Malformed.into());
+        }
+        let state = self.state.map(BrokerState::try_from).transpose().map_err(|_| Reason::Malformed)?;
+        let key = broker_key(self.broker);
+        let known = state::read::<BrokerRow>(txn.rows, &key)?.is_some_and(|row| row.broker.is_some());
+        if !known {
+            return Err(Reason::UnknownBroker.into());
+        }
+        if state == Some(BrokerState::Removed) && has_replicas(txn, self.broker)? {
+            return Err(Reason::TooFewBrokers.into());
+        }
+        let row = state::change::<BrokerRow>(txn.rows, &key)?;
+        if let Some(zone) = &self.zone {
+            row.zone = state::own(zone);
+        }
+        if let Some(state) = state {
+            row.state = state as i32;
+        }
+        Ok(Outcome::Done)
     }
-
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(txn, self)
-    }
-}
-
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, change: &ChangeBroker) -> Result<Outcome, ApplyError> {
-    let rules = txn.rules();
-    let bad_zone = change.zone.as_ref().is_some_and(|zone| zone.len() > rules.meta_text_bytes || !is_text(zone));
-    let state = change.state.map(BrokerState::try_from).transpose();
-    let Ok(state) = state.map_err(|_| ()).and_then(|state| if bad_zone { Err(()) } else { Ok(state) }) else {
-        return Ok(Outcome::refused(Reason::Malformed));
-    };
-    let key = broker_key(change.broker);
-    let known = state::read::<BrokerRow>(txn.rows, &key)?.is_some_and(|row| row.broker.is_some());
-    if !known {
-        return Ok(Outcome::refused(Reason::UnknownBroker));
-    }
-    if state == Some(BrokerState::Removed) && has_replicas(txn, change.broker)? {
-        return Ok(Outcome::refused(Reason::TooFewBrokers));
-    }
-    let row = state::change::<BrokerRow>(txn.rows, &key)?;
-    if let Some(zone) = &change.zone {
-        row.zone = state::own(zone);
-    }
-    if let Some(state) = state {
-        row.state = state as i32;
-    }
-    Ok(Outcome::Done)
 }
 
 fn has_replicas<R: Rows>(txn: &mut Txn<'_, R>, broker: u32) -> Result<bool, ApplyError> {

@@ -9,10 +9,10 @@ use stentor_proto::{
 
 use super::{FIRST_INCARNATION, broker_key, cluster_key, numbers};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     rules::LEVEL_4,
     state,
@@ -25,39 +25,30 @@ pub fn join_broker(join: JoinBroker) -> Command {
 
 impl Operation for JoinBroker {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(txn, self)
+    /// Gives an empty directory of a broker the next incarnation, once. It takes nobody's place yet: the number may never
+    /// reach a disk.
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let cluster = state::read::<ClusterRow>(txn.rows, &cluster_key())?.ok_or(Reason::Unavailable)?;
+        if cluster.cluster_id != self.cluster_id {
+            return Err(Reason::WrongCluster.into());
+        }
+        let key = broker_key(self.broker);
+        let given = state::read::<BrokerRow>(txn.rows, &key)?.map(|row| numbers(row).1);
+        let may_be_new = self.broker > 0 && self.expect_given == 0 && txn.ctx.level >= LEVEL_4;
+        if given.is_none() && !may_be_new {
+            return Err(Reason::UnknownBroker.into());
+        }
+        // Those that found a cluster have the first number, and nobody else does.
+        let next = match given {
+            Some(given) => given.checked_add(1),
+            None => Some(FIRST_INCARNATION.0 + 1),
+        };
+        let next = next.filter(|_| given.unwrap_or(0) == self.expect_given).ok_or(Reason::WrongVersion)?;
+        match given {
+            Some(_) => state::change::<BrokerRow>(txn.rows, &key)?.given = next,
+            None => txn.rows.put(key, BrokerRow { given: next, ..BrokerRow::default() }.into()),
+        }
+        Ok(Outcome::Joined { incarnation: Incarnation(next) })
     }
-}
-
-/// Gives an empty directory of a broker the next incarnation, once. It takes nobody's place yet: the number may never
-/// reach a disk.
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, join: &JoinBroker) -> Result<Outcome, ApplyError> {
-    let Some(cluster) = state::read::<ClusterRow>(txn.rows, &cluster_key())? else {
-        return Ok(Outcome::refused(Reason::Unavailable));
-    };
-    if cluster.cluster_id != join.cluster_id {
-        return Ok(Outcome::refused(Reason::WrongCluster));
-    }
-    let key = broker_key(join.broker);
-    let given = state::read::<BrokerRow>(txn.rows, &key)?.map(|row| numbers(row).1);
-    let may_be_new = join.broker > 0 && join.expect_given == 0 && txn.ctx.level >= LEVEL_4;
-    if given.is_none() && !may_be_new {
-        return Ok(Outcome::refused(Reason::UnknownBroker));
-    }
-    // Those that found a cluster have the first number, and nobody else does.
-    let next = match given {
-        Some(given) => given.checked_add(1),
-        None => Some(FIRST_INCARNATION.0 + 1),
-    };
-    let Some(next) = next.filter(|_| given.unwrap_or(0) == join.expect_given) else {
-        return Ok(Outcome::refused(Reason::WrongVersion));
-    };
-    match given {
-        Some(_) => state::change::<BrokerRow>(txn.rows, &key)?.given = next,
-        None => txn.rows.put(key, BrokerRow { given: next, ..BrokerRow::default() }.into()),
-    }
-    Ok(Outcome::Joined { incarnation: Incarnation(next) })
 }

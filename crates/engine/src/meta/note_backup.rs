@@ -8,10 +8,10 @@ use stentor_proto::{
 
 use super::cluster_key;
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     rules::LEVEL_4,
     state,
@@ -24,16 +24,10 @@ pub fn note_backup(begun_ms: u64) -> Command {
 
 impl Operation for NoteBackup {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
+    const SINCE: ApplyLevel = LEVEL_4;
 
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
-
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        if state::read::<ClusterRow>(txn.rows, &cluster_key())?.is_none() {
-            return Ok(Outcome::refused(Reason::Unavailable));
-        }
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        state::read::<ClusterRow>(txn.rows, &cluster_key())?.ok_or(Reason::Unavailable)?;
         let cluster = state::change::<ClusterRow>(txn.rows, &cluster_key())?;
         cluster.backup_ms = cluster.backup_ms.max(self.begun_ms);
         Ok(Outcome::Done)

@@ -8,10 +8,10 @@ use stentor_proto::{
 
 use super::{app_key, is_text};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command::{self, bytes},
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     state,
 };
@@ -23,32 +23,27 @@ pub fn put_app(app: &AppId, keys: Vec<SigningKey>) -> Command {
 
 impl Operation for PutApp {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(txn, self)
+    /// Adds an app or replaces its keys.
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let rules = txn.rules();
+        let Ok(app) = AppId::check(&self.name) else { return Err(Reason::BadId.into()) };
+        let text = |b: &[u8]| b.len() <= rules.meta_text_bytes && is_text(b);
+        let usable = |key: &SigningKey| {
+            let pem = &key.public_key_pem;
+            text(&key.kid) && text(&key.algorithm) && pem.len() <= rules.key_pem_bytes && is_text(pem)
+        };
+        if self.keys.len() > rules.signing_keys || !self.keys.iter().all(usable) {
+            return Err(Reason::Malformed.into());
+        }
+        let keys = self.keys.iter().map(|key| SigningKey {
+            kid: state::own(&key.kid),
+            algorithm: state::own(&key.algorithm),
+            public_key_pem: state::own(&key.public_key_pem),
+            dev: key.dev,
+        });
+        let row = AppRow { keys: keys.collect() };
+        txn.rows.put(app_key(app), row.into());
+        Ok(Outcome::Done)
     }
-}
-
-/// Adds an app or replaces its keys.
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, put: &PutApp) -> Result<Outcome, ApplyError> {
-    let rules = txn.rules();
-    let Ok(app) = AppId::check(&put.name) else { return Ok(Outcome::refused(Reason::BadId)) };
-    let text = |b: &[u8]| b.len() <= rules.meta_text_bytes && is_text(b);
-    let usable = |key: &SigningKey| {
-        let pem = &key.public_key_pem;
-        text(&key.kid) && text(&key.algorithm) && pem.len() <= rules.key_pem_bytes && is_text(pem)
-    };
-    if put.keys.len() > rules.signing_keys || !put.keys.iter().all(usable) {
-        return Ok(Outcome::refused(Reason::Malformed));
-    }
-    let keys = put.keys.iter().map(|key| SigningKey {
-        kid: state::own(&key.kid),
-        algorithm: state::own(&key.algorithm),
-        public_key_pem: state::own(&key.public_key_pem),
-        dev: key.dev,
-    });
-    let row = AppRow { keys: keys.collect() };
-    txn.rows.put(app_key(app), row.into());
-    Ok(Outcome::Done)
 }

@@ -8,10 +8,10 @@ use stentor_proto::{
 
 use super::{broker_key, is_text, numbers, placement_key, replace};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     state,
 };
@@ -23,53 +23,51 @@ pub fn put_broker(broker: PutBroker) -> Command {
 
 impl Operation for PutBroker {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(txn, self)
-    }
-}
-
-/// Adds a broker or replaces its addresses. Its incarnation never goes back, and after the first one it is one that was
-/// given. A higher one takes the places of the one before in every shard that has committed; one that never has keeps
-/// its first members, since another set of them could begin it a second time.
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, put: &PutBroker) -> Result<Outcome, ApplyError> {
-    let rules = txn.rules();
-    let text = |b: &[u8]| !b.is_empty() && b.len() <= rules.meta_text_bytes && is_text(b);
-    if put.broker == 0 || put.incarnation == 0 || ![&put.name, &put.peer, &put.api].into_iter().all(|b| text(b)) {
-        return Ok(Outcome::refused(Reason::Malformed));
-    }
-    let key = broker_key(put.broker);
-    let before = state::read::<BrokerRow>(txn.rows, &key)?.cloned();
-    let (last, given) = before.as_ref().map_or((0, put.incarnation), numbers);
-    if put.incarnation < last || put.incarnation > given {
-        return Ok(Outcome::refused(Reason::WrongVersion));
-    }
-    if before.as_ref().is_some_and(|before| before.broker.as_ref() == Some(put)) {
-        return Ok(Outcome::Done);
-    }
-    // Everything is read before anything is written.
-    let placement = state::read::<PlacementRow>(txn.rows, &placement_key())?.cloned();
-    let broker = PutBroker {
-        name: state::own(&put.name),
-        peer: state::own(&put.peer),
-        api: state::own(&put.api),
-        ..put.clone()
-    };
-    let before = before.unwrap_or_default();
-    let mut state = before.state;
-    if state == BrokerState::Removed as i32 && put.incarnation > last {
-        // With another directory it is welcome again.
-        state = BrokerState::Unspecified as i32;
-    }
-    txn.rows.put(key, BrokerRow { broker: Some(broker), given, state, ..before }.into());
-    if let Some(mut placement) = placement.filter(|_| last != 0 && put.incarnation > last) {
-        let successor = ReplicaId { broker: BrokerId(put.broker), incarnation: Incarnation(put.incarnation) };
-        for placed in placement.shards.iter_mut().filter(|placed| placed.initialized) {
-            replace(placed, successor);
+    /// Adds a broker or replaces its addresses. Its incarnation never goes back, and after the first one it is one that was
+    /// given. A higher one takes the places of the one before in every shard that has committed; one that never has keeps
+    /// its first members, since another set of them could begin it a second time.
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let rules = txn.rules();
+        let text = |b: &[u8]| !b.is_empty() && b.len() <= rules.meta_text_bytes && is_text(b);
+        if self.broker == 0
+            || self.incarnation == 0
+            || ![&self.name, &self.peer, &self.api].into_iter().all(|b| text(b))
+        {
+            return Err(Reason::Malformed.into());
         }
-        placement.version += 1;
-        txn.rows.put(placement_key(), placement.into());
+        let key = broker_key(self.broker);
+        let before = state::read::<BrokerRow>(txn.rows, &key)?.cloned();
+        let (last, given) = before.as_ref().map_or((0, self.incarnation), numbers);
+        if self.incarnation < last || self.incarnation > given {
+            return Err(Reason::WrongVersion.into());
+        }
+        if before.as_ref().is_some_and(|before| before.broker.as_ref() == Some(self)) {
+            return Ok(Outcome::Done);
+        }
+        // Everything is read before anything is written.
+        let placement = state::read::<PlacementRow>(txn.rows, &placement_key())?.cloned();
+        let broker = PutBroker {
+            name: state::own(&self.name),
+            peer: state::own(&self.peer),
+            api: state::own(&self.api),
+            ..self.clone()
+        };
+        let before = before.unwrap_or_default();
+        let mut state = before.state;
+        if state == BrokerState::Removed as i32 && self.incarnation > last {
+            // With another directory it is welcome again.
+            state = BrokerState::Unspecified as i32;
+        }
+        txn.rows.put(key, BrokerRow { broker: Some(broker), given, state, ..before }.into());
+        if let Some(mut placement) = placement.filter(|_| last != 0 && self.incarnation > last) {
+            let successor = ReplicaId { broker: BrokerId(self.broker), incarnation: Incarnation(self.incarnation) };
+            for placed in placement.shards.iter_mut().filter(|placed| placed.initialized) {
+                replace(placed, successor);
+            }
+            placement.version += 1;
+            txn.rows.put(placement_key(), placement.into());
+        }
+        Ok(Outcome::Done)
     }
-    Ok(Outcome::Done)
 }

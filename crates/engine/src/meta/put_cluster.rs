@@ -7,10 +7,10 @@ use stentor_proto::{
 
 use super::{cluster_key, is_text};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command::{self, bytes},
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     state,
 };
@@ -22,28 +22,23 @@ pub fn put_cluster(cluster_id: &str, shards: u32) -> Command {
 
 impl Operation for PutCluster {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(txn, self)
+    /// Names the cluster; the same name again changes nothing, another one is refused.
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let rules = txn.rules();
+        if self.cluster_id.is_empty() || self.cluster_id.len() > rules.meta_text_bytes || !is_text(&self.cluster_id) {
+            return Err(Reason::BadId.into());
+        }
+        if self.shards == 0 || self.shards > rules.shards {
+            return Err(Reason::Malformed.into());
+        }
+        let key = cluster_key();
+        if let Some(row) = state::read::<ClusterRow>(txn.rows, &key)? {
+            let same = row.cluster_id == self.cluster_id && row.shards == self.shards;
+            return if same { Ok(Outcome::Done) } else { Err(Reason::AlreadyExists.into()) };
+        }
+        let row = ClusterRow { cluster_id: state::own(&self.cluster_id), shards: self.shards, ..ClusterRow::default() };
+        txn.rows.put(key, row.into());
+        Ok(Outcome::Done)
     }
-}
-
-/// Names the cluster; the same name again changes nothing, another one is refused.
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, put: &PutCluster) -> Result<Outcome, ApplyError> {
-    let rules = txn.rules();
-    if put.cluster_id.is_empty() || put.cluster_id.len() > rules.meta_text_bytes || !is_text(&put.cluster_id) {
-        return Ok(Outcome::refused(Reason::BadId));
-    }
-    if put.shards == 0 || put.shards > rules.shards {
-        return Ok(Outcome::refused(Reason::Malformed));
-    }
-    let key = cluster_key();
-    if let Some(row) = state::read::<ClusterRow>(txn.rows, &key)? {
-        let same = row.cluster_id == put.cluster_id && row.shards == put.shards;
-        return Ok(if same { Outcome::Done } else { Outcome::refused(Reason::AlreadyExists) });
-    }
-    let row = ClusterRow { cluster_id: state::own(&put.cluster_id), shards: put.shards, ..ClusterRow::default() };
-    txn.rows.put(key, row.into());
-    Ok(Outcome::Done)
 }

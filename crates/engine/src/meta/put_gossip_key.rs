@@ -9,10 +9,10 @@ use stentor_proto::{
 
 use super::cluster_key;
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     rules::LEVEL_4,
     state,
@@ -25,26 +25,20 @@ pub fn put_gossip_key(key: Bytes, after: Bytes) -> Command {
 
 impl Operation for PutGossipKey {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
+    const SINCE: ApplyLevel = LEVEL_4;
 
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
-
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let rules = txn.rules();
         if self.key.len() != rules.gossip_key_bytes {
-            return Ok(Outcome::refused(Reason::Malformed));
+            return Err(Reason::Malformed.into());
         }
-        let Some(cluster) = state::read::<ClusterRow>(txn.rows, &cluster_key())? else {
-            return Ok(Outcome::refused(Reason::Unavailable));
-        };
+        let cluster = state::read::<ClusterRow>(txn.rows, &cluster_key())?.ok_or(Reason::Unavailable)?;
         let newest = cluster.gossip_keys.first().cloned().unwrap_or_default();
         if newest == self.key {
             return Ok(Outcome::Done);
         }
         if newest != self.after {
-            return Ok(Outcome::refused(Reason::WrongVersion));
+            return Err(Reason::WrongVersion.into());
         }
         let keys = &mut state::change::<ClusterRow>(txn.rows, &cluster_key())?.gossip_keys;
         keys.insert(0, state::own(&self.key));

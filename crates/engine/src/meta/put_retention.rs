@@ -25,11 +25,7 @@ pub fn put_retention(app: &AppId, retention_ms: u64) -> Command {
 
 impl Operation for PutRetention {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         id(AppId::check(&self.app))?;

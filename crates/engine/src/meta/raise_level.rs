@@ -8,10 +8,10 @@ use stentor_proto::{
 
 use super::cluster_key;
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     state,
 };
@@ -23,19 +23,13 @@ pub fn raise_level(level: ApplyLevel) -> Command {
 
 impl Operation for RaiseLevel {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
+    const SINCE: ApplyLevel = ApplyLevel(4);
 
-    fn since(&self) -> ApplyLevel {
-        ApplyLevel(4)
-    }
-
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         if ApplyLevel(self.level) > txn.ctx.level {
-            return Ok(Outcome::refused(Reason::Malformed));
+            return Err(Reason::Malformed.into());
         }
-        let Some(cluster) = state::read::<ClusterRow>(txn.rows, &cluster_key())? else {
-            return Ok(Outcome::refused(Reason::Unavailable));
-        };
+        let cluster = state::read::<ClusterRow>(txn.rows, &cluster_key())?.ok_or(Reason::Unavailable)?;
         if cluster.level < self.level {
             state::change::<ClusterRow>(txn.rows, &cluster_key())?.level = self.level;
         }

@@ -8,10 +8,10 @@ use stentor_proto::{
 
 use super::revoked_key;
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -27,11 +27,7 @@ pub fn revoke(revoke: Revoke) -> Command {
 
 impl Operation for Revoke {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _command: &Command, _rules: &Rules) -> Result<(), Reason> {
         id(AppId::check(&self.app))?;
@@ -43,7 +39,7 @@ impl Operation for Revoke {
         if self.device.is_empty() { Ok(()) } else { id(DeviceId::check(&self.device)).map(drop) }
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let (key, now_ms) = (revoked_key(), txn.ctx.shown().0);
         let mut row = state::read::<RevokedRow>(txn.rows, &key)?.cloned().unwrap_or_default();
         if row.revoked.iter().any(|old| covers(old, self)) {
@@ -51,7 +47,7 @@ impl Operation for Revoke {
         }
         row.revoked.retain(|old| old.until_ms > now_ms && !covers(self, old));
         if row.revoked.len() >= txn.rules().revocations {
-            return Ok(Outcome::refused(Reason::TooManyRevocations));
+            return Err(Reason::TooManyRevocations.into());
         }
         row.revoked.push(Revoke {
             app: state::own(&self.app),

@@ -14,7 +14,7 @@ use crate::{
     command::{self, bytes},
     effect::{Effect, Outcome},
     key::{Entity, RowKey},
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -35,11 +35,7 @@ pub fn block_told(app: &AppId, user: &UserId, other: &UserId, seq: u64) -> Comma
 
 impl Operation for Block {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, command: &Command, _: &Rules) -> Result<(), Refusal> {
         id(UserId::check(&self.user))?;
@@ -52,7 +48,7 @@ impl Operation for Block {
     }
 
     /// Answers with what the user lets others see: that he blocks somebody is a part of it.
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let entity = Entity::user(txn.app(), txn.target());
         let (user_key, key) = (user_key(&entity), blocked_key(&entity, command::text(&self.user)));
         let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
@@ -65,7 +61,7 @@ impl Operation for Block {
             return Ok(Outcome::StatusSet(status));
         }
         if !self.lift && user.blocks >= BLOCKS {
-            return Ok(Outcome::refused(Reason::TooManyBlocks));
+            return Err(Reason::TooManyBlocks.into());
         }
         // From here on nothing is read.
         let seq = super::change_list(txn, &mut user).0;
@@ -83,11 +79,7 @@ impl Operation for Block {
 
 impl Operation for BlockTold {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         id(UserId::check(&self.user)).map(drop)
@@ -98,7 +90,7 @@ impl Operation for BlockTold {
         visit(blocked_key(user, command::text(&self.user)));
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let entity = Entity::user(txn.app(), txn.target());
         let (user_key, key) = (user_key(&entity), blocked_key(&entity, command::text(&self.user)));
         let has_row = state::read::<UserRow>(txn.rows, &user_key)?.is_some();

@@ -30,11 +30,7 @@ pub fn forget_conversation(app: &AppId, user: &UserId, conversation: &Conversati
 
 impl Operation for ForgetConversation {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
         id(ConversationId::check(&self.conversation))?;
@@ -51,7 +47,28 @@ impl Operation for ForgetConversation {
     }
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        forget(txn, self)
+        let entity = Entity::user(txn.app(), txn.target());
+        let (user_key, key) = (user_key(&entity), conversation_key(&entity, command::text(&self.conversation)));
+        let has_row = state::read::<UserRow>(txn.rows, &user_key)?.is_some();
+        let long_ago = txn.ctx.stamp.0.saturating_sub(txn.rules().left_kept_ms);
+        let row = state::read::<UserConversationRow>(txn.rows, &key)?;
+        if !row.is_some_and(|row| row.removed && row.left_ms <= long_ago) {
+            // He is back, or it is gone already.
+            return Ok(Outcome::Done);
+        }
+        let mut cursors = BTreeSet::new();
+        for key in cursor_keys(&entity, self) {
+            if state::read::<CursorRow>(txn.rows, &key)?.is_some() {
+                cursors.insert(key);
+            }
+        }
+        txn.rows.remove(&key);
+        cursors.iter().for_each(|key| txn.rows.remove(key));
+        if has_row {
+            let user = state::change::<UserRow>(txn.rows, &user_key)?;
+            user.cursors = user.cursors.saturating_sub(cursors.len() as u32);
+        }
+        Ok(Outcome::Done)
     }
 }
 
@@ -60,29 +77,4 @@ fn cursor_keys<'f>(user: &'f Entity, forget: &'f ForgetConversation) -> impl Ite
     let conversation = command::text(&forget.conversation);
     let delivered = forget.device.iter().map(move |device| user.delivered(command::text(device), conversation));
     delivered.chain([read_key(user, conversation)])
-}
-
-fn forget<R: Rows>(txn: &mut Txn<'_, R>, forget: &ForgetConversation) -> Result<Outcome, ApplyError> {
-    let entity = Entity::user(txn.app(), txn.target());
-    let (user_key, key) = (user_key(&entity), conversation_key(&entity, command::text(&forget.conversation)));
-    let has_row = state::read::<UserRow>(txn.rows, &user_key)?.is_some();
-    let long_ago = txn.ctx.stamp.0.saturating_sub(txn.rules().left_kept_ms);
-    let row = state::read::<UserConversationRow>(txn.rows, &key)?;
-    if !row.is_some_and(|row| row.removed && row.left_ms <= long_ago) {
-        // He is back, or it is gone already.
-        return Ok(Outcome::Done);
-    }
-    let mut cursors = BTreeSet::new();
-    for key in cursor_keys(&entity, forget) {
-        if state::read::<CursorRow>(txn.rows, &key)?.is_some() {
-            cursors.insert(key);
-        }
-    }
-    txn.rows.remove(&key);
-    cursors.iter().for_each(|key| txn.rows.remove(key));
-    if has_row {
-        let user = state::change::<UserRow>(txn.rows, &user_key)?;
-        user.cursors = user.cursors.saturating_sub(cursors.len() as u32);
-    }
-    Ok(Outcome::Done)
 }

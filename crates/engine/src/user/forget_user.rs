@@ -25,11 +25,7 @@ pub fn forget_user(app: &AppId, user: &UserId, rows: Vec<RowName>) -> Command {
 
 impl Operation for ForgetUser {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         let is_his = |row: &RowName| (Kind::User as u32..Kind::Cluster as u32).contains(&row.kind);

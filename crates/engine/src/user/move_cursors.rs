@@ -10,11 +10,11 @@ use stentor_proto::{
 
 use super::{device_key, read_key, set_view, user_key};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command::{self, bytes},
     effect::{Crowd, Outcome},
     key::{Entity, RowKey},
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -43,7 +43,6 @@ pub fn move_cursors(
 
 impl Operation for MoveCursors {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
         id(DeviceId::check(&self.device))?;
@@ -59,8 +58,53 @@ impl Operation for MoveCursors {
         keys(user, self).for_each(|(key, _)| visit(key));
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(txn, self)
+    /// Moves cursors forwards; a move backwards changes nothing and is no error.
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let entity = Entity::user(txn.app(), txn.target());
+        let user_key = user_key(&entity);
+        let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
+        let device_key = device_key(&entity, command::text(&self.device));
+        let device = state::read::<DeviceRow>(txn.rows, &device_key)?.map(|device| (device.session_no, device.used_ms));
+        let used_ms = match device {
+            None => return Err(Reason::UnknownDevice.into()),
+            Some((current, _)) if self.session_no < current => return Err(Reason::SessionSuperseded.into()),
+            // A number that nobody gave.
+            Some((current, _)) if self.session_no > current => return Err(Reason::Malformed.into()),
+            Some((_, used_ms)) => used_ms,
+        };
+        let mut ahead = BTreeMap::new();
+        let mut new_rows = 0;
+        for (key, seq) in keys(&entity, self) {
+            let row = state::read::<CursorRow>(txn.rows, &key)?;
+            if seq <= row.map_or(0, |row| row.seq) {
+                continue;
+            }
+            let absent = row.is_none();
+            let entry = ahead.entry(key).or_insert_with(|| {
+                new_rows += u32::from(absent);
+                0
+            });
+            *entry = seq.max(*entry);
+        }
+        let marked = set_view::marks(txn, &entity, &user, self)?;
+        if new_rows > 0 && user.cursors.saturating_add(new_rows) > txn.rules().cursors {
+            if txn.ctx.level >= LEVEL_4 {
+                super::crowded(txn, Crowd::Cursors);
+            }
+            return Err(Reason::TooManyConversations.into());
+        }
+        let now_ms = txn.ctx.stamp.0;
+        if txn.ctx.level >= LEVEL_4 && now_ms >= used_ms.saturating_add(txn.rules().device_used_step_ms) {
+            state::change::<DeviceRow>(txn.rows, &device_key)?.used_ms = now_ms;
+        }
+        for (key, seq) in ahead {
+            txn.rows.put(key, CursorRow { seq }.into());
+        }
+        set_view::unmark(txn, &mut user, &marked)?;
+        if new_rows > 0 || !marked.is_empty() {
+            txn.rows.put(user_key, UserRow { cursors: user.cursors + new_rows, ..user }.into());
+        }
+        Ok(Outcome::Done)
     }
 }
 
@@ -70,53 +114,4 @@ fn keys<'m>(user: &'m Entity, moves: &'m MoveCursors) -> impl Iterator<Item = (R
     let delivered =
         moves.delivered.iter().map(move |m| (user.delivered(device, command::text(&m.conversation)), m.seq));
     delivered.chain(moves.read.iter().map(move |m| (read_key(user, command::text(&m.conversation)), m.seq)))
-}
-
-/// Moves cursors forwards; a move backwards changes nothing and is no error.
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, moves: &MoveCursors) -> Result<Outcome, ApplyError> {
-    let entity = Entity::user(txn.app(), txn.target());
-    let user_key = user_key(&entity);
-    let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
-    let device_key = device_key(&entity, command::text(&moves.device));
-    let device = state::read::<DeviceRow>(txn.rows, &device_key)?.map(|device| (device.session_no, device.used_ms));
-    let used_ms = match device {
-        None => return Ok(Outcome::refused(Reason::UnknownDevice)),
-        Some((current, _)) if moves.session_no < current => return Ok(Outcome::refused(Reason::SessionSuperseded)),
-        // A number that nobody gave.
-        Some((current, _)) if moves.session_no > current => return Ok(Outcome::refused(Reason::Malformed)),
-        Some((_, used_ms)) => used_ms,
-    };
-    let mut ahead = BTreeMap::new();
-    let mut new_rows = 0;
-    for (key, seq) in keys(&entity, moves) {
-        let row = state::read::<CursorRow>(txn.rows, &key)?;
-        if seq <= row.map_or(0, |row| row.seq) {
-            continue;
-        }
-        let absent = row.is_none();
-        let entry = ahead.entry(key).or_insert_with(|| {
-            new_rows += u32::from(absent);
-            0
-        });
-        *entry = seq.max(*entry);
-    }
-    let marked = set_view::marks(txn, &entity, &user, moves)?;
-    if new_rows > 0 && user.cursors.saturating_add(new_rows) > txn.rules().cursors {
-        if txn.ctx.level >= LEVEL_4 {
-            super::crowded(txn, Crowd::Cursors);
-        }
-        return Ok(Outcome::refused(Reason::TooManyConversations));
-    }
-    let now_ms = txn.ctx.stamp.0;
-    if txn.ctx.level >= LEVEL_4 && now_ms >= used_ms.saturating_add(txn.rules().device_used_step_ms) {
-        state::change::<DeviceRow>(txn.rows, &device_key)?.used_ms = now_ms;
-    }
-    for (key, seq) in ahead {
-        txn.rows.put(key, CursorRow { seq }.into());
-    }
-    set_view::unmark(txn, &mut user, &marked)?;
-    if new_rows > 0 || !marked.is_empty() {
-        txn.rows.put(user_key, UserRow { cursors: user.cursors + new_rows, ..user }.into());
-    }
-    Ok(Outcome::Done)
 }

@@ -10,11 +10,11 @@ use stentor_proto::{
 
 use super::{device_key, user_key};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command::{self, bytes},
     effect::{Crowd, Outcome},
     key::{Entity, RowKey},
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -28,7 +28,6 @@ pub fn open_session(app: &AppId, user: &UserId, device: &DeviceId, nonce: &[u8])
 
 impl Operation for OpenSession {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
         id(DeviceId::check(&self.device))?;
@@ -40,8 +39,50 @@ impl Operation for OpenSession {
         visit(device_key(user, command::text(&self.device)));
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        open(txn, self)
+    /// Begins a session, or tells the number of the one that this nonce began.
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let entity = Entity::user(txn.app(), txn.target());
+        let (user_key, device_key) = (user_key(&entity), device_key(&entity, command::text(&self.device)));
+        let user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
+        let status = user.status.clone();
+        let device = state::read::<DeviceRow>(txn.rows, &device_key)?;
+        if let Some(device) = device {
+            if device.nonce == self.nonce {
+                return Ok(Outcome::SessionOpened { session_no: SessionNo(device.session_no), status });
+            }
+            if device.superseded.iter().any(|old| old.nonce == self.nonce) {
+                return Err(Reason::SessionSuperseded.into());
+            }
+        } else if user.devices >= txn.ctx.rules().devices {
+            // Said again: who should have made room may have gone.
+            if txn.ctx.level >= LEVEL_4 {
+                super::crowded(txn, Crowd::Devices);
+            }
+            return Err(Reason::TooManyDevices.into());
+        }
+        let session_no = user.next_session_no.max(1);
+        let nonce = state::own(&self.nonce);
+        let (known, rules) = (device.is_some(), txn.ctx.rules());
+        let used_ms = if txn.ctx.level >= LEVEL_4 { txn.ctx.stamp.0 } else { 0 };
+        if known {
+            let row = state::change::<DeviceRow>(txn.rows, &device_key)?;
+            if row.superseded.len() >= rules.superseded_nonces {
+                row.superseded.remove(0);
+            }
+            let old = std::mem::replace(&mut row.nonce, nonce);
+            row.superseded.push(OldNonce { nonce: old });
+            row.session_no = session_no;
+            row.used_ms = used_ms;
+        } else {
+            let row = DeviceRow { nonce, session_no, superseded: Vec::new(), registered_ms: txn.ctx.stamp.0, used_ms };
+            txn.rows.put(device_key, row.into());
+        }
+        let devices = user.devices + u32::from(!known);
+        txn.rows.put(user_key, UserRow { devices, next_session_no: session_no + 1, ..user }.into());
+        if !known && devices > rules.devices_kept {
+            super::crowded(txn, Crowd::Devices);
+        }
+        Ok(Outcome::SessionOpened { session_no: SessionNo(session_no), status })
     }
 }
 
@@ -51,50 +92,4 @@ pub fn opened(command: &Command) -> Option<(RowKey, RowKey, &Bytes)> {
     let Some(Op::OpenSession(open)) = &command.op else { return None };
     let user = Entity::user(command::text(&command.app), command::text(&command.target));
     Some((user_key(&user), device_key(&user, command::text(&open.device)), &open.nonce))
-}
-
-/// Begins a session, or tells the number of the one that this nonce began.
-fn open<R: Rows>(txn: &mut Txn<'_, R>, open: &OpenSession) -> Result<Outcome, ApplyError> {
-    let entity = Entity::user(txn.app(), txn.target());
-    let (user_key, device_key) = (user_key(&entity), device_key(&entity, command::text(&open.device)));
-    let user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
-    let status = user.status.clone();
-    let device = state::read::<DeviceRow>(txn.rows, &device_key)?;
-    if let Some(device) = device {
-        if device.nonce == open.nonce {
-            return Ok(Outcome::SessionOpened { session_no: SessionNo(device.session_no), status });
-        }
-        if device.superseded.iter().any(|old| old.nonce == open.nonce) {
-            return Ok(Outcome::refused(Reason::SessionSuperseded));
-        }
-    } else if user.devices >= txn.ctx.rules().devices {
-        // Said again: who should have made room may have gone.
-        if txn.ctx.level >= LEVEL_4 {
-            super::crowded(txn, Crowd::Devices);
-        }
-        return Ok(Outcome::refused(Reason::TooManyDevices));
-    }
-    let session_no = user.next_session_no.max(1);
-    let nonce = state::own(&open.nonce);
-    let (known, rules) = (device.is_some(), txn.ctx.rules());
-    let used_ms = if txn.ctx.level >= LEVEL_4 { txn.ctx.stamp.0 } else { 0 };
-    if known {
-        let row = state::change::<DeviceRow>(txn.rows, &device_key)?;
-        if row.superseded.len() >= rules.superseded_nonces {
-            row.superseded.remove(0);
-        }
-        let old = std::mem::replace(&mut row.nonce, nonce);
-        row.superseded.push(OldNonce { nonce: old });
-        row.session_no = session_no;
-        row.used_ms = used_ms;
-    } else {
-        let row = DeviceRow { nonce, session_no, superseded: Vec::new(), registered_ms: txn.ctx.stamp.0, used_ms };
-        txn.rows.put(device_key, row.into());
-    }
-    let devices = user.devices + u32::from(!known);
-    txn.rows.put(user_key, UserRow { devices, next_session_no: session_no + 1, ..user }.into());
-    if !known && devices > rules.devices_kept {
-        super::crowded(txn, Crowd::Devices);
-    }
-    Ok(Outcome::SessionOpened { session_no: SessionNo(session_no), status })
 }

@@ -10,11 +10,11 @@ use stentor_proto::{
 
 use super::{device_key, user_key};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command::{self, bytes},
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -28,7 +28,6 @@ pub fn remove_device(app: &AppId, user: &UserId, device: &DeviceId, delivered: &
 
 impl Operation for RemoveDevice {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
         id(DeviceId::check(&self.device))?;
@@ -44,8 +43,39 @@ impl Operation for RemoveDevice {
         cursor_keys(user, self).for_each(visit);
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        remove(txn, self)
+    /// Forgets a device, and those of its cursors that the command names: `apply` cannot look for them. Who proposes it
+    /// names them all, in several commands if need be; what is left counts against the user's bound and is another device's
+    /// if its id comes again. Session numbers count per user and go on, so that an old session of it stays fenced.
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let entity = Entity::user(txn.app(), txn.target());
+        let (user_key, device_key) = (user_key(&entity), device_key(&entity, command::text(&self.device)));
+        let user = state::read::<UserRow>(txn.rows, &user_key)?.cloned();
+        let known = state::read::<DeviceRow>(txn.rows, &device_key)?.is_some();
+        let mut cursors = BTreeSet::new();
+        if txn.ctx.level >= CURSORS_GO {
+            for key in cursor_keys(&entity, self) {
+                if state::read::<CursorRow>(txn.rows, &key)?.is_some() {
+                    cursors.insert(key);
+                }
+            }
+        }
+        if !known && cursors.is_empty() {
+            return Err(Reason::UnknownDevice.into());
+        }
+        cursors.iter().for_each(|key| txn.rows.remove(key));
+        txn.rows.remove(&device_key);
+        if user.is_some() {
+            let row = state::change::<UserRow>(txn.rows, &user_key)?;
+            row.devices = row.devices.saturating_sub(u32::from(known));
+            row.cursors = row.cursors.saturating_sub(cursors.len() as u32);
+            if known && txn.ctx.level >= LEVEL_4 {
+                // Its sessions look at the user's stream, and find that they are over.
+                row.next_seq = super::head(row).next().next().0;
+                let head = super::head(row);
+                super::changed(txn, head);
+            }
+        }
+        Ok(Outcome::Done)
     }
 }
 
@@ -57,38 +87,3 @@ fn cursor_keys<'r>(user: &'r Entity, remove: &'r RemoveDevice) -> impl Iterator<
 
 /// The first level at which a removed device takes its cursors with it.
 const CURSORS_GO: ApplyLevel = ApplyLevel(2);
-
-/// Forgets a device, and those of its cursors that the command names: `apply` cannot look for them. Who proposes it
-/// names them all, in several commands if need be; what is left counts against the user's bound and is another device's
-/// if its id comes again. Session numbers count per user and go on, so that an old session of it stays fenced.
-fn remove<R: Rows>(txn: &mut Txn<'_, R>, remove: &RemoveDevice) -> Result<Outcome, ApplyError> {
-    let entity = Entity::user(txn.app(), txn.target());
-    let (user_key, device_key) = (user_key(&entity), device_key(&entity, command::text(&remove.device)));
-    let user = state::read::<UserRow>(txn.rows, &user_key)?.cloned();
-    let known = state::read::<DeviceRow>(txn.rows, &device_key)?.is_some();
-    let mut cursors = BTreeSet::new();
-    if txn.ctx.level >= CURSORS_GO {
-        for key in cursor_keys(&entity, remove) {
-            if state::read::<CursorRow>(txn.rows, &key)?.is_some() {
-                cursors.insert(key);
-            }
-        }
-    }
-    if !known && cursors.is_empty() {
-        return Ok(Outcome::refused(Reason::UnknownDevice));
-    }
-    cursors.iter().for_each(|key| txn.rows.remove(key));
-    txn.rows.remove(&device_key);
-    if user.is_some() {
-        let row = state::change::<UserRow>(txn.rows, &user_key)?;
-        row.devices = row.devices.saturating_sub(u32::from(known));
-        row.cursors = row.cursors.saturating_sub(cursors.len() as u32);
-        if known && txn.ctx.level >= LEVEL_4 {
-            // Its sessions look at the user's stream, and find that they are over.
-            row.next_seq = super::head(row).next().next().0;
-            let head = super::head(row);
-            super::changed(txn, head);
-        }
-    }
-    Ok(Outcome::Done)
-}

@@ -9,11 +9,11 @@ use stentor_proto::{
 
 use super::{block, user_key};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
     key::{Class, Entity, Kind, RowKey},
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::{Row, Rows, is_restorable},
     rules::Rules,
     state,
@@ -26,7 +26,6 @@ pub fn restore_user(app: &AppId, user: &UserId, rows: Vec<RestoredRow>) -> Comma
 
 impl Operation for RestoreUser {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
         Kind::level_of(self.rows.iter().map(|row| row.kind))
@@ -41,12 +40,12 @@ impl Operation for RestoreUser {
         self.rows.iter().filter_map(|row| Some(user.key(Kind::from_number(row.kind)?, &[&row.sub]))).for_each(visit);
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let entity = Entity::user(txn.app(), txn.target());
         let mut user = state::read::<UserRow>(txn.rows, &user_key(&entity))?.cloned().unwrap_or_default();
         let mut new = Vec::with_capacity(self.rows.len());
         for told in &self.rows {
-            let Some((kind, row)) = Row::restored(told) else { return Ok(Outcome::refused(Reason::Malformed)) };
+            let Some((kind, row)) = Row::restored(told) else { return Err(Reason::Malformed.into()) };
             if let Row::User(before) = row {
                 // What his devices know of his list is counted in seqs that the lost cluster has given.
                 let next = Seq(before.next_seq.saturating_sub(1)).next_era().next();

@@ -26,11 +26,7 @@ pub fn set_status(app: &AppId, user: &UserId, status: SetStatus) -> Command {
 
 impl Operation for SetStatus {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
         let is_text = std::str::from_utf8(&self.text).is_ok();

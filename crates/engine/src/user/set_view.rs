@@ -17,7 +17,7 @@ use crate::{
     conversation::send::crc_of,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -45,11 +45,7 @@ pub fn shown(row: &ViewRow, draft: String, now_ms: u64) -> ConversationView {
 
 impl Operation for SetView {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         id(ConversationId::check(&self.conversation))?;
@@ -66,21 +62,21 @@ impl Operation for SetView {
         visit(draft_key(user, command::text(&self.conversation)));
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let entity = Entity::user(txn.app(), txn.target());
         let conversation = command::text(&self.conversation);
         let (user_key, key, draft_key) =
             (user_key(&entity), conversation_key(&entity, conversation), draft_key(&entity, conversation));
         let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
         let listed = state::read::<UserConversationRow>(txn.rows, &key)?.cloned().filter(|row| !row.removed);
-        let Some(listed) = listed else { return Ok(Outcome::refused(Reason::NotAParticipant)) };
+        let listed = listed.ok_or(Reason::NotAParticipant)?;
         let draft = self.draft.as_ref().map(|draft| command::text(draft));
         let written = state::read::<DraftRow>(txn.rows, &draft_key)?.map_or("", |row| &row.text);
         let has_new_words = draft.is_some_and(|draft| draft != written);
         let before = listed.view.unwrap_or_default();
         let view = changed(&before, self);
         if view.saved.len() > SAVED {
-            return Ok(Outcome::refused(Reason::TooManySaved));
+            return Err(Reason::TooManySaved.into());
         }
         if view == before && !has_new_words {
             return Ok(Outcome::Done);

@@ -11,7 +11,7 @@ use stentor_proto::{
 
 use super::profile_key;
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     conversation::{
         change_details::{FIELDS, TEXT_BYTES, change_fields, change_text, check_fields},
@@ -20,7 +20,7 @@ use crate::{
     effect::Outcome,
     entities::check_text,
     key::{Entity, RowKey},
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -36,11 +36,7 @@ pub fn update_profile(app: &AppId, user: &UserId, profile: Profile) -> Command {
 
 impl Operation for UpdateProfile {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        LEVEL_4
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         let (reason, [name_bytes, _, picture_bytes]) = (Reason::BadProfile, TEXT_BYTES);
@@ -55,8 +51,8 @@ impl Operation for UpdateProfile {
         visit(profile_key(user));
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let Some(change) = &self.profile else { return Ok(Outcome::refused(Reason::Malformed)) };
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let Some(change) = &self.profile else { return Err(Reason::Malformed.into()) };
         let key = profile_key(&Entity::user(txn.app(), txn.target()));
         let mut row = state::read::<ProfileRow>(txn.rows, &key)?.cloned().unwrap_or_default();
         let now = row.profile.get_or_insert_default();
@@ -64,7 +60,7 @@ impl Operation for UpdateProfile {
         change_text(&mut now.picture, &change.picture);
         change_fields(&mut now.fields, &change.fields);
         if now.fields.len() > FIELDS || now.encoded_len() > BYTES {
-            return Ok(Outcome::refused(Reason::BadProfile));
+            return Err(Reason::BadProfile.into());
         }
         if *now == Profile::default() {
             txn.rows.remove(&key)

@@ -9,11 +9,11 @@ use stentor_proto::{
 
 use super::{block, conversation_key, draft_key, user_key};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command::{self, bytes},
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -33,7 +33,6 @@ pub fn user_conversation(
 
 impl Operation for UserConversation {
     const SCOPE: Scope = Scope::User;
-    type Outcomes = Outcome;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         id(ConversationId::check(&self.conversation))?;
@@ -45,50 +44,48 @@ impl Operation for UserConversation {
         visit(conversation_key(user, command::text(&self.conversation)));
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        apply(txn, self)
-    }
-}
-
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, item: &UserConversation) -> Result<Outcome, ApplyError> {
-    let entity = Entity::user(txn.app(), txn.target());
-    let (user_key, key) = (user_key(&entity), conversation_key(&entity, command::text(&item.conversation)));
-    let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
-    let before = state::read::<UserConversationRow>(txn.rows, &key)?;
-    if before.is_some_and(|before| item.seq <= before.seq) {
-        return Ok(Outcome::Done);
-    }
-    let was_in = before.is_some_and(|before| !before.removed);
-    let view = before.and_then(|before| before.view.clone());
-    let is_in = !item.removed;
-    if is_in && !was_in && user.conversations >= txn.ctx.rules().conversations {
-        return Ok(Outcome::refused(Reason::TooManyConversations));
-    }
-    let conversations = (user.conversations + u32::from(is_in)).saturating_sub(u32::from(was_in));
-    if txn.ctx.level < OWN_STREAM {
-        let row = UserConversationRow { seq: item.seq, removed: item.removed, ..UserConversationRow::default() };
-        txn.rows.put(key, row.into());
-        if was_in != is_in {
-            txn.rows.put(user_key, UserRow { conversations, ..user }.into());
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let entity = Entity::user(txn.app(), txn.target());
+        let (user_key, key) = (user_key(&entity), conversation_key(&entity, command::text(&self.conversation)));
+        let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
+        let before = state::read::<UserConversationRow>(txn.rows, &key)?;
+        if before.is_some_and(|before| self.seq <= before.seq) {
+            return Ok(Outcome::Done);
         }
-        return Ok(Outcome::Done);
+        let was_in = before.is_some_and(|before| !before.removed);
+        let view = before.and_then(|before| before.view.clone());
+        let is_in = !self.removed;
+        if is_in && !was_in && user.conversations >= txn.ctx.rules().conversations {
+            return Err(Reason::TooManyConversations.into());
+        }
+        let conversations = (user.conversations + u32::from(is_in)).saturating_sub(u32::from(was_in));
+        if txn.ctx.level < OWN_STREAM {
+            let row = UserConversationRow { seq: self.seq, removed: self.removed, ..UserConversationRow::default() };
+            txn.rows.put(key, row.into());
+            if was_in != is_in {
+                txn.rows.put(user_key, UserRow { conversations, ..user }.into());
+            }
+            return Ok(Outcome::Done);
+        }
+        if is_in {
+            block::begin(txn, &entity, &mut user, command::text(&self.conversation))?;
+        }
+        // From here on nothing is read. Also where he was in and is in: a removal and an addition may have lain between, and a
+        // stream may have ended.
+        let head = super::change_list(txn, &mut user);
+        let left_ms = if txn.ctx.level >= LEVEL_4 && self.removed { txn.ctx.stamp.0 } else { 0 };
+        if let Some(view) = view.as_ref().filter(|_| self.removed) {
+            user.marked = user.marked.saturating_sub(u32::from(view.unread));
+            txn.rows.remove(&draft_key(&entity, command::text(&self.conversation)));
+        }
+        let view = view.filter(|_| is_in);
+        txn.rows.put(
+            key,
+            UserConversationRow { seq: self.seq, removed: self.removed, user_seq: head.0, left_ms, view }.into(),
+        );
+        txn.rows.put(user_key, UserRow { conversations, ..user }.into());
+        Ok(Outcome::Done)
     }
-    if is_in {
-        block::begin(txn, &entity, &mut user, command::text(&item.conversation))?;
-    }
-    // From here on nothing is read. Also where he was in and is in: a removal and an addition may have lain between, and a
-    // stream may have ended.
-    let head = super::change_list(txn, &mut user);
-    let left_ms = if txn.ctx.level >= LEVEL_4 && item.removed { txn.ctx.stamp.0 } else { 0 };
-    if let Some(view) = view.as_ref().filter(|_| item.removed) {
-        user.marked = user.marked.saturating_sub(u32::from(view.unread));
-        txn.rows.remove(&draft_key(&entity, command::text(&item.conversation)));
-    }
-    let view = view.filter(|_| is_in);
-    txn.rows
-        .put(key, UserConversationRow { seq: item.seq, removed: item.removed, user_seq: head.0, left_ms, view }.into());
-    txn.rows.put(user_key, UserRow { conversations, ..user }.into());
-    Ok(Outcome::Done)
 }
 
 /// The first level at which changes of the list have seqs of the user's own stream.

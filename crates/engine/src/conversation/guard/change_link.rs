@@ -9,15 +9,15 @@ use stentor_proto::{
     v1::{AccessChange, Refusal, Relation},
 };
 
-use super::{Change, LINK_NAME_BYTES, Stop, answer, told};
+use super::{Change, LINK_NAME_BYTES, told};
 use crate::{
-    apply::{ApplyError, FIRST_RESULTS, Txn},
+    apply::{FIRST_RESULTS, Txn},
     command,
-    conversation::{default_role, prefetch_client_key},
+    conversation::{default_role, prefetch_actor},
     dedup::client_id as keys,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key},
+    operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights,
     rows::Rows,
     rules::Rules,
@@ -36,7 +36,6 @@ pub fn change_link(app: &AppId, conversation: &ConversationId, change: ChangeLin
 
 impl Operation for ChangeLink {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
         if self.salt.is_none() { rights::SINCE } else { FIRST_RESULTS }
@@ -53,41 +52,34 @@ impl Operation for ChangeLink {
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
         visit(entity.head());
         visit(entity.links());
-        if let Some(actor) = &self.actor {
-            visit(entity.participant(command::text(&actor.user)));
-            prefetch_client_key(entity, actor, self.client_key.as_ref(), visit);
-        }
+        prefetch_actor(entity, self.actor.as_ref(), self.client_key.as_ref(), visit);
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        answer(apply(txn, self))
-    }
-}
-
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, asked: &ChangeLink) -> Result<Outcome, Stop> {
-    // Each attempt draws a new salt, and so has another token. Neither makes it another request.
-    let hash = if asked.salt.is_none() { asked.hash.clone() } else { Bytes::new() };
-    let request = ChangeLink { actor: None, client_key: None, hash, salt: None, ..asked.clone() };
-    let hash = keys::hash_of_access(8, &request);
-    let mut change = Change::begin(txn, asked.actor.as_ref(), asked.client_key.as_ref(), hash)?;
-    change.salt = asked.salt;
-    change.rights.may_admit(default_role(change.head.kind()), txn.ctx.shown())?;
-    let mut row = change.links(txn)?;
-    let link = if asked.revoke {
-        let Some(at) = row.links.iter().position(|link| link.hash.starts_with(&asked.hash)) else {
-            return Ok(Outcome::Done);
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        // Each attempt draws a new salt, and so has another token. Neither makes it another request.
+        let hash = if self.salt.is_none() { self.hash.clone() } else { Bytes::new() };
+        let request = ChangeLink { actor: None, client_key: None, hash, salt: None, ..self.clone() };
+        let hash = keys::hash_of_access(8, &request);
+        let mut change = Change::begin(txn, self.actor.as_ref(), self.client_key.as_ref(), hash)?;
+        change.salt = self.salt;
+        change.rights.may_admit(default_role(change.head.kind()), txn.ctx.shown())?;
+        let mut row = change.links(txn)?;
+        let link = if self.revoke {
+            let Some(at) = row.links.iter().position(|link| link.hash.starts_with(&self.hash)) else {
+                return Ok(Outcome::Done);
+            };
+            row.links.remove(at)
+        } else {
+            make(txn, self, &mut row)?
         };
-        row.links.remove(at)
-    } else {
-        make(txn, asked, &mut row)?
-    };
-    let insert = change.admit(txn)?;
-    txn.rows.put(change.entity.links(), row.into());
-    change.head.gated = true;
-    let told = AccessChange { link: Some(told(&link)), revoked: asked.revoke, ..AccessChange::default() };
-    let about = (Relation::Link, &Bytes::new());
-    let seq = change.tell(txn, asked.client_key.as_ref(), about, &told)?;
-    Ok(change.end(txn, insert, seq)?)
+        let insert = change.admit(txn)?;
+        txn.rows.put(change.entity.links(), row.into());
+        change.head.gated = true;
+        let told = AccessChange { link: Some(told(&link)), revoked: self.revoke, ..AccessChange::default() };
+        let about = (Relation::Link, &Bytes::new());
+        let seq = change.tell(txn, self.client_key.as_ref(), about, &told)?;
+        Ok(change.end(txn, insert, seq))
+    }
 }
 
 fn make<R: Rows>(txn: &Txn<'_, R>, asked: &ChangeLink, row: &mut LinksRow) -> Result<LinkRow, Reason> {

@@ -10,11 +10,11 @@ use stentor_proto::{
 };
 
 use super::{
-    Change, LINK_NAME_BYTES, Stop, answer,
+    Change, LINK_NAME_BYTES,
     change_link::{HASH_BYTES, is_over},
 };
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     conversation::{
         change_participant::{Subject, judge_add, write},
@@ -23,7 +23,7 @@ use crate::{
     dedup::client_id as keys,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key},
+    operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights,
     rows::Rows,
     rules::Rules,
@@ -37,11 +37,7 @@ pub fn join(app: &AppId, conversation: &ConversationId, join: Join) -> Command {
 
 impl Operation for Join {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        rights::SINCE
-    }
+    const SINCE: ApplyLevel = rights::SINCE;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
@@ -66,12 +62,12 @@ impl Operation for Join {
         }
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        answer(match (self.hash.is_empty(), self.user.is_empty()) {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        match (self.hash.is_empty(), self.user.is_empty()) {
             (true, true) => come_from_space(txn, self),
             (true, false) => let_in(txn, self),
             (false, _) => come(txn, self),
-        })
+        }
     }
 }
 
@@ -128,7 +124,7 @@ fn come<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
     txn.rows.put(change.entity.applicant(command::text(user)), applicant.into());
     let about = (Relation::AskedToJoin, user);
     change.tell(txn, join.client_key.as_ref(), about, &AccessChange::default())?;
-    Ok(change.end(txn, insert, Seq(0))?)
+    Ok(change.end(txn, insert, Seq(0)))
 }
 
 /// Somebody who may invite answers who has asked.
@@ -147,7 +143,7 @@ fn let_in<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
     txn.rows.remove(&change.entity.applicant(command::text(&join.user)));
     let told = AccessChange { refused: true, ..AccessChange::default() };
     let seq = change.tell(txn, join.client_key.as_ref(), (Relation::AskedToJoin, &join.user), &told)?;
-    Ok(change.end(txn, insert, seq)?)
+    Ok(change.end(txn, insert, seq))
 }
 
 /// The user takes part from now on.
@@ -176,5 +172,5 @@ fn enter<R: Rows>(
     write(txn, &add, &change.entity, (&change.head, subject), role)?;
     let seq = Seq(change.head.next_seq);
     change.head.version += 1;
-    Ok(change.end(txn, insert, seq)?)
+    Ok(change.end(txn, insert, seq))
 }

@@ -13,7 +13,7 @@ mod voice;
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    ids::{SendNo, Seq},
+    ids::Seq,
     internal::{
         AccessRow, Actor, ApplicantRow, BanRow, ClientKey, ConversationRow, LinkRow, LinksRow, ParticipantRow, Salt,
     },
@@ -23,13 +23,14 @@ use stentor_proto::{
 
 pub use self::recount::Recount;
 pub(super) use self::voice::Voice;
-use super::{accepted, client_id, head, send::crc_of};
+use super::{accepted, client_id, load, next_header, send::crc_of};
 use crate::{
     apply::{ApplyError, Txn},
     command,
     dedup::client_id::{self as keys, Insert, Known, Lookup},
     effect::Outcome,
     key::Entity,
+    operation::Stop,
     rights::{self, Denied, Rights},
     rows::Rows,
     state,
@@ -68,39 +69,6 @@ pub(super) fn rights_of<R: Rows>(
     Ok(Rights::new(head, participant, access.as_ref(), actor.admin))
 }
 
-/// Why a command ends before it changes anything.
-enum Stop {
-    /// It has its answer.
-    Answer(Outcome),
-    /// It could not be applied.
-    Error(ApplyError),
-}
-
-impl From<ApplyError> for Stop {
-    fn from(error: ApplyError) -> Self {
-        Self::Error(error)
-    }
-}
-
-impl From<Denied> for Stop {
-    fn from(denied: Denied) -> Self {
-        Self::Answer(denied.outcome(SendNo(0)))
-    }
-}
-
-impl From<Reason> for Stop {
-    fn from(reason: Reason) -> Self {
-        Denied::from(reason).into()
-    }
-}
-
-fn answer(applied: Result<Outcome, Stop>) -> Result<Outcome, ApplyError> {
-    match applied {
-        Ok(outcome) | Err(Stop::Answer(outcome)) => Ok(outcome),
-        Err(Stop::Error(error)) => Err(error),
-    }
-}
-
 /// A change in progress: who asks for it, and what he may do.
 struct Change<'c> {
     actor: &'c Actor,
@@ -123,8 +91,7 @@ impl<'c> Change<'c> {
         hash: u64,
     ) -> Result<Self, Stop> {
         let actor = actor.ok_or(Reason::Malformed)?;
-        let entity = Entity::conversation(txn.app(), txn.target());
-        let head = head(txn, &entity.head())?.ok_or(Reason::UnknownConversation)?;
+        let (entity, head) = load(txn)?;
         let key = keys::find(txn, &entity, actor, client_key, hash)?;
         match key.known {
             Known::First { seq: Seq(0), .. } => return Err(Stop::Answer(Outcome::Done)),
@@ -162,17 +129,10 @@ impl<'c> Change<'c> {
     ) -> Result<Seq, ApplyError> {
         let seq = Seq(self.head.next_seq);
         let header = EventHeader {
-            seq: seq.0,
-            sender: self.actor.user.clone(),
-            device: self.actor.device.clone(),
             client_id: client_id(client_key),
-            stamp_ms: txn.ctx.stamp.0,
-            time_ms: txn.ctx.time_ms,
             subject: subject.clone(),
-            version: self.head.version,
-            epoch: self.head.epoch,
             relation: relation as i32,
-            ..EventHeader::default()
+            ..next_header(txn, &self.head, self.actor)
         };
         let body = change.encode_to_vec();
         self.head.event_bytes += txn.append(&self.entity, &header, (&body, crc_of(&body))) as u64;
@@ -182,11 +142,11 @@ impl<'c> Change<'c> {
     }
 
     /// Keeps the client key with its result, which it tells.
-    fn end<R: Rows>(&self, txn: &mut Txn<'_, R>, insert: Option<Box<Insert>>, seq: Seq) -> Result<Outcome, ApplyError> {
+    fn end<R: Rows>(&self, txn: &mut Txn<'_, R>, insert: Option<Box<Insert>>, seq: Seq) -> Outcome {
         if let Some(insert) = insert {
-            insert.write_change(txn, seq, self.head.version, self.salt)?;
+            insert.write_change(txn, seq, self.head.version, self.salt);
         }
-        Ok(if seq == Seq(0) { Outcome::Done } else { accepted(txn, seq, self.head.version) })
+        if seq == Seq(0) { Outcome::Done } else { accepted(txn, seq, self.head.version) }
     }
 }
 

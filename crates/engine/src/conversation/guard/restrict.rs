@@ -8,18 +8,18 @@ use stentor_proto::{
     v1::{AccessChange, Refusal, Relation, Restriction, Role},
 };
 
-use super::{Change, Stop, answer, ends};
+use super::{Change, ends};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     conversation::{
         change_participant::{Subject, judge_remove, write},
-        prefetch_client_key,
+        prefetch_actor,
     },
     dedup::client_id as keys,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key, id},
+    operation::{Operation, Scope, Stop, check_actor, check_client_key, id},
     rights,
     rows::Rows,
     rules::Rules,
@@ -33,11 +33,7 @@ pub fn restrict(app: &AppId, conversation: &ConversationId, restrict: Restrict) 
 
 impl Operation for Restrict {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        rights::SINCE
-    }
+    const SINCE: ApplyLevel = rights::SINCE;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
@@ -50,30 +46,23 @@ impl Operation for Restrict {
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
         visit(entity.head());
         visit(entity.participant(command::text(&self.user)));
-        if let Some(actor) = &self.actor {
-            visit(entity.participant(command::text(&actor.user)));
-            prefetch_client_key(entity, actor, self.client_key.as_ref(), visit);
+        prefetch_actor(entity, self.actor.as_ref(), self.client_key.as_ref(), visit);
+    }
+
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let asked = Restrict { actor: None, client_key: None, ..self.clone() };
+        let hash = keys::hash_of_access(7, &asked);
+        let change = Change::begin(txn, self.actor.as_ref(), self.client_key.as_ref(), hash)?;
+        let subject = Subject::read(txn, &change.entity, command::text(&self.user), &change.head)?;
+        change.rights.may_rule(subject.role.unwrap_or(Role::Reader), txn.ctx.shown())?;
+        if change.actor.user == self.user {
+            return Err(Reason::PermissionDenied.into());
         }
-    }
-
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        answer(apply(txn, self))
-    }
-}
-
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, restrict: &Restrict) -> Result<Outcome, Stop> {
-    let asked = Restrict { actor: None, client_key: None, ..restrict.clone() };
-    let hash = keys::hash_of_access(7, &asked);
-    let change = Change::begin(txn, restrict.actor.as_ref(), restrict.client_key.as_ref(), hash)?;
-    let subject = Subject::read(txn, &change.entity, command::text(&restrict.user), &change.head)?;
-    change.rights.may_rule(subject.role.unwrap_or(Role::Reader), txn.ctx.shown())?;
-    if change.actor.user == restrict.user {
-        return Err(Reason::PermissionDenied.into());
-    }
-    let until_ms = if restrict.lift { 0 } else { rights::lasting(txn.ctx.shown(), restrict.for_ms) };
-    match restrict.restriction() {
-        Restriction::Mute => mute(txn, restrict, change, &subject, until_ms),
-        _ => ban(txn, restrict, change, &subject, until_ms),
+        let until_ms = if self.lift { 0 } else { rights::lasting(txn.ctx.shown(), self.for_ms) };
+        match self.restriction() {
+            Restriction::Mute => mute(txn, self, change, &subject, until_ms),
+            _ => ban(txn, self, change, &subject, until_ms),
+        }
     }
 }
 
@@ -103,7 +92,7 @@ fn mute<R: Rows>(
     state::change::<ParticipantRow>(txn.rows, &key)?.muted_until_ms = until_ms;
     let about = (Relation::Restricted, &restrict.user);
     let seq = change.tell(txn, restrict.client_key.as_ref(), about, &told(restrict, until_ms))?;
-    Ok(change.end(txn, insert, seq)?)
+    Ok(change.end(txn, insert, seq))
 }
 
 fn ban<R: Rows>(
@@ -142,7 +131,7 @@ fn ban<R: Rows>(
         write(txn, &removal, &change.entity, (&change.head, subject), role)?;
         change.head.version += 1;
     }
-    Ok(change.end(txn, insert, seq)?)
+    Ok(change.end(txn, insert, seq))
 }
 
 fn told(restrict: &Restrict, until_ms: u64) -> AccessChange {

@@ -7,15 +7,15 @@ use stentor_proto::{
     v1::{AccessChange, Permissions, Refusal, Relation, Role},
 };
 
-use super::{Change, Stop, answer};
+use super::Change;
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
-    conversation::prefetch_client_key,
+    conversation::prefetch_actor,
     dedup::client_id as keys,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key},
+    operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{self, Rights},
     rows::Rows,
     rules::Rules,
@@ -32,11 +32,7 @@ pub fn set_permissions(app: &AppId, conversation: &ConversationId, set: SetPermi
 
 impl Operation for SetPermissions {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        rights::SINCE
-    }
+    const SINCE: ApplyLevel = rights::SINCE;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
@@ -51,49 +47,46 @@ impl Operation for SetPermissions {
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
         visit(entity.head());
-        if let Some(actor) = &self.actor {
-            visit(entity.participant(command::text(&actor.user)));
-            prefetch_client_key(entity, actor, self.client_key.as_ref(), visit);
+        prefetch_actor(entity, self.actor.as_ref(), self.client_key.as_ref(), visit);
+    }
+
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let asked = self.permissions.unwrap_or_default();
+        let hash = keys::hash_of_access(6, &asked);
+        let mut change = Change::begin(txn, self.actor.as_ref(), self.client_key.as_ref(), hash)?;
+        let row = if change.head.ruled {
+            state::read::<AccessRow>(txn.rows, &change.entity.access())?.copied()
+        } else {
+            None
+        };
+        let now = row.and_then(|row| row.permissions).unwrap_or_default();
+        let mut then = now;
+        merge(&mut then, &asked);
+        let after = Rights::new(&change.head, None, Some(&AccessRow { permissions: Some(then) }), false);
+        let before_and_after =
+            rights::ALL.map(|permission| (change.rights.needed(permission), after.needed(permission)));
+        let changed = before_and_after.into_iter().filter(|(before, after)| before != after);
+        let highest = changed.map(|(before, after)| before.max(after)).max().unwrap_or(Role::Reader);
+        change.rights.may_rule(highest, txn.ctx.shown())?;
+        if self.expect_version.is_some_and(|version| version != change.head.version) {
+            return Err(Reason::WrongVersion.into());
         }
+        if then == now {
+            return Ok(Outcome::Done);
+        }
+        let insert = change.admit(txn)?;
+        let key = change.entity.access();
+        change.head.ruled = then != Permissions::default();
+        match change.head.ruled {
+            true => txn.rows.put(key, AccessRow { permissions: Some(then) }.into()),
+            false => txn.rows.remove(&key),
+        }
+        change.head.version += 1;
+        let told = AccessChange { permissions: Some(asked), ..AccessChange::default() };
+        let about = (Relation::Permissions, &bytes::Bytes::new());
+        let seq = change.tell(txn, self.client_key.as_ref(), about, &told)?;
+        Ok(change.end(txn, insert, seq))
     }
-
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        answer(apply(txn, self))
-    }
-}
-
-fn apply<R: Rows>(txn: &mut Txn<'_, R>, set: &SetPermissions) -> Result<Outcome, Stop> {
-    let asked = set.permissions.unwrap_or_default();
-    let hash = keys::hash_of_access(6, &asked);
-    let mut change = Change::begin(txn, set.actor.as_ref(), set.client_key.as_ref(), hash)?;
-    let row =
-        if change.head.ruled { state::read::<AccessRow>(txn.rows, &change.entity.access())?.copied() } else { None };
-    let now = row.and_then(|row| row.permissions).unwrap_or_default();
-    let mut then = now;
-    merge(&mut then, &asked);
-    let after = Rights::new(&change.head, None, Some(&AccessRow { permissions: Some(then) }), false);
-    let before_and_after = rights::ALL.map(|permission| (change.rights.needed(permission), after.needed(permission)));
-    let changed = before_and_after.into_iter().filter(|(before, after)| before != after);
-    let highest = changed.map(|(before, after)| before.max(after)).max().unwrap_or(Role::Reader);
-    change.rights.may_rule(highest, txn.ctx.shown())?;
-    if set.expect_version.is_some_and(|version| version != change.head.version) {
-        return Err(Reason::WrongVersion.into());
-    }
-    if then == now {
-        return Ok(Outcome::Done);
-    }
-    let insert = change.admit(txn)?;
-    let key = change.entity.access();
-    change.head.ruled = then != Permissions::default();
-    match change.head.ruled {
-        true => txn.rows.put(key, AccessRow { permissions: Some(then) }.into()),
-        false => txn.rows.remove(&key),
-    }
-    change.head.version += 1;
-    let told = AccessChange { permissions: Some(asked), ..AccessChange::default() };
-    let about = (Relation::Permissions, &bytes::Bytes::new());
-    let seq = change.tell(txn, set.client_key.as_ref(), about, &told)?;
-    Ok(change.end(txn, insert, seq)?)
 }
 
 fn roles(permissions: &Permissions) -> [Option<i32>; 6] {

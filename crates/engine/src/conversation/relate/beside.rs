@@ -6,13 +6,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use crate::{
-    apply::{ApplyError, Txn},
-    conversation::erase::Erasing,
-    key::Entity,
-    rows::Rows,
-    state,
-};
+use crate::{apply::Txn, conversation::erase::Erasing, key::Entity, operation::Stop, rows::Rows, state};
 
 /// Pinned messages of a conversation. Frozen: another value needs a new apply level.
 const PINS: usize = 100;
@@ -37,13 +31,8 @@ pub(super) struct Beside {
 }
 
 impl Beside {
-    /// Reads them and changes the copies; the inner error is a refusal.
-    pub(super) fn read<R: Rows>(
-        txn: &mut Txn<'_, R>,
-        entity: &Entity,
-        also: Also,
-        seq: u64,
-    ) -> Result<Result<Self, Reason>, ApplyError> {
+    /// Reads them and changes the copies; refuses a pin beyond the limit.
+    pub(super) fn read<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, also: Also, seq: u64) -> Result<Self, Stop> {
         let erasing = Erasing::read(txn, entity, &also.erase)?;
         let unanswered = match also.unanswered {
             0 => None,
@@ -61,12 +50,12 @@ impl Beside {
                     row.pinned.push(seq);
                 }
                 if row.pinned.len() > PINS {
-                    return Ok(Err(Reason::TooManyPins));
+                    return Err(Reason::TooManyPins.into());
                 }
                 Some(row)
             }
         };
-        Ok(Ok(Self { erasing, unanswered, details }))
+        Ok(Self { erasing, unanswered, details })
     }
 
     /// Writes them; whether something was erased, and whether there are details.

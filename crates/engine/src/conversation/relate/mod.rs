@@ -11,14 +11,14 @@ pub(super) mod reply;
 
 use bytes::Bytes;
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, SendNo, Seq, StampMs, Version},
+    ids::{AppId, ApplyLevel, ConversationId, Seq, StampMs, Version},
     internal::{Actor, Command, ConversationRow, GapsRow, ParticipantRow, PollRules, Relate, RelatedRow, command::Op},
     reason::Reason,
     v1::{EventHeader, Permission, Refusal, Relation},
 };
 
 use self::beside::{Also, Beside};
-use super::{accepted, client_id, erase, guard::rights_of, head, prefetch_client_key, send::crc_of};
+use super::{accepted, client_id, erase, guard::rights_of, load, next_header, prefetch_actor, send::crc_of};
 use crate::{
     access::{self, View},
     apply::{ApplyError, Txn},
@@ -26,7 +26,7 @@ use crate::{
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor, check_client_key},
+    operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
     rules::Rules,
@@ -85,11 +85,7 @@ pub fn relate(app: &AppId, conversation: &ConversationId, relate: Relate) -> Com
 
 impl Operation for Relate {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        ApplyLevel(4)
-    }
+    const SINCE: ApplyLevel = ApplyLevel(4);
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
@@ -103,17 +99,12 @@ impl Operation for Relate {
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
         visit(entity.head());
         visit(entity.related(Seq(self.seq)));
-        if let Some(actor) = &self.actor {
-            visit(entity.participant(command::text(&actor.user)));
-            prefetch_client_key(entity, actor, self.client_key.as_ref(), visit);
-        }
+        prefetch_actor(entity, self.actor.as_ref(), self.client_key.as_ref(), visit);
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let refuse = |reason| Ok(Outcome::refused(reason));
-        let (Some(actor), Some(kind)) = (&self.actor, kind(self.relation)) else { return refuse(Reason::Malformed) };
-        let entity = Entity::conversation(txn.app(), txn.target());
-        let Some(head) = head(txn, &entity.head())? else { return refuse(Reason::UnknownConversation) };
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let (actor, kind) = self.actor.as_ref().zip(kind(self.relation)).ok_or(Reason::Malformed)?;
+        let (entity, head) = load(txn)?;
         let hash = keys::hash_of_relate(self);
         let client_key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match client_key.known {
@@ -121,38 +112,25 @@ impl Operation for Relate {
             Known::First { seq, stamp } => {
                 return Ok(Outcome::Accepted { seq, stamp, repeat: true, version: Version(head.version) });
             }
-            Known::Reused => return refuse(Reason::ClientIdReused),
+            Known::Reused => return Err(Reason::ClientIdReused.into()),
             Known::Absent | Known::NoKey => {}
         }
         let view = view(txn, &entity, actor, &head)?;
         let rights = rights_of(txn, &entity, actor, &head)?;
         let by = By { user: actor.user.clone(), admin: actor.admin, rights, now: txn.ctx.shown() };
-        if let Err(denied) = allowed(kind, self, &by, &view) {
-            return Ok(denied.outcome(SendNo(0)));
-        }
+        allowed(kind, self, &by, &view)?;
         let is_erased = head.erased && erase::is_erased(txn, &entity, Seq(self.seq))?;
         if is_erased && self.relation() != Relation::Deleted {
             // Nothing more can be done about a message that is deleted.
-            return refuse(Reason::UnknownEvent);
+            return Err(Reason::UnknownEvent.into());
         }
         let mut related =
             state::read::<RelatedRow>(txn.rows, &entity.related(Seq(self.seq)))?.cloned().unwrap_or_default();
-        let also = match kind.count(&mut related, self, head.next_seq) {
-            Ok(also) => also.filter(|_| !is_erased),
-            Err(reason) => return refuse(reason),
-        };
+        let also = kind.count(&mut related, self, head.next_seq)?.filter(|_| !is_erased);
         let seq = Seq(if also.is_some() { head.next_seq } else { 0 });
-        let beside = match also.map(|also| Beside::read(txn, &entity, also, self.seq)).transpose()? {
-            Some(Err(reason)) => return refuse(reason),
-            Some(Ok(beside)) => Some(beside),
-            None => None,
-        };
-        let insert = match keys::admit(txn, &entity, actor, client_key, hash)? {
-            Ok(insert) => insert,
-            Err(reason) => return refuse(reason),
-        };
-        if let Some(insert) = insert {
-            insert.write(txn, seq)?;
+        let beside = also.map(|also| Beside::read(txn, &entity, also, self.seq)).transpose()?;
+        if let Some(insert) = keys::admit(txn, &entity, actor, client_key, hash)?? {
+            insert.write(txn, seq);
         }
         let Some(beside) = beside else { return Ok(Outcome::Done) };
         write(self, txn, &entity, &head, (related, beside))?;
@@ -213,21 +191,14 @@ fn write<R: Rows>(
 ) -> Result<(), ApplyError> {
     let actor = relate.actor.clone().unwrap_or_default();
     let header = EventHeader {
-        seq: head.next_seq,
-        sender: actor.user,
-        device: actor.device,
         client_id: client_id(relate.client_key.as_ref()),
         content_type: relate.content_type.clone(),
-        stamp_ms: txn.ctx.stamp.0,
-        time_ms: txn.ctx.time_ms,
-        version: head.version,
-        epoch: head.epoch,
         relation: relate.relation,
         about_seq: relate.seq,
         reaction: relate.reaction.clone(),
         choices: relate.choices.clone(),
         entities: relate.entities.clone(),
-        ..EventHeader::default()
+        ..next_header(txn, head, &actor)
     };
     let record_bytes = txn.append(entity, &header, (&relate.body, txn.command.body_crc));
     let key = entity.related(Seq(relate.seq));
