@@ -205,14 +205,6 @@ number!(
     ApplyLevel(u32)
 );
 number!(
-    /// Raft's term.
-    Term(u64)
-);
-number!(
-    /// Raft's log index.
-    LogIndex(u64)
-);
-number!(
     /// The generation of a conversation's encryption group.
     Epoch(u64)
 );

@@ -1,6 +1,6 @@
 //! The host and the storage that a broker runs on, real or simulated. The broker behaves the same on both.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use stentor_proto::ids::{ApplyLevel, ReplicaId, ShardId};
 use stentor_raft_store::{ApplyHook, MemoryDisk, OpenError, Store, StoreConfig};
@@ -17,12 +17,6 @@ pub struct Environment {
     pub observer: Option<Arc<dyn Observer>>,
     /// The newest apply level that it says it knows, where it stands for an older release.
     pub level: Option<ApplyLevel>,
-}
-
-impl fmt::Debug for Environment {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Environment").field("host", &self.host).finish_non_exhaustive()
-    }
 }
 
 /// Watches a broker: is told of every entry that is applied here, before its effects are carried out, and of whom it

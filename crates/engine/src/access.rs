@@ -2,7 +2,7 @@
 //! head, so they do not reveal later seqs.
 
 use stentor_proto::{
-    ids::{Epoch, Seq, Version},
+    ids::Seq,
     internal::{AccessRow, ConversationRow, GapsRow, ParticipantRow, Stay},
     reason::Reason,
     v1::{self, EventHeader, EventKind, HiddenReason, Role},
@@ -85,16 +85,6 @@ impl View {
     /// The reader's role while he is a participant.
     pub fn role(&self) -> Option<Role> {
         self.participant.as_ref().and_then(role)
-    }
-
-    /// The conversation's version.
-    pub fn version(&self) -> Version {
-        Version(self.conversation.version)
-    }
-
-    /// The conversation's epoch.
-    pub fn epoch(&self) -> Epoch {
-        Epoch(self.conversation.epoch)
     }
 
     /// The number of the last message; 0 where they are not counted.

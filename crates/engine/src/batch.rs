@@ -70,16 +70,6 @@ impl Batch {
     pub fn closed(&mut self) {
         *self = Self::default();
     }
-
-    /// How many commands it has.
-    pub fn count(&self) -> u32 {
-        self.count
-    }
-
-    /// How many bytes it has, as encoded.
-    pub fn bytes(&self) -> usize {
-        self.bytes
-    }
 }
 
 #[cfg(test)]
@@ -127,7 +117,7 @@ mod tests {
                 prop_assert!(builder.fits(length));
                 builder.push(&vec![0; length]);
                 batch.joined(NOW, length);
-                prop_assert_eq!((batch.bytes(), batch.count()), (builder.bytes(), builder.count()));
+                prop_assert_eq!((batch.bytes, batch.count), (builder.bytes(), builder.count()));
             }
         }
     }

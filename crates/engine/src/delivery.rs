@@ -214,11 +214,6 @@ impl Delivery {
         !matches!(self.state, DeliveryState::Starting | DeliveryState::Ended)
     }
 
-    /// Whether it has ended.
-    pub fn has_ended(&self) -> bool {
-        self.state == DeliveryState::Ended
-    }
-
     fn empty_page(&mut self, asked_head: u64, more: bool) -> Step {
         if more || self.next <= asked_head {
             // The head that made it ask is not readable where it asked (a reader that is behind): ask again, slowly.

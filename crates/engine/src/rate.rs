@@ -125,16 +125,6 @@ impl<K: Ord> Buckets<K> {
             self.sweep_at = (self.buckets.len() * 2).max(SWEEP_AT);
         }
     }
-
-    /// How many callers are remembered.
-    pub fn len(&self) -> usize {
-        self.buckets.len()
-    }
-
-    /// Whether nobody is remembered.
-    pub fn is_empty(&self) -> bool {
-        self.buckets.is_empty()
-    }
 }
 
 #[cfg(test)]
@@ -222,18 +212,18 @@ mod tests {
         for n in 0..100_000u64 {
             assert!(buckets.take(n, 1, n));
         }
-        assert!(buckets.len() <= 2 * 100 + SWEEP_AT, "{} remembered, 100 are not full", buckets.len());
+        assert!(buckets.buckets.len() <= 2 * 100 + SWEEP_AT, "{} remembered, 100 are not full", buckets.buckets.len());
         let mut buckets = Buckets::new(rate, 100);
         for n in 0..1_000 {
             assert!(buckets.take(n, 10, 0), "a new caller is let through when there are too many");
         }
-        assert_eq!(buckets.len(), 100);
+        assert_eq!(buckets.buckets.len(), 100);
         assert!(!buckets.take(5, 1, 0), "who is remembered is held");
         let mut spent = buckets.lend(&5, 0);
         assert!(!spent.take(rate, 1, 0) && buckets.take(5, 1, 0), "what is lent is not here");
         buckets.give_back(5, spent, 0);
         assert!(!buckets.take(5, 1, 0));
         buckets.give_back(6, Bucket::new(rate, 0), 0);
-        assert_eq!(buckets.len(), 100, "a full one is not kept");
+        assert_eq!(buckets.buckets.len(), 100, "a full one is not kept");
     }
 }

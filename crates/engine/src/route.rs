@@ -166,11 +166,6 @@ impl<T> Pipe<T> {
         self.bytes
     }
 
-    /// How many have no answer.
-    pub fn len(&self) -> usize {
-        self.open
-    }
-
     /// Whether everything is answered.
     pub fn is_empty(&self) -> bool {
         self.open == 0

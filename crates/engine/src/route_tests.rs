@@ -134,7 +134,7 @@ proptest! {
         let mut world = World::new();
         for op in &ops {
             world.step(op);
-            prop_assert!(world.pipe.len() <= LIMITS.entries);
+            prop_assert!(world.pipe.open <= LIMITS.entries);
         }
         world.step(&Op::Break { zombie: true });
         for _ in 0..1_000 {
@@ -180,7 +180,7 @@ fn answers_may_come_in_any_order_and_old_attempts_meet_nobody() {
     assert_eq!(second, [(14, 0), (15, 1), (16, 3)]);
     assert_eq!(pipe.answered(16).map(|a| a.tag), Some(3));
     assert_eq!(pipe.answered(14).map(|a| a.tag), Some(0));
-    assert_eq!(pipe.len(), 1);
+    assert_eq!(pipe.open, 1);
 }
 
 #[test]

@@ -35,11 +35,6 @@ impl StampClock {
         self.last = StampMs(wall_clock_ms.clamp(earliest, latest));
         self.last
     }
-
-    /// The last stamp given.
-    pub fn last(&self) -> StampMs {
-        self.last
-    }
 }
 
 /// What an entry of this level says of the time that people are shown, where its stamp does not say it.
@@ -66,9 +61,9 @@ mod tests {
     fn one_wrong_clock_of_three_moves_nothing() {
         for wrong in [0, 5, u64::MAX] {
             let clock = StampClock::begin(StampMs(900), &[1_000, wrong, 1_001], MS);
-            assert!((1_000..=1_001).contains(&clock.last().0), "{wrong}");
+            assert!((1_000..=1_001).contains(&clock.last.0), "{wrong}");
         }
-        assert_eq!(StampClock::begin(StampMs(2_000), &[1_000, 1_000], MS).last(), StampMs(2_000));
+        assert_eq!(StampClock::begin(StampMs(2_000), &[1_000, 1_000], MS).last, StampMs(2_000));
         assert_eq!(median(&[5, 9]), Some(5), "the clock that is ahead has no say");
         assert_eq!(median(&[]), None);
     }
@@ -96,7 +91,7 @@ mod tests {
         for tenth in 1..=100u64 {
             clock.stamp(Duration::from_micros(tenth * 100), tenth / 10);
         }
-        assert_eq!(clock.last(), StampMs(10));
+        assert_eq!(clock.last, StampMs(10));
     }
 
     proptest! {
@@ -105,10 +100,10 @@ mod tests {
             steps in prop::collection::vec((0u64..5_000_000, any::<u64>()), 1..50),
         ) {
             let mut clock = StampClock::begin(StampMs(1 << 40), &[7], Duration::ZERO);
-            let (mut now, start) = (Duration::ZERO, clock.last().0);
+            let (mut now, start) = (Duration::ZERO, clock.last.0);
             for (micros, wall) in steps {
                 now += Duration::from_micros(micros);
-                let before = clock.last();
+                let before = clock.last;
                 let stamp = clock.stamp(now, wall);
                 prop_assert!(stamp >= before);
                 prop_assert!(stamp.0 - start <= 2 * now.as_millis() as u64);

@@ -134,11 +134,6 @@ impl Members {
         self.with(now_ms, todo, |swim, runtime| swim.handle_data(message, runtime));
     }
 
-    /// Says that this node goes.
-    pub(super) fn leave(&mut self, now_ms: u64, todo: &mut Todo) {
-        self.with(now_ms, todo, |swim, runtime| swim.leave_cluster(runtime));
-    }
-
     /// Does what is due.
     pub(super) fn tick(&mut self, now_ms: u64, todo: &mut Todo) {
         while self.due_ms().is_some_and(|due| due <= now_ms) {

@@ -231,13 +231,6 @@ impl Gossip {
         std::mem::take(&mut self.out)
     }
 
-    /// This node goes: the others need not find out by themselves.
-    pub fn leave(&mut self, now_ms: u64, wall_ms: u64) {
-        let mut todo = Todo::default();
-        self.members.leave(now_ms, &mut todo);
-        self.carry_out(now_ms, wall_ms, todo);
-    }
-
     /// Takes a datagram, unsealed. What makes no sense is dropped.
     pub fn receive(&mut self, now_ms: u64, wall_ms: u64, datagram: Bytes) {
         let Ok(Datagram { ip, port, message: Some(message) }) = Datagram::decode(datagram) else { return };

@@ -313,11 +313,6 @@ impl<S, R> DeviceSession<S, R> {
         Some(self.conversations.get(id.as_str())?.outbox.as_ref()?.position())
     }
 
-    /// Whether any send waits for its answer.
-    pub fn has_sends(&self) -> bool {
-        self.conversations.values().any(|c| c.outbox.as_ref().is_some_and(|o| !o.is_idle()))
-    }
-
     /// The session is over: hands back everything that has no answer.
     pub fn finish(&mut self) {
         self.disconnected();

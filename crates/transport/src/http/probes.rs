@@ -2,7 +2,6 @@
 //! cluster's internal network: it has no TLS, takes no input, and must not expose user data.
 
 use std::{
-    fmt,
     future::Future,
     pin::pin,
     sync::{
@@ -49,16 +48,6 @@ struct Inner {
     started: AtomicBool,
     ready: AtomicBool,
     metrics: Box<dyn Fn() -> String + Send + Sync>,
-}
-
-impl fmt::Debug for Probes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Probes")
-            .field("live", &self.0.live)
-            .field("started", &self.0.started)
-            .field("ready", &self.0.ready)
-            .finish_non_exhaustive()
-    }
 }
 
 impl Probes {

@@ -4,10 +4,7 @@
 use std::{
     future::poll_fn,
     net::SocketAddr,
-    sync::{
-        Arc, Weak,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -136,12 +133,11 @@ pub(crate) struct Listener {
     backlog: Arc<Backlog>,
     max_connections: usize,
     open: Mutex<Vec<Weak<Side>>>,
-    closed: AtomicBool,
 }
 
 impl Listener {
     pub(crate) fn new(network: Network, addr: SocketAddr, backlog: Arc<Backlog>, max_connections: usize) -> Self {
-        Self { network, addr, backlog, max_connections, open: Mutex::default(), closed: AtomicBool::new(false) }
+        Self { network, addr, backlog, max_connections, open: Mutex::default() }
     }
 
     pub(crate) fn local_addr(&self) -> SocketAddr {
@@ -170,7 +166,6 @@ impl Listener {
     }
 
     pub(crate) fn close(&self, reason: &str) {
-        self.closed.store(true, Ordering::Relaxed);
         self.backlog.close();
         self.network.unbind(self.addr, Kind::Quic, &self.backlog);
         let open: Vec<_> = self.open.lock().iter().filter_map(Weak::upgrade).collect();
