@@ -160,6 +160,7 @@ pub(crate) enum Begun {
 }
 
 /// The index of one shard.
+#[derive(Default)]
 pub(crate) struct Fanout {
     /// The shard's place at this gateway.
     shard: u16,
@@ -177,15 +178,7 @@ pub(crate) struct Fanout {
 impl Fanout {
     /// `shard` is the shard's place at this gateway.
     pub(crate) fn new(shard: u16) -> Self {
-        Self {
-            shard,
-            index: HashTable::new(),
-            hasher: DefaultHashBuilder::default(),
-            watched: Vec::new(),
-            apps: Vec::new(),
-            free: Vec::new(),
-            given_up: BTreeMap::new(),
-        }
+        Self { shard, ..Self::default() }
     }
 
     /// Adds a session. It is told at once if the interest is registered already.

@@ -142,13 +142,8 @@ impl MetaView {
 }
 
 /// The latest picture; `None` until the cluster is made and this broker has heard of it.
+#[derive(Default)]
 pub(crate) struct Meta(watch::Sender<Option<Arc<MetaView>>>);
-
-impl Default for Meta {
-    fn default() -> Self {
-        Self(watch::Sender::new(None))
-    }
-}
 
 impl Meta {
     pub(crate) fn view(&self) -> Option<Arc<MetaView>> {

@@ -9,7 +9,7 @@ use crate::chunk::hex;
 const FORMAT: u32 = 1;
 
 /// One backup.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     format: u32,
     /// When it was begun, in UTC: `20261220T181500.123Z`.
@@ -101,17 +101,7 @@ pub struct Piece {
 
 impl Manifest {
     pub(crate) fn new(cluster_id: String, begun_ms: u64) -> Self {
-        Self {
-            format: FORMAT,
-            id: id(begun_ms),
-            cluster_id,
-            begun_ms,
-            done_ms: 0,
-            apps: Vec::new(),
-            shards: Vec::new(),
-            totals: Totals::default(),
-            pieces: Vec::new(),
-        }
+        Self { format: FORMAT, id: id(begun_ms), cluster_id, begun_ms, ..Self::default() }
     }
 
     pub(crate) fn to_json(&self) -> Vec<u8> {

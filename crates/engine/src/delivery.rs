@@ -71,9 +71,10 @@ pub struct Run {
     pub removed_at: Option<Seq>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum DeliveryState {
     /// Interest and access are not confirmed yet.
+    #[default]
     Starting,
     /// At the head.
     Live,
@@ -89,25 +90,14 @@ enum DeliveryState {
 
 /// One stream. Order of use: [`Delivery::new`], interest registered, heads read, [`Delivery::start`]; live events and
 /// heads may be put in from the first moment on.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Delivery {
     next: u64,
     head: u64,
     state: DeliveryState,
 }
 
-impl Default for Delivery {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
 impl Delivery {
-    /// A stream whose interest is being registered.
-    pub fn new() -> Self {
-        Self { next: 0, head: 0, state: DeliveryState::Starting }
-    }
-
     /// A stream that wakes: live, with everything up to `at` handed on. What [`Self::rests_at`] is undone with.
     pub fn live_at(at: Seq) -> Self {
         Self { next: at.0.saturating_add(1), head: at.0, state: DeliveryState::Live }

@@ -285,7 +285,7 @@ impl Resting {
         if !self.rests && taken && self.world.delivery.rests_at() == Some(self.told.upto()) {
             self.rests = true;
             // Nothing of it may be needed any more.
-            self.world.delivery = Delivery::new();
+            self.world.delivery = Delivery::default();
         }
     }
 }
@@ -367,7 +367,7 @@ fn an_event_lost_with_its_leader_comes_with_the_next_registration() {
 
 #[test]
 fn live_events_wait_for_the_start() {
-    let mut delivery = Delivery::new();
+    let mut delivery = Delivery::default();
     assert_eq!(delivery.live(run(8, 8), true), Step::NOTHING);
     assert_eq!(delivery.start(Seq(7), Seq(7)).next, Next::Hungry);
     assert_eq!(delivery.pull(100), Some(Pull { after_seq: Seq(7), max_bytes: 100 }));
@@ -376,7 +376,7 @@ fn live_events_wait_for_the_start() {
 
 #[test]
 fn the_own_removal_is_the_last_event() {
-    let mut delivery = Delivery::new();
+    let mut delivery = Delivery::default();
     let _ = delivery.start(Seq(1), Seq(1));
     let step = delivery.live(Run { first: Seq(2), last: Seq(9), removed_at: Some(Seq(4)) }, true);
     assert_eq!(step, Step { deliver: Deliver::UpTo(Seq(4)), next: Next::Stop(Reason::NotAParticipant) });
@@ -386,7 +386,7 @@ fn the_own_removal_is_the_last_event() {
 
 #[test]
 fn a_page_that_cannot_be_read_is_asked_for_slowly() {
-    let mut delivery = Delivery::new();
+    let mut delivery = Delivery::default();
     assert_eq!(delivery.start(Seq(0), Seq(4)).next, Next::Hungry);
     let _ = delivery.pull(10);
     assert_eq!(delivery.page(None, Seq(0), false).next, Next::Rest);

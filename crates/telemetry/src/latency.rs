@@ -2,7 +2,7 @@
 //! lock for each.)
 
 use std::{
-    array, fmt,
+    fmt,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -25,17 +25,11 @@ const BOUNDS_US: [u64; 16] = [
 #[derive(Debug, Clone, Default)]
 pub struct Latency(Arc<Counts>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Counts {
     /// The last one is for what took longer than every bound.
     buckets: [AtomicU64; BOUNDS_US.len() + 1],
     sum_us: AtomicU64,
-}
-
-impl Default for Counts {
-    fn default() -> Self {
-        Self { buckets: array::from_fn(|_| AtomicU64::new(0)), sum_us: AtomicU64::new(0) }
-    }
 }
 
 impl Latency {

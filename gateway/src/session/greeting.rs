@@ -66,7 +66,7 @@ impl Session {
 
 /// Leads a connection to a session that was welcomed, or to the reason why not.
 pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<Box<Session>, Refusal> {
-    let mut server = Server::new();
+    let mut server = Server::default();
     // A stranger shall not make the gateway hold megabytes.
     reader.set_max_resume_bytes(core.config.limits.max_frame_bytes);
     let hello = hello(core, &mut server, reader).await?;

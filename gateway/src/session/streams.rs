@@ -296,7 +296,7 @@ impl Session {
             shard,
             place,
             from,
-            delivery: Delivery::new(),
+            delivery: Delivery::default(),
             asked: false,
             resuming,
             target: None,

@@ -78,7 +78,7 @@ pub(crate) fn subscribe(
 
 /// A session whose user has shown who he is.
 fn greeted() -> Result<Server, Refusal> {
-    let mut server = Server::new();
+    let mut server = Server::default();
     server.frame(&ClientFrame::from(v1::Hello::default())).map_err(Reason::refusal)?;
     server.opened(SessionNo(0));
     Ok(server)

@@ -27,6 +27,7 @@ struct Kept {
     gone_ms: Option<u64>,
 }
 
+#[derive(Default)]
 pub(super) struct Own {
     epoch: u64,
     head: u64,
@@ -40,15 +41,7 @@ pub(super) struct Own {
 
 impl Own {
     pub(super) fn new(epoch: u64) -> Self {
-        Self {
-            epoch,
-            head: 0,
-            forgotten: 0,
-            records: HashMap::default(),
-            order: BTreeMap::new(),
-            card: NodeCard::default(),
-            card_version: 0,
-        }
+        Self { epoch, ..Self::default() }
     }
 
     pub(super) fn head(&self) -> u64 {

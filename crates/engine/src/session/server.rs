@@ -14,9 +14,10 @@ use stentor_proto::{
 use crate::limits;
 
 /// Where a connection stands.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Phase {
     /// Only `Hello` may come.
+    #[default]
     Hello,
     /// The user's shard is asked for the fencing number; nothing is read.
     Opening,
@@ -28,7 +29,7 @@ enum Phase {
 
 /// One connection of a session. Order of use: [`Server::frame`] for every frame that was decoded, [`Server::opened`]
 /// when the fencing number is there, the counting functions as sends and calls are started and answered.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Server {
     phase: Phase,
     session_no: SessionNo,
@@ -51,18 +52,7 @@ impl InFlight {
     }
 }
 
-impl Default for Server {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
 impl Server {
-    /// A connection that said nothing yet.
-    pub fn new() -> Self {
-        Self { phase: Phase::Hello, session_no: SessionNo(0), sends: 0, by_shard: BTreeMap::new(), calls: 0 }
-    }
-
     /// Whether this frame may come now. A refusal ends the connection: the device does not follow the protocol.
     pub fn frame(&mut self, frame: &ClientFrame) -> Result<(), Reason> {
         match (&mut self.phase, frame) {
@@ -344,9 +334,9 @@ mod tests {
     #[test]
     fn only_hello_may_come_first_and_only_once() {
         for frame in frames().iter().skip(1) {
-            assert_eq!(Server::new().frame(frame), Err(Reason::UnexpectedFrame), "{frame:?}");
+            assert_eq!(Server::default().frame(frame), Err(Reason::UnexpectedFrame), "{frame:?}");
         }
-        let mut server = Server::new();
+        let mut server = Server::default();
         assert_eq!(server.frame(&frames()[0]), Ok(()));
         assert!(!server.wants_frames(0), "nothing is read while the session is opened");
         for frame in frames() {
@@ -365,7 +355,7 @@ mod tests {
 
     #[test]
     fn unanswered_sends_and_calls_hold_the_stream() {
-        let mut server = Server::new();
+        let mut server = Server::default();
         server.frame(&frames()[0]).unwrap();
         server.opened(SessionNo(1));
         let shard = ShardId(1);
@@ -384,7 +374,7 @@ mod tests {
 
     #[test]
     fn a_shard_that_gives_no_answer_leaves_the_window_to_the_others() {
-        let mut server = Server::new();
+        let mut server = Server::default();
         server.frame(&frames()[0]).unwrap();
         server.opened(SessionNo(1));
         let (dead, alive) = (ShardId(1), ShardId(2));
@@ -408,7 +398,7 @@ mod tests {
     proptest! {
         #[test]
         fn never_more_sends_are_held_than_the_bound(steps: Vec<(u8, u16, bool)>) {
-            let mut server = Server::new();
+            let mut server = Server::default();
             server.frame(&frames()[0]).unwrap();
             server.opened(SessionNo(1));
             let (mut now_ms, mut held) = (0, Vec::new());

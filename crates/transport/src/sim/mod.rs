@@ -16,7 +16,7 @@ mod wire;
 mod tests;
 
 use std::{
-    collections::{BTreeMap, BinaryHeap, VecDeque},
+    collections::{BTreeMap, VecDeque},
     net::{IpAddr, SocketAddr},
     sync::{
         Arc, Weak,
@@ -104,7 +104,8 @@ pub(crate) struct NetworkState {
     machines: BTreeMap<IpAddr, Machine>,
     /// One-way cuts, and what waits for their end.
     cuts: BTreeMap<(IpAddr, IpAddr), Vec<Event>>,
-    events: BinaryHeap<Event>,
+    /// By time of arrival, then by the order of scheduling.
+    events: BTreeMap<(Instant, u64), Event>,
     next_event: u64,
     next_wire: u64,
     next_port: u16,
@@ -124,7 +125,7 @@ impl Network {
             latency: Latency::default(),
             machines: BTreeMap::new(),
             cuts: BTreeMap::new(),
-            events: BinaryHeap::new(),
+            events: BTreeMap::new(),
             next_event: 0,
             next_wire: 0,
             next_port: EPHEMERAL,
@@ -138,7 +139,7 @@ impl Network {
     /// Carries packets until it is dropped: spawn it once.
     pub async fn run(self) {
         loop {
-            let next = self.0.state.lock().events.peek().map(|event| event.at);
+            let next = self.0.state.lock().events.values().next().map(|event| event.at);
             let changed = self.0.wake.notified();
             match next {
                 Some(at) if at <= Instant::now() => {}
@@ -152,8 +153,8 @@ impl Network {
                     continue;
                 }
             }
-            let event = self.0.state.lock().events.pop();
-            if let Some(event) = event {
+            let event = self.0.state.lock().events.pop_first();
+            if let Some((_, event)) = event {
                 self.0.arrive(event);
             }
         }
@@ -294,7 +295,7 @@ impl Shared {
         if !kernel && !self.lives(from, wire.lives[from_side].load(Ordering::Relaxed)) {
             return;
         }
-        self.route(Event { at: Instant::now(), no: 0, wire: wire.clone(), to_side: 1 - from_side, packet }, from, to);
+        self.route(Event { at: Instant::now(), wire: wire.clone(), to_side: 1 - from_side, packet }, from, to);
     }
 
     /// What was lost on its way is sent again.
@@ -324,11 +325,10 @@ impl Shared {
         self.schedule(&mut state, event);
     }
 
-    fn schedule(&self, state: &mut NetworkState, mut event: Event) {
+    fn schedule(&self, state: &mut NetworkState, event: Event) {
         state.next_event += 1;
-        event.no = state.next_event;
-        let first = state.events.peek().is_none_or(|next| event.at < next.at);
-        state.events.push(event);
+        let first = state.events.values().next().is_none_or(|next| event.at < next.at);
+        state.events.insert((event.at, state.next_event), event);
         if first {
             self.wake.notify_one();
         }
@@ -336,7 +336,7 @@ impl Shared {
 
     /// Something that happens on one side by itself.
     pub(crate) fn later(&self, wire: &Arc<Wire>, side: usize, after: Duration, packet: Packet) {
-        let event = Event { at: Instant::now() + after, no: 0, wire: wire.clone(), to_side: side, packet };
+        let event = Event { at: Instant::now() + after, wire: wire.clone(), to_side: side, packet };
         self.schedule(&mut self.state.lock(), event);
     }
 

@@ -1,6 +1,6 @@
 //! Simulated packets and their arrival times. Packets with equal times arrive in the order in which they were sent.
 
-use std::{cmp::Ordering, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::time::Instant;
@@ -61,32 +61,11 @@ impl Packet {
     }
 }
 
-/// A packet on its way, ordered so that the earliest is the greatest: a heap gives it out first.
+/// A packet on its way.
 #[derive(Debug)]
 pub(crate) struct Event {
     pub(crate) at: Instant,
-    pub(crate) no: u64,
     pub(crate) wire: Arc<Wire>,
     pub(crate) to_side: usize,
     pub(crate) packet: Packet,
-}
-
-impl PartialEq for Event {
-    fn eq(&self, other: &Self) -> bool {
-        (self.at, self.no) == (other.at, other.no)
-    }
-}
-
-impl Eq for Event {}
-
-impl PartialOrd for Event {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Event {
-    fn cmp(&self, other: &Self) -> Ordering {
-        (other.at, other.no).cmp(&(self.at, self.no))
-    }
 }

@@ -7,7 +7,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use quinn_proto::{EcnCodepoint, Transmit};
+use quinn_proto::Transmit;
 use quinn_udp::{RecvMeta, UdpSocketState};
 use tokio::{io::Interest, net::UdpSocket};
 
@@ -69,11 +69,7 @@ impl Socket {
     pub(super) fn send_now(&self, transmit: &Transmit, bytes: &[u8]) -> Sent {
         let transmit = quinn_udp::Transmit {
             destination: transmit.destination,
-            ecn: transmit.ecn.map(|ecn| match ecn {
-                EcnCodepoint::Ect0 => quinn_udp::EcnCodepoint::Ect0,
-                EcnCodepoint::Ect1 => quinn_udp::EcnCodepoint::Ect1,
-                EcnCodepoint::Ce => quinn_udp::EcnCodepoint::Ce,
-            }),
+            ecn: transmit.ecn.and_then(|ecn| quinn_udp::EcnCodepoint::from_bits(ecn as u8)),
             contents: bytes,
             segment_size: transmit.segment_size,
             src_ip: transmit.src_ip,

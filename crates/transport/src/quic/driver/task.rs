@@ -86,11 +86,7 @@ impl Task {
         let mut routing = shared.routing.lock();
         let knocking = routing.incoming.len();
         for (meta, bytes) in meta.iter().zip(buffer.chunks(room)) {
-            let ecn = meta.ecn.map(|ecn| match ecn {
-                quinn_udp::EcnCodepoint::Ect0 => EcnCodepoint::Ect0,
-                quinn_udp::EcnCodepoint::Ect1 => EcnCodepoint::Ect1,
-                quinn_udp::EcnCodepoint::Ce => EcnCodepoint::Ce,
-            });
+            let ecn = meta.ecn.and_then(|ecn| EcnCodepoint::from_bits(ecn as u8));
             for datagram in bytes.get(..meta.len).unwrap_or(bytes).chunks(meta.stride.max(1)) {
                 if shared.socket.detours.take(meta.addr, datagram) {
                     continue;
