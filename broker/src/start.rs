@@ -17,6 +17,7 @@ use stentor_raft_store::{Identity, Store};
 use stentor_telemetry::Traces;
 use stentor_transport::{
     Address, Host, Listener,
+    config::NodeConfig,
     credentials::Credentials,
     grpc::{self, Routes},
     line::Lines,

@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use stentor_engine::{limits, rate::Rate};
+use stentor_engine::limits;
+pub use stentor_engine::rate::Rate as RateLimit;
 use stentor_gossip::GossipConfig;
 use stentor_proto::{frame, ids::BrokerId};
 use stentor_telemetry::TracesConfig;
 pub use stentor_transport::config::ConfigError;
 use stentor_transport::{
     Address,
-    config::{self, NodeConfig, Written},
+    config::{self, NodeConfig, Written, broker_number},
     origins::Origins,
     tls::{PublicFiles, TlsFiles},
 };
@@ -67,7 +68,7 @@ pub struct GatewayConfig {
 
 /// The web apps that the gateway serves; all by default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(deny_unknown_fields, default, expecting = "struct Pages")]
 pub struct WebApps {
     /// At `/chat/`.
     pub chat: bool,
@@ -122,29 +123,6 @@ pub struct GatewayLimits {
     pub sessions: RateLimit,
 }
 
-/// How often something may be done.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct RateLimit {
-    /// In a second, in the long run.
-    pub per_s: u64,
-    /// At once, after a rest.
-    pub burst: u64,
-}
-
-impl RateLimit {
-    pub(crate) fn rate(self) -> Rate {
-        let Self { per_s, burst } = self;
-        Rate { per_s, burst }
-    }
-}
-
-impl From<Rate> for RateLimit {
-    fn from(Rate { per_s, burst }: Rate) -> Self {
-        Self { per_s, burst }
-    }
-}
-
 impl Default for GatewayLimits {
     fn default() -> Self {
         Self {
@@ -152,10 +130,10 @@ impl Default for GatewayLimits {
             max_frame_bytes: frame::DEFAULT_MAX_BYTES,
             max_body_bytes: limits::DEFAULT_MAX_BODY_BYTES,
             drain_ms: 5_000,
-            sends: limits::DEVICE_SENDS.into(),
-            send_bytes: limits::DEVICE_SEND_BYTES.into(),
-            calls: limits::CONNECTION_CALLS.into(),
-            sessions: limits::USER_SESSIONS.into(),
+            sends: limits::DEVICE_SENDS,
+            send_bytes: limits::DEVICE_SEND_BYTES,
+            calls: limits::CONNECTION_CALLS,
+            sessions: limits::USER_SESSIONS,
         }
     }
 }
@@ -171,11 +149,6 @@ impl GatewayConfig {
         self.zone_file.iter_mut().for_each(|path| config::beside(folder, path));
         let public_tls = self.public_tls.map(|files| files.in_folder(folder));
         Self { tls: self.tls.in_folder(folder), public_tls, ..self }
-    }
-
-    /// Refuses values that contradict each other or leave their range.
-    pub fn check(&self) -> Result<(), ConfigError> {
-        NodeConfig::check(self)
     }
 
     /// Where this gateway stands; empty: nobody says.
@@ -215,19 +188,6 @@ impl NodeConfig for GatewayConfig {
             );
         }
         found
-    }
-}
-
-mod broker_number {
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-    use stentor_proto::ids::BrokerId;
-
-    pub(super) fn serialize<S: Serializer>(id: &BrokerId, to: S) -> Result<S::Ok, S::Error> {
-        id.0.serialize(to)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<BrokerId, D::Error> {
-        u32::deserialize(from).map(BrokerId)
     }
 }
 

@@ -103,10 +103,10 @@ impl Rates {
     fn new(limits: &GatewayLimits) -> Self {
         let most = limits::RATES_REMEMBERED;
         Self {
-            sessions: Buckets::new(limits.sessions.rate(), most),
-            sends: Buckets::new(limits.sends.rate(), most),
-            send_bytes: Buckets::new(limits.send_bytes.rate(), most),
-            calls: Buckets::new(limits.calls.rate(), most),
+            sessions: Buckets::new(limits.sessions, most),
+            sends: Buckets::new(limits.sends, most),
+            send_bytes: Buckets::new(limits.send_bytes, most),
+            calls: Buckets::new(limits.calls, most),
         }
     }
 }

@@ -37,6 +37,7 @@ use stentor_transport::{
     Host, Listener,
     assets::File,
     bind::BindError,
+    config::NodeConfig,
     credentials::Credentials,
     origins::Origins,
     probes::{Probes, serve_probes},

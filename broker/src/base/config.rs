@@ -15,7 +15,7 @@ use stentor_raft_store::StoreConfig;
 use stentor_telemetry::TracesConfig;
 use stentor_transport::{
     Address,
-    config::{self, NodeConfig, Written},
+    config::{self, NodeConfig, Written, broker_number},
     role::{Allowed, Role},
     tls::TlsFiles,
 };
@@ -29,7 +29,7 @@ pub struct BrokerConfig {
     /// The node's name, as `cluster.json` and certificates have it.
     pub name: String,
     /// This broker's number, from 1. Without one it is that of its name in `peers`, or the cluster gives one.
-    #[serde(default = "no_number", with = "broker_number", skip_serializing_if = "is_no_number")]
+    #[serde(default, with = "broker_number", skip_serializing_if = "is_no_number")]
     pub broker: BrokerId,
     /// Where both RocksDB instances live. One process at a time.
     pub data_dir: PathBuf,
@@ -93,10 +93,6 @@ pub struct BrokerConfig {
 
 /// A shard that was woken on purpose must not park before that is over.
 const PARK_AFTER_LEAST_MS: u64 = 500;
-
-fn no_number() -> BrokerId {
-    BrokerId(0)
-}
 
 fn is_no_number(broker: &BrokerId) -> bool {
     broker.0 == 0
@@ -295,11 +291,6 @@ impl BrokerConfig {
         (self.park_after_ms > 0).then(|| Duration::from_millis(self.park_after_ms))
     }
 
-    /// Refuses values that contradict each other or leave their range.
-    pub fn check(&self) -> Result<(), ConfigError> {
-        NodeConfig::check(self)
-    }
-
     /// Where this broker stands; empty: nobody says.
     pub(crate) fn zone(&self) -> String {
         config::zone(self.zone.as_deref(), self.zone_file.as_deref())
@@ -382,20 +373,6 @@ impl NodeConfig for BrokerConfig {
         }
         found.extend(self.wrong_apps());
         found
-    }
-}
-
-/// The number types of `stentor-proto` know nothing of serde.
-mod broker_number {
-    use serde::{Deserialize, Deserializer, Serializer};
-    use stentor_proto::ids::BrokerId;
-
-    pub(super) fn serialize<S: Serializer>(id: &BrokerId, s: S) -> Result<S::Ok, S::Error> {
-        s.serialize_u32(id.0)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(d: D) -> Result<BrokerId, D::Error> {
-        u32::deserialize(d).map(BrokerId)
     }
 }
 

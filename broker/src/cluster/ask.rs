@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use stentor_engine::{
-    join::{JoinAnswer, Stage},
+    join::JoinAnswer,
     upgrade::{self, Support},
 };
 use stentor_proto::{
     ids::{BrokerId, Incarnation, ShardId},
-    internal::{self, IdentifyRequest, IdentifyResponse, peer_client::PeerClient},
+    internal::{IdentifyRequest, IdentifyResponse, peer_client::PeerClient},
 };
 use stentor_transport::grpc::Channel;
 
@@ -45,12 +45,7 @@ impl Told {
 
 impl From<IdentifyResponse> for Told {
     fn from(response: IdentifyResponse) -> Self {
-        let stage = match response.stage() {
-            internal::Stage::Unspecified => Stage::Unknown,
-            internal::Stage::New => Stage::New,
-            internal::Stage::Founding => Stage::Founding,
-            internal::Stage::Member => Stage::Member,
-        };
+        let stage = response.stage();
         let given = Incarnation(response.given);
         let knows_brokers = response.knows_brokers;
         let answer = JoinAnswer { cluster_id: response.cluster_id, stage, given, knows_brokers };

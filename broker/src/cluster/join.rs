@@ -6,14 +6,14 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use stentor_engine::{
     command,
     effect::Outcome,
-    join::{self, Stage, Waiting, Way},
+    join::{self, Waiting, Way},
     meta::FIRST_INCARNATION,
     upgrade,
 };
 use stentor_proto::{
     ids::{BrokerId, Incarnation, META_SHARD, ReplicaId},
     internal::{
-        self, AnnounceRequest, IdentifyRequest, IdentifyResponse, JoinBroker, JoinRequest, JoinResponse, PutBroker,
+        AnnounceRequest, IdentifyRequest, IdentifyResponse, JoinBroker, JoinRequest, JoinResponse, PutBroker, Stage,
         join_response, peer_client::PeerClient,
     },
     line,
@@ -199,16 +199,16 @@ pub(crate) async fn identify(node: &Node, asked: &IdentifyRequest) -> IdentifyRe
     }
 }
 
-async fn stage(replicas: &Replicas, identity: Option<&Identity>) -> internal::Stage {
-    let Some(identity) = identity else { return internal::Stage::New };
-    let Some(hosted) = replicas.get(META_SHARD) else { return internal::Stage::Unspecified };
+async fn stage(replicas: &Replicas, identity: Option<&Identity>) -> Stage {
+    let Some(identity) = identity else { return Stage::New };
+    let Some(hosted) = replicas.get(META_SHARD) else { return Stage::Unspecified };
     if hosted.voted_before || identity.incarnation > FIRST_INCARNATION {
-        return internal::Stage::Member;
+        return Stage::Member;
     }
     match hosted.raft.is_initialized().await {
-        Ok(true) => internal::Stage::Member,
-        Ok(false) => internal::Stage::Founding,
-        Err(_) => internal::Stage::Unspecified,
+        Ok(true) => Stage::Member,
+        Ok(false) => Stage::Founding,
+        Err(_) => Stage::Unspecified,
     }
 }
 

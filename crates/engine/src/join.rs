@@ -1,20 +1,10 @@
 //! Decides what an empty data directory does: create a cluster with the other brokers, join an existing one, or wait.
 //! It must not create a cluster while one may exist, since its votes could discard acknowledged writes.
 
-use stentor_proto::ids::{BrokerId, Incarnation};
-
-/// How far a broker is, as it says itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stage {
-    /// It cannot tell yet.
-    Unknown,
-    /// Its directory is empty.
-    New,
-    /// Its directory belongs to a cluster whose meta shard has no history there.
-    Founding,
-    /// Its meta shard has history: the cluster exists.
-    Member,
-}
+use stentor_proto::{
+    ids::{BrokerId, Incarnation},
+    internal::Stage,
+};
 
 /// What another broker says when it is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,7 +64,7 @@ pub fn choose(founds: Option<&str>, answers: &[(BrokerId, Option<JoinAnswer>)]) 
             None => Way::Wait(Waiting::NoMeta),
         };
     }
-    let unsure = |answer: &Option<JoinAnswer>| answer.as_ref().is_none_or(|a| a.stage == Stage::Unknown);
+    let unsure = |answer: &Option<JoinAnswer>| answer.as_ref().is_none_or(|a| a.stage == Stage::Unspecified);
     if let Some((broker, _)) = answers.iter().find(|(_, answer)| unsure(answer)) {
         return Way::Wait(Waiting::Silent(*broker));
     }
@@ -105,7 +95,7 @@ mod tests {
         use Stage::*;
         assert_eq!(way(OWN, [answer(New, 0), answer(New, 0)]), Way::Found);
         assert_eq!(way(OWN, [answer(Founding, 0), answer(New, 0)]), Way::Found);
-        for unsure in [None, answer(Unknown, 0)] {
+        for unsure in [None, answer(Unspecified, 0)] {
             let silent = Way::Wait(Waiting::Silent(BrokerId(2)));
             assert_eq!(way(OWN, [answer(New, 0), unsure.clone()]), silent);
             assert_eq!(way(OWN, [answer(Founding, 0), unsure]), silent);

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 /// A caller may spend `per_s` a second in the long run, and `burst` at once after a rest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(feature = "server", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "server", serde(deny_unknown_fields, expecting = "struct RateLimit"))]
 pub struct Rate {
     /// Refilled per second.
     pub per_s: u64,

@@ -252,16 +252,7 @@ type Handler = Arc<dyn Fn(Line) -> Serving + Send + Sync>;
 
 /// The protocols that a server takes on lines, by their names in the TLS handshake (ALPN, RFC 7301).
 #[derive(Clone, Default)]
-pub struct Lines(Vec<Offer>);
-
-/// One version of a protocol.
-#[derive(Clone)]
-struct Offer {
-    name: String,
-    version: u32,
-    allowed: Option<Allowed>,
-    handler: Handler,
-}
+pub struct Lines(Vec<LineServer>);
 
 impl Lines {
     /// One more. `serve` runs until the line is done with; two seconds after the server's end it is cut.
@@ -288,7 +279,7 @@ impl Lines {
     }
 
     fn add(mut self, protocol: Protocol, allowed: Option<Allowed>, handler: Handler) -> Self {
-        let offer = |(version, name)| Offer { name, version, allowed, handler: handler.clone() };
+        let offer = |(version, name)| LineServer { name, version, allowed, handler: handler.clone() };
         // The newest first: TLS takes the first name that the caller knows as well.
         self.0.extend(protocol.versions().map(offer));
         self
@@ -299,14 +290,15 @@ impl Lines {
     }
 
     /// Who serves what was agreed on, if it is one of these.
-    pub(crate) fn server(&self, name: Option<&[u8]>) -> Option<LineServer> {
-        let offer = self.0.iter().find(|offer| Some(offer.name.as_bytes()) == name)?;
-        Some(LineServer { version: offer.version, allowed: offer.allowed, handler: offer.handler.clone() })
+    pub(crate) fn server(&self, name: Option<&[u8]>) -> Option<&LineServer> {
+        self.0.iter().find(|offer| Some(offer.name.as_bytes()) == name)
     }
 }
 
 /// What serves lines of one protocol and version.
+#[derive(Clone)]
 pub(crate) struct LineServer {
+    name: String,
     version: u32,
     allowed: Option<Allowed>,
     handler: Handler,
@@ -319,7 +311,7 @@ impl LineServer {
     }
 
     /// Serves one line: its caller waits for the first sign of life.
-    pub(crate) async fn serve(self, io: Io) {
+    pub(crate) async fn serve(&self, io: Io) {
         let mut line = Line { io, version: self.version };
         let welcome = async {
             line.io.write_all(&[0; LENGTH_BYTES]).await?;

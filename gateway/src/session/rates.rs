@@ -1,18 +1,11 @@
 //! Rate limits of a session. A send over the limit also holds back the later sends of its conversation. The refusal is
 //! always retryable, so it consumes no send number.
 
-use stentor_engine::{
-    limits,
-    rate::{Bucket, Rate},
-    session::server::HeldBack,
-};
+use stentor_engine::{limits, rate::Bucket, session::server::HeldBack};
 use stentor_proto::{ids::ShardId, reason::Reason};
 
 use super::Session;
-use crate::{
-    config::GatewayLimits,
-    core::{Core, Who},
-};
+use crate::core::{Core, Who};
 
 /// What a session has left to spend.
 pub(super) struct Rates {
@@ -22,23 +15,12 @@ pub(super) struct Rates {
     held_back: HeldBack,
 }
 
-/// The rates of the configuration.
-struct Allowed {
-    sends: Rate,
-    bytes: Rate,
-    calls: Rate,
-}
-
-fn allowed(limits: &GatewayLimits) -> Allowed {
-    Allowed { sends: limits.sends.rate(), bytes: limits.send_bytes.rate(), calls: limits.calls.rate() }
-}
-
 impl Rates {
     /// Those of a device that may have been here a moment ago.
     pub(super) fn of(core: &Core, who: &Who) -> Self {
         let now_ms = core.now_ms();
         let (sends, bytes) = core.lend_rates(who);
-        let calls = Bucket::new(allowed(&core.config.limits).calls, now_ms);
+        let calls = Bucket::new(core.config.limits.calls, now_ms);
         Self { sends, bytes, calls, held_back: HeldBack::default() }
     }
 }
@@ -57,13 +39,13 @@ impl Session {
         if let Some(reason) = held_back.is_behind(conversation, send_no) {
             return (0, Err(reason));
         }
-        let allowed = allowed(&self.core.config.limits);
+        let allowed = &self.core.config.limits;
         let (mut count, mut refused) = (0, self.server.is_stuck(shard, now_ms).then_some(Reason::Unavailable));
         for &size in sizes {
             if refused.is_some() {
                 break;
             }
-            if sends.take(allowed.sends, 1, now_ms) && bytes.take(allowed.bytes, size as u64, now_ms) {
+            if sends.take(allowed.sends, 1, now_ms) && bytes.take(allowed.send_bytes, size as u64, now_ms) {
                 count += 1;
             } else {
                 self.core.metrics.rate_limited.inc();
@@ -80,14 +62,12 @@ impl Session {
 
     /// A send was refused because its sender has no access: it has left a row.
     pub(super) fn charge_stranger(&mut self) {
-        let allowed = allowed(&self.core.config.limits);
-        self.rates.sends.charge(allowed.sends, limits::STRANGERS_SEND_COST, self.core.now_ms());
+        self.rates.sends.charge(self.core.config.limits.sends, limits::STRANGERS_SEND_COST, self.core.now_ms());
     }
 
     /// Whether one more call, subscription or frame of cursor moves may be carried out now.
     pub(super) fn may_call(&mut self) -> Result<(), Reason> {
-        let allowed = allowed(&self.core.config.limits);
-        if self.rates.calls.take(allowed.calls, 1, self.core.now_ms()) {
+        if self.rates.calls.take(self.core.config.limits.calls, 1, self.core.now_ms()) {
             return Ok(());
         }
         self.core.metrics.rate_limited.inc();
@@ -96,9 +76,9 @@ impl Session {
 
     /// Whether one more signal may go on now: it costs what a send does.
     pub(super) fn may_signal(&mut self, bytes: usize) -> bool {
-        let (allowed, now_ms) = (allowed(&self.core.config.limits), self.core.now_ms());
+        let (allowed, now_ms) = (&self.core.config.limits, self.core.now_ms());
         let Rates { sends, bytes: sent, .. } = &mut self.rates;
-        let may = sends.take(allowed.sends, 1, now_ms) && sent.take(allowed.bytes, bytes as u64, now_ms);
+        let may = sends.take(allowed.sends, 1, now_ms) && sent.take(allowed.send_bytes, bytes as u64, now_ms);
         if !may {
             self.core.metrics.rate_limited.inc();
         }

@@ -1,6 +1,7 @@
 //! Reads a node's configuration from a file and the environment. An unknown key is an error that suggests the closest known
 //! one, so that a misspelt option cannot silently fall back to its default.
 
+pub mod broker_number;
 mod environment;
 mod mistakes;
 
