@@ -9,6 +9,8 @@ use std::{
 
 use futures_util::Stream;
 use parking_lot::Mutex;
+use stentor_proto::Message;
+use stentor_transport::line::{LineError, LineReader};
 use tokio::sync::Notify;
 
 /// A batch is closed when it has about so many bytes…
@@ -148,6 +150,15 @@ impl<T> FrameQueue<T> {
         self.space.notify_waiters();
         Poll::Ready(Some(batch))
     }
+}
+
+/// Reads the next batch of requests once `answers` has space. Cancel-safe: nothing is read before then.
+pub(crate) async fn next_batch<M: Message + Default, T>(
+    inbound: &mut LineReader<M>,
+    answers: &FrameQueue<T>,
+) -> Result<Option<M>, LineError> {
+    answers.room().await;
+    inbound.next().await
 }
 
 /// The reading end. Dropping it closes the queue, so that writers learn that the line is gone.

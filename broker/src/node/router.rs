@@ -12,11 +12,11 @@ use stentor_proto::{
     Bytes,
     ids::{BrokerId, ShardId},
     internal::{
-        HeadsDone, LookupDone, NotLeader, Propose, ReadDone, broker_frame::Frame as In, gateway_frame::Frame as Out,
-        lookup_done, proposed, read_done,
+        Heads, HeadsDone, Lookup, LookupDone, NotLeader, Propose, Read, ReadDone, broker_frame::Frame as In,
+        gateway_frame::Frame as Out, lookup_done, proposed, read_done,
     },
     reason::Reason,
-    v1::Refusal,
+    v1::{ConversationState, HistoryResponse, Refusal},
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -234,11 +234,8 @@ fn elsewhere(answer: &In) -> Option<&NotLeader> {
 }
 
 /// One page.
-pub(crate) async fn read(
-    node: &Node,
-    read: stentor_proto::internal::Read,
-) -> Result<stentor_proto::v1::HistoryResponse, Refusal> {
-    match ask(node, ShardId(read.shard), |id| Out::Read(stentor_proto::internal::Read { id, ..read.clone() })).await? {
+pub(crate) async fn read(node: &Node, read: Read) -> Result<HistoryResponse, Refusal> {
+    match ask(node, ShardId(read.shard), |id| Out::Read(Read { id, ..read.clone() })).await? {
         In::Read(ReadDone { result: Some(read_done::Result::Page(page)), .. }) => Ok(page),
         In::Read(ReadDone { result: Some(read_done::Result::Refusal(refusal)), .. }) => Err(refusal),
         _ => Err(Reason::Internal.refusal()),
@@ -246,12 +243,9 @@ pub(crate) async fn read(
 }
 
 /// Where streams begin.
-pub(crate) async fn heads(
-    node: &Node,
-    heads: stentor_proto::internal::Heads,
-) -> Result<Vec<stentor_proto::v1::ConversationState>, Refusal> {
+pub(crate) async fn heads(node: &Node, heads: Heads) -> Result<Vec<ConversationState>, Refusal> {
     let shard = ShardId(heads.shard);
-    match ask(node, shard, |id| Out::Heads(stentor_proto::internal::Heads { id, ..heads.clone() })).await? {
+    match ask(node, shard, |id| Out::Heads(Heads { id, ..heads.clone() })).await? {
         In::Heads(HeadsDone { refusal: Some(refusal), .. }) => Err(refusal),
         In::Heads(done) => Ok(done.states),
         _ => Err(Reason::Internal.refusal()),
@@ -259,12 +253,9 @@ pub(crate) async fn heads(
 }
 
 /// Reads of a user's shard, or one conversation's description.
-pub(crate) async fn lookup(
-    node: &Node,
-    lookup: stentor_proto::internal::Lookup,
-) -> Result<lookup_done::Result, Refusal> {
+pub(crate) async fn lookup(node: &Node, lookup: Lookup) -> Result<lookup_done::Result, Refusal> {
     let shard = ShardId(lookup.shard);
-    match ask(node, shard, |id| Out::Lookup(stentor_proto::internal::Lookup { id, ..lookup.clone() })).await? {
+    match ask(node, shard, |id| Out::Lookup(Lookup { id, ..lookup.clone() })).await? {
         In::Lookup(LookupDone { result: Some(lookup_done::Result::Refusal(refusal)), .. }) => Err(refusal),
         In::Lookup(LookupDone { result: Some(result), .. }) => Ok(result),
         _ => Err(Reason::Internal.refusal()),

@@ -14,22 +14,22 @@ use stentor_proto::{
     Message,
     ids::{AppId, ConversationId, ShardId, UserId},
     internal::{
-        AttachHello, BrokerBatch, BrokerFrame, DropInterest, GatewayBatch, Interest, InterestState, PlacementView,
-        Propose, Proposed, Registered, WatchPlacementRequest, broker_frame::Frame as Out, broker_server::Broker,
+        AttachHello, BrokerBatch, BrokerFrame, DropInterest, Interest, InterestState, PlacementView, Propose, Proposed,
+        Registered, WatchPlacementRequest, broker_frame::Frame as Out, broker_server::Broker,
         gateway_frame::Frame as In, interest_state, proposed,
     },
     line,
     reason::Reason,
 };
 use stentor_transport::{
-    line::{Line, LineError, LineReader, Lines},
+    line::{Line, Lines},
     role::Role,
 };
 use tonic::{Request, Response, Status};
 
 use crate::{
     base::{
-        queue::{Batches, FrameQueue},
+        queue::{Batches, next_batch},
         raft::READ_LEASE,
     },
     node::{
@@ -148,15 +148,6 @@ async fn serve(node: Arc<Node>, line: Line) {
     }
     tracing::debug!(caller = stream.name, "a stream ended");
     node.metrics.gateways.dec();
-}
-
-/// Cancel-safe: nothing is taken before there is room for answers.
-async fn next_batch(
-    inbound: &mut LineReader<GatewayBatch>,
-    queue: &FrameQueue<BrokerFrame>,
-) -> Result<Option<GatewayBatch>, LineError> {
-    queue.room().await;
-    inbound.next().await
 }
 
 fn answer(stream: &Attached, out: Out) {

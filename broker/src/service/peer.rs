@@ -7,26 +7,28 @@ use std::{
 };
 
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use openraft::{errors::RaftError, raft::VoteResponse};
 use stentor_engine::{limits, parking::PARKS_AT_ONCE};
 use stentor_proto::{
     ids::{Incarnation, ReplicaId, ShardId},
     internal::{
         AnnounceRequest, EnrolRequest, EnrolResponse, HoldUpgradeRequest, HoldUpgradeResponse, IdentifyRequest,
-        IdentifyResponse, JoinRequest, JoinResponse, PeerBatch, PeerError, PeerFrame, ReleaseRequest, ReleaseResponse,
+        IdentifyResponse, JoinRequest, JoinResponse, PeerError, PeerFrame, ReleaseRequest, ReleaseResponse,
         ResignRequest, ResignResponse, SettledRequest, SettledResponse, SnapshotAnswer, SnapshotChunk, join_response,
         peer_frame::Message, peer_server::Peer,
     },
     v1::Refusal,
 };
+use stentor_raft_store::types::TypeConfig;
 use stentor_transport::{
-    line::{Line, LineError, LineReader, Lines},
+    line::{Line, Lines},
     role::Role,
 };
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
-    base::queue::FrameQueue,
+    base::queue::{FrameQueue, next_batch},
     cluster::{enrol, join, moves, parking, remove_replicas, upgrade},
     network::{
         codec,
@@ -144,11 +146,12 @@ async fn serve(node: Arc<Node>, lane: Lane, line: Line) {
             () = stop.cancelled() => break,
             _ = &mut writing => break,
             batch = next_batch(&mut inbound, &queue), if room => match batch {
-                Ok(Some(batch)) => batch.frames.into_iter().for_each(|frame| {
-                    if let Some(ready) = begin(&node, frame, &mut in_flight) {
-                        queue.push(ready, limits::PEER_SMALL_FRAME_BYTES);
+                Ok(Some(batch)) => for mut work in batch.frames.into_iter().filter_map(|frame| begin(&node, frame)) {
+                    match (&mut work).now_or_never() {
+                        Some(ready) => _ = queue.push(ready, limits::PEER_SMALL_FRAME_BYTES),
+                        None => in_flight.push(work),
                     }
-                }),
+                },
                 Ok(None) => break,
                 Err(error) => {
                     tracing::info!(%error, ?lane, "a peer's line ended");
@@ -160,57 +163,26 @@ async fn serve(node: Arc<Node>, lane: Lane, line: Line) {
     queue.close();
 }
 
-/// Cancel-safe: nothing is taken before there is room for answers.
-async fn next_batch(
-    inbound: &mut LineReader<PeerBatch>,
-    queue: &FrameQueue<PeerFrame>,
-) -> Result<Option<PeerBatch>, LineError> {
-    queue.room().await;
-    inbound.next().await
-}
-
-/// Begins the work for one frame. Its future is polled here once, so that the requests of a shard reach its Raft in
-/// the order in which they came, whatever the order in which they end.
-fn begin<F: Extend<Answering>>(node: &Arc<Node>, frame: PeerFrame, in_flight: &mut F) -> Option<PeerFrame> {
+/// The future of a frame's response, or `None` if it needs none. The caller must poll it once before it begins the next
+/// frame, so that the requests of a shard reach its Raft in the order in which they came.
+fn begin(node: &Arc<Node>, frame: PeerFrame) -> Option<impl Future<Output = PeerFrame> + Unpin + use<>> {
     let PeerFrame { id, shard, from, to, message } = frame;
     let sender = ReplicaId::from_u64(from);
-    let message = message?;
-    if let Message::Beat(beat) = message {
-        node.clocks.heard(sender.broker, beat.wall_ms, Instant::now());
-        return None;
-    }
-    let answer = |message| PeerFrame { id, shard, from: to, to: from, message: Some(message) };
-    if let Message::Parked(told) = message {
-        if told.parks.len() > PARKS_AT_ONCE {
-            return Some(answer(error("MALFORMED", "too many shards at once")));
+    let work: Result<Work, Message> = match message? {
+        Message::Beat(beat) => {
+            node.clocks.heard(sender.broker, beat.wall_ms, Instant::now());
+            return None;
         }
-        return first_poll(Box::pin(parking::told(node, sender.broker, told)), answer, in_flight);
-    }
-    let hosted = node.replicas.get(ShardId(shard));
-    if hosted.as_ref().is_some_and(|hosted| is_replaced(&node.meta, hosted, sender)) {
-        return Some(answer(error(REPLACED, TAKEN)));
-    }
-    let Some(hosted) = hosted.filter(|hosted| hosted.own.to_u64() == to) else {
-        return Some(answer(error("NO_REPLICA", "this broker has no such replica")));
+        Message::Parked(told) if told.parks.len() > PARKS_AT_ONCE => Err(error("MALFORMED", "too many shards at once")),
+        Message::Parked(told) => Ok(Box::pin(parking::told(node, sender.broker, told))),
+        message => match node.replicas.get(ShardId(shard)) {
+            Some(hosted) if is_replaced(&node.meta, &hosted, sender) => Err(error(REPLACED, TAKEN)),
+            Some(hosted) if hosted.own.to_u64() == to => dispatch(node, hosted, message),
+            _ => Err(error("NO_REPLICA", "this broker has no such replica")),
+        },
     };
-    match dispatch(node, hosted, message) {
-        Ok(work) => first_poll(work, answer, in_flight),
-        Err(refusal) => Some(answer(refusal)),
-    }
-}
-
-fn first_poll<F: Extend<Answering>>(
-    mut work: Work,
-    answer: impl Fn(Message) -> PeerFrame,
-    in_flight: &mut F,
-) -> Option<PeerFrame> {
-    match (&mut work).now_or_never() {
-        Some(done) => Some(answer(done)),
-        None => {
-            in_flight.extend([Answering { work, frame: Some(answer(error("", ""))) }]);
-            None
-        }
-    }
+    let work = work.unwrap_or_else(|refusal| Box::pin(std::future::ready(refusal)));
+    Some(work.map(move |message| PeerFrame { id, shard, from: to, to: from, message: Some(message) }))
 }
 
 const PARKED: &str = "this broker keeps the shard parked for its leader, or did less than a lease ago";
@@ -220,23 +192,6 @@ const TAKEN: &str = "a newer directory of this broker has its place in the shard
 /// answered by the first half.
 fn is_replaced(meta: &Meta, hosted: &HostedShard, sender: ReplicaId) -> bool {
     meta.view().is_some_and(|view| view.is_replaced(sender)) && hosted.has_replaced(sender)
-}
-
-/// Work under way, with the frame that will carry its answer.
-struct Answering {
-    work: Work,
-    frame: Option<PeerFrame>,
-}
-
-impl Future for Answering {
-    type Output = PeerFrame;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut std::task::Context<'_>) -> std::task::Poll<PeerFrame> {
-        self.work.as_mut().poll(context).map(|message| {
-            let frame = self.frame.take().unwrap_or_default();
-            PeerFrame { message: Some(message), ..frame }
-        })
-    }
 }
 
 fn error(reason: &str, message: impl Into<String>) -> Message {
@@ -308,12 +263,7 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
     })
 }
 
-type VoteResult = Result<
-    openraft::raft::VoteResponse<stentor_raft_store::types::TypeConfig>,
-    openraft::errors::RaftError<stentor_raft_store::types::TypeConfig>,
->;
-
-fn vote_answer(result: VoteResult) -> Message {
+fn vote_answer(result: Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>>) -> Message {
     match result {
         Ok(response) => Message::VoteResponse(codec::encode_vote_response(&response)),
         Err(fatal) => error("STOPPED", fatal.to_string()),

@@ -6,8 +6,8 @@ use stentor_proto::{
     reason::Reason,
     record,
     v1::{
-        AccessChange, Details, Event, EventHeader, EventKind, Hidden, HistoryResponse, Item, Refusal, Related,
-        Relation, event::Content, item,
+        AccessChange, Details, Event, EventKind, Hidden, HistoryResponse, Item, Refusal, Related, Relation,
+        event::Content, item,
     },
 };
 
@@ -75,62 +75,43 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         (header.relation() == Relation::Details).then(|| Details::decode(body.clone()).unwrap_or_default().into());
     let access =
         header.relation().tells_access().then(|| AccessChange::decode(body.clone()).unwrap_or_default().into());
-    let EventHeader {
-        seq,
-        kind,
-        send_no,
-        sent_at_ms,
-        stamp_ms,
-        role,
-        conversation_kind,
-        version,
-        epoch,
-        relation,
-        about_seq,
-        erased,
-        choices,
-        vanishes_ms,
-        vanish_after_read_ms,
-        from_seq,
-        entities,
-        ..
-    } = header;
+
     let (device, mut client_id) = (text(&header.device), text(&header.client_id));
-    if client_id.is_empty() && send_no > 0 {
-        client_id = format!("{device}-{send_no}");
+    if client_id.is_empty() && header.send_no > 0 {
+        client_id = format!("{device}-{}", header.send_no);
     }
     let mut content_type = text(&header.content_type);
     if content_type.is_empty() && has_content {
         PLAIN_TEXT.clone_into(&mut content_type);
     }
     Event {
-        seq,
-        kind,
+        seq: header.seq,
+        kind: header.kind,
         sender: text(&header.sender),
         device,
-        send_no,
+        send_no: header.send_no,
         client_id,
         content: has_content.then(|| content(&content_type, body)),
         content_type,
-        sent_at_ms,
-        stamp_ms,
+        sent_at_ms: header.sent_at_ms,
+        stamp_ms: header.stamp_ms,
         subject: text(&header.subject),
-        role,
-        conversation_kind,
-        version,
-        epoch,
-        relation,
-        about_seq,
+        role: header.role,
+        conversation_kind: header.conversation_kind,
+        version: header.version,
+        epoch: header.epoch,
+        relation: header.relation,
+        about_seq: header.about_seq,
         reaction: text(&header.reaction),
         time_ms,
-        deleted: erased,
-        choices,
+        deleted: header.erased,
+        choices: header.choices,
         details,
         access,
-        vanishes_ms,
-        vanish_after_read_ms,
-        from_seq,
-        entities,
+        vanishes_ms: header.vanishes_ms,
+        vanish_after_read_ms: header.vanish_after_read_ms,
+        from_seq: header.from_seq,
+        entities: header.entities,
         ..Event::default()
     }
 }

@@ -33,10 +33,7 @@ impl Shard {
     ) -> Option<Place> {
         let slot = match self.fanout.watch(app, topic, session, inbox) {
             Begun::New(slot) => {
-                if self.attached.is_some() {
-                    let mut frames = vec![self.interest(slot)];
-                    self.out(&mut frames, around);
-                }
+                self.register_one(slot, around);
                 slot
             }
             Begun::Joined(slot) => slot,

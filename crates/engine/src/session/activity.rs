@@ -34,12 +34,7 @@ impl Activity {
             _ => return false,
         }
         self.used_ms = now_ms;
-        self.settle(now_ms)
-    }
-
-    /// Time has passed. True: its state has changed.
-    pub fn time(&mut self, now_ms: u64) -> bool {
-        self.settle(now_ms)
+        self.time(now_ms)
     }
 
     /// When it may change by itself.
@@ -47,7 +42,8 @@ impl Activity {
         (self.state == PresenceState::Online).then(|| self.used_ms + limits::IDLE_MS)
     }
 
-    fn settle(&mut self, now_ms: u64) -> bool {
+    /// Updates the state for the current time. True if it has changed.
+    pub fn time(&mut self, now_ms: u64) -> bool {
         let is_away = self.in_background || now_ms >= self.used_ms + limits::IDLE_MS;
         let state = if is_away { PresenceState::Away } else { PresenceState::Online };
         std::mem::replace(&mut self.state, state) != state

@@ -203,31 +203,18 @@ impl Session {
             };
             let shard = stream.shard;
             let frame = Frame::Read(internal::Read {
+                id: 0,
+                shard: shard.0,
+                app: self.who.app.as_str().into(),
+                user: self.who.user.as_str().into(),
+                admin: false,
+                request: Some(request),
+                max_bytes: pull.max_bytes as u32,
                 upto_removal: true,
-                ..self.read_request(shard, request, pull.max_bytes, false)
             });
             self.streams.pulls += 1;
             let ticket = self.ticket(Purpose::Pull { stream: id });
             self.core.ask(shard, frame, ticket);
-        }
-    }
-
-    pub(in crate::session) fn read_request(
-        &self,
-        shard: ShardId,
-        request: v1::HistoryRequest,
-        max_bytes: usize,
-        admin: bool,
-    ) -> internal::Read {
-        internal::Read {
-            id: 0,
-            shard: shard.0,
-            app: self.who.app.as_str().into(),
-            user: self.who.user.as_str().into(),
-            admin,
-            request: Some(request),
-            max_bytes: max_bytes as u32,
-            upto_removal: false,
         }
     }
 

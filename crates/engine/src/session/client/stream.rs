@@ -60,10 +60,7 @@ pub(super) struct Stream {
 
 impl Stream {
     pub(super) fn new(start: Start, stale: bool) -> Self {
-        let next = match start {
-            Start::After(seq) => Some(seq.0.saturating_add(1)),
-            Start::Head => None,
-        };
+        let next = start.after().map(|seq| seq.0.saturating_add(1));
         Self { next, stale, retry_at: None, attempt: 0 }
     }
 
