@@ -9,18 +9,18 @@ use stentor_proto::{
 
 use super::{
     erase::{Erasing, stretch_of},
-    head,
+    load,
     relate::view,
 };
 use crate::{
-    apply::{ApplyError, Call},
+    apply::Txn,
     command,
     effect::Outcome,
     key::{Entity, Kind, RowKey},
     kinds::Expiry,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::{Row, Rows},
-    rules::ROOM,
+    rules::LEVEL_4,
     state,
 };
 
@@ -65,10 +65,9 @@ pub fn is_expired(row: &RowName, first: Seq) -> bool {
 
 impl Operation for Expire {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
 
     fn since(&self) -> ApplyLevel {
-        if self.first_seq == 0 { ApplyLevel(1) } else { ROOM }
+        if self.first_seq == 0 { ApplyLevel(1) } else { LEVEL_4 }
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
@@ -78,46 +77,44 @@ impl Operation for Expire {
             .for_each(visit);
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let refuse = |reason| Ok(Outcome::refused(reason));
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         if self.first_seq == 0 {
             // The answer of the first release.
-            return refuse(Reason::NotBuilt);
+            return Err(Reason::NotBuilt.into());
         }
-        let entity = Entity::conversation(call.app(), call.target());
-        let Some(mut head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
-        if call.rows.get(&entity.hold())?.is_some() {
-            return refuse(Reason::LegalHold);
+        let (entity, mut head) = load(txn)?;
+        if txn.rows.get(&entity.hold())?.is_some() {
+            return Err(Reason::LegalHold.into());
         }
         if self.first_seq > head.next_seq {
-            return refuse(Reason::UnknownEvent);
+            return Err(Reason::UnknownEvent.into());
         }
         let first = Seq(self.first_seq.max(head.first_seq));
-        let kept = view(call, &entity, &Actor { admin: true, ..Actor::default() }, &head)?;
+        let kept = view(txn, &entity, &Actor { admin: true, ..Actor::default() }, &head)?;
         let count = kept.visible(Seq(0)).map(|(from, to)| to.next().min(first).0.saturating_sub(from.0)).sum();
-        let details = state::read::<DetailsRow>(call.rows, &entity.details())?;
+        let details = state::read::<DetailsRow>(txn.rows, &entity.details())?;
         let details = details.filter(|row| row.pinned.iter().any(|&seq| seq < first.0)).cloned();
         let rows = self.rows.iter().filter(|row| is_expired(row, first));
         let rows: Vec<_> = rows.filter_map(|row| entity.named(row)).collect();
         // Edits are younger than their message, and have its words.
         let mut edits = Vec::new();
         for key in &rows {
-            if let Some(Row::Related(row)) = call.rows.get(key)? {
+            if let Some(Row::Related(row)) = txn.rows.get(key)? {
                 edits.extend(row.edits.iter().filter(|&&seq| seq >= first.0));
             }
         }
-        let erasing = Erasing::read(call, &entity, &edits)?;
+        let erasing = Erasing::read(txn, &entity, &edits)?;
         // From here on nothing is read.
-        head.erased |= erasing.write(call, &entity);
+        head.erased |= erasing.write(txn, &entity);
         if let Some(mut details) = details {
             details.pinned.retain(|&seq| seq >= first.0);
-            call.rows.put(entity.details(), details.into());
+            txn.rows.put(entity.details(), details.into());
         }
-        rows.iter().for_each(|key| call.rows.remove(key));
+        rows.iter().for_each(|key| txn.rows.remove(key));
         head.first_seq = first.0;
-        call.rows.put(entity.head(), head.into());
-        call.rows.expire_events(&entity, first, count);
-        call.rows.scrub(&entity);
+        txn.rows.put(entity.head(), head.into());
+        txn.rows.expire_events(&entity, first, count);
+        txn.rows.scrub(&entity);
         Ok(Outcome::Done)
     }
 }

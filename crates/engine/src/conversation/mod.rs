@@ -30,14 +30,16 @@ use bytes::Bytes;
 use stentor_proto::{
     ids::{Seq, Version},
     internal::{Actor, ClientKey, ConversationRow, OutboxRow},
+    reason::Reason,
     v1::{ConversationKind, EventHeader, EventKind, Role},
 };
 
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command, dedup,
     effect::{Effect, Outcome},
     key::{Entity, Kind, RowKey},
+    operation::Stop,
     rows::Rows,
     rules::Rules,
     state,
@@ -70,9 +72,37 @@ fn prefetch_client_key(entity: &Entity, actor: &Actor, key: Option<&ClientKey>, 
     }
 }
 
+/// Visits the actor's participant row and the rows of the idempotency key.
+fn prefetch_actor(entity: &Entity, actor: Option<&Actor>, key: Option<&ClientKey>, visit: &mut dyn FnMut(RowKey)) {
+    let Some(actor) = actor else { return };
+    visit(entity.participant(command::text(&actor.user)));
+    prefetch_client_key(entity, actor, key, visit);
+}
+
 /// A conversation's header row, by value: it is small and has no memory of its own.
-fn head<R: Rows>(call: &mut Call<'_, R>, key: &RowKey) -> Result<Option<ConversationRow>, ApplyError> {
-    Ok(state::read::<ConversationRow>(call.rows, key)?.cloned().filter(|head| !restore::is_under_way(head)))
+fn head<R: Rows>(txn: &mut Txn<'_, R>, key: &RowKey) -> Result<Option<ConversationRow>, ApplyError> {
+    Ok(state::read::<ConversationRow>(txn.rows, key)?.cloned().filter(|head| !restore::is_under_way(head)))
+}
+
+/// The command's conversation with its head row; refuses the command if there is none.
+fn load<R: Rows>(txn: &mut Txn<'_, R>) -> Result<(Entity, ConversationRow), Stop> {
+    let entity = Entity::conversation(txn.app(), txn.target());
+    let head = head(txn, &entity.head())?.ok_or(Reason::UnknownConversation)?;
+    Ok((entity, head))
+}
+
+/// The header fields that the conversation's next event takes from the entry, the head row and its sender.
+fn next_header<R: Rows>(txn: &Txn<'_, R>, head: &ConversationRow, actor: &Actor) -> EventHeader {
+    EventHeader {
+        seq: head.next_seq,
+        sender: actor.user.clone(),
+        device: actor.device.clone(),
+        stamp_ms: txn.ctx.stamp.0,
+        time_ms: txn.ctx.time_ms,
+        version: head.version,
+        epoch: head.epoch,
+        ..EventHeader::default()
+    }
 }
 
 /// The client id of a key, empty where none was chosen.
@@ -90,14 +120,14 @@ struct MembershipEvent<'a> {
 }
 
 impl MembershipEvent<'_> {
-    fn header<R: Rows>(&self, call: &Call<'_, R>, actor: &Actor) -> EventHeader {
+    fn header<R: Rows>(&self, txn: &Txn<'_, R>, actor: &Actor) -> EventHeader {
         EventHeader {
             seq: self.seq.0,
             kind: self.kind as i32,
             sender: actor.user.clone(),
             device: actor.device.clone(),
-            stamp_ms: call.ctx.stamp.0,
-            time_ms: call.ctx.time_ms,
+            stamp_ms: txn.ctx.stamp.0,
+            time_ms: txn.ctx.time_ms,
             subject: self.subject.clone(),
             role: self.role as i32,
             version: self.version.0,
@@ -107,16 +137,16 @@ impl MembershipEvent<'_> {
 }
 
 /// The item that tells a user's shard; its key is (seq of the membership event, user).
-fn outbox<R: Rows>(call: &mut Call<'_, R>, entity: &Entity, item: Seq, user: &Bytes, removed: bool) {
+fn outbox<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, item: Seq, user: &Bytes, removed: bool) {
     let row = OutboxRow { user: state::own(user), seq: item.0, removed };
-    call.rows.put(outbox_key(entity, item, user), row.into());
-    call.effects.push(Effect::Tasks);
+    txn.rows.put(outbox_key(entity, item, user), row.into());
+    txn.effects.push(Effect::Tasks);
 }
 
 fn outbox_key(entity: &Entity, item: Seq, user: &[u8]) -> RowKey {
     entity.key(Kind::Outbox, &[&item.0.to_be_bytes(), user])
 }
 
-fn accepted<R: Rows>(call: &Call<'_, R>, seq: Seq, version: u64) -> Outcome {
-    Outcome::Accepted { seq, stamp: call.ctx.shown(), repeat: false, version: Version(version) }
+fn accepted<R: Rows>(txn: &Txn<'_, R>, seq: Seq, version: u64) -> Outcome {
+    Outcome::Accepted { seq, stamp: txn.ctx.shown(), repeat: false, version: Version(version) }
 }

@@ -7,18 +7,18 @@ use stentor_proto::{
 };
 
 use super::{
-    head,
+    load,
     relate::{reply, view},
 };
 use crate::{
-    apply::{ApplyError, Call},
+    apply::Txn,
     command,
     effect::Outcome,
     key::{Entity, RowKey},
-    operation::{Operation, Scope, check_actor},
+    operation::{Operation, Scope, Stop, check_actor},
     related,
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -29,11 +29,7 @@ pub fn read_thread(app: &AppId, conversation: &ConversationId, read: ReadThread)
 
 impl Operation for ReadThread {
     const SCOPE: Scope = Scope::Conversation;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        ROOM
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         check_actor(self.actor.as_ref()).map(drop)
@@ -44,23 +40,19 @@ impl Operation for ReadThread {
         self.actor.iter().for_each(|actor| visit(entity.participant(command::text(&actor.user))));
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let refuse = |reason| Ok(Outcome::refused(reason));
-        let Some(actor) = &self.actor else { return refuse(Reason::Malformed) };
-        let entity = Entity::conversation(call.app(), call.target());
-        let Some(head) = head(call, &entity.head())? else { return refuse(Reason::UnknownConversation) };
-        let view = view(call, &entity, actor, &head)?;
-        if let Err(reason) = view.may_read() {
-            return refuse(reason);
-        }
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
+        let (entity, head) = load(txn)?;
+        let view = view(txn, &entity, actor, &head)?;
+        view.may_read()?;
         if !view.sees(Seq(self.seq)) {
-            return refuse(Reason::UnknownEvent);
+            return Err(Reason::UnknownEvent.into());
         }
         let key = entity.related(Seq(self.seq));
-        let Some(row) = state::read::<RelatedRow>(call.rows, &key)? else { return Ok(Outcome::Done) };
+        let Some(row) = state::read::<RelatedRow>(txn.rows, &key)? else { return Ok(Outcome::Done) };
         let unread = related::unread_replies(row, command::text(&actor.user));
         if let Some(&last) = unread.iter().rfind(|&&seq| self.upto_seq == 0 || seq <= self.upto_seq) {
-            reply::has_read(state::change::<RelatedRow>(call.rows, &key)?, &actor.user, last);
+            reply::has_read(state::change::<RelatedRow>(txn.rows, &key)?, &actor.user, last);
         }
         Ok(Outcome::Done)
     }

@@ -9,12 +9,12 @@ use stentor_proto::{
 
 use super::cluster_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
-    rules::ROOM,
+    rules::LEVEL_4,
     state,
 };
 
@@ -25,28 +25,22 @@ pub fn put_gossip_key(key: Bytes, after: Bytes) -> Command {
 
 impl Operation for PutGossipKey {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
+    const SINCE: ApplyLevel = LEVEL_4;
 
-    fn since(&self) -> ApplyLevel {
-        ROOM
-    }
-
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let rules = call.rules();
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let rules = txn.rules();
         if self.key.len() != rules.gossip_key_bytes {
-            return Ok(Outcome::refused(Reason::Malformed));
+            return Err(Reason::Malformed.into());
         }
-        let Some(cluster) = state::read::<ClusterRow>(call.rows, &cluster_key())? else {
-            return Ok(Outcome::refused(Reason::Unavailable));
-        };
+        let cluster = state::read::<ClusterRow>(txn.rows, &cluster_key())?.ok_or(Reason::Unavailable)?;
         let newest = cluster.gossip_keys.first().cloned().unwrap_or_default();
         if newest == self.key {
             return Ok(Outcome::Done);
         }
         if newest != self.after {
-            return Ok(Outcome::refused(Reason::WrongVersion));
+            return Err(Reason::WrongVersion.into());
         }
-        let keys = &mut state::change::<ClusterRow>(call.rows, &cluster_key())?.gossip_keys;
+        let keys = &mut state::change::<ClusterRow>(txn.rows, &cluster_key())?.gossip_keys;
         keys.insert(0, state::own(&self.key));
         keys.truncate(rules.gossip_keys);
         Ok(Outcome::Done)

@@ -9,13 +9,13 @@ use stentor_proto::{
 
 use super::retention_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::{ApplyError, Txn},
     command,
     conversation::expire,
     effect::Outcome,
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
 };
 
 /// Sets an app's retention; 0: events stay.
@@ -25,22 +25,18 @@ pub fn put_retention(app: &AppId, retention_ms: u64) -> Command {
 
 impl Operation for PutRetention {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        ROOM
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         id(AppId::check(&self.app))?;
         expire::check(Reason::BadTime, self.retention_ms)
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let key = retention_key(command::text(&self.app));
         match self.retention_ms {
-            0 => call.rows.remove(&key),
-            retention_ms => call.rows.put(key, RetentionRow { retention_ms }.into()),
+            0 => txn.rows.remove(&key),
+            retention_ms => txn.rows.put(key, RetentionRow { retention_ms }.into()),
         }
         Ok(Outcome::Done)
     }

@@ -8,10 +8,10 @@ use stentor_proto::{
 
 use super::cluster_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope},
+    operation::{Operation, Scope, Stop},
     rows::Rows,
     state,
 };
@@ -23,21 +23,15 @@ pub fn raise_level(level: ApplyLevel) -> Command {
 
 impl Operation for RaiseLevel {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
+    const SINCE: ApplyLevel = ApplyLevel(4);
 
-    fn since(&self) -> ApplyLevel {
-        ApplyLevel(4)
-    }
-
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        if ApplyLevel(self.level) > call.ctx.level {
-            return Ok(Outcome::refused(Reason::Malformed));
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        if ApplyLevel(self.level) > txn.ctx.level {
+            return Err(Reason::Malformed.into());
         }
-        let Some(cluster) = state::read::<ClusterRow>(call.rows, &cluster_key())? else {
-            return Ok(Outcome::refused(Reason::Unavailable));
-        };
+        let cluster = state::read::<ClusterRow>(txn.rows, &cluster_key())?.ok_or(Reason::Unavailable)?;
         if cluster.level < self.level {
-            state::change::<ClusterRow>(call.rows, &cluster_key())?.level = self.level;
+            state::change::<ClusterRow>(txn.rows, &cluster_key())?.level = self.level;
         }
         Ok(Outcome::Done)
     }

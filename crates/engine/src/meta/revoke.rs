@@ -8,12 +8,12 @@ use stentor_proto::{
 
 use super::revoked_key;
 use crate::{
-    apply::{ApplyError, Call},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
-    rules::{ROOM, Rules},
+    rules::{LEVEL_4, Rules},
     state,
 };
 
@@ -27,11 +27,7 @@ pub fn revoke(revoke: Revoke) -> Command {
 
 impl Operation for Revoke {
     const SCOPE: Scope = Scope::Meta;
-    type Outcomes = Outcome;
-
-    fn since(&self) -> ApplyLevel {
-        ROOM
-    }
+    const SINCE: ApplyLevel = LEVEL_4;
 
     fn check(&self, _command: &Command, _rules: &Rules) -> Result<(), Reason> {
         id(AppId::check(&self.app))?;
@@ -43,15 +39,15 @@ impl Operation for Revoke {
         if self.device.is_empty() { Ok(()) } else { id(DeviceId::check(&self.device)).map(drop) }
     }
 
-    fn apply<R: Rows>(&self, call: &mut Call<'_, R>) -> Result<Outcome, ApplyError> {
-        let (key, now_ms) = (revoked_key(), call.ctx.shown().0);
-        let mut row = state::read::<RevokedRow>(call.rows, &key)?.cloned().unwrap_or_default();
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let (key, now_ms) = (revoked_key(), txn.ctx.shown().0);
+        let mut row = state::read::<RevokedRow>(txn.rows, &key)?.cloned().unwrap_or_default();
         if row.revoked.iter().any(|old| covers(old, self)) {
             return Ok(Outcome::Done);
         }
         row.revoked.retain(|old| old.until_ms > now_ms && !covers(self, old));
-        if row.revoked.len() >= call.rules().revocations {
-            return Ok(Outcome::refused(Reason::TooManyRevocations));
+        if row.revoked.len() >= txn.rules().revocations {
+            return Err(Reason::TooManyRevocations.into());
         }
         row.revoked.push(Revoke {
             app: state::own(&self.app),
@@ -60,7 +56,7 @@ impl Operation for Revoke {
             device: state::own(&self.device),
             ..*self
         });
-        call.rows.put(key, row.into());
+        txn.rows.put(key, row.into());
         Ok(Outcome::Done)
     }
 }
