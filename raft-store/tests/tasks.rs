@@ -1,15 +1,10 @@
 //! The task index: order across memory and disk, restarts, snapshots and erasure.
 
 use openraft::{RaftSnapshotBuilder, storage::RaftStateMachine};
-use stentor_engine::{
-    command,
-    key::Entity,
-    task::TaskKind,
-    user::{block::block, blocked_key, forget_user::forget_user},
-};
+use stentor_engine::{command, key::Entity, task::TaskKind, user::blocked_key};
 use stentor_proto::{
     ids::{ConversationId, ShardId, UserId},
-    internal::{Actor, Command, Create, RunItem, Schedule, command::Op},
+    internal::{Actor, Command, Create, RunItem, Schedule},
     v1::ConversationKind,
 };
 
@@ -29,7 +24,7 @@ fn ann() -> Option<Actor> {
 fn schedule(at_ms: u64, cancel: bool) -> Command {
     let item = (!cancel).then(|| RunItem { body: "later".into(), ..RunItem::default() });
     let schedule = Schedule { actor: ann(), item, at_ms, no: 1, cancel, client_key: None };
-    command::of(&app(), &format!("c{}", at_ms % 3), Op::Schedule(schedule))
+    command::schedule(&app(), &ConversationId::new(format!("c{}", at_ms % 3)).unwrap(), schedule)
 }
 
 async fn propose(replica: &mut Replica, commands: impl IntoIterator<Item = Command>) {
@@ -99,14 +94,15 @@ async fn an_erased_name_leaves_the_files_of_the_index() {
     let mut replica = Replica::open(&store, 1, SLOTS).await;
     replica.write(0..1).await;
     let (user, other) = (UserId::new("q7x2k9w4j1z").unwrap(), UserId::new("bob").unwrap());
-    propose(&mut replica, [block(&app(), &user, &other, false)]).await;
+    propose(&mut replica, [command::block(&app(), &user, &other, false)]).await;
     replica.checkpoint().await;
     assert_eq!(replica.shard.reader.task_backlog(TaskKind::UserBlock), 1);
     assert!(files_with(dir.path(), user.as_str()) > 0);
     let entity = Entity::user("app", user.as_str());
     let rows = replica.shard.reader.scan(entity.as_bytes(), None, 100).await.unwrap();
     assert!(rows.iter().any(|(key, _)| *key == blocked_key(&entity, "bob")));
-    propose(&mut replica, [forget_user(&app(), &user, rows.iter().map(|(key, _)| key.name()).collect())]).await;
+    propose(&mut replica, [command::forget_user(&app(), &user, rows.iter().map(|(key, _)| key.name()).collect())])
+        .await;
     leave_the_files(&store, &mut replica).await;
     assert!(!store.position(ShardId(1)).unwrap().is_stale);
     assert_eq!((files_with(dir.path(), user.as_str()), replica.shard.reader.task_backlog(TaskKind::UserBlock)), (0, 0));

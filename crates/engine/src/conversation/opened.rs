@@ -70,7 +70,11 @@ impl Opening {
         }
         opening.left = state::read::<UnopenedRow>(txn.rows, &entity.unopened())?.cloned().unwrap_or_default();
         for (reader, way) in readers {
-            for Unopened { from, to, after_ms, reply_to, .. } in take(&mut opening.left, reader, way) {
+            let parts = take(&mut opening.left, reader, way);
+            for part in &parts {
+                txn.rows.expect(&entity.due(vanish::at_ms(txn.ctx.shown().0, part.after_ms), 0));
+            }
+            for Unopened { from, to, after_ms, reply_to, .. } in parts {
                 let at_ms = vanish::at_ms(txn.ctx.shown().0, after_ms);
                 let row = state::read::<DueRow>(txn.rows, &entity.due(at_ms, 0))?;
                 let row = opening.due.entry(at_ms).or_insert_with(|| row.cloned().unwrap_or_default());

@@ -84,6 +84,9 @@ impl Vanishing {
             let details = row.and_then(|row| row.details.as_ref());
             vanishing.usual = details.map(|set| (set.vanish_after_ms(), set.vanish_from_read())).unwrap_or_default();
         }
+        for vanishes in items.iter().filter_map(|item| vanishing.of(item)) {
+            txn.rows.expect(&entity.due(vanishes.at_ms, 0));
+        }
         for item in items {
             let Some(Vanishes { at_ms, after_read_ms }) = vanishing.of(item) else { continue };
             let row = state::read::<DueRow>(txn.rows, &entity.due(at_ms, 0))?;
