@@ -14,8 +14,8 @@ use stentor_proto::{
     Message,
     ids::{AppId, ConversationId, ShardId, UserId},
     internal::{
-        AttachHello, BrokerBatch, BrokerFrame, DropInterest, Interest, InterestState, PlacementView, Propose, Proposed,
-        Registered, WatchPlacementRequest, broker_frame::Frame as Out, broker_server::Broker,
+        AttachHello, BrokerBatch, BrokerFrame, DropInterest, GatewayBatch, Interest, InterestState, PlacementView,
+        Propose, Proposed, Registered, WatchPlacementRequest, broker_frame::Frame as Out, broker_server::Broker,
         gateway_frame::Frame as In, interest_state, proposed,
     },
     line,
@@ -120,7 +120,7 @@ pub(crate) fn lines(node: &Arc<Node>, lines: Lines) -> Lines {
 
 async fn serve(node: Arc<Node>, line: Line) {
     let stream = Attached::new("a caller".into());
-    let (writer, mut inbound) = line.split(limits::PEER_MESSAGE_BYTES);
+    let (writer, mut inbound) = line.split::<GatewayBatch>(limits::PEER_MESSAGE_BYTES);
     let outgoing = Batches::of(stream.queue.clone()).map(|frames| BrokerBatch { frames });
     let mut writing = pin!(writer.carry(outgoing));
     node.metrics.gateways.inc();

@@ -13,7 +13,7 @@ use stentor_proto::{
     ids::{Incarnation, ReplicaId, ShardId},
     internal::{
         AnnounceRequest, EnrolRequest, EnrolResponse, HoldUpgradeRequest, HoldUpgradeResponse, IdentifyRequest,
-        IdentifyResponse, JoinRequest, JoinResponse, PeerError, PeerFrame, ReleaseRequest, ReleaseResponse,
+        IdentifyResponse, JoinRequest, JoinResponse, PeerBatch, PeerError, PeerFrame, ReleaseRequest, ReleaseResponse,
         ResignRequest, ResignResponse, SettledRequest, SettledResponse, SnapshotAnswer, SnapshotChunk, join_response,
         peer_frame::Message, peer_server::Peer,
     },
@@ -130,7 +130,7 @@ pub(crate) fn lines(node: &Arc<Node>, lines: Lines) -> Lines {
 /// One task per incoming line works for all shards.
 async fn serve(node: Arc<Node>, lane: Lane, line: Line) {
     let queue = FrameQueue::new(limits::PEER_QUEUE_BYTES);
-    let (writer, mut inbound) = line.split(limits::PEER_MESSAGE_BYTES);
+    let (writer, mut inbound) = line.split::<PeerBatch>(limits::PEER_MESSAGE_BYTES);
     let mut writing = pin!(writer.carry(batches(queue.clone(), lane, node.broker, node.host.clone())));
     let mut in_flight = FuturesUnordered::new();
     let stop = node.stop.clone();

@@ -75,7 +75,6 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         (header.relation() == Relation::Details).then(|| Details::decode(body.clone()).unwrap_or_default().into());
     let access =
         header.relation().tells_access().then(|| AccessChange::decode(body.clone()).unwrap_or_default().into());
-
     let (device, mut client_id) = (text(&header.device), text(&header.client_id));
     if client_id.is_empty() && header.send_no > 0 {
         client_id = format!("{device}-{}", header.send_no);
@@ -131,7 +130,7 @@ fn content(content_type: &str, body: Bytes) -> Content {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::v1::HiddenReason;
+    use stentor_proto::v1::{EventHeader, HiddenReason};
 
     use super::*;
 

@@ -88,8 +88,8 @@ enum DeliveryState {
     Ended,
 }
 
-/// One stream. Order of use: [`Delivery::new`], interest registered, heads read, [`Delivery::start`]; live events and
-/// heads may be put in from the first moment on.
+/// One stream. Order of use: [`Delivery::default`], interest registered, heads read, [`Delivery::start`]; live events
+/// and heads may be put in from the first moment on.
 #[derive(Debug, Clone, Default)]
 pub struct Delivery {
     next: u64,

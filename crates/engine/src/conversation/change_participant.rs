@@ -8,13 +8,13 @@ use stentor_proto::{
         command::Op,
     },
     reason::Reason,
-    v1::{ConversationKind, EventKind, Refusal, Role},
+    v1::{ConversationKind, EventHeader, EventKind, Refusal, Role},
 };
 
 use super::{
-    MembershipEvent, accepted, client_id, default_role,
+    accepted, client_id, default_role,
     guard::{Gate, rights_of},
-    load, max_participants, outbox, prefetch_client_key,
+    load, max_participants, next_header, outbox, prefetch_client_key,
 };
 use crate::{
     access,
@@ -218,11 +218,14 @@ pub(super) fn write<R: Rows>(
         Change::Role => (EventKind::RoleChanged, None),
         _ => (EventKind::ParticipantAdded, Some(false)),
     };
-    let event = MembershipEvent { kind, seq, version, subject: &change.user, role };
-    let actor = change.actor.clone().unwrap_or_default();
-    let mut header = event.header(txn, &actor);
-    header.client_id = client_id(change.client_key.as_ref());
-    header.epoch = head.epoch;
+    let header = EventHeader {
+        kind: kind as i32,
+        subject: change.user.clone(),
+        role: role as i32,
+        version: version.0,
+        client_id: client_id(change.client_key.as_ref()),
+        ..next_header(txn, head, &change.actor.clone().unwrap_or_default())
+    };
     let record_bytes = txn.append(entity, &header, (&[], 0));
     write_subject(txn, change, entity, (head, subject), role)?;
     let row = state::change::<ConversationRow>(txn.rows, &entity.head())?;

@@ -11,13 +11,13 @@ use stentor_proto::{
     },
     reason::Reason,
     text::quoted,
-    v1::{ConversationKind, EventKind, Refusal, Role},
+    v1::{ConversationKind, EventHeader, EventKind, Refusal, Role},
 };
 
 use super::{
     MembershipEvent, accepted,
     change_participant::{self, Subject},
-    client_id, default_role, head, outbox, prefetch_client_key,
+    client_id, default_role, head, next_header, outbox, prefetch_client_key,
 };
 use crate::{
     apply::{ApplyError, Txn},
@@ -172,14 +172,20 @@ impl<R: Rows> Joiner<'_, '_, R> {
         // The two of a direct conversation are there from the start, in whatever order their events stand.
         let from_start = head.history_full || self.create.kind() == ConversationKind::Direct;
         let stay = Stay { from: if from_start { 1 } else { seq.0 }, to: 0 };
-        let created = kind == EventKind::Created;
-        let none = Bytes::new();
-        let subject = if created { &none } else { user };
+        let mut header =
+            EventHeader { seq: seq.0, kind: kind as i32, role: role as i32, ..next_header(self.txn, head, self.actor) };
+        if kind == EventKind::Created {
+            &none
+        } else {
+            user
+        };
         let event = MembershipEvent { kind, seq, version: Version(head.version), subject, role };
         let mut header = event.header(self.txn, self.actor);
         if created {
             header.conversation_kind = self.create.kind;
             header.client_id = client_id(self.create.client_key.as_ref());
+        } else {
+            header.subject = user.clone();
         }
         head.event_bytes += self.txn.append(self.entity, &header, (&[], 0)) as u64;
         let participant = ParticipantRow { role: role as i32, stays: vec![stay], ..ParticipantRow::default() };

@@ -31,7 +31,7 @@ use stentor_proto::{
     ids::{Seq, Version},
     internal::{Actor, ClientKey, ConversationRow, OutboxRow},
     reason::Reason,
-    v1::{ConversationKind, EventHeader, EventKind, Role},
+    v1::{ConversationKind, EventHeader, Role},
 };
 
 use crate::{
@@ -108,32 +108,6 @@ fn next_header<R: Rows>(txn: &Txn<'_, R>, head: &ConversationRow, actor: &Actor)
 /// The client id of a key, empty where none was chosen.
 fn client_id(key: Option<&ClientKey>) -> Bytes {
     key.map(|key| key.client_id.clone()).unwrap_or_default()
-}
-
-/// Writes a change of participants: the event, the outbox item, and their effects.
-struct MembershipEvent<'a> {
-    kind: EventKind,
-    seq: Seq,
-    version: Version,
-    subject: &'a Bytes,
-    role: Role,
-}
-
-impl MembershipEvent<'_> {
-    fn header<R: Rows>(&self, txn: &Txn<'_, R>, actor: &Actor) -> EventHeader {
-        EventHeader {
-            seq: self.seq.0,
-            kind: self.kind as i32,
-            sender: actor.user.clone(),
-            device: actor.device.clone(),
-            stamp_ms: txn.ctx.stamp.0,
-            time_ms: txn.ctx.time_ms,
-            subject: self.subject.clone(),
-            role: self.role as i32,
-            version: self.version.0,
-            ..EventHeader::default()
-        }
-    }
 }
 
 /// The item that tells a user's shard; its key is (seq of the membership event, user).

@@ -202,11 +202,6 @@ impl Network {
         }
     }
 
-    /// Whether the host is on.
-    pub fn is_up(&self, ip: IpAddr) -> bool {
-        self.0.state.lock().machines.get(&ip).is_some_and(|machine| machine.up)
-    }
-
     /// From now on nothing gets from one host to the other. The way back is not touched.
     pub fn cut(&self, from: IpAddr, to: IpAddr) {
         self.0.transcript.note("cut", &[ip_number(from), ip_number(to)], &[]);
