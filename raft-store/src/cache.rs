@@ -168,6 +168,18 @@ impl Cache {
         self.dirty.tasks[kind as usize].range(range).take(limit).chain(frozen.take(limit))
     }
 
+    /// The generation, unless a cut is under way: its rows may be on disk already and still count as changed.
+    pub(crate) fn settled_generation(&self) -> Option<u64> {
+        self.frozen.is_none().then_some(self.generation)
+    }
+
+    /// Records the first unchanged entry that a read of the task index found, unless a checkpoint overlapped the read.
+    pub(crate) fn advance_tasks(&mut self, kind: TaskKind, first: Option<Task>, began: Option<u64>) {
+        if began == Some(self.generation) {
+            self.tasks.first[kind as usize] = first;
+        }
+    }
+
     pub(crate) fn broken(&self) -> Option<&str> {
         self.broken.as_deref()
     }
@@ -407,7 +419,7 @@ impl Rows for Cache {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::internal::{ClientOrderRow, SendStateRow};
+    use stentor_proto::internal::{ClientOrderRow, DueRow, SendStateRow};
 
     use super::*;
 
@@ -429,6 +441,21 @@ mod tests {
         cache.wait(false);
         cache.trim();
         assert!(wanted.iter().all(|key| cache.peek(key).is_none()));
+    }
+
+    #[test]
+    fn a_read_that_overlaps_a_checkpoint_does_not_skip_its_tasks() {
+        let mut cache = Cache::new(Arc::new(AtomicUsize::new(0)));
+        cache.put(Entity::conversation("a", "c").due(5, 1), DueRow::default().into());
+        let before = cache.settled_generation();
+        drop(cache.freeze());
+        cache.written(Counts::default());
+        let during = cache.settled_generation();
+        assert!(matches!(cache.drain(10), Drained::All(_)));
+        for (began, is_kept) in [(before, true), (during, true), (cache.settled_generation(), false)] {
+            cache.advance_tasks(TaskKind::Timer, None, began);
+            assert_eq!(cache.tasks.first[TaskKind::Timer as usize].is_some(), is_kept);
+        }
     }
 
     #[test]

@@ -267,7 +267,7 @@ row_kinds! {
     0x10 Links: Links(LinksRow),                                   4 Empty     Scan(4)   Never   Rows     Put;
     /// A request to join.
     0x11 Applicant: Applicant(ApplicantRow),                       4 User      ByKey(11) Never   Rows     Put;
-    /// A scheduled message, or messages that vanish at that time. The keys are always in memory.
+    /// A scheduled message, or messages that vanish at that time.
     0x12 Due: Due(DueRow, Box),                                    4 Time      Scan(3)   Stale   Rows     Put;
     /// The latest messages that mention a user.
     0x13 Mentions: Mentions(MentionsRow),                          4 UserOrAll ByKey(6)  Stale   Rows     Put;

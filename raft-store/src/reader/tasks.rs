@@ -53,7 +53,7 @@ fn stored(
 ) -> Result<Vec<Task>, ReadError> {
     let (first, generation) = {
         let cache = &core.state.lock().cache;
-        (cache.tasks.first[kind as usize].clone(), cache.generation())
+        (cache.tasks.first[kind as usize].clone(), cache.settled_generation())
     };
     let (mut tasks, from) = (Vec::new(), first.as_ref().max(after.as_ref()));
     let visit = |task: Task| {
@@ -65,10 +65,8 @@ fn stored(
         is_due && tasks.len() < limit
     };
     task_index::read(&db.snapshot(), (core.shard, kind), from, visit).map_err(io_error)?;
-    let cache = &mut core.state.lock().cache;
-    // A checkpoint in the meantime may have written earlier entries.
-    if after < first && cache.generation() == generation {
-        cache.tasks.first[kind as usize] = tasks.first().cloned();
+    if after < first {
+        core.state.lock().cache.advance_tasks(kind, tasks.first().cloned(), generation);
     }
     tasks.retain(|task| task.due_ms <= now_ms);
     Ok(tasks)
