@@ -150,6 +150,8 @@ mod tests {
         let listener = bind::tcp(local(0)).unwrap();
         let port = listener.local_addr().unwrap().port();
         assert!(is_listened_on(port));
+        let client = std::net::TcpStream::connect(local(port)).unwrap();
+        assert!(!is_listened_on(client.local_addr().unwrap().port()), "a connected port is not a listener");
         drop(listener);
         let deadline = Instant::now() + Duration::from_secs(20);
         while is_listened_on(port) {

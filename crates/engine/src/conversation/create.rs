@@ -15,7 +15,7 @@ use stentor_proto::{
 };
 
 use super::{
-    MembershipEvent, accepted,
+    accepted,
     change_participant::{self, Subject},
     client_id, default_role, head, next_header, outbox, prefetch_client_key,
 };
@@ -175,13 +175,6 @@ impl<R: Rows> Joiner<'_, '_, R> {
         let mut header =
             EventHeader { seq: seq.0, kind: kind as i32, role: role as i32, ..next_header(self.txn, head, self.actor) };
         if kind == EventKind::Created {
-            &none
-        } else {
-            user
-        };
-        let event = MembershipEvent { kind, seq, version: Version(head.version), subject, role };
-        let mut header = event.header(self.txn, self.actor);
-        if created {
             header.conversation_kind = self.create.kind;
             header.client_id = client_id(self.create.client_key.as_ref());
         } else {
