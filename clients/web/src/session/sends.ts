@@ -41,7 +41,7 @@ export class Sends {
   #limits: Welcome | undefined;
   #answeredAt = 0;
   /** The window is full until then, unless an answer comes. */
-  #roomAt = Infinity;
+  #capacityAt = Infinity;
 
   constructor(
     private readonly draws: Draws,
@@ -58,7 +58,7 @@ export class Sends {
   }
 
   get deadline(): number {
-    return Math.min(this.overdueAt, this.#ready.size ? this.#roomAt : Infinity);
+    return Math.min(this.overdueAt, this.#ready.size ? this.#capacityAt : Infinity);
   }
 
   push(now: number, send: Send, ticket: string): void {
@@ -84,7 +84,7 @@ export class Sends {
     this.#asked.clear();
     this.#questions = [];
     this.inFlight = this.#stuck = 0;
-    this.#roomAt = Infinity;
+    this.#capacityAt = Infinity;
     for (const lane of this.#lanes.values()) {
       lane.question = lane.stuck = lane.wakesAt = undefined;
       lane.outbox.disconnected();
@@ -163,10 +163,10 @@ export class Sends {
     this.settle(now, lane.conversation);
   }
 
-  /** Writes sends while the window has room; conversations take turns. */
+  /** Writes sends while the window has capacity; conversations take turns. */
   write(now: number, out: Uint8Array[]): void {
     const limits = this.#limits;
-    while (limits && this.#hasRoom(now, Math.max(limits.maxInFlight, 1))) {
+    while (limits && this.#hasCapacity(now, Math.max(limits.maxInFlight, 1))) {
       const [lane] = this.#ready;
       if (!lane) return;
       this.#ready.delete(lane);
@@ -181,16 +181,16 @@ export class Sends {
     }
   }
 
-  #hasRoom(now: number, window: number): boolean {
+  #hasCapacity(now: number, window: number): boolean {
     if (this.inFlight - this.#stuck < window) return true;
-    if (now < this.#roomAt && this.#roomAt < Infinity) return false;
-    this.#roomAt = Infinity;
+    if (now < this.#capacityAt && this.#capacityAt < Infinity) return false;
+    this.#capacityAt = Infinity;
     if (this.inFlight >= WINDOWS * window) return false;
     for (const lane of this.#lanes.values()) {
       if (lane.stuck || !lane.outbox.inFlight) continue;
       lane.stuck = lane.answeredAt + STUCK_MS <= now;
       if (lane.stuck) this.#stuck += lane.outbox.inFlight;
-      else this.#roomAt = Math.min(this.#roomAt, lane.answeredAt + STUCK_MS);
+      else this.#capacityAt = Math.min(this.#capacityAt, lane.answeredAt + STUCK_MS);
     }
     return this.inFlight - this.#stuck < window;
   }

@@ -33,10 +33,12 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export function parse(typed: string, users: ReadonlySet<string>): { text: string; entities: Entity[] } {
   const entities: Entity[] = [];
-  let [text, taken, room] = ["", 0, MAX_ENTITY_BYTES];
+  let [text, taken, bytesLeft] = ["", 0, MAX_ENTITY_BYTES];
   const mark = (kind: EntityKind, before: string, words: string, value: string): boolean => {
-    room -= ENTITY_BYTES + encode(value).length;
-    return room >= 0 && entities.push({ kind, start: encode(before).length, length: encode(words).length, value }) > 0;
+    bytesLeft -= ENTITY_BYTES + encode(value).length;
+    return (
+      bytesLeft >= 0 && entities.push({ kind, start: encode(before).length, length: encode(words).length, value }) > 0
+    );
   };
   const add = (words: string, isCode = false): void => {
     for (const { 1: rest = "", index } of isCode ? [] : words.matchAll(MENTION)) {
