@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use stentor_broker::{Environment, Observer};
-use stentor_engine::effect::Applied;
+use stentor_engine::{effect::Applied, limits::TASK_WINDOW};
 use stentor_proto::{
     ids::{ConversationId, ReplicaId, ShardId, Slot, UserId},
     v1::{
@@ -56,8 +56,14 @@ async fn a_pending_block_is_resumed_by_the_next_leader() {
     .await;
 
     cluster.halt(of_talk).await;
-    let block = BlockRequest { user: "bob".into(), ..Default::default() };
-    UsersClient::new(ann.channel.clone()).block(ann.request(block)).await.unwrap();
+    // More blocks than the runner's window holds, with bob's as the last.
+    let id = |name: &str| UserId::new(name).unwrap();
+    let others = (0..).map(|n| format!("absent-{n}"));
+    let others = others.filter(|other| home(ConversationId::direct(&id(&user), &id(other)).as_str()) == of_talk);
+    for other in others.take(TASK_WINDOW).chain(["bob".into()]) {
+        let block = BlockRequest { user: other, ..Default::default() };
+        UsersClient::new(ann.channel.clone()).block(ann.request(block)).await.unwrap();
+    }
     const BACKLOG: &str = "stentor_broker_task_backlog{kind=\"block\"}";
     let backlog = cluster.metric(of_user, BACKLOG).await;
     cluster.halt(of_user).await;
@@ -69,7 +75,7 @@ async fn a_pending_block_is_resumed_by_the_next_leader() {
         sent.is_err_and(|status| status.code() == Code::PermissionDenied).then_some(())
     })
     .await;
-    assert_eq!(backlog, 1);
+    assert_eq!(backlog as usize, TASK_WINDOW + 1);
     eventually("the task is finished", || async { (cluster.metric(of_user, BACKLOG).await == 0).then_some(()) }).await;
     cluster.stop().await;
 }
