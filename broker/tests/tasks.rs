@@ -55,12 +55,13 @@ async fn a_pending_block_is_resumed_by_the_next_leader() {
     })
     .await;
 
-    cluster.halt(of_talk).await;
     // More blocks than the runner's window holds, with bob's as the last.
     let id = |name: &str| UserId::new(name).unwrap();
-    let others = (0..).map(|n| format!("absent-{n}"));
+    let others = (0..10_000).map(|n| format!("absent-{n}"));
     let others = others.filter(|other| home(ConversationId::direct(&id(&user), &id(other)).as_str()) == of_talk);
-    for other in others.take(TASK_WINDOW).chain(["bob".into()]) {
+    let others: Vec<_> = others.take(TASK_WINDOW).chain(["bob".into()]).collect();
+    cluster.halt(of_talk).await;
+    for other in others {
         let block = BlockRequest { user: other, ..Default::default() };
         UsersClient::new(ann.channel.clone()).block(ann.request(block)).await.unwrap();
     }

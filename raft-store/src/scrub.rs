@@ -249,17 +249,21 @@ fn write_anew(log_db: &Db, state_db: &Db, stale: &BTreeMap<ShardId, Stale>) -> R
         log_db.flush_now()?;
         log_db.rewrite(None, None);
     }
-    let mut blocks: BTreeSet<_> = stale.values().flat_map(|stale| &stale.blocks).map(Vec::as_slice).collect();
-    if stale.values().any(|stale| stale.everything) || blocks.iter().any(|key| key.len() == UNTIMED_AREA.len()) {
-        // Names that must leave a slot can also be in the keys of the task index.
-        blocks.insert(&UNTIMED_AREA);
-    }
-    let mut spans = spans(&blocks, &state_db.tables()?);
+    let mut spans = spans(&stale_keys(stale), &state_db.tables()?);
     spans.extend(stale.values().filter(|stale| stale.everything).map(|stale| key_range(&stale.slots)));
     for (from, to) in spans {
         state_db.rewrite(Some(&from), Some(&to));
     }
     Ok(true)
+}
+
+/// The keys and slots to rewrite. A name that must leave a slot can also be in the keys of the task index.
+fn stale_keys(stale: &BTreeMap<ShardId, Stale>) -> BTreeSet<&[u8]> {
+    let mut keys: BTreeSet<_> = stale.values().flat_map(|stale| &stale.blocks).map(Vec::as_slice).collect();
+    if stale.values().any(|stale| stale.everything) || keys.iter().any(|key| key.len() == UNTIMED_AREA.len()) {
+        keys.insert(&UNTIMED_AREA);
+    }
+    keys
 }
 
 /// Ranges that have all of these keys, one for those that lie in one table. A key of 2 bytes stands for its whole slot.
@@ -323,6 +327,15 @@ mod tests {
             ["a-a", "b-f", "g-g", "i-l", "x-x", "y-y"]
         );
         assert!(spans_of(&[]).is_empty());
+    }
+
+    #[test]
+    fn the_task_index_is_rewritten_with_a_slot_but_not_with_a_block() {
+        let has_index = |key: &[u8], everything| {
+            let stale = Stale { blocks: [key.to_vec()].into(), everything, ..Stale::new(&(0..9)) };
+            spans(&stale_keys(&[(ShardId(1), stale)].into()), &[]).contains(&(vec![0x80, 1], vec![0x80, 2]))
+        };
+        assert!(has_index(&[0, 7], false) && has_index(b"block", true) && !has_index(b"block", false));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! entry     u16 area │ u32 shard │ u8 row kind │ u64 due time │ row key
-//! summary   u16 UNTIMED_AREA │ u32 shard   →   u64 term │ u64 index │ u64 pending tasks per kind
+//! summary   u16 SUMMARY_AREA │ u32 shard   →   u64 term │ u64 index │ u64 pending tasks per kind
 //! ```
 
 use std::ops::Range;
@@ -26,6 +26,8 @@ use crate::{
 /// Tasks that are due at once. Their keys can name users, so erasure rewrites this area, which is nearly empty.
 pub(crate) const UNTIMED_AREA: [u8; 2] = (SHARD_AREA + 1).to_be_bytes();
 const TIMED_AREA: [u8; 2] = (SHARD_AREA + 2).to_be_bytes();
+/// Last, so that no entry is the largest key of a flushed table, which RocksDB copies into its MANIFEST.
+const SUMMARY_AREA: [u8; 2] = (SHARD_AREA + 3).to_be_bytes();
 const REBUILD_BATCH_BYTES: usize = 1 << 20;
 
 /// A number for each kind of task.
@@ -88,7 +90,7 @@ pub(crate) fn read(
 
 /// The checkpoint that the index belongs to, and its counts. `None` also if the kinds of tasks have changed since.
 fn read_summary(db: &Db, shard: ShardId) -> Result<Option<([u64; 2], Counts)>, DbError> {
-    let key = area_prefix(UNTIMED_AREA, shard);
+    let key = area_prefix(SUMMARY_AREA, shard);
     let Some(value) = db.get(&key)? else { return Ok(None) };
     let (numbers, _) = logkey::unseal(&key, &value).map_err(DbError::Corrupt)?.as_chunks();
     let [term, index, counts @ ..] = numbers else { return Ok(None) };
@@ -97,7 +99,7 @@ fn read_summary(db: &Db, shard: ShardId) -> Result<Option<([u64; 2], Counts)>, D
 }
 
 fn put_summary(batch: &mut Batch, shard: ShardId, applied: &AppliedRow, counts: Counts) {
-    let key = area_prefix(UNTIMED_AREA, shard);
+    let key = area_prefix(SUMMARY_AREA, shard);
     let position = [applied.term, applied.index].map(u64::to_le_bytes);
     let value = [position.as_flattened(), counts.map(i64::to_le_bytes).as_flattened()].concat();
     batch.put(&key, logkey::seal(&key, &value));
@@ -132,6 +134,7 @@ pub(crate) fn update(
 
 /// Removes a shard's index.
 pub(crate) fn remove(shard: ShardId, batch: &mut Batch) {
+    batch.delete(area_prefix(SUMMARY_AREA, shard));
     for prefix in [UNTIMED_AREA, TIMED_AREA].map(|area| area_prefix(area, shard)) {
         batch.delete_range(&prefix, prefix_end(&prefix));
     }
