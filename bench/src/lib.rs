@@ -18,6 +18,7 @@ pub mod peers;
 pub mod processes;
 pub mod report;
 pub mod scenario;
+pub mod scrape;
 pub mod target;
 pub mod workers;
 

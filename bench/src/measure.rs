@@ -9,12 +9,12 @@ use std::{
 
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use stentor_transport::probe;
 
-use crate::{Outcome, Spent, Target, Usage, processes};
+use crate::{
+    Outcome, Spent, Target, Usage, processes,
+    scrape::{self, Scrape},
+};
 
-/// A node that does not tell its metrics by then is not asked again.
-const METRICS_WITHIN: Duration = Duration::from_secs(5);
 /// A broker's count of fsynced log batches.
 const FSYNCS: &str = "stentor_store_wal_syncs";
 
@@ -96,7 +96,7 @@ pub struct Snapshot {
 pub struct Cost {
     /// How long that was.
     pub elapsed: Duration,
-    /// The cluster's processes by name; empty when they are not on this machine.
+    /// The cluster's processes by name; empty when they could not be measured.
     pub servers: BTreeMap<String, Spent>,
     /// The same by kinds of threads, over all of them: CPU time in µs.
     pub threads: BTreeMap<String, u64>,
@@ -113,22 +113,25 @@ impl Snapshot {
         for (kind, us) in pids.keys().copied().flat_map(processes::threads) {
             *threads.entry(kind).or_default() += us;
         }
-        let servers = pids.into_iter().filter_map(|(pid, name)| Some((name, Usage::of(pid).ok()?)));
-        Self { servers: servers.collect(), threads, fsyncs, at: Instant::now() }
+        Self { servers: usages(target, None).await, threads, fsyncs, at: Instant::now() }
     }
 
     /// What was used since an earlier moment.
     pub fn since(&self, earlier: &Self) -> Cost {
         let spent = |(name, now): (&String, &Usage)| Some((name.clone(), now.since(earlier.servers.get(name)?)));
+        // A restart resets the counters, and a sum without that node would be too low.
+        let restarted = self.servers.iter().any(|(name, now)| {
+            earlier.servers.get(name).is_some_and(|then| then.scraped_start_us != now.scraped_start_us)
+        });
         Cost {
             elapsed: self.at - earlier.at,
-            servers: self.servers.iter().filter_map(spent).collect(),
+            servers: self.servers.iter().filter(|_| !restarted).filter_map(spent).collect(),
             threads: self
                 .threads
                 .iter()
                 .filter_map(|(kind, now)| Some((kind.clone(), now.checked_sub(*earlier.threads.get(kind)?)?)))
                 .collect(),
-            fsyncs: self.fsyncs.zip(earlier.fsyncs).map(|(now, then)| now.saturating_sub(then)),
+            fsyncs: self.fsyncs.zip(earlier.fsyncs).filter(|_| !restarted).map(|(now, then)| now.saturating_sub(then)),
         }
     }
 }
@@ -150,6 +153,16 @@ impl Cost {
     }
 }
 
+/// The processes of all nodes, or of those with one role: from `/metrics` for a remote cluster, otherwise from `/proc`.
+pub(crate) async fn usages(target: &Target, role: Option<&str>) -> BTreeMap<String, Usage> {
+    let nodes: Vec<_> = target.nodes().iter().filter(|node| role.is_none_or(|role| node.role == role)).collect();
+    if target.is_remote() {
+        return scrape::processes(&nodes).await.into_iter().flatten().collect();
+    }
+    let pids = processes_of(nodes.iter().filter_map(|node| Some((node.name.as_str(), node.pid?))));
+    pids.into_iter().filter_map(|(pid, name)| Some((name, Usage::of(pid).ok()?))).collect()
+}
+
 /// Each process once, with the names of its nodes: `stentor dev` has all of them in one.
 fn processes_of<'a>(nodes: impl Iterator<Item = (&'a str, u32)>) -> BTreeMap<u32, String> {
     let mut pids: BTreeMap<u32, String> = BTreeMap::new();
@@ -167,18 +180,30 @@ fn processes_of<'a>(nodes: impl Iterator<Item = (&'a str, u32)>) -> BTreeMap<u32
 async fn fsyncs(target: &Target) -> Option<u64> {
     let brokers: Vec<_> = target.nodes().iter().filter(|node| node.role == "broker").collect();
     let asked = brokers.iter().map(|node| async { metric(node.http?, FSYNCS).await });
-    join_all(asked).await.into_iter().sum::<Option<f64>>().map(|count| count as u64)
+    join_all(asked).await.into_iter().sum::<Option<f64>>().filter(|_| !brokers.is_empty()).map(|count| count as u64)
 }
 
 /// One figure of a node's `/metrics`.
 pub async fn metric(http: std::net::SocketAddr, name: &str) -> Option<f64> {
-    let text = probe::get(http, "/metrics", METRICS_WITHIN).await.ok()?;
-    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok())
+    Scrape::of(http).await.ok()?.value(name)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_repeat_in_which_a_remote_node_restarted_has_no_server_figures() {
+        let snapshot = |cpu_us, start_us| {
+            let usage = |start_us| Usage { cpu_us, scraped_start_us: Some(start_us), ..Usage::default() };
+            let servers = BTreeMap::from([("a".into(), usage(1)), ("b".into(), usage(start_us))]);
+            Snapshot { at: Instant::now(), servers, threads: BTreeMap::new(), fsyncs: Some(cpu_us) }
+        };
+        let before = snapshot(10, 2);
+        let (steady, restarted) = (snapshot(30, 2).since(&before), snapshot(30, 3).since(&before));
+        assert_eq!((steady.servers["b"].cpu_us(), steady.servers["b"].scraped, steady.fsyncs), (20, true, Some(20)));
+        assert_eq!((restarted.servers.len(), restarted.fsyncs), (0, None));
+    }
 
     #[test]
     fn a_process_with_several_nodes_counts_once() {

@@ -24,6 +24,8 @@ pub struct Usage {
     pub involuntary_switches: u64,
     /// What it sent to storage; `None` where the kernel does not let us read it.
     pub write_bytes: Option<u64>,
+    /// Set if it was read from `/metrics`, which has only CPU time and resident memory: when the process started.
+    pub scraped_start_us: Option<u64>,
 }
 
 /// What a process used between two moments, and its memory at the second.
@@ -43,6 +45,9 @@ pub struct Spent {
     pub involuntary_switches: u64,
     /// What it sent to storage.
     pub write_bytes: Option<u64>,
+    /// It was read from `/metrics`: `user_us` is the whole CPU time, and only `rss_kib` was measured besides.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub scraped: bool,
 }
 
 impl Usage {
@@ -70,6 +75,7 @@ impl Usage {
             voluntary_switches: threads.iter().filter_map(|thread| thread.voluntary_ctxt_switches).sum(),
             involuntary_switches: threads.iter().filter_map(|thread| thread.nonvoluntary_ctxt_switches).sum(),
             write_bytes: process.io().ok().map(|io| io.write_bytes),
+            scraped_start_us: None,
         })
     }
 
@@ -86,6 +92,7 @@ impl Usage {
             voluntary_switches: self.voluntary_switches.saturating_sub(earlier.voluntary_switches),
             involuntary_switches: self.involuntary_switches.saturating_sub(earlier.involuntary_switches),
             write_bytes: self.write_bytes.zip(earlier.write_bytes).map(|(now, then)| now.saturating_sub(then)),
+            scraped: self.scraped_start_us.is_some(),
         }
     }
 }
@@ -106,6 +113,7 @@ impl Spent {
             voluntary_switches: self.voluntary_switches + other.voluntary_switches,
             involuntary_switches: self.involuntary_switches + other.involuntary_switches,
             write_bytes: self.write_bytes.zip(other.write_bytes).map(|(a, b)| a + b),
+            scraped: self.scraped || other.scraped,
         }
     }
 }
@@ -195,6 +203,7 @@ mod tests {
             voluntary_switches: 4,
             involuntary_switches: 2,
             write_bytes: Some(150),
+            scraped_start_us: None,
         };
         let spent = later.since(&earlier);
         assert_eq!((spent.cpu_us(), spent.rss_kib, spent.write_bytes), (21, 7, Some(50)));

@@ -41,6 +41,8 @@ pub(crate) struct Layer {
     pub(crate) events: Map<Entity, EventRun>,
     /// Conversations whose oldest events have expired, with the first seq that stays.
     pub(crate) expired: BTreeMap<Entity, Seq>,
+    /// Removed conversations: their events in older layers and on disk no longer exist.
+    pub(crate) removed: BTreeSet<Entity>,
     /// Slots, as keys begin with them, that have lost something which must leave the files.
     pub(crate) scrubbed: BTreeSet<[u8; 2]>,
     /// Roughly what all of it costs in memory.
@@ -76,10 +78,17 @@ impl Layer {
         }
     }
 
+    fn remove_events(&mut self, conversation: &Entity) {
+        self.events.remove(conversation);
+        self.expired.remove(conversation);
+        self.removed.insert(conversation.clone());
+    }
+
     /// Puts an older layer under this one.
     fn settle_on(&mut self, mut below: Self) {
         std::mem::swap(self, &mut below);
         let above = below;
+        above.removed.iter().for_each(|entity| self.remove_events(entity));
         self.expired.extend(above.expired);
         self.scrubbed.extend(above.scrubbed);
         for (key, row) in above.rows {
@@ -238,6 +247,7 @@ impl Cache {
     /// Runs of events in memory, older first.
     pub(crate) fn runs<'a>(&'a self, entity: &Entity) -> impl Iterator<Item = &'a EventRun> + use<'a> {
         let frozen = self.frozen.as_ref().and_then(|frozen| frozen.events.get(entity));
+        let frozen = frozen.filter(|_| !self.dirty.removed.contains(entity));
         frozen.into_iter().chain(self.dirty.events.get(entity))
     }
 
@@ -389,6 +399,11 @@ impl Rows for Cache {
     fn expire_events(&mut self, conversation: &Entity, first: Seq, count: u64) {
         self.appended = self.appended.saturating_sub_unsigned(count);
         self.dirty.expired.insert(conversation.clone(), first);
+    }
+
+    fn remove_events(&mut self, conversation: &Entity, count: u64) {
+        self.appended = self.appended.saturating_sub_unsigned(count);
+        self.dirty.remove_events(conversation);
     }
 
     fn scrub(&mut self, entity: &Entity) {

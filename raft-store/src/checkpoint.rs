@@ -182,6 +182,10 @@ impl Writer {
         }
         let tasks = task_index::update(&self.db, (job.core.shard, &job.row), &job.layer, &mut batch)?;
         let erasing = Erasing::of(&self.db, &job.layer)?;
+        // Before the new blocks: the conversation may have been created again.
+        for entity in &job.layer.removed {
+            expired::remove(&self.db, entity, Seq(u64::MAX), &mut batch)?;
+        }
         for (entity, run) in &job.layer.events {
             let left = job.layer.expired.get(entity).map(|first| run.since(first.0));
             let run = erasing.run(entity, left.as_ref().unwrap_or(run))?;
@@ -195,7 +199,7 @@ impl Writer {
             erasing.blocks(&self.db, |part, blocks| self.erase(job, part, blocks))?;
             self.note(job, stale, &mut batch);
         }
-        for (entity, first) in &job.layer.expired {
+        for (entity, first) in job.layer.expired.iter().filter(|(entity, _)| !job.layer.removed.contains(entity)) {
             expired::remove(&self.db, entity, *first, &mut batch)?;
         }
         let key = RowKey::applied(job.core.shard);

@@ -1,7 +1,7 @@
 //! Reads a whole replica, checks checksums and seq density, and computes a hash that is independent of event block and
 //! checkpoint boundaries. It does not hold the shard's lock while reading the disk.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_engine::{
     key::{Kind, Parts, RowKey},
@@ -133,12 +133,15 @@ impl Totals {
 }
 
 /// What memory has over the disk.
+#[derive(Default)]
 struct Memory {
     /// Keys whose rows on disk do not count.
     rows: Map<RowKey, Option<Row>>,
     /// Those among them that say what is erased.
     erased: BTreeMap<RowKey, Option<Row>>,
     runs: BTreeMap<Vec<u8>, Vec<EventRun>>,
+    /// Conversations whose blocks on disk do not count.
+    removed: BTreeSet<Vec<u8>>,
 }
 
 /// The whole read, the log's entries first. Blocks on the disk.
@@ -149,11 +152,15 @@ pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<ReplicaReport, ReadErr
         if state.stopped.is_some() {
             return Err(ReadError::Stopped);
         }
-        let mut memory = Memory { rows: Map::default(), erased: BTreeMap::new(), runs: BTreeMap::new() };
+        let mut memory = Memory::default();
         for layer in state.cache.frozen().map(AsRef::as_ref).into_iter().chain([state.cache.dirty()]) {
             memory.rows.extend(layer.rows.iter().map(|(key, row)| (key.clone(), row.clone())));
             let erased = layer.rows.iter().filter(|(_, row)| matches!(row, Some(Row::Erased(_))));
             memory.erased.extend(erased.map(|(key, row)| (key.clone(), row.clone())));
+            for entity in &layer.removed {
+                memory.runs.remove(entity.as_bytes());
+                memory.removed.insert(entity.as_bytes().to_vec());
+            }
             for (entity, run) in &layer.events {
                 memory.runs.entry(entity.as_bytes().to_vec()).or_default().push(run.clone());
             }
@@ -252,8 +259,8 @@ fn block(
 ) -> Result<(), ReadError> {
     let block = EventBlock::parse(key, value).map_err(damaged)?;
     let first_in_memory = memory.runs.get(entity).and_then(|runs| runs.first()).map_or(u64::MAX, EventRun::first);
-    if block.first() >= first_in_memory {
-        // Written already, and still in memory: counted there.
+    if block.first() >= first_in_memory || memory.removed.contains(entity) {
+        // Removed, or written already and still in memory: counted there.
         return Ok(());
     }
     totals.span(entity, block.first(), block.next())?;

@@ -12,6 +12,7 @@ mod flips;
 mod giveup;
 mod operations;
 mod quarantine;
+mod removal;
 mod state;
 mod support;
 mod tasks;

@@ -38,6 +38,10 @@ good:
     monitoring: { serviceMonitor: { enabled: true }, rules: { enabled: true }, dashboard: { enabled: true } }
     env: { STENTOR_LOG: info }
     commonLabels: { team: chat }
+  a benchmark with workers:
+    bench: { enabled: true, workers: 3, json: true, args: [send, --conversations, 1000000], tolerations: [{ operator: Exists }] }
+  a benchmark without workers:
+    bench: { enabled: true, workers: 0 }
   backups into a volume:
     backup: { enabled: true, url: /backup/chat, claim: backups, drill: { enabled: false } }
   backups into a volume, by URL:

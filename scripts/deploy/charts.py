@@ -135,7 +135,8 @@ def service_faults(items: list[Object]) -> Iterator[str]:
 def caller_faults(items: list[Object]) -> Iterator[str]:
     """The brokers' policy admits the pods that ask brokers themselves: those of backups, and the canary's, in which admin
     commands run."""
-    policies = [item["spec"] for item in items if item["kind"] == "NetworkPolicy"]
+    # The policies of a benchmark only add to the others.
+    policies = [item["spec"] for item in items if item["kind"] == "NetworkPolicy" and "-bench-" not in item["metadata"]["name"]]
     component = "app.kubernetes.io/component"
     for policy in policies:
         if policy["podSelector"]["matchLabels"][component] != "broker":

@@ -147,8 +147,8 @@ fn processes(page: &mut String, outcome: &Outcome) {
         cell(page, outcome.per_unit(spent.cpu_us() as f64));
         cell(page, Some(spent.cpu_us() as f64 / 1e4 / seconds));
         cell(page, Some(spent.rss_kib as f64 / 1024.0));
-        cell(page, Some(spent.voluntary_switches as f64 / seconds));
-        cell(page, Some(spent.involuntary_switches as f64 / seconds));
+        cell(page, (!spent.scraped).then_some(spent.voluntary_switches as f64 / seconds));
+        cell(page, (!spent.scraped).then_some(spent.involuntary_switches as f64 / seconds));
         let _ = write!(
             page,
             "<td><svg viewBox='0 0 160 12' width=160 height=12 style='margin:0'><rect width='{:.1}' height=12 \

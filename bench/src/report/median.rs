@@ -79,6 +79,7 @@ fn median_spent(all: &[Spent]) -> Spent {
         voluntary_switches: of(&|s| s.voluntary_switches),
         involuntary_switches: of(&|s| s.involuntary_switches),
         write_bytes: median(&written).filter(|_| written.len() == all.len()).map(|bytes| bytes as u64),
+        scraped: all.iter().any(|spent| spent.scraped),
     }
 }
 

@@ -124,7 +124,7 @@ fn callers(target: &Target, lanes: usize) -> Result<Vec<Caller>, BenchError> {
         return Err(BenchError::Cluster("no broker has an API address".into()));
     }
     let count = lanes.div_ceil(STREAMS_PER_CHANNEL).max(apis.len());
-    let channels = (0..count).map(|n| grpc::channel(apis[n % apis.len()], &target.tls));
+    let channels = (0..count).map(|n| grpc::channel(apis[n % apis.len()].clone(), &target.tls));
     let channels = channels.collect::<Result<Vec<_>, _>>().map_err(BenchError::cluster)?;
     let caller = |lane: usize| {
         let user = target.user("caller", lane / DEVICES_PER_USER)?;

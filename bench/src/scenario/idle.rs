@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     BenchError, Outcome, Pace, Target, Timing, Usage,
-    measure::Snapshot,
+    measure::{self, Snapshot},
     meter::Meters,
     parse,
     workers::{Crew, Load, Stage},
@@ -142,7 +142,8 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, timing: Timing) -> Result<Vec<Outc
         for (name, memory) in [("anonymous", |u: &Usage| u.anonymous_kib), ("resident", |u: &Usage| u.rss_kib)]
             as [(&str, fn(&Usage) -> u64); 2]
         {
-            if let (Some(before), Some(after)) = (sum(&before, memory), sum(&after, memory))
+            // `/metrics` has no anonymous memory.
+            if let (Some(before @ 1..), Some(after)) = (sum(&before, memory), sum(&after, memory))
                 && let Some(bytes) = outcome.per_unit((after as f64 - before as f64) * 1024.0)
             {
                 outcome.figures.insert(format!("gateway_{name}_bytes_per_connection"), bytes);
@@ -172,11 +173,11 @@ async fn hold(crew: &mut Crew<'_>, repeat: u32, timing: Timing, outcome: &mut Ou
 /// The gateways, when their memory has stopped changing.
 async fn settled(target: &Target) -> BTreeMap<String, Usage> {
     let deadline = Instant::now() + SETTLED_WITHIN;
-    let mut memory = gateways(target);
+    let mut memory = measure::usages(target, Some("gateway")).await;
     loop {
         tokio::time::sleep(STILL_FOR).await;
-        let now = gateways(target);
-        let same = sum(&now, |u| u.anonymous_kib) == sum(&memory, |u| u.anonymous_kib);
+        let now = measure::usages(target, Some("gateway")).await;
+        let same = sum(&now, heap_kib) == sum(&memory, heap_kib);
         memory = now;
         if same || Instant::now() > deadline {
             return memory;
@@ -184,9 +185,9 @@ async fn settled(target: &Target) -> BTreeMap<String, Usage> {
     }
 }
 
-fn gateways(target: &Target) -> BTreeMap<String, Usage> {
-    let gateways = target.nodes().iter().filter(|node| node.role == "gateway");
-    gateways.filter_map(|node| Some((node.name.clone(), Usage::of(node.pid?).ok()?))).collect()
+/// Anonymous memory, or resident memory where only that is known.
+fn heap_kib(usage: &Usage) -> u64 {
+    if usage.scraped_start_us.is_some() { usage.rss_kib } else { usage.anonymous_kib }
 }
 
 /// Of all together; `None` when nothing could be read.

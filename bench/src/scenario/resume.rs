@@ -21,9 +21,9 @@ use super::{
     talk::{self, Talk},
 };
 use crate::{
-    BenchError, Outcome, Pace, Target, Timing, Usage,
+    BenchError, Outcome, Pace, Target, Timing,
     body::{Bodies, BodySize},
-    measure::Snapshot,
+    measure::{self, Snapshot},
     meter::Meters,
     parse,
     workers::{Crew, Load, Stage},
@@ -37,6 +37,8 @@ const WRITERS: usize = 4;
 const LEAVING: usize = 64;
 /// Between two looks at the gateways' memory.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// The same for a remote cluster, where each sample costs the gateways CPU time.
+const SCRAPE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Who was away.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, Args)]
@@ -177,7 +179,9 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, missed: usize, timing: Timing) -> 
         drop(watching);
         outcome.figures.insert("all_up_to_date_s".into(), slowest.as_secs_f64());
         outcome.figures.insert("missed_messages".into(), missed as f64);
-        outcome.figures.insert("gateway_peak_resident_mib".into(), peak.load(Ordering::Relaxed) as f64 / 1024.0);
+        if let peak_kib @ 1.. = peak.load(Ordering::Relaxed) {
+            outcome.figures.insert("gateway_peak_resident_mib".into(), peak_kib as f64 / 1024.0);
+        }
         crew.stop().await?;
         outcomes.push(outcome);
     }
@@ -187,10 +191,9 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, missed: usize, timing: Timing) -> 
 /// Keeps the highest memory of all gateways together, until it is cut off.
 async fn watch(target: Target, peak_kib: Arc<AtomicU64>) {
     loop {
-        let gateways = target.nodes().iter().filter(|node| node.role == "gateway");
-        let now: u64 = gateways.filter_map(|node| Some(Usage::of(node.pid?).ok()?.rss_kib)).sum();
-        peak_kib.fetch_max(now, Ordering::Relaxed);
-        tokio::time::sleep(LOOK_EVERY).await;
+        let gateways = measure::usages(&target, Some("gateway")).await;
+        peak_kib.fetch_max(gateways.values().map(|usage| usage.rss_kib).sum(), Ordering::Relaxed);
+        tokio::time::sleep(if target.is_remote() { SCRAPE_INTERVAL } else { LOOK_EVERY }).await;
     }
 }
 

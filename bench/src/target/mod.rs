@@ -1,6 +1,7 @@
 //! The cluster under test: its addresses, credentials and processes. It is only ever changed through the public API.
 
 mod local;
+mod remote;
 
 use std::{
     fs,
@@ -11,9 +12,13 @@ use std::{
 
 use serde::Deserialize;
 use stentor_client::{AppId, Builder, Client, ClientTls, DeviceId, UserId};
-use stentor_transport::token::{self, Claims};
+use stentor_transport::{
+    Address,
+    token::{self, Claims},
+};
 
 pub use local::{Local, Size};
+pub use remote::{LOAD_KID, Remote};
 
 use crate::BenchError;
 
@@ -74,10 +79,12 @@ impl Node {
 pub struct Target {
     pub(crate) cluster_id: String,
     nodes: Vec<Node>,
-    app: AppId,
-    /// The file of the cluster's authority.
-    pub(crate) ca: PathBuf,
-    /// Trusts that authority. Connections that share it resume each other's TLS sessions.
+    gateways: Vec<Address>,
+    apis: Vec<Address>,
+    pub(crate) app: AppId,
+    /// The file of the cluster's authority in its folder; `None` for a remote cluster.
+    pub(crate) ca: Option<PathBuf>,
+    /// Trusts the cluster's authority. Connections that share it resume each other's TLS sessions.
     pub(crate) tls: ClientTls,
     kid: String,
     private_key_pem: String,
@@ -98,11 +105,16 @@ impl Target {
         let private_key_pem = fs::read_to_string(&key).map_err(BenchError::io(format!("read {}", key.display())))?;
         let ca = in_folder(dir, "pki", file.ca);
         let tls = ClientTls::public(&ca).map_err(BenchError::cluster)?;
+        let addresses =
+            |of: fn(&Node) -> Option<SocketAddr>| file.nodes.iter().filter_map(of).map(Address::from).collect();
+        let (gateways, apis) = (addresses(|node| node.quic), addresses(|node| node.api));
         Ok(Self {
             cluster_id: file.cluster_id,
+            gateways,
+            apis,
             nodes: file.nodes.into_iter().map(Node::on_this_machine).collect(),
             app: AppId::new(&file.app).map_err(BenchError::cluster)?,
-            ca,
+            ca: Some(ca),
             tls,
             kid: file.signing_key.kid,
             private_key_pem,
@@ -117,7 +129,12 @@ impl Target {
         Self { run: run.to_owned(), place, ..self }
     }
 
-    /// All processes.
+    /// Whether it was reached by its address, and not by its folder.
+    pub fn is_remote(&self) -> bool {
+        self.ca.is_none()
+    }
+
+    /// All processes; of a remote cluster, those whose metrics are read.
     pub fn nodes(&self) -> &[Node] {
         &self.nodes
     }
@@ -129,17 +146,17 @@ impl Target {
     }
 
     /// Where devices connect.
-    pub fn gateways(&self) -> Vec<SocketAddr> {
-        self.in_turn(|node| node.quic)
+    pub fn gateways(&self) -> Vec<Address> {
+        self.in_turn(&self.gateways)
     }
 
     /// Where callers of the gRPC API connect.
-    pub fn apis(&self) -> Vec<SocketAddr> {
-        self.in_turn(|node| node.api)
+    pub fn apis(&self) -> Vec<Address> {
+        self.in_turn(&self.apis)
     }
 
-    fn in_turn(&self, of: fn(&Node) -> Option<SocketAddr>) -> Vec<SocketAddr> {
-        let mut all: Vec<_> = self.nodes.iter().filter_map(of).collect();
+    fn in_turn(&self, addresses: &[Address]) -> Vec<Address> {
+        let mut all = addresses.to_vec();
         let first = self.place.checked_rem(all.len()).unwrap_or(0);
         all.rotate_left(first);
         all

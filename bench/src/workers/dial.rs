@@ -8,7 +8,11 @@ use stentor_proto::internal::{
     BenchHello, BenchOrder, BenchWord, bench_order::Order as WireOrder, bench_worker_client::BenchWorkerClient,
 };
 use stentor_transport::{Address, grpc, tls::ClientTls};
-use tokio::{sync::mpsc, task::JoinSet, time::timeout};
+use tokio::{
+    sync::mpsc,
+    task::JoinSet,
+    time::{Instant, sleep, timeout},
+};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 
@@ -22,6 +26,8 @@ use crate::{BenchError, Observer, Target, report::Worker, scenario::Work};
 
 /// From dialling to the worker's consent.
 const DIAL_WITHIN: Duration = Duration::from_secs(10);
+/// Between two attempts to reach a worker that may still be starting.
+const REDIAL_DELAY: Duration = Duration::from_millis(500);
 /// A worker gives a sign of life each second; one that gives none for so long does not live.
 const SILENT_FOR: Duration = Duration::from_secs(30);
 
@@ -36,6 +42,8 @@ pub struct Run<'a> {
     pub work: &'a Work,
     /// Who watches.
     pub observer: &'a Observer,
+    /// How long a worker that cannot be reached is dialled again.
+    pub wait: Duration,
 }
 
 /// Finds all workers, and has each prepare its share; afterwards the crew can run.
@@ -45,7 +53,7 @@ pub async fn gather<'a>(target: &'a Target, run: Run<'_>) -> Result<(Crew<'a>, V
         return Err(BenchError::Settings(format!("1 to {MAX_WORKERS} workers are needed, each named once")));
     }
     let shares = Share::all(run.work, count)?;
-    let watched = run.observer.is_there();
+    let (watched, deadline) = (run.observer.is_there(), Instant::now() + run.wait);
     let opened = run.workers.iter().zip(shares).enumerate().map(|(place, (address, share))| async move {
         let hello = BenchHello {
             format: wire::FORMAT,
@@ -54,9 +62,15 @@ pub async fn gather<'a>(target: &'a Target, run: Run<'_>) -> Result<(Crew<'a>, V
             run: format!("{}-{place}", target.run),
             place: place as u32,
             watched,
+            app: if target.is_remote() { target.app.as_str().into() } else { String::new() },
             work: serde_json::to_vec(&share).map_err(BenchError::cluster)?.into(),
         };
-        open(address, run.tls, hello).await
+        loop {
+            match open(address, run.tls, hello.clone()).await {
+                Err(BenchError::Worker { .. }) if Instant::now() < deadline => sleep(REDIAL_DELAY).await,
+                opened => return opened,
+            }
+        }
     });
     let opened = try_join_all(opened).await?;
     let (words, said) = mpsc::channel(count);

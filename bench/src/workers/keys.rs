@@ -1,11 +1,13 @@
-//! The mTLS certificates of coordinator and workers, issued by the cluster's existing CA. A generated private key is
-//! deleted on exit; a killed process leaves it in a temporary folder that only its owner can read.
+//! The mTLS certificates of coordinator and workers, issued by the cluster's CA or by one that derives from a signing
+//! key. A generated private key is deleted on exit; a killed process leaves it in a temporary folder that only its owner
+//! can read.
 
 use std::path::{Path, PathBuf};
 
 use stentor_transport::{
     pki::Pki,
     tls::{ClientTls, ServerTls, TlsFiles},
+    token,
 };
 use tempfile::TempDir;
 
@@ -22,22 +24,30 @@ pub struct Keys {
 impl Keys {
     /// Files that are there: a certificate chain that the cluster's authority signed, and its private key.
     pub fn given(target: &Target, cert: PathBuf, key: PathBuf) -> Self {
-        Self { files: TlsFiles { ca: target.ca.clone(), cert, key }, _folder: None }
+        Self { files: TlsFiles { ca: target.ca.clone().unwrap_or_default(), cert, key }, _folder: None }
     }
 
     /// A new certificate of a development cluster's authority, whose key lies in the cluster's folder.
     pub fn issued(target: &Target, name: &str) -> Result<Self, BenchError> {
-        let pki = target.ca.parent().unwrap_or_else(|| Path::new(".")).to_owned();
+        let pki = target.ca.as_deref().and_then(Path::parent).unwrap_or_else(|| Path::new(".")).to_owned();
         if !pki.join("ca.key").exists() {
             return Err(BenchError::Settings(format!(
                 "{} has no ca.key to make a certificate with: name one of the cluster's authority with --cert and --key",
                 pki.display()
             )));
         }
-        let folder = tempfile::Builder::new().prefix("stentor-bench-keys-").tempdir();
-        let folder = folder.map_err(BenchError::io("make a folder for keys"))?;
+        let folder = folder()?;
         let files = Pki::create(&pki).and_then(|pki| pki.issue(name, folder.path())).map_err(BenchError::cluster)?;
         Ok(Self { files, _folder: Some(folder) })
+    }
+
+    /// A new certificate that only holders of the same signing key accept. The cluster's nodes do not.
+    pub fn derived(signing_key_pem: &str, name: &str) -> Result<Self, BenchError> {
+        const AUTHORITY: &str = "stentor bench workers";
+        let (key, _) = token::derive_key(signing_key_pem, AUTHORITY).map_err(BenchError::cluster)?;
+        let folder = folder()?;
+        let files = Pki::of_key(AUTHORITY, &key, folder.path()).and_then(|pki| pki.issue(name, folder.path()));
+        Ok(Self { files: files.map_err(BenchError::cluster)?, _folder: Some(folder) })
     }
 
     /// For a coordinator.
@@ -49,6 +59,10 @@ impl Keys {
     pub fn server(&self) -> Result<ServerTls, BenchError> {
         ServerTls::peer(&self.files).map_err(BenchError::cluster)
     }
+}
+
+fn folder() -> Result<TempDir, BenchError> {
+    tempfile::Builder::new().prefix("stentor-bench-keys-").tempdir().map_err(BenchError::io("make a folder for keys"))
 }
 
 #[cfg(test)]

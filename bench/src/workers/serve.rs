@@ -3,6 +3,7 @@
 
 use std::{future::Future, net::TcpListener, path::PathBuf, sync::Arc, time::Duration};
 
+use futures_util::future::LocalBoxFuture;
 use stentor_proto::internal::{
     BenchHello, BenchOrder, BenchWord,
     bench_order::Order as WireOrder,
@@ -14,7 +15,7 @@ use stentor_transport::{
 };
 use tokio::{
     runtime::Handle,
-    sync::{Semaphore, mpsc},
+    sync::{Semaphore, mpsc, watch},
     task::JoinSet,
     time::{MissedTickBehavior, interval, timeout},
 };
@@ -41,19 +42,23 @@ const ALIVE_EVERY: Duration = Duration::from_secs(1);
 const MAX_RUN_BYTES: usize = 32;
 
 type News = dyn Fn(&str) + Send + Sync;
+/// Finds the cluster for a run, given the run's temporary app or an empty name.
+type Locate = dyn Fn(String) -> LocalBoxFuture<'static, Result<Target, BenchError>> + Send + Sync;
 
 /// What a worker needs for any run.
 #[derive(Clone)]
 pub struct Service {
-    dir: PathBuf,
+    locate: Arc<Locate>,
     bodies: fn(BodySize) -> Bodies,
     news: Arc<News>,
     seat: Arc<Semaphore>,
+    /// How many runs have begun, and how many have ended.
+    runs: watch::Sender<(u64, u64)>,
 }
 
 impl std::fmt::Debug for Service {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Service").field("dir", &self.dir).finish_non_exhaustive()
+        f.debug_struct("Service").finish_non_exhaustive()
     }
 }
 
@@ -63,7 +68,24 @@ type Failed = (&'static str, String);
 impl Service {
     /// For the cluster of a folder. `bodies` makes what is sent; `news` hears when a run begins and ends.
     pub fn new(dir: PathBuf, bodies: fn(BodySize) -> Bodies, news: impl Fn(&str) + Send + Sync + 'static) -> Self {
-        Self { dir, bodies, news: Arc::new(news), seat: Arc::new(Semaphore::new(1)) }
+        Self::locating(move |_| Box::pin(std::future::ready(Target::read(&dir))), bodies, news)
+    }
+
+    /// The same for the cluster that `locate` finds for each run, given the run's temporary app.
+    pub fn locating(
+        locate: impl Fn(String) -> LocalBoxFuture<'static, Result<Target, BenchError>> + Send + Sync + 'static,
+        bodies: fn(BodySize) -> Bodies,
+        news: impl Fn(&str) + Send + Sync + 'static,
+    ) -> Self {
+        let (seat, runs) = (Arc::new(Semaphore::new(1)), watch::Sender::new((0, 0)));
+        Self { locate: Arc::new(locate), bodies, news: Arc::new(news), seat, runs }
+    }
+
+    /// Waits for the end of the first run; false if none begins within `wait`.
+    pub async fn first_run(&self, wait: Duration) -> bool {
+        let mut runs = self.runs.subscribe();
+        let begun = timeout(wait, runs.wait_for(|(begun, _)| *begun > 0)).await.is_ok();
+        begun && runs.wait_for(|(_, ended)| *ended > 0).await.is_ok()
     }
 
     /// One run, to its end.
@@ -110,7 +132,7 @@ impl Service {
 
     async fn job(&self, hello: BenchHello, ear: Ear) -> Result<(), Failed> {
         let failed = |error: BenchError| (reason::FAILED, error.to_string());
-        let target = self.welcome(&hello)?;
+        let target = self.welcome(&hello).await?;
         let work: Work = serde_json::from_slice(&hello.work)
             .map_err(|error| (reason::FAILED, format!("the work cannot be understood: {error}")))?;
         let machine = serde_json::to_vec(&Machine::this(&std::env::temp_dir())).unwrap_or_default();
@@ -124,7 +146,7 @@ impl Service {
     }
 
     /// Whether this coordinator can be served: the cluster for his run.
-    fn welcome(&self, hello: &BenchHello) -> Result<Target, Failed> {
+    async fn welcome(&self, hello: &BenchHello) -> Result<Target, Failed> {
         let version = env!("CARGO_PKG_VERSION");
         if hello.version != version || hello.format != wire::FORMAT {
             let (theirs, format) = (hello.version.escape_default(), hello.format);
@@ -136,9 +158,12 @@ impl Service {
                 ),
             ));
         }
-        let target = Target::read(&self.dir).map_err(|error| (reason::FAILED, error.to_string()))?;
+        let target = (self.locate)(hello.app.clone()).await.map_err(|error| (reason::FAILED, error.to_string()))?;
+        if target.is_remote() == hello.app.is_empty() {
+            return Err((reason::CLUSTER, "worker and coordinator must both have --server, or both --dir".into()));
+        }
         if target.cluster_id != hello.cluster_id {
-            return Err((reason::CLUSTER, format!("{} is the folder of another cluster", self.dir.display())));
+            return Err((reason::CLUSTER, format!("it was started for another cluster, {:?}", target.cluster_id)));
         }
         let named = !hello.run.is_empty() && hello.run.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
         if !named || hello.run.len() > MAX_RUN_BYTES {
@@ -184,8 +209,11 @@ impl BenchWorker for Service {
         // On a thread of its own, as a single generator has the main one: what leads a load need not move between
         // threads. It ends with the connection.
         tokio::task::spawn_blocking(move || {
+            let runs = service.runs.clone();
+            runs.send_modify(|(begun, _)| *begun += 1);
             runtime.block_on(service.session(orders, words));
             drop(seat);
+            runs.send_modify(|(_, ended)| *ended += 1);
         });
         Ok(Response::new(ReceiverStream::new(said)))
     }

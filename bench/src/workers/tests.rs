@@ -152,7 +152,8 @@ async fn lead(dir: &Path, workers: &[String], work: &Work) -> Result<Vec<Outcome
     let target = Target::read(dir).unwrap();
     let keys = Keys::issued(&target, "bench-coordinator").unwrap();
     let (tls, observer) = (keys.client().unwrap(), Observer::new(|_| {}));
-    let (mut crew, found) = soon(gather(&target, Run { workers, tls: &tls, work, observer: &observer })).await?;
+    let (mut crew, found) =
+        soon(gather(&target, Run { workers, tls: &tls, work, observer: &observer, wait: Duration::ZERO })).await?;
     assert_eq!(found.iter().map(|worker| &worker.address).collect::<Vec<_>>(), workers.iter().collect::<Vec<_>>());
     let outcomes = soon(crew.run(work.pace(), SHORT)).await?;
     soon(crew.dismiss()).await?;
@@ -242,7 +243,7 @@ async fn a_worker_serves_one_coordinator_and_then_the_next() {
     let (target, workers) = (Target::read(dir.path()).unwrap(), [worker.address.clone()]);
     let keys = Keys::issued(&target, "bench-coordinator").unwrap();
     let (tls, observer, work) = (keys.client().unwrap(), Observer::default(), idle());
-    let run = || Run { workers: &workers, tls: &tls, work: &work, observer: &observer };
+    let run = || Run { workers: &workers, tls: &tls, work: &work, observer: &observer, wait: Duration::ZERO };
     let first = soon(gather(&target, run())).await.unwrap();
     assert!(matches!(gather(&target, run()).await, Err(BenchError::Busy { worker }) if worker == workers[0]));
     // The coordinator dies.
@@ -268,8 +269,8 @@ async fn who_has_no_key_of_the_cluster_is_refused() {
     let (target, workers) = (Target::read(dir.path()).unwrap(), [worker.address.clone()]);
     let (observer, work) = (Observer::default(), idle());
     let foreign = Keys::issued(&Target::read(other.path()).unwrap(), "bench-coordinator").unwrap();
-    for tls in [ClientTls::public(&target.ca).unwrap(), foreign.client().unwrap()] {
-        let run = Run { workers: &workers, tls: &tls, work: &work, observer: &observer };
+    for tls in [ClientTls::public(target.ca.as_ref().unwrap()).unwrap(), foreign.client().unwrap()] {
+        let run = Run { workers: &workers, tls: &tls, work: &work, observer: &observer, wait: Duration::ZERO };
         let Err(BenchError::Worker { worker, .. }) = soon(gather(&target, run)).await else { panic!("let in") };
         assert_eq!(worker, workers[0]);
     }
@@ -287,6 +288,7 @@ async fn other_versions_and_other_clusters_are_refused_with_their_codes() {
         run: "r-0".into(),
         place: 0,
         watched: false,
+        app: String::new(),
         work: serde_json::to_vec(&idle()).unwrap().into(),
     };
     let channel = grpc::channel(worker.address.parse::<Address>().unwrap(), &keys.client().unwrap()).unwrap();

@@ -195,6 +195,7 @@ fn read_spent(own: BenchSpent) -> Result<Spent, BenchError> {
         voluntary_switches: own.voluntary_switches,
         involuntary_switches: own.involuntary_switches,
         write_bytes: own.write_bytes,
+        scraped: false,
     })
 }
 

@@ -5,6 +5,7 @@
 //! heads, which are on the delivery path, have their own frames (`dispatch.rs`).
 
 mod access;
+mod app_data;
 mod deleted;
 mod details;
 mod devices;

@@ -112,12 +112,18 @@ pub fn commands() -> Vec<Command> {
     let direct = vec![create, op!(Blocked { user: "ann".into(), seq: 1 })];
     let head = message!(ConversationRow { kind: 2, first_seq: 1, next_seq: 1 });
     let restored = vec![op!(Restore { rows: vec![restored(Kind::Conversation, "", &head)] })];
+    let removed = vec![
+        op!(Create { actor: actor("ann"), kind: v1::ConversationKind::Group as i32 }),
+        op!(RemoveConversation { rows: vec![name(Kind::Participant, b"ann")] }),
+        op!(RemoveConversation { last: true }),
+    ];
     let [ann, bob] = ["ann", "bob"].map(|name| UserId::new(name).expect("a valid id"));
     let direct_id = ConversationId::direct(&ann, &bob);
     let all = [
         ("a", "c", group()),
         ("a", direct_id.as_str(), direct),
         ("a", "r", restored),
+        ("a", "x", removed),
         ("a", "ann", user()),
         ("", "", meta()),
     ];
@@ -207,5 +213,6 @@ fn meta() -> Vec<Op> {
         op!(Revoke { app: "a".into(), user: "bob".into(), issued_ms: 1, until_ms: 900_000 }),
         op!(NoteBackup { begun_ms: 1 }),
         op!(PutRetention { app: "a".into(), retention_ms: 5_000 }),
+        op!(RemoveApp { app: "b".into() }),
     ]
 }

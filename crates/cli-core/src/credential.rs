@@ -75,6 +75,11 @@ impl Signer {
         Ok(signer)
     }
 
+    /// The key itself, to derive other keys from.
+    pub fn private_key_pem(&self) -> &str {
+        &self.pem
+    }
+
     /// A new token.
     pub(crate) fn sign(&self) -> Result<String, Failure> {
         let now = unix_time();

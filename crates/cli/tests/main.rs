@@ -12,6 +12,7 @@ mod backup;
 mod bad_input;
 mod balancer;
 mod bench;
+mod bench_remote;
 mod canary;
 mod chat;
 mod config;

@@ -32,6 +32,8 @@ pub(crate) const RUNS: ApplyLevel = ApplyLevel(3);
 pub(crate) const TIMES: ApplyLevel = ApplyLevel(4);
 /// From this level on a client id keeps the whole first result: the conversation's version, and the salt of a join link.
 pub const FIRST_RESULTS: ApplyLevel = ApplyLevel(5);
+/// The level from which an app can be removed.
+pub const APP_REMOVAL: ApplyLevel = ApplyLevel(5);
 
 /// The time and level that all commands of one entry share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -29,6 +29,7 @@ pub use crate::{
         hold::hold,
         outbox_done::outbox_done,
         read_thread::read_thread,
+        remove::remove_conversation,
         restore::restore,
         schedule::schedule,
         send::{BODY, check_numbers, checked_item, item_of, send, send_run, try_item},
@@ -45,6 +46,7 @@ pub use crate::{
         put_placement::put_placement,
         put_retention::put_retention,
         raise_level::raise_level,
+        remove_app::remove_app,
         revoke::revoke,
     },
     user::{

@@ -188,6 +188,7 @@ operations! {
     Receive
     SetView UpdateProfile Block BlockTold Blocked
     SetPermissions Restrict ChangeLink Join
+    RemoveConversation RemoveApp
     ReadThread Forget ForgetUser PutRetention
 }
 

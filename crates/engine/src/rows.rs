@@ -169,6 +169,8 @@ pub trait Rows {
     fn append_event(&mut self, conversation: &Entity, seq: Seq, record: &[u8]);
     /// Removes the events before `first`, which are `count`.
     fn expire_events(&mut self, conversation: &Entity, first: Seq, count: u64);
+    /// Removes all `count` events of a conversation. Its next event may have any seq.
+    fn remove_events(&mut self, conversation: &Entity, count: u64);
     /// What this entity has lost must leave the files soon, too.
     fn scrub(&mut self, _: &Entity) {}
 }
@@ -201,6 +203,10 @@ impl Rows for MemoryRows {
 
     fn append_event(&mut self, conversation: &Entity, seq: Seq, record: &[u8]) {
         self.events.insert((conversation.clone(), seq), record.to_vec());
+    }
+
+    fn remove_events(&mut self, conversation: &Entity, _: u64) {
+        self.events.retain(|(of, _), _| of != conversation);
     }
 
     fn expire_events(&mut self, conversation: &Entity, first: Seq, _: u64) {

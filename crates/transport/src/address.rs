@@ -24,6 +24,8 @@ const RESOLVE_WITHIN: Duration = Duration::from_secs(10);
 const NEXT_AFTER: Duration = Duration::from_millis(250);
 /// More addresses of a name than anybody needs to be found.
 const MOST_ADDRESSES: usize = 8;
+/// More pods than a headless Service of a cluster has.
+const MAX_HOSTS: usize = 1_024;
 /// How long a port that is in use is waited for, and how often it is tried.
 const FREE_WITHIN: Duration = Duration::from_secs(1);
 const FREE_EVERY: Duration = Duration::from_millis(20);
@@ -169,6 +171,23 @@ impl Address {
     /// # Errors
     /// The resolver's.
     pub async fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
+        self.lookup(MOST_ADDRESSES).await
+    }
+
+    /// One address for each host behind a name, such as the pods of a headless Service: IPv4 if there is any.
+    ///
+    /// # Errors
+    /// The resolver's, or the name has no address.
+    pub async fn hosts(&self) -> io::Result<Vec<SocketAddr>> {
+        let mut found = self.lookup(MAX_HOSTS).await?;
+        let is_ipv4 = found.first().ok_or_else(|| self.nobody())?.is_ipv4();
+        found.retain(|addr| addr.is_ipv4() == is_ipv4);
+        found.sort_unstable();
+        found.dedup();
+        Ok(found)
+    }
+
+    async fn lookup(&self, limit: usize) -> io::Result<Vec<SocketAddr>> {
         let (name, port) = match &self.0 {
             Place::Ip(addr) => return Ok(vec![*addr]),
             Place::Name(name, port) => (name.as_ref(), *port),
@@ -176,7 +195,7 @@ impl Address {
         let found = timeout(RESOLVE_WITHIN, tokio::net::lookup_host((name, port))).await;
         let told = |error: io::Error| io::Error::new(error.kind(), format!("{name} cannot be resolved: {error}"));
         let found = found.unwrap_or_else(|late| Err(late.into())).map_err(told)?;
-        let mut found: Vec<_> = found.take(MOST_ADDRESSES).collect();
+        let mut found: Vec<_> = found.take(limit).collect();
         // Many machines resolve `localhost` to an IPv6 address as well, which they may not even have.
         found.sort_by_key(SocketAddr::is_ipv6);
         Ok(found)

@@ -138,6 +138,20 @@ canary:
     requests: { cpu: 10m, memory: 32Mi }
     limits: { memory: 128Mi }
 
+# Puts the cluster under load once, in a temporary app. The report is the log of the Job FULLNAME-bench (docs/bench.md).
+# It also takes the pod options of `pods`.
+bench:
+  enabled: false
+  args: [send] # the scenario and its options, as for `stentor bench`
+  workers: 2 # pods that make the load; 0: the coordinator makes it
+  json: false # the report as JSON instead of text
+  waitSeconds: 300 # how long coordinator and workers wait for each other to start
+  deadlineSeconds: 3600
+  cleanupSeconds: 600 # how long a stopped coordinator may take to remove its data
+  resources: # of each pod; a CPU limit would distort latencies
+    requests: { cpu: 100m, memory: 128Mi }
+    limits: { memory: 2Gi }
+
 monitoring:
   serviceMonitor: # needs the Prometheus operator
     enabled: false

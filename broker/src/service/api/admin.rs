@@ -84,6 +84,7 @@ admin_table! { |api, node, admin, metadata, request|
     list_apps(ListApps) => api.apps(metadata).await,
     put_app(PutApp) via other_meta_leader =>
         apps::put(node, &admin, request.app.unwrap_or_default()).await.map(|()| v1::PutAppResponse {}),
+    remove_app(RemoveApp) => super::remove_app::run(api, &admin, request).await,
     revoke(Revoke) => revoke::revoke(node, &admin, request).await,
     rotate_gossip_key(RotateGossipKey) =>
         gossip_key::rotate_key(node, &request.client_id).await.map(|()| v1::RotateGossipKeyResponse {}),

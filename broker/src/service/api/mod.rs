@@ -6,6 +6,7 @@ mod backup;
 mod erase;
 mod inspect;
 mod placement;
+mod remove_app;
 mod revoke;
 mod status;
 

@@ -1,6 +1,6 @@
 //! Options of `stentor bench`.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
 use stentor_bench::{
@@ -10,6 +10,7 @@ use stentor_bench::{
         mixed::MixedSettings, presence::PresenceSettings, resume::ResumeSettings, send::SendSettings,
     },
 };
+use stentor_cli_core::args::duration;
 use stentor_transport::Address;
 
 /// What to measure.
@@ -74,8 +75,10 @@ pub(crate) enum BenchVerb {
         #[arg(long, value_name = "N", value_parser = rate)]
         rate: Option<f64>,
     },
-    /// A load generator that waits for a coordinator: `stentor bench SCENARIO --dir D --workers HOST:PORT,…`
+    /// A load generator that waits for a coordinator: `stentor bench SCENARIO --workers HOST:PORT,…`
     Worker(WorkerBenchArgs),
+    /// Remove the apps of all runs with this signing key: those that were killed, and those that still run
+    Clean(CleanArgs),
     /// What changed between two reports beyond noise; ends with 1 when something got worse
     Compare(CompareArgs),
 }
@@ -84,14 +87,22 @@ pub(crate) enum BenchVerb {
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RunArgs {
     /// Start a cluster for the run, in a temporary folder (TMPDIR), and take it down afterwards
-    #[arg(long)]
+    #[arg(long, conflicts_with = "server")]
     pub(crate) local: bool,
     /// Use the cluster of this folder
     #[arg(long, env = "STENTOR_DIR")]
     pub(crate) dir: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) remote: RemoteArgs,
+    /// With --server: read the nodes' CPU time and memory from /metrics here; a name stands for all its addresses
+    #[arg(long, value_name = "HOST:PORT,…", value_delimiter = ',', requires = "server")]
+    pub(crate) metrics: Vec<Address>,
     /// Let these make the load together (`stentor bench worker` on each machine), and this process lead them
     #[arg(long, value_name = "HOST:PORT,…", value_delimiter = ',', conflicts_with = "local")]
     pub(crate) workers: Vec<String>,
+    /// Wait so long for workers that are still starting
+    #[arg(long, value_name = "TIME", value_parser = duration, requires = "workers")]
+    pub(crate) wait: Option<Duration>,
     #[command(flatten)]
     pub(crate) keys: KeyArgs,
     /// Brokers of a local cluster
@@ -120,11 +131,44 @@ pub(crate) struct RunArgs {
     pub(crate) html: Option<PathBuf>,
 }
 
+/// A cluster that is known by its address. The flags are those of the other commands.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct RemoteArgs {
+    /// Use the cluster of this gateway, in a temporary app; devices are spread over all addresses of a name
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) server: Option<Address>,
+    /// With --server: trust this certificate authority; default: that of --dir, or those that this machine trusts
+    #[arg(long, value_name = "FILE", env = "STENTOR_CA")]
+    pub(crate) ca: Option<PathBuf>,
+    /// With --server: the private key (PEM) of an existing app, whose name without extension is its key id
+    #[arg(long, value_name = "FILE", env = "STENTOR_SIGNING_KEY")]
+    pub(crate) signing_key: Option<PathBuf>,
+    /// The app whose key it is; its data is not touched
+    #[arg(long, value_name = "APP", env = "STENTOR_APP")]
+    pub(crate) app: Option<String>,
+}
+
+/// Options of `bench clean`.
+#[derive(Debug, Args)]
+pub(crate) struct CleanArgs {
+    #[command(flatten)]
+    pub(crate) remote: RemoteArgs,
+    /// Take the authority and the signing key from the folder of a development cluster
+    #[arg(long, env = "STENTOR_DIR")]
+    pub(crate) dir: Option<PathBuf>,
+    /// List the apps, and remove nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Print results as JSON
+    #[arg(id = "json", long = "json")]
+    _json: bool,
+}
+
 /// With what coordinator and workers know each other.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct KeyArgs {
     /// Certificate of the cluster's authority for coordinator or worker (PEM); without it one is issued by D/pki/ca.key
-    #[arg(long, value_name = "FILE", requires = "key")]
+    #[arg(long, value_name = "FILE", requires = "key", conflicts_with = "server")]
     pub(crate) cert: Option<PathBuf>,
     /// The certificate's private key (PEM)
     #[arg(long, value_name = "FILE", requires = "cert")]
@@ -132,15 +176,20 @@ pub(crate) struct KeyArgs {
 }
 
 /// Options of `bench worker`. It serves one coordinator at a time, run after run, until it is stopped. Both sides show a
-/// certificate of the cluster's authority.
+/// certificate of the cluster's authority, or with `--server` one that derives from the signing key.
 #[derive(Debug, Args)]
 pub(crate) struct WorkerBenchArgs {
     /// Where to wait; port 0 takes any free one
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Address,
     /// The cluster's folder, or a copy of its cluster.json, keys/ and pki/
-    #[arg(long, env = "STENTOR_DIR")]
-    pub(crate) dir: PathBuf,
+    #[arg(long, env = "STENTOR_DIR", required_unless_present = "server")]
+    pub(crate) dir: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) remote: RemoteArgs,
+    /// Exit after one run, and fail if none begins within this time
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub(crate) once_within: Option<Duration>,
     #[command(flatten)]
     pub(crate) keys: KeyArgs,
     /// Print where it listens as JSON

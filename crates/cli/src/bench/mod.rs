@@ -1,10 +1,12 @@
 //! `stentor bench`: loads a cluster through its public interfaces and prints the cost. It stops any cluster that it
-//! started, and prints no figures for a run with wrong counts.
+//! started, removes any app that it created, and prints no figures for a run with wrong counts.
 
 pub(crate) mod args;
 #[cfg(feature = "peers")]
 mod peers;
 mod print;
+mod remote;
+mod temporary;
 mod work;
 mod worker;
 
@@ -15,7 +17,7 @@ use stentor_bench::{
     BenchError, Live, Local, Observer, Report, Size, Target, Timing,
     report::{self, Cluster},
     scenario::Work,
-    workers::{self, Run},
+    workers::{self, Keys, Run},
 };
 use stentor_cli_core::{failure::Failure, output::Output, session, shutdown::stop_signal};
 use stentor_proto::v1::Refusal;
@@ -24,6 +26,9 @@ use self::{
     args::{BenchVerb, CompareArgs, FanoutBenchArgs, RunArgs, SendBenchArgs, Via},
     work::pace,
 };
+
+/// The name in a coordinator's certificate.
+const COORDINATOR: &str = "bench-coordinator";
 
 /// Runs one verb.
 pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> {
@@ -51,19 +56,33 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
         BenchVerb::Mixed { run, load } => (run, Work::Mixed(load)),
         BenchVerb::Presence { run, load, rate } => (run, Work::Presence { load, pace: pace(rate) }),
         BenchVerb::Worker(args) => return Box::pin(worker::run(&args, output)).await,
+        BenchVerb::Clean(args) => return Box::pin(temporary::clean(&args, output)).await,
         BenchVerb::Compare(args) => return compare(&args, output),
     };
+    work::check(&work).map_err(failure)?;
+    if run.remote.server.is_some() {
+        return Box::pin(temporary::run(&run, &work, output)).await;
+    }
     let stop = stop_signal()?;
     let report = tokio::select! {
         report = Box::pin(measure(&run, &work, output)) => report?,
         // Dropping the run takes its cluster down.
-        () = stop => return Err(Failure::failed("stopped before it was measured")),
+        () = stop => return Err(stopped()),
     };
-    warn(&report, output);
+    publish(&report, &run, output)
+}
+
+fn stopped() -> Failure {
+    Failure::failed("stopped before it was measured")
+}
+
+/// Prints the report, and writes its page.
+fn publish(report: &Report, run: &RunArgs, output: Output) -> Result<(), Failure> {
+    warn(report, output);
     // First, so that a page that cannot be written does not cost the run.
-    print::report(&report, output)?;
+    print::report(report, output)?;
     if let Some(path) = &run.html {
-        std::fs::write(path, report::page(&report))
+        std::fs::write(path, report::page(report))
             .map_err(|error| Failure::failed(format_args!("cannot write {}: {error}", path.display())))?;
     }
     Ok(())
@@ -90,32 +109,46 @@ fn warn(report: &Report, output: Output) {
     }
 }
 
-/// Finds or starts the cluster, and puts it under load.
+/// Finds or starts the cluster of a folder, and puts it under load.
 async fn measure(run: &RunArgs, work: &Work, output: Output) -> Result<Report, Failure> {
-    work::check(work).map_err(failure)?;
-    let bar = output.spinner();
     let size = Size { brokers: run.brokers, gateways: run.gateways, shards: run.shards };
     let mut local = None;
     let (target, cluster) = match (&run.dir, run.local) {
         (_, true) => {
+            let bar = output.spinner();
             bar.set_message(format!("starting {} brokers and {} gateways", size.brokers, size.gateways));
             let binary = std::env::current_exe().map_err(Failure::failed)?;
             let started = local.insert(Local::start(&binary, size).await.map_err(failure)?);
+            bar.finish_and_clear();
             (started.target().map_err(failure)?, Cluster::local(size))
         }
         (Some(dir), false) => there_already(dir)?,
-        (None, false) => return Err(Failure::misuse("say which cluster: --local, or --dir D (or STENTOR_DIR)")),
+        (None, false) => {
+            return Err(Failure::misuse("say which cluster: --local, --dir D (or STENTOR_DIR), or --server HOST:PORT"));
+        }
     };
+    Box::pin(load(&target, cluster, (run, work), || worker::keys(&target, &run.keys, COORDINATOR), output)).await
+}
+
+/// Puts a cluster under load, from this process or from workers. `keys` makes the certificate for these.
+async fn load(
+    target: &Target,
+    cluster: Cluster,
+    (run, work): (&RunArgs, &Work),
+    keys: impl FnOnce() -> Result<Keys, Failure>,
+    output: Output,
+) -> Result<Report, Failure> {
     if run.workers.is_empty() {
-        session::somebody_listens(&target.gateways().into_iter().map(Into::into).collect::<Vec<_>>()).await?;
+        session::somebody_listens(&target.gateways()).await?;
     }
     let timing = Timing { warm_up_s: run.warm_up, seconds: run.seconds, repeats: run.repeats };
+    let bar = output.spinner();
     bar.set_message("preparing");
     let observer = observer(&bar, run.repeats);
     let mut report = Report::begin(work.name(), cluster, &work.settings(), timing);
     let led = match run.workers.is_empty() {
-        true => Box::pin(make(&mut report, &target, work, &observer)).await.map_err(failure),
-        false => Box::pin(lead(&mut report, &target, work, run, &observer)).await,
+        true => Box::pin(make(&mut report, target, work, &observer)).await.map_err(failure),
+        false => Box::pin(lead(&mut report, target, (run, work), &keys()?, &observer)).await,
     };
     bar.finish_and_clear();
     led.map(|()| report)
@@ -135,13 +168,12 @@ async fn make(report: &mut Report, target: &Target, work: &Work, observer: &Obse
 async fn lead(
     report: &mut Report,
     target: &Target,
-    work: &Work,
-    run: &RunArgs,
+    (run, work): (&RunArgs, &Work),
+    keys: &Keys,
     observer: &Observer,
 ) -> Result<(), Failure> {
-    let keys = worker::keys(target, &run.keys, "bench-coordinator")?;
     let tls = keys.client().map_err(failure)?;
-    let all = Run { workers: &run.workers, tls: &tls, work, observer };
+    let all = Run { workers: &run.workers, tls: &tls, work, observer, wait: run.wait.unwrap_or_default() };
     let (mut crew, found) = Box::pin(workers::gather(target, all)).await.map_err(failure)?;
     report.workers = found;
     report.phases = work::phases(&mut crew, work, report.timing).await.map_err(failure)?;

@@ -106,7 +106,15 @@ fn details(phase: &Phase, output: Output) -> Result<(), Failure> {
         let each = median.per_unit(spent.cpu_us() as f64).map_or_else(|| "-".to_owned(), number);
         let share = number(spent.cpu_us() as f64 / 1e4 / median.seconds.max(1e-9));
         let memory = number(spent.rss_kib as f64 / 1024.0);
-        vec![name.clone(), each, share, memory, per_s(spent.voluntary_switches), per_s(spent.involuntary_switches)]
+        let switches = |count| if spent.scraped { "-".to_owned() } else { per_s(count) };
+        vec![
+            name.clone(),
+            each,
+            share,
+            memory,
+            switches(spent.voluntary_switches),
+            switches(spent.involuntary_switches),
+        ]
     });
     output.table(&["process", "CPU µs", "CPU %", "RSS MiB", "waits/s", "preempted/s"], rows)?;
     for (name, value) in &median.figures {

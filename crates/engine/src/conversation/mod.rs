@@ -18,6 +18,7 @@ pub(crate) mod outbox_done;
 pub(crate) mod read_thread;
 pub mod receive;
 pub mod relate;
+pub(crate) mod remove;
 pub(crate) mod restore;
 pub(crate) mod schedule;
 pub(crate) mod send;

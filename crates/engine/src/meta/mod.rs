@@ -12,6 +12,7 @@ pub(crate) mod put_gossip_key;
 pub(crate) mod put_placement;
 pub(crate) mod put_retention;
 pub(crate) mod raise_level;
+pub(crate) mod remove_app;
 pub(crate) mod revoke;
 
 use stentor_proto::{

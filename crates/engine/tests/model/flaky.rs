@@ -46,6 +46,11 @@ impl Rows for Flaky {
         self.all.remove(key);
     }
 
+    fn remove_events(&mut self, conversation: &Entity, count: u64) {
+        self.wrote = true;
+        self.all.remove_events(conversation, count);
+    }
+
     fn expire_events(&mut self, conversation: &Entity, first: Seq, count: u64) {
         self.wrote = true;
         self.all.expire_events(conversation, first, count);

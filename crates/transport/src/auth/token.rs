@@ -424,6 +424,14 @@ pub fn generate_key() -> Result<(String, String), KeyError> {
     key_of_seed(seed)
 }
 
+/// The Ed25519 key that a private key yields for one purpose: (private PEM, public PEM). It reveals nothing about the
+/// original key or the keys of other purposes. White space in the PEM text does not matter.
+pub fn derive_key(private_key_pem: &str, purpose: &str) -> Result<(String, String), KeyError> {
+    let secret: Vec<u8> = private_key_pem.bytes().filter(|byte| !byte.is_ascii_whitespace()).collect();
+    let tag = ring::hmac::sign(&ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &secret), purpose.as_bytes());
+    key_of_seed(tag.as_ref().try_into().map_err(|_| KeyError::NotAKey)?)
+}
+
 /// The Ed25519 key that a seed stands for: (private PEM in PKCS#8, public PEM). Who knows the seed has the key.
 pub fn key_of_seed(seed: [u8; 32]) -> Result<(String, String), KeyError> {
     let failed = |error: pkcs8::Error| KeyError::Failed(error.to_string());

@@ -55,7 +55,10 @@ impl Authority {
     /// # Errors
     /// The system gave no randomness.
     pub fn new(name: &str, lifetime: Duration) -> Result<Self, PkiError> {
-        let key = KeyPair::generate()?;
+        Self::with_key(name, KeyPair::generate()?, lifetime)
+    }
+
+    fn with_key(name: &str, key: KeyPair, lifetime: Duration) -> Result<Self, PkiError> {
         let mut params = CertificateParams::default();
         params.distinguished_name = self::name(name);
         // Only nodes: a CA below this one could sign anything.
@@ -137,6 +140,15 @@ impl Pki {
             write(&ca, made.certificate())?;
         }
         let authority = Authority::from_pem(&read(&ca)?, &read(&key)?)?;
+        Ok(Self { ca, authority })
+    }
+
+    /// Writes the `ca.pem` of a given private key into `dir`. CAs with the same name and key trust each other's
+    /// certificates.
+    pub fn of_key(name: &str, key_pem: &str, dir: &Path) -> Result<Self, PkiError> {
+        let (ca, authority) =
+            (dir.join("ca.pem"), Authority::with_key(name, KeyPair::from_pem(key_pem)?, CA_LIFETIME)?);
+        write(&ca, authority.certificate())?;
         Ok(Self { ca, authority })
     }
 

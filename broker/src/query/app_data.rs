@@ -1,0 +1,55 @@
+//! Finds the rows of an app that is being removed, one page at a time, and builds the commands that remove them.
+
+use stentor_engine::{
+    command,
+    conversation::forget::AT_ONCE,
+    key::{Class, Kind, Parts, RowKey},
+};
+use stentor_proto::{
+    ids::{AppId, ConversationId, UserId},
+    internal::{AppData, AppRemovalPlace},
+};
+
+use super::{
+    Context, Query,
+    access::Caller,
+    reader::{NotRead, bad_id},
+};
+
+/// The class and id of the entity that a row belongs to.
+fn owner(key: &RowKey) -> Option<(Class, &[u8])> {
+    Parts::of(key.as_bytes()).and_then(|parts| Some((parts.kind.class()?, parts.id)))
+}
+
+/// Only brokers send it.
+impl Query for AppRemovalPlace {
+    type Response = AppData;
+    type Access = Caller;
+
+    async fn run(&self, cx: Context<'_>, _: Caller) -> Result<AppData, NotRead> {
+        let app = AppId::new(&cx.lookup.app).map_err(bad_id)?;
+        // One key beyond the page shows whether the page's last entity is complete.
+        let keys = cx.hosted.reader.app_keys(app.as_str(), &self.after, AT_ONCE + 1).await?;
+        let (page, beyond) = (&keys[..keys.len().min(AT_ONCE)], keys.get(AT_ONCE));
+        let next = beyond.and(page.last()).map(|key| key.as_bytes().to_vec().into());
+        let mut data = AppData { next: next.unwrap_or_default(), ..AppData::default() };
+        for rows in page.chunk_by(|a, b| owner(a) == owner(b)) {
+            let entity = rows.first().and_then(owner);
+            let last = entity != beyond.and_then(owner);
+            let names = rows.iter().filter(|key| key.kind() != Some(Kind::Conversation)).map(RowKey::name).collect();
+            let command = match entity {
+                Some((Class::Conversation, id)) => {
+                    data.conversations += u64::from(last);
+                    command::remove_conversation(&app, &ConversationId::new(id).map_err(bad_id)?, names, last)
+                }
+                Some((Class::User, id)) => {
+                    data.users += u64::from(last);
+                    command::forget_user(&app, &UserId::new(id).map_err(bad_id)?, names)
+                }
+                _ => continue,
+            };
+            data.commands.push(command::encode(&command));
+        }
+        Ok(data)
+    }
+}

@@ -1,0 +1,99 @@
+//! Removes an app. Passes over all shards remove its conversations and users, and a pass that finds none removes its keys.
+//! The keys go last, so that the app's admin can continue an interrupted removal.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use stentor_engine::{apply::APP_REMOVAL, command, effect::Outcome};
+use stentor_proto::{
+    Bytes, Message,
+    ids::{META_SHARD, ShardId},
+    internal::{AppData, AppRemovalPlace, Command, Lookup, lookup, lookup_done},
+    reason::Reason,
+    text::quoted,
+    v1::{Refusal, RemoveAppRequest, RemoveAppResponse},
+};
+use stentor_transport::token::Claims;
+use tokio::time::Instant;
+
+use super::Api;
+use crate::node::{Node, router};
+
+/// A call begins no further page after this time.
+const WORK: Duration = Duration::from_secs(1);
+/// Commands that wait for a commit together.
+const MAX_IN_FLIGHT: usize = 64;
+
+/// Continues a pass for a while.
+pub(super) async fn run(api: &Api, admin: &Claims, request: RemoveAppRequest) -> Result<RemoveAppResponse, Refusal> {
+    api.handlers().check_level(APP_REMOVAL)?;
+    let node = &api.node;
+    let shards = check(node, admin, &request.app)?;
+    let place = match request.after.is_empty() {
+        true => shards.first().map(|&shard| AppRemovalPlace { shard, ..AppRemovalPlace::default() }),
+        false => AppRemovalPlace::decode(request.after).ok().filter(|place| shards.contains(&place.shard)),
+    };
+    let mut place = place.ok_or_else(|| Reason::Malformed.with("`after` is not the `next` of an earlier call"))?;
+    let (deadline, mut response) = (Instant::now() + WORK, RemoveAppResponse::default());
+    loop {
+        let data = remove_page(node, admin, &place).await?;
+        response.conversations += data.conversations;
+        response.users += data.users;
+        place.found |= !data.commands.is_empty();
+        place.after = data.next;
+        if place.after.is_empty() {
+            let Some(&next) = shards.iter().find(|&&shard| shard > place.shard) else { break };
+            place.shard = next;
+        }
+        if Instant::now() >= deadline {
+            return Ok(RemoveAppResponse { next: place.encode_to_vec().into(), ..response });
+        }
+    }
+    if !place.found {
+        propose(node, META_SHARD, command::encode(&command::remove_app(&admin.app))).await?;
+    }
+    Ok(RemoveAppResponse { removed: !place.found, ..response })
+}
+
+/// Checks that the caller may remove `app`, and returns the data shards in ascending order.
+fn check(node: &Node, admin: &Claims, app: &str) -> Result<Vec<u32>, Refusal> {
+    if app != admin.app.as_str() {
+        return Err(Reason::WrongApp.with(format!("`app` is {}; expected the caller's app", quoted(app))));
+    }
+    if node.config.apps.iter().any(|configured| configured.app == app) {
+        return Err(Reason::PermissionDenied.with("the brokers' configuration names this app"));
+    }
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    if view.apps.iter().all(|known| known.app == app) {
+        return Err(Reason::PermissionDenied.with("this is the only app; without it, the cluster would have no admin"));
+    }
+    let mut shards: Vec<u32> = view.slots.shards().map(|(shard, _)| shard.0).filter(|&n| n != META_SHARD.0).collect();
+    shards.sort_unstable();
+    Ok(shards)
+}
+
+async fn remove_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Result<AppData, Refusal> {
+    let (app, user) = (admin.app.as_str().into(), admin.user.as_str().into());
+    let what = Some(lookup::What::AppData(place.clone()));
+    let lookup = Lookup { shard: place.shard, app, user, what, ..Lookup::default() };
+    let lookup_done::Result::AppData(data) = router::lookup(node, lookup).await? else {
+        return Err(Reason::Internal.refusal());
+    };
+    let proposals = stream::iter(data.commands.clone()).map(|command| propose(node, ShardId(place.shard), command));
+    proposals.buffer_unordered(MAX_IN_FLIGHT).try_collect::<()>().await?;
+    Ok(data)
+}
+
+async fn propose(node: &Node, shard: ShardId, command: Bytes) -> Result<(), Refusal> {
+    let outcome = router::propose(node, shard, command.clone()).await?;
+    let id = || quoted(Command::decode(command).unwrap_or_default().target);
+    match outcome {
+        Outcome::Refused { reason: reason @ Reason::LegalHold, .. } => {
+            Err(reason.with(format!("the conversation {} is under a legal hold", id())))
+        }
+        Outcome::Refused { reason: reason @ Reason::WrongVersion, .. } => {
+            Err(reason.with(format!("the conversation {} is being restored; finish the restore first", id())))
+        }
+        other => other.refusal().map_or(Ok(()), Err),
+    }
+}
