@@ -7,7 +7,7 @@ DIST = "$$CARGO_TARGET_DIR/dist/stentor"
 # What is shipped and measured links RocksDB from source.
 SOURCE_ENV = export STENTOR_PREBUILT=0 && . scripts/env.sh
 
-.PHONY: help setup dev build run test one web web-figures deploy-check alerts-test cluster-test soak upgrade-test verify fix bench peers chaos
+.PHONY: help setup dev build run test one web web-figures deploy-check alerts-test cluster-test compose-test release soak upgrade-test verify fix bench peers chaos
 help:
 	@echo "make run [ARGS=…]  build, start a cluster in one process, replay real conversations, prove the result"
 	@echo "                   (ARGS=--exit ends after that; ARGS is passed on to 'stentor dev --demo')"
@@ -19,8 +19,11 @@ help:
 	@echo "make web-figures   the browser tests at full size, with their time limits; renews the pictures in docs/"
 	@echo "make deploy-check  check the chart, the image and the other files in deploy/, without a cluster"
 	@echo "make alerts-test   make faults in a real cluster and see the right alerts fire, as root (ARGS='--only disk')"
-	@echo "make cluster-test  install the chart in a Kubernetes cluster, and upgrade, scale and kill it under load"
+	@echo "make cluster-test  install the chart in a Kubernetes cluster; upgrade, scale and kill it, change its ports, lose its volumes"
 	@echo "                   (ARGS='IMAGE:TAG OTHER:TAG'; from where Services are reachable by name)"
+	@echo "make compose-test  build the Dockerfile's image from a binary, start it with Compose and send messages (needs Docker)"
+	@echo "make release       check security advisories; write binary, image, chart and SDK archives with checksums into dist/"
+	@echo "                   (these three take a prebuilt binary as STENTOR_BIN=PATH)"
 	@echo "make soak          what takes too long for every change: 1,000 simulated seeds, fuzzing, make chaos"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
 	@echo "make chaos         kill real processes under load and judge what clients were promised"
@@ -58,8 +61,14 @@ web-figures: build
 deploy-check: dev
 	@scripts/setup.sh test && scripts/deploy-check.sh
 
-cluster-test: dev
-	@. scripts/env.sh && scripts/deploy/cluster.py $(DEV) $(ARGS)
+cluster-test: $(if $(STENTOR_BIN),,dev)
+	@scripts/web.sh sdk && . scripts/env.sh && scripts/deploy/cluster.py $(or $(STENTOR_BIN),$(DEV)) $(ARGS)
+
+compose-test: $(if $(STENTOR_BIN),,dev)
+	@scripts/web.sh sdk && . scripts/env.sh && scripts/deploy/compose.py $(or $(STENTOR_BIN),$(DEV)) $(ARGS)
+
+release: $(if $(STENTOR_BIN),,build)
+	@. scripts/env.sh && scripts/release.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
 
 soak: setup
 	@STENTOR_SEEDS=$${STENTOR_SEEDS:-0..1000} scripts/cargo.sh test --test simulation -- --nocapture

@@ -3,7 +3,9 @@
 #   openssl genpkey -algorithm ed25519 -out app.key
 #   mkdir keys && openssl pkey -in app.key -pubout -out keys/app.pem
 #   docker compose up --detach
-# app.key signs the tokens of the app `chat`. Clients reach port 7443 by UDP and TCP.
+#   docker compose cp gateway:/pki/ca.pem .
+# app.key signs the tokens of the app `chat`. Clients trust ca.pem, and reach port 7443 by UDP and TCP.
+# STENTOR_PUBLISH names another port or ADDRESS:PORT, and STENTOR_HOST the name by which clients reach this machine.
 # Certificates last a year. `docker compose up --detach` renews them: run it at least once a year.
 name: stentor
 
@@ -14,15 +16,20 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
 
 services:
+  # Only these two mount the volume with the authority's key. Each node gets a volume with its own files.
   broker-certificate:
     <<: *node
-    command: [config, certificates, /var/lib/stentor, --name, broker-1, --role, broker, --host, broker]
-    volumes: ["pki:/var/lib/stentor"] # whose owner it gets
+    command: [config, certificates, /var/lib/stentor, --out, /var/lib/stentor-tls, --name, broker-1, --role, broker, --host, broker]
+    network_mode: none
+    volumes: ["pki:/var/lib/stentor", "broker-tls:/var/lib/stentor-tls"]
 
   gateway-certificate:
     <<: *node
-    command: [config, certificates, /var/lib/stentor, --name, gateway-1, --role, gateway, --host, "${STENTOR_HOST:-localhost}"]
-    volumes: ["pki:/var/lib/stentor"] # whose owner it gets
+    command:
+      [config, certificates, /var/lib/stentor, --out, /var/lib/stentor-tls, --name, gateway-1, --role, gateway,
+       --host, "${STENTOR_HOST:-localhost}"]
+    network_mode: none
+    volumes: ["pki:/var/lib/stentor", "gateway-tls:/var/lib/stentor-tls"]
     depends_on:
       broker-certificate: { condition: service_completed_successfully }
 
@@ -34,7 +41,7 @@ services:
     volumes:
       - ./compose/broker.toml:/broker.toml:ro
       - data:/var/lib/stentor
-      - pki:/pki:ro
+      - broker-tls:/pki:ro
       - ./keys:/keys:ro
     depends_on:
       gateway-certificate: { condition: service_completed_successfully }
@@ -46,10 +53,12 @@ services:
     stop_grace_period: 20s
     volumes:
       - ./compose/gateway.toml:/gateway.toml:ro
-      - pki:/pki:ro
-    ports: ["7443:7443/udp", "7443:7443/tcp"]
+      - gateway-tls:/pki:ro
+    ports: ["${STENTOR_PUBLISH:-7443}:7443/udp", "${STENTOR_PUBLISH:-7443}:7443/tcp"]
     depends_on: [broker]
 
 volumes:
   data:
   pki:
+  broker-tls:
+  gateway-tls:

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks licences, banned crates and sources of everything that is linked (deny.toml), with a cargo-deny that is prebuilt, or
 # built once into a cache outside the clone. Must never consult the network beyond the crate registry.
+# With arguments, it runs that cargo-deny with them instead.
 set -euo pipefail
 
 version=0.19.0
@@ -13,4 +14,5 @@ if [ "$("$root/bin/cargo-deny" --version 2>/dev/null)" != "cargo-deny $version" 
 fi
 # Building downloads what this machine links; the graph has other systems' crates too.
 cargo fetch --locked --quiet >&2 || echo "deny.sh: not every crate could be fetched" >&2
+[ $# = 0 ] || exec "$root/bin/cargo-deny" "$@"
 exec "$root/bin/cargo-deny" --offline --locked check --hide-inclusion-graph licenses bans sources

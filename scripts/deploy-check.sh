@@ -57,7 +57,7 @@ find_promtool() {
 
 # With certificates as the compose file makes them.
 compose_node() {
-  "$stentor" config certificates "$work/pki" --name "$1-1" --role "$1" >/dev/null 2>&1 &&
+  "$stentor" config certificates "$work/authority" --out "$work/pki" --name "$1-1" --role "$1" >/dev/null 2>&1 &&
     sed "s#\"/pki/#\"$work/pki/#" "deploy/compose/$1.toml" > "$work/$1.toml" &&
     "$stentor" config check "$work/$1.toml" --role "$1" >&2
 }
@@ -119,5 +119,5 @@ elif [[ $(ldd "$stentor") == *librocksdb* ]]; then
 else
   step "image" image "$stentor"
 fi
-skip "Dockerfile" "it needs a container engine"
+skip "Dockerfile" "\`make compose-test\` checks it with a container engine"
 exit "$failed"

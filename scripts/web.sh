@@ -2,6 +2,7 @@
 # The TypeScript SDK, the chat and the console. Brings Node where the system's is missing or too old, and the packages.
 #   build            writes web/dist
 #   sdk, node ARGS…  compiles the SDK into clients/web/dist; runs Node
+#   npm ARGS…        runs npm
 #   check, fix       format, lints and types
 #   test             compares web/dist with a new build, and runs the unit tests and the browser tests
 #   browser [ARGS…]  the browser tests alone; ARGS go to Playwright
@@ -52,6 +53,7 @@ case ${1:-} in
   build | check | fix) npm run --silent "$1" ;;
   sdk) npm run --silent prepack --workspace clients/web ;;
   node) timeout 120 node "${@:2}" ;;
+  npm) npm "${@:2}" ;;
   browser) browser "${@:2}" ;;
   figures) STENTOR_FIGURES=1 STENTOR_SCREENSHOTS=$PWD/docs/images browser "${@:2}" ;;
   test)
@@ -60,5 +62,5 @@ case ${1:-} in
     step "browser tests" browser
     exit "$failed"
     ;;
-  *) sed -n '2,8s/^# //p' scripts/web.sh >&2 && exit 2 ;;
+  *) sed -n '2,9s/^# //p' scripts/web.sh >&2 && exit 2 ;;
 esac

@@ -24,6 +24,14 @@ import sbom
 USER = 65532
 CERTIFICATES = "etc/ssl/certs/ca-certificates.crt"
 DATA = "var/lib/stentor"
+# Mount points whose new volumes the user may write to: the data, and a node's certificate.
+WRITABLE = (DATA, f"{DATA}-tls")
+# The binary embeds sample conversations, whose licence requires the credit.
+NOTICES = {
+    "LICENSE": "LICENSE",
+    "SAMPLE-CREDITS.md": "crates/demo/sample/README.md",
+    "LICENSE-CC-BY-4.0.txt": "crates/demo/sample/LICENSE-CC-BY-4.0.txt",
+}
 TEXTS = {
     "etc/passwd": f"root:x:0:0::/:/sbin/nologin\nstentor:x:{USER}:{USER}::/{DATA}:/sbin/nologin\n",
     "etc/group": f"root:x:0:\nstentor:x:{USER}:\n",
@@ -42,17 +50,17 @@ def shared_libraries(binary: Path) -> dict[str, Path]:
     return libraries | loader
 
 
-def package_of(file: Path) -> str:
+def package_of(file: Path, is_test: bool) -> str | None:
     """The Debian package that a file belongs to. Some name their files by the folders of before /usr was merged."""
     real = str(file.resolve())
     for path in (real, real.removeprefix("/usr"), str(file)):
         found = subprocess.run(["dpkg-query", "--search", path], capture_output=True, text=True)
         if found.returncode == 0:
             return found.stdout.rsplit(": ", 1)[0]
-    sys.exit(f"build.py: {file} belongs to no Debian package")
+    return None if is_test else sys.exit(f"build.py: {file} belongs to no Debian package; use the binary of `make build`")
 
 
-def lay_out(binary: Path, folder: Path) -> None:
+def lay_out(binary: Path, folder: Path, is_test: bool) -> None:
     """Writes the image's root folder."""
 
     def put(name: str) -> Path:
@@ -67,9 +75,12 @@ def lay_out(binary: Path, folder: Path) -> None:
     shutil.copyfile(f"/{CERTIFICATES}", put(CERTIFICATES))
     for name, text in TEXTS.items():
         put(name).write_text(text)
-    packages = {package_of(file) for file in libraries.values()} | {"ca-certificates"}
+    for name, file in NOTICES.items():
+        shutil.copyfile(sbom.ROOT / file, put(f"usr/share/doc/stentor/{name}"))
+    packages = {package_of(file, is_test) for file in libraries.values()} - {None} | {"ca-certificates"}
     put("usr/share/sbom/stentor.cdx.json").write_text(sbom.document(packages))
-    (folder / DATA).mkdir(parents=True)
+    for name in WRITABLE:
+        (folder / name).mkdir(parents=True)
     (folder / "tmp").mkdir()
     (folder / "tmp").chmod(0o1777)
 
@@ -79,7 +90,7 @@ def pack(folder: Path, layer: Path) -> str:
     with tarfile.open(layer, "w") as tar:
         for path in sorted(folder.rglob("*")):
             entry = tar.gettarinfo(path, str(path.relative_to(folder)))
-            entry.uid = entry.gid = USER if entry.name == DATA else 0
+            entry.uid = entry.gid = USER if entry.name in WRITABLE else 0
             entry.uname = entry.gname = ""
             entry.mtime = 0
             with path.open("rb") if entry.isreg() else io.BytesIO() as content:
@@ -127,13 +138,14 @@ def main() -> None:
     parser.add_argument("name", nargs="?", help="the image's name and tag, for example stentor:0.3.0")
     parser.add_argument("archive", nargs="?", type=Path, help="where the image is written, for `docker load`")
     parser.add_argument("--folder", type=Path, help="write the image's root folder here instead")
+    parser.add_argument("--test", action="store_true", help="also take libraries from outside Debian, as `make dev` links")
     args = parser.parse_args()
     if args.folder:
         args.folder.mkdir(parents=True)
-        lay_out(args.binary, args.folder)
+        lay_out(args.binary, args.folder, args.test)
     elif args.archive:
         with tempfile.TemporaryDirectory() as folder:
-            lay_out(args.binary, Path(folder))
+            lay_out(args.binary, Path(folder), args.test)
             archive(Path(folder), args.name, args.archive)
     else:
         parser.error("give NAME and ARCHIVE, or --folder")

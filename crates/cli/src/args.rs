@@ -136,6 +136,8 @@ mod tests {
             "kubernetes secrets --authority ca --broker b --gateway g --host chat.example --host *.b.svc --label a=b",
             "kubernetes secrets --authority ca --operator-key k --renew-before 60 --service-account d --json",
             "kubernetes secrets --operator-key k",
+            "kubernetes bootstrap --name b-0 --record r --data-dir d --config c --section s --to t",
+            "kubernetes service --name g --spec {} --annotations {}",
             "kubernetes zone --node node-1.example --to /zone/zone",
             "cluster up --dir d --brokers 3 --gateways 2 --shards 16",
             "cluster kill broker-2 --dir d",

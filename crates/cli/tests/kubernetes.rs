@@ -30,7 +30,7 @@ use crate::support::{Ended, stentor};
 
 const TOKEN: &str = "the pod's token";
 
-/// The Secrets of a namespace.
+/// The objects of a namespace, of all kinds.
 #[derive(Default)]
 struct Objects {
     secrets: BTreeMap<String, Value>,
@@ -68,6 +68,8 @@ impl Kubernetes {
         let router = Router::new()
             .route("/api/v1/namespaces/chat/secrets", axum::routing::post(create))
             .route("/api/v1/namespaces/chat/secrets/{name}", get(read).put(replace))
+            .route("/api/v1/namespaces/chat/configmaps/{name}", get(read).put(replace))
+            .route("/api/v1/namespaces/chat/services/{name}", get(read).put(replace))
             .route("/api/v1/nodes/{name}", get(node))
             .with_state(objects.clone());
         let inside = runtime.enter();
@@ -261,6 +263,81 @@ fn a_nodes_zone_is_written_for_its_pods() {
         assert!(ended.code == 1 && ended.stderr.contains(why), "{}", ended.stderr);
     }
     assert_eq!(zone("../secrets").code, 2);
+}
+
+#[test]
+fn only_a_brokers_first_volume_may_create_a_cluster() {
+    let (kubernetes, folder) = (Kubernetes::start(), tempfile::tempdir().unwrap());
+    let path = |name: &str| folder.path().join(name);
+    fs::write(path("config"), "data_dir = \"d\"").unwrap();
+    fs::write(path("section"), "[bootstrap]\n").unwrap();
+    let start = |broker: &str, volume: &str| {
+        fs::create_dir_all(path(volume)).unwrap();
+        let mut command = kubernetes.command(&["bootstrap", "--name", broker, "--record", "volumes"]);
+        command.current_dir(folder.path()).args(["--config", "config", "--section", "section"]);
+        Ended::new(command.args(["--data-dir", volume, "--to", broker]).output().unwrap())
+    };
+    let may_found = |broker: &str, volume: &str| {
+        start(broker, volume).well();
+        let config: toml::Table = fs::read_to_string(path(broker)).unwrap().parse().unwrap();
+        assert!(config.contains_key("data_dir"));
+        config.contains_key("bootstrap")
+    };
+    let unrecorded = start("b-0", "v0");
+    assert!(unrecorded.code == 1 && unrecorded.stderr.contains("volumes is missing"), "{}", unrecorded.stderr);
+    assert!(!path("b-0").exists());
+
+    kubernetes.objects.lock().unwrap().store("volumes".into(), json!({ "metadata": {} }));
+    std::thread::scope(|scope| {
+        for (broker, volume) in [("b-0", "v0"), ("b-1", "v1"), ("b-2", "v2")] {
+            scope.spawn(move || assert!(may_found(broker, volume)));
+        }
+    });
+    assert_eq!(kubernetes.secret("volumes")["data"].as_object().unwrap().len(), 3);
+    assert!(may_found("b-0", "v0"), "a restart before the cluster exists");
+    assert!(!may_found("b-0", "replacement"));
+    assert!(!may_found("b-0", "replacement"), "a restart on the replacement");
+
+    fs::remove_file(path("section")).unwrap();
+    kubernetes.objects.lock().unwrap().secrets.clear();
+    assert!(!may_found("b-1", "v1"), "the cluster is known to exist, and no record is needed");
+}
+
+#[test]
+fn a_service_gets_both_protocols_on_one_node_port() {
+    let kubernetes = Kubernetes::start();
+    let ports = json!([{ "port": 8443, "protocol": "TCP" }, { "port": 8443, "protocol": "UDP" }]);
+    let update = |kind: &str| {
+        let spec = json!({ "type": kind, "ports": ports }).to_string();
+        kubernetes.run(&["service", "--name", "gateway", "--spec", &spec, "--annotations", r#"{"a":"b"}"#]).well()
+    };
+    assert!(update("NodePort").rows()[0]["ports"].is_null(), "a missing Service is not created");
+
+    let spec = json!({ "type": "NodePort", "clusterIP": "10.0.0.9", "ports": [{ "port": 443, "nodePort": 30001 }] });
+    kubernetes.objects.lock().unwrap().store("gateway".into(), json!({ "metadata": {}, "spec": spec }));
+    update("LoadBalancer");
+    let service = kubernetes.secret("gateway");
+    assert_eq!(service["metadata"]["annotations"]["a"], "b");
+    assert_eq!(service["spec"]["clusterIP"], "10.0.0.9");
+    for (index, protocol) in ["TCP", "UDP"].into_iter().enumerate() {
+        assert_eq!(service["spec"]["ports"][index], json!({ "port": 8443, "protocol": protocol, "nodePort": 30001 }));
+    }
+    update("ClusterIP");
+    assert_eq!(kubernetes.secret("gateway")["spec"]["ports"], ports);
+    assert_eq!(kubernetes.run(&["service", "--name", "gateway", "--spec", "[]"]).code, 2);
+}
+
+#[test]
+fn a_nodes_folder_gets_no_key_of_the_authority() {
+    let folder = tempfile::tempdir().unwrap();
+    let args = ["config", "certificates", "authority", "--name", "b", "--role", "broker", "--out", "node", "--json"];
+    let printed = Ended::new(stentor(&args).current_dir(folder.path()).output().unwrap()).well().rows();
+    let node = folder.path().join("node").canonicalize().unwrap();
+    for (key, file) in [("ca", "ca.pem"), ("cert", "b.pem"), ("key", "b.key")] {
+        assert_eq!(printed[0][key], json!(node.join(file)));
+    }
+    assert_eq!(fs::read_dir(&node).unwrap().count(), 3);
+    assert_eq!(fs::read(node.join("ca.pem")).unwrap(), fs::read(folder.path().join("authority/ca.pem")).unwrap());
 }
 
 #[test]

@@ -1,5 +1,8 @@
 # Every value has a default that starts a cluster of 3 brokers and 2 gateways. docs/operations/kubernetes.md explains them.
 
+enabled: true # for the `condition` of a parent chart; this chart ignores it
+gitOps: false # for `helm template` with server-side apply: no hooks, and objects may be applied in any order
+
 image:
   repository: stentor
   tag: "" # the chart's appVersion
@@ -14,8 +17,26 @@ clusterDomain: cluster.local
 cluster:
   id: "" # NAMESPACE-RELEASE. Fixed at the first install
   shards: 64 # fixed at the first install; up to four times as many as there will ever be brokers share the work evenly
-  # Whether the cluster exists already. Set it only where Helm cannot ask (helm template, Argo CD): true after the first install.
+  # Whether the cluster exists. null: brokers create it on their first volumes only. true: they never create it. false: they
+  # create it on any empty volumes, for a restore.
   founded: null
+
+# Options of every pod. `broker`, `gateway`, `canary`, `backup` and `jobs` take the same keys except `fixedUser`: their lists are
+# appended to these, and their other entries win.
+pods:
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+  fixedUser: true # user and group 65532; false where the platform assigns them, as OpenShift does
+  podSecurityContext: {} # entries that replace those of the chart
+  securityContext: {} # the same for containers
+  extraVolumes: []
+  extraVolumeMounts: [] # of the main container
+# Pod options of the Jobs for Secrets, ports and the removal of brokers, and of `helm test`.
+jobs: {}
 
 # Who may sign tokens: a name, and either public keys by their `kid`, or the URL of a JWKS. Changed keys need no restart.
 apps: []
@@ -50,10 +71,13 @@ broker:
   settings:
     store:
       cache_bytes: 268435456
+      # erase_within: 24h
+      # erase_bytes_per_s: 16777216
   stopSeconds: 30
   nodeSelector: {}
   tolerations: []
   affinity: {} # instead of the preference for different hosts
+  topologySpreadConstraints: [] # instead of the spread over zones
   priorityClassName: ""
   podAnnotations: {}
   podLabels: {}
@@ -70,6 +94,7 @@ gateway:
     port: 443 # UDP for devices, TCP for the API and WebSocket
     nodePort: null
     separateUdp: false # a Service of its own for UDP, where a load balancer takes one protocol only
+    udpNodePort: null # the node port of that Service; it cannot be nodePort
     externalTrafficPolicy: null # Local keeps the addresses of clients
     loadBalancerClass: ""
     loadBalancerSourceRanges: []
@@ -89,15 +114,38 @@ gateway:
   nodeSelector: {}
   tolerations: []
   affinity: {}
+  topologySpreadConstraints: []
   priorityClassName: ""
   podAnnotations: {}
   podLabels: {}
+
+# The API, WebSocket and web pages behind an ingress controller, for gateway.hostnames. It carries no QUIC.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {} # the controller must use HTTPS towards the gateways; those for ingress-nginx are set
+  tlsSecret: "" # gateway.publicCertificate
+
+# Routes of the Gateway API. Each exists when it has parentRefs.
+gatewayApi:
+  annotations: {}
+  http: # an HTTPRoute and a BackendTLSPolicy: the proxy terminates TLS
+    parentRefs: []
+    caConfigMap: "" # a ConfigMap with the cluster's ca.crt, for implementations that cannot read it from the gateways' Secret
+  tls: # a TLSRoute: TLS passes through
+    parentRefs: []
+    version: v1alpha2
+  udp: # a UDPRoute for QUIC and WebTransport
+    parentRefs: []
+    version: v1alpha2
 
 # What fails together with the pods. With `fromNode` each pod reads the label topology.kubernetes.io/zone of its node, which
 # needs a ClusterRole.
 zone:
   name: ""
   fromNode: false
+  required: false # a pod stays Pending rather than break the even spread over zones
+  count: 3 # with `required`: the least number of zones for brokers
 
 certificates:
   source: chart # a Job of the chart makes and renews them; certManager; secrets
@@ -121,6 +169,7 @@ backup:
   credentialsSecret: "" # its keys become variables: AWS_ACCESS_KEY_ID…, GOOGLE_SERVICE_ACCOUNT_KEY (the JSON itself), AZURE_…
   serviceAccount: "" # one with a role of the cloud instead, and the labels by which Azure finds its pods
   podLabels: {}
+  encryptionSecret: "" # a Secret whose entry backup.key encrypts the backups; keep a copy outside the cluster
   claim: "" # a PersistentVolumeClaim, mounted at /backup
   deadlineSeconds: 14000
   drill: # restores the newest backup into a cluster of its own and compares
@@ -134,6 +183,7 @@ backup:
 # Sends a message every 5 s and reads it back: the delivery that users see.
 canary:
   enabled: true
+  adminApp: "" # the app that admin commands in its pod act on without --for-app; `operator` unless set
   resources:
     requests: { cpu: 10m, memory: 32Mi }
     limits: { memory: 128Mi }

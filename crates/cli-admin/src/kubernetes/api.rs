@@ -16,6 +16,8 @@ const TRY_FOR: Duration = Duration::from_secs(60);
 const AGAIN: Duration = Duration::from_secs(1);
 
 const CONFLICT: u16 = 409;
+/// All brokers of a new cluster write one ConfigMap at the same time.
+const MAX_CONFLICTS: usize = 100;
 /// Ten times what an object may have.
 const MAX_ANSWER_BYTES: usize = 16 * 1024 * 1024;
 
@@ -61,6 +63,29 @@ impl Api {
     /// Puts an object into the place of the version that it was made of. False: somebody has changed it since.
     pub(super) async fn replace(&self, path: &str, object: &Value) -> Result<bool, Failure> {
         self.write(("PUT", path), object).await
+    }
+
+    /// Edits an object of the pod's namespace and returns the result; `None` if there is none. After a concurrent write,
+    /// `edit` runs again on the newer version.
+    pub(super) async fn update(
+        &self,
+        resource: &str,
+        name: &str,
+        edit: impl Fn(&mut Value),
+    ) -> Result<Option<Value>, Failure> {
+        let path = format!("/api/v1/namespaces/{}/{resource}/{name}", self.namespace);
+        for _ in 0..MAX_CONFLICTS {
+            let Some(found) = self.get(&path).await? else { return Ok(None) };
+            if !found["metadata"].is_object() {
+                return Err(Failure::failed(format_args!("the Kubernetes API answers GET {path} with no object")));
+            }
+            let mut edited = found.clone();
+            edit(&mut edited);
+            if edited == found || self.replace(&path, &edited).await? {
+                return Ok(Some(edited));
+            }
+        }
+        Err(Failure::failed(format_args!("others keep changing {resource}/{name}")))
     }
 
     async fn write(&self, call: (&str, &str), object: &Value) -> Result<bool, Failure> {

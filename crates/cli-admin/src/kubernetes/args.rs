@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use serde_json::{Map, Value};
 
 /// What to ask the Kubernetes cluster for that this pod runs in.
 #[derive(Debug, Subcommand)]
@@ -10,6 +11,10 @@ use clap::{Args, Subcommand};
 pub enum KubernetesVerb {
     /// Make the Secrets that a cluster of Stentor needs, or renew them; what is good for longer stays
     Secrets(SecretsArgs),
+    /// Write a broker's configuration, with `[bootstrap]` only if the broker still has its first volume
+    Bootstrap(BootstrapArgs),
+    /// Replace the ports of a Service, which a patch cannot do when TCP and UDP share a number
+    Service(ServiceArgs),
     /// Write the zone of a node of Kubernetes into a file (`zone_file`); an empty one if it has none
     Zone {
         #[command(flatten)]
@@ -60,6 +65,51 @@ pub struct SecretsArgs {
     /// Renew a certificate that expires within this many days
     #[arg(long, value_name = "DAYS", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=300))]
     pub(crate) renew_before: u32,
+}
+
+/// Options of `bootstrap`.
+#[derive(Debug, Args)]
+pub struct BootstrapArgs {
+    #[command(flatten)]
+    pub(crate) pod: PodArgs,
+    /// The broker's name
+    #[arg(long, value_parser = name)]
+    pub(crate) name: String,
+    /// The ConfigMap that records the first volume of each broker
+    #[arg(long, value_name = "CONFIGMAP", value_parser = name)]
+    pub(crate) record: String,
+    /// The broker's data directory
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data_dir: PathBuf,
+    /// The configuration without `[bootstrap]`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: PathBuf,
+    /// The `[bootstrap]` section; a missing file means that the cluster exists
+    #[arg(long, value_name = "FILE")]
+    pub(crate) section: PathBuf,
+    /// Where to write the configuration
+    #[arg(long, value_name = "FILE")]
+    pub(crate) to: PathBuf,
+}
+
+/// Options of `service`.
+#[derive(Debug, Args)]
+pub struct ServiceArgs {
+    #[command(flatten)]
+    pub(crate) pod: PodArgs,
+    /// The Service
+    #[arg(long, value_name = "SERVICE", value_parser = name)]
+    pub(crate) name: String,
+    /// Fields of its `spec`, each of which is replaced as a whole
+    #[arg(long, value_name = "JSON", value_parser = object)]
+    pub(crate) spec: Map<String, Value>,
+    /// Annotations to set in the same update
+    #[arg(long, value_name = "JSON", value_parser = object, default_value = "{}")]
+    pub(crate) annotations: Map<String, Value>,
+}
+
+fn object(text: &str) -> Result<Map<String, Value>, String> {
+    serde_json::from_str(text).map_err(|error| format!("expected a JSON object: {error}"))
 }
 
 /// What Kubernetes calls a DNS subdomain: it becomes a part of a path.

@@ -3,8 +3,10 @@
 mod api;
 mod args;
 mod authority;
+mod bootstrap;
 mod secret;
 mod secrets;
+mod service;
 
 use std::path::Path;
 
@@ -26,6 +28,8 @@ pub fn run(verb: KubernetesVerb, output: Output) -> VerbFuture<'static> {
 async fn execute(verb: KubernetesVerb, output: Output) -> Result<(), Failure> {
     match verb {
         KubernetesVerb::Secrets(args) => secrets::run(&args, output).await,
+        KubernetesVerb::Bootstrap(args) => bootstrap::run(&args, output).await,
+        KubernetesVerb::Service(args) => service::run(&args, output).await,
         KubernetesVerb::Zone { pod, node, to } => zone(&pod, &node, &to, output).await,
     }
 }

@@ -39,6 +39,9 @@ pub(crate) enum ConfigVerb {
         /// A name or an IP address by which clients reach it; may be repeated
         #[arg(long = "host", value_name = "HOST")]
         hosts: Vec<String>,
+        /// Write the node's files and a copy of ca.pem into this folder instead, which never gets ca.key
+        #[arg(long, value_name = "DIR")]
+        out: Option<PathBuf>,
         /// Print results as JSON
         #[arg(id = "json", long = "json")]
         _json: bool,

@@ -8,7 +8,11 @@ use std::path::Path;
 use serde::Deserialize;
 use serde_json::json;
 use stentor_broker::BrokerConfig;
-use stentor_cli_core::{cluster_file::Role, failure::Failure, output::Output};
+use stentor_cli_core::{
+    cluster_file::{self, Role},
+    failure::Failure,
+    output::Output,
+};
 use stentor_gateway::GatewayConfig;
 use stentor_transport::{
     pki::Pki,
@@ -38,7 +42,9 @@ pub(crate) fn run(verb: ConfigVerb, output: Output) -> Result<(), Failure> {
         ConfigVerb::Check { file, role, .. } => check(file.as_deref(), role, output),
         ConfigVerb::PrintDefault { role: Role::Broker } => output.text(BROKER.trim_end()),
         ConfigVerb::PrintDefault { role: Role::Gateway } => output.text(GATEWAY.trim_end()),
-        ConfigVerb::Certificates { dir, name, role, hosts, .. } => make(&dir, &name, (role, &hosts), output),
+        ConfigVerb::Certificates { dir, name, role, hosts, out, .. } => {
+            make(&dir, out.as_deref(), &name, (role, &hosts), output)
+        }
     }
 }
 
@@ -96,11 +102,27 @@ fn check(file: Option<&Path>, role: Option<Role>, output: Output) -> Result<(), 
     }
 }
 
-fn make(dir: &Path, name: &str, (role, hosts): (Role, &[String]), output: Output) -> Result<(), Failure> {
+fn make(
+    dir: &Path,
+    out: Option<&Path>,
+    name: &str,
+    (role, hosts): (Role, &[String]),
+    output: Output,
+) -> Result<(), Failure> {
     let role = if role == Role::Broker { role::Role::Broker } else { role::Role::Gateway };
     let pki = Pki::create_named(AUTHORITY, dir).map_err(Failure::failed)?;
-    let files = pki.issue_node_at(name, role, hosts, dir).map_err(Failure::failed)?;
-    let files = files.in_folder(&dir.canonicalize().map_err(Failure::failed)?);
+    let node_dir = out.unwrap_or(dir);
+    let mut files = pki.issue_node_at(name, role, hosts, node_dir).map_err(Failure::failed)?;
+    if let Some(out) = out {
+        files.ca = out.join("ca.pem");
+        std::fs::read(pki.ca_path())
+            .and_then(|pem| cluster_file::replace(&files.ca, &pem))
+            .map_err(|error| Failure::failed(format_args!("cannot write {}: {error}", files.ca.display())))?;
+    }
+    // The paths already begin with the folder, which may be relative.
+    for path in [&mut files.ca, &mut files.cert, &mut files.key] {
+        *path = path.canonicalize().map_err(Failure::failed)?;
+    }
     if output.json() {
         return output.value(&json!({ "ca": files.ca, "cert": files.cert, "key": files.key }));
     }

@@ -1,23 +1,30 @@
-{{/* The pod of a command that calls the cluster as its operator. Of: root, name, args; optional: restart (Never), resources,
-     and lists envFrom, mounts, volumes; container: further keys of the container; alone: it calls no cluster. */}}
+{{/* The pod of a command that calls the cluster as its operator. Of: root, name, args; optional: values (the component's pod
+     options), restart (Never), resources, and lists env, envFrom, mounts, volumes; container: further keys of the container;
+     quic: it connects as a device; alone: it calls no cluster. */}}
 {{- define "stentor.client" -}}
 automountServiceAccountToken: false
 restartPolicy: {{ .restart | default "Never" }}
-{{- include "stentor.podSecurity" .root | nindent 0 }}
-{{- with .root.Values.imagePullSecrets }}
-imagePullSecrets: {{ toJson . }}
-{{- end }}
+{{- include "stentor.podSecurity" . | nindent 0 }}
+{{- include "stentor.scheduling" . }}
 containers:
   - name: {{ .name }}
-    {{- include "stentor.container" .root | nindent 4 }}
+    {{- include "stentor.container" . | nindent 4 }}
     {{- if .alone }}
     args: {{ toJson .args }}
     {{- else }}
-    args: {{ concat .args (list "--server" (printf "%s:%v" (include "stentor.gatewayDomain" .root) .root.Values.gateway.service.port)) | toJson }}
+    {{- $api := printf "%s:%v" (include "stentor.gatewayDomain" .root) .root.Values.gateway.service.port }}
+    args: {{ concat .args (list "--server" (ternary $api (include "stentor.quicServer" .root) (not .quic))) | toJson }}
+    {{- end }}
+    {{- if or .env (not .alone) }}
     env:
+      {{- if not .alone }}
       - { name: STENTOR_CA, value: /etc/stentor/client/ca.crt }
       - { name: STENTOR_SIGNING_KEY, value: /etc/stentor/client/operator.key }
       - { name: STENTOR_APP, value: operator }
+      {{- end }}
+      {{- range .env }}
+      - {{ toJson . }}
+      {{- end }}
     {{- end }}
     {{- with .envFrom }}
     envFrom: {{ toJson . }}
@@ -34,6 +41,7 @@ containers:
       {{- with .mounts }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
+      {{- include "stentor.extraVolumeMounts" . | nindent 6 }}
 volumes:
   {{- if not .alone }}
   - name: client
@@ -49,4 +57,5 @@ volumes:
   {{- with .volumes }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+  {{- include "stentor.extraVolumes" . | nindent 2 }}
 {{- end }}

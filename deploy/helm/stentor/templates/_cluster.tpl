@@ -22,9 +22,23 @@
 {{- end -}}
 {{- end }}
 
+{{/* Whether an init container decides on [bootstrap]: "true" or "". It does when nobody has said whether the cluster exists.
+     It then stays, since its removal would restart the brokers, and a rollback brings [bootstrap] back. */}}
+{{- define "stentor.guarded" -}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-broker" (include "stentor.fullname" .)) | default dict -}}
+{{- $founded := eq (include "stentor.founded" .) "true" -}}
+{{- $guarded := not (or $founded (kindIs "bool" .Values.cluster.founded)) -}}
+{{- range dig "spec" "template" "spec" "initContainers" list $live -}}
+{{- if and $founded (eq .name "bootstrap") -}}{{- $guarded = true -}}{{- end -}}
+{{- end -}}
+{{- if and $guarded (include "stentor.hasCommands" .) -}}true{{- end -}}
+{{- end }}
+
 {{/* Whether brokers leave with this upgrade: "true" or "". */}}
 {{- define "stentor.removes" -}}
-{{- if eq .Values.broker.removal "always" -}}true
+{{- if and .Values.gitOps (eq .Values.broker.removal "always") -}}
+{{- fail "broker.removal=always needs a hook, and gitOps renders none: run `admin remove-broker` before a scale-in" -}}
+{{- else if eq .Values.broker.removal "always" -}}true
 {{- else if eq .Values.broker.removal "auto" -}}
 {{- $brokers := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-broker" (include "stentor.fullname" .)) | default dict -}}
 {{- if gt (dig "spec" "replicas" 0 $brokers | int) (int .Values.broker.replicas) -}}true{{- end -}}

@@ -1,5 +1,5 @@
 {{- define "stentor.name" -}}
-{{ .Values.nameOverride | default .Chart.Name | trunc 40 | trimSuffix "-" }}
+{{ .Values.nameOverride | default .Chart.Name | lower | replace "_" "-" | trunc 40 | trimSuffix "-" }}
 {{- end }}
 
 {{/* Short enough for the names that pods get from it. */}}
@@ -58,6 +58,20 @@ annotations:
 {{- end -}}
 {{- end }}
 
+{{/* Whether the image has `kubernetes bootstrap` and `kubernetes service`: "true" or "". */}}
+{{- define "stentor.hasCommands" -}}
+{{- if not (regexMatch "^v?0\\.[12]\\." (.Values.image.tag | default "")) -}}true{{- end -}}
+{{- end }}
+
+{{/* gateway.hostnames without IP addresses, which routes do not take: a JSON list. */}}
+{{- define "stentor.routeHosts" -}}
+{{- $hosts := list -}}
+{{- range .Values.gateway.hostnames -}}
+{{- if not (regexMatch "^[0-9.]+$|:" .) -}}{{- $hosts = append $hosts . -}}{{- end -}}
+{{- end -}}
+{{- toJson $hosts -}}
+{{- end }}
+
 {{/* The domain of the brokers' headless Service, and of the gateways' Service. */}}
 {{- define "stentor.brokerDomain" -}}
 {{ include "stentor.fullname" . }}-broker.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
@@ -65,6 +79,12 @@ annotations:
 
 {{- define "stentor.gatewayDomain" -}}
 {{ include "stentor.fullname" . }}-gateway.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* Where pods reach the gateways by QUIC. */}}
+{{- define "stentor.quicServer" -}}
+{{- $service := .Values.gateway.service -}}
+{{ include "stentor.fullname" . }}-gateway{{ if $service.separateUdp }}-udp{{ end }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ int $service.port }}
 {{- end }}
 
 {{/* Names of Secrets: the user's, or those that the chart's Job or cert-manager makes. */}}

@@ -1,69 +1,27 @@
-{{/* Pod Security `restricted`, and a file system that cannot be written to. */}}
-{{- define "stentor.podSecurity" -}}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  fsGroup: 65532
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: { type: RuntimeDefault }
-{{- end }}
-
-{{- define "stentor.container" -}}
-image: {{ include "stentor.image" . | quote }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: { drop: [ALL] }
-{{- end }}
-
-{{/* Where a node's pod runs. Of: root, values, component. */}}
+{{/* Where the pods of brokers or gateways run. Of: root, values, component. */}}
 {{- define "stentor.placement" -}}
 {{- $labels := fromYaml (include "stentor.selector" .root) | merge (dict "app.kubernetes.io/component" .component) -}}
-{{- with .root.Values.imagePullSecrets }}
-imagePullSecrets: {{ toJson . }}
-{{- end }}
-{{- with .values.priorityClassName }}
-priorityClassName: {{ . }}
-{{- end }}
-{{- with .values.nodeSelector }}
-nodeSelector: {{ toJson . }}
-{{- end }}
-{{- with .values.tolerations }}
-tolerations: {{ toJson . }}
-{{- end }}
-affinity:
-  {{- if .values.affinity }}
-  {{- toYaml .values.affinity | nindent 2 }}
-  {{- else }}
-  podAntiAffinity:
-    preferredDuringSchedulingIgnoredDuringExecution:
-      - weight: 100
-        podAffinityTerm:
-          topologyKey: kubernetes.io/hostname
-          labelSelector:
-            matchLabels: {{ toJson $labels }}
-  {{- end }}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $labels) -}}
+{{- $apart := dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)) -}}
+{{- include "stentor.scheduling" (dict "root" .root "values" .values "affinity" (dict "podAntiAffinity" $apart)) }}
 topologySpreadConstraints:
+  {{- with .values.topologySpreadConstraints }}
+  {{- toYaml . | nindent 2 }}
+  {{- else }}
   - topologyKey: topology.kubernetes.io/zone
     maxSkew: 1
-    whenUnsatisfiable: ScheduleAnyway
     labelSelector:
       matchLabels: {{ toJson $labels }}
-{{- end }}
-
-{{- define "stentor.podMetadata" -}}
-labels:
-  {{- include "stentor.podLabels" .root | nindent 2 }}
-  app.kubernetes.io/component: {{ .component }}
-  {{- with .values.podLabels }}
-  {{- toYaml . | nindent 2 }}
-  {{- end }}
-annotations:
-  stentor/config: {{ .config | sha256sum }}
-  {{- with .values.podAnnotations }}
-  {{- toYaml . | nindent 2 }}
+    {{- if not .root.Values.zone.required }}
+    whenUnsatisfiable: ScheduleAnyway
+    {{- else if eq .component "broker" }}
+    whenUnsatisfiable: DoNotSchedule
+    minDomains: {{ .root.Values.zone.count | default 3 | int }} # or one zone with all brokers would count as even
+    {{- else }}
+    whenUnsatisfiable: DoNotSchedule
+    nodeTaintsPolicy: Honor # the gateways of a failed zone start in the others
+    matchLabelKeys: [pod-template-hash]
+    {{- end }}
   {{- end }}
 {{- end }}
 
@@ -91,28 +49,25 @@ readinessProbe:
 {{- end }}
 {{- end }}
 
-{{/* Writes the zone of the pod's node into a file. Only this container gets a token for the Kubernetes API. */}}
+{{/* The init container that writes the zone of the pod's node into a file. Of: root, values. */}}
 {{- define "stentor.zoneInit" -}}
-{{- if .Values.zone.fromNode }}
-initContainers:
-  - name: zone
-    {{- include "stentor.container" . | nindent 4 }}
-    args: [kubernetes, zone, --node, $(NODE_NAME), --to, /run/stentor/zone]
-    env:
-      - name: NODE_NAME
-        valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
-    resources:
-      requests: { cpu: 10m, memory: 16Mi }
-      limits: { memory: 64Mi }
-    volumeMounts:
-      - { name: zone, mountPath: /run/stentor }
-      - { name: kubernetes, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
-{{- end }}
+- name: zone
+  {{- include "stentor.container" . | nindent 2 }}
+  args: [kubernetes, zone, --node, $(NODE_NAME), --to, /run/stentor/zone]
+  env:
+    - name: NODE_NAME
+      valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+  resources:
+    requests: { cpu: 10m, memory: 16Mi }
+    limits: { memory: 64Mi }
+  volumeMounts:
+    - { name: run, mountPath: /run/stentor }
+    - { name: kubernetes, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
 {{- end }}
 
-{{- define "stentor.zoneVolumes" -}}
-{{- if .Values.zone.fromNode }}
-- name: zone
+{{/* What init containers write, and the token for the Kubernetes API that only they mount. */}}
+{{- define "stentor.initVolumes" -}}
+- name: run
   emptyDir: { sizeLimit: 1Mi }
 - name: kubernetes
   projected:
@@ -123,5 +78,4 @@ initContainers:
           items: [{ key: ca.crt, path: ca.crt }]
       - downwardAPI:
           items: [{ path: namespace, fieldRef: { fieldPath: metadata.namespace } }]
-{{- end }}
 {{- end }}

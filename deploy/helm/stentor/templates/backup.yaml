@@ -16,6 +16,13 @@
 {{- $mounts = append $mounts (dict "name" "backup" "mountPath" "/backup") }}
 {{- $volumes = append $volumes (dict "name" "backup" "persistentVolumeClaim" (dict "claimName" .)) }}
 {{- end }}
+{{- $env := list }}
+{{- with $backup.encryptionSecret }}
+{{- $env = list (dict "name" "STENTOR_BACKUP_KEY_FILE" "value" "/etc/stentor/backup/backup.key") }}
+{{- $mounts = append $mounts (dict "name" "backup-key" "mountPath" "/etc/stentor/backup" "readOnly" true) }}
+{{- $secret := dict "secretName" . "items" (list (dict "key" "backup.key" "path" "backup.key")) }}
+{{- $volumes = append $volumes (dict "name" "backup-key" "secret" $secret) }}
+{{- end }}
 {{- range $verb := list "create" "drill" }}
 {{- if or (eq $verb "create") $backup.drill.enabled }}
 {{- $name := ternary (printf "%s-backup" $full) (printf "%s-drill" $full) (eq $verb "create") }}
@@ -36,19 +43,14 @@ spec:
       activeDeadlineSeconds: {{ int $backup.deadlineSeconds }}
       template:
         metadata:
-          labels:
-            {{- include "stentor.podLabels" $ | nindent 12 }}
-            app.kubernetes.io/component: backup
-            {{- with $backup.podLabels }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+          {{- include "stentor.podMetadata" (dict "root" $ "values" $backup "component" "backup") | nindent 10 }}
         spec:
           {{- with $backup.serviceAccount }}
           serviceAccountName: {{ . }}
           {{- end }}
           {{- $args := list "admin" "backup" $verb $backup.url }}
           {{- if eq $verb "create" }}{{ $args = concat $args (list "--keep" ($backup.keep | int | toString)) }}{{ end }}
-          {{- include "stentor.client" (dict "root" $ "name" $verb "args" $args "alone" (eq $verb "drill") "resources" $backup.resources "envFrom" $envFrom "mounts" $mounts "volumes" (append $volumes $scratch)) | nindent 10 }}
+          {{- include "stentor.client" (dict "root" $ "values" $backup "env" $env "name" $verb "args" $args "alone" (eq $verb "drill") "resources" $backup.resources "envFrom" $envFrom "mounts" $mounts "volumes" (append $volumes $scratch)) | nindent 10 }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -11,10 +11,8 @@ spec:
   activeDeadlineSeconds: {{ int .Values.broker.removalSeconds }}
   template:
     metadata:
-      labels:
-        {{- include "stentor.podLabels" . | nindent 8 }}
-        app.kubernetes.io/component: removal
+      {{- include "stentor.podMetadata" (dict "root" . "values" .Values.jobs "component" "removal") | nindent 6 }}
     spec:
       {{- $args := list "admin" "remove-broker" "--ordinals-from" (.Values.broker.replicas | int | toString) "--prefix" $name }}
-      {{- include "stentor.client" (dict "root" . "name" "remove-broker" "args" $args) | nindent 6 }}
+      {{- include "stentor.client" (dict "root" . "values" .Values.jobs "name" "remove-broker" "args" $args) | nindent 6 }}
 {{- end }}

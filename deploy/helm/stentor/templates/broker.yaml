@@ -4,7 +4,13 @@
 {{- $founded := eq (include "stentor.founded" .) "true" }}
 {{- $record := dict "stentor/founders" (include "stentor.founders" .) "stentor/founded" ($founded | toString) }}
 {{- $common := dict "root" . "component" "broker" "name" $name }}
+{{- $pod := dict "root" . "values" .Values.broker "component" "broker" }}
+{{- $guarded := include "stentor.guarded" . }}
+{{- $hasInit := or $guarded .Values.zone.fromNode }}
 {{- include "stentor.requireReady" . }}
+{{- if and .Values.zone.required (not .Values.zone.fromNode) (gt (int .Values.broker.replicas) (.Values.zone.count | default 3 | int)) }}
+{{- fail "zone.required needs zone.fromNode with more brokers than zones: a shard could have its majority in one zone" }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -13,12 +19,25 @@ data:
   broker.toml: |
     {{- $config | nindent 4 }}
     {{- if not $founded }}
-
+  {{- if $guarded }}
+  bootstrap.toml: |
+  {{- end }}
     # Only the first start reads it.
     [bootstrap]
     cluster_id = {{ .Values.cluster.id | default (printf "%s-%s" .Release.Namespace .Release.Name) | toJson }}
     shards = {{ int .Values.cluster.shards }}
     {{- end }}
+{{- $rules := list }}
+{{- if $guarded }}
+{{- $rules = list (dict "apiGroups" (list "") "resources" (list "configmaps") "verbs" (list "get" "update") "resourceNames" (list (printf "%s-volumes" $name))) }}
+---
+# Each broker records its first volume here. On any other volume it does not create a cluster.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "stentor.metadata" (dict "root" . "component" "broker" "name" (printf "%s-volumes" $name)) | nindent 2 }}
+{{- end }}
+{{- include "stentor.account" (dict "root" . "component" "broker" "name" $name "rules" $rules) }}
 ---
 apiVersion: v1
 kind: Service
@@ -54,17 +73,44 @@ spec:
       {{- include "stentor.podMetadata" (dict "root" . "component" "broker" "values" .Values.broker "config" $config) | nindent 6 }}
     spec:
       automountServiceAccountToken: false
-      {{- if .Values.zone.fromNode }}
-      serviceAccountName: {{ include "stentor.fullname" . }}-zone
-      {{- end }}
+      serviceAccountName: {{ $name }}
       terminationGracePeriodSeconds: {{ int .Values.broker.stopSeconds }}
-      {{- include "stentor.podSecurity" . | nindent 6 }}
-      {{- include "stentor.placement" (dict "root" . "values" .Values.broker "component" "broker") | nindent 6 }}
-      {{- include "stentor.zoneInit" . | nindent 6 }}
+      {{- include "stentor.podSecurity" $pod | nindent 6 }}
+      {{- include "stentor.placement" $pod | nindent 6 }}
+      {{- if $hasInit }}
+      initContainers:
+        {{- if .Values.zone.fromNode }}
+        {{- include "stentor.zoneInit" $pod | nindent 8 }}
+        {{- end }}
+        {{- if $guarded }}
+        - name: bootstrap
+          {{- include "stentor.container" $pod | nindent 10 }}
+          args:
+            - kubernetes
+            - bootstrap
+            - --name=$(POD_NAME)
+            - --record={{ $name }}-volumes
+            - --data-dir=/var/lib/stentor
+            - --config=/etc/stentor/config/broker.toml
+            - --section=/etc/stentor/config/bootstrap.toml
+            - --to=/run/stentor/broker.toml
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+          resources:
+            requests: { cpu: 10m, memory: 16Mi }
+            limits: { memory: 128Mi }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/stentor }
+            - { name: config, mountPath: /etc/stentor/config, readOnly: true }
+            - { name: run, mountPath: /run/stentor }
+            - { name: kubernetes, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
+        {{- end }}
+      {{- end }}
       containers:
         - name: broker
-          {{- include "stentor.container" . | nindent 10 }}
-          args: [broker, --config, /etc/stentor/config/broker.toml]
+          {{- include "stentor.container" $pod | nindent 10 }}
+          args: [broker, --config, {{ ternary "/etc/stentor/config" "/run/stentor" (not $guarded) }}/broker.toml]
           env:
             - name: STENTOR__NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -91,9 +137,10 @@ spec:
             - { name: {{ $folder }}, mountPath: /etc/stentor/{{ $folder }}, readOnly: true }
             {{- end }}
             {{- end }}
-            {{- if .Values.zone.fromNode }}
-            - { name: zone, mountPath: /run/stentor, readOnly: true }
+            {{- if $hasInit }}
+            - { name: run, mountPath: /run/stentor, readOnly: true }
             {{- end }}
+            {{- include "stentor.extraVolumeMounts" $pod | nindent 12 }}
       volumes:
         - name: config
           configMap: { name: {{ $name }} }
@@ -110,7 +157,10 @@ spec:
           configMap: { name: {{ include "stentor.fullname" $ }}-{{ $folder }} }
         {{- end }}
         {{- end }}
-        {{- include "stentor.zoneVolumes" . | nindent 8 }}
+        {{- if $hasInit }}
+        {{- include "stentor.initVolumes" . | nindent 8 }}
+        {{- end }}
+        {{- include "stentor.extraVolumes" $pod | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -14,12 +14,12 @@ spec:
       app.kubernetes.io/component: canary
   template:
     metadata:
-      labels:
-        {{- include "stentor.podLabels" . | nindent 8 }}
-        app.kubernetes.io/component: canary
+      {{- include "stentor.podMetadata" (dict "root" . "values" .Values.canary "component" "canary") | nindent 6 }}
     spec:
       {{- $probe := dict "httpGet" (dict "path" "/livez" "port" "http") "periodSeconds" 10 "failureThreshold" 6 }}
       {{- $container := dict "ports" (list (dict "name" "http" "containerPort" 7490)) "livenessProbe" $probe }}
       {{- $args := list "canary" "--listen" "[::]:7490" }}
-      {{- include "stentor.client" (dict "root" . "name" "canary" "args" $args "restart" "Always" "resources" .Values.canary.resources "container" $container) | nindent 6 }}
+      {{- $env := list }}
+      {{- with .Values.canary.adminApp }}{{ $env = list (dict "name" "STENTOR_FOR_APP" "value" .) }}{{ end }}
+      {{- include "stentor.client" (dict "root" . "values" .Values.canary "quic" true "env" $env "name" "canary" "args" $args "restart" "Always" "resources" .Values.canary.resources "container" $container) | nindent 6 }}
 {{- end }}

@@ -1,9 +1,30 @@
 {{- $name := printf "%s-secrets" (include "stentor.fullname" .) }}
 {{- $makes := eq .Values.certificates.source "chart" }}
 {{- if or $makes (not .Values.operatorSecret) }}
+{{- $full := include "stentor.fullname" . }}
+{{- $secrets := list }}
+{{- range list "authority" "broker-tls" "gateway-tls" "operator" }}{{ $secrets = append $secrets (printf "%s-%s" $full .) }}{{ end }}
+{{- $any := dict "apiGroups" (list "") "resources" (list "secrets") }}
+{{- $rules := list (merge (dict "verbs" (list "create")) $any) (merge (dict "verbs" (list "get" "update") "resourceNames" $secrets) $any) }}
+{{- if or $makes .Values.gitOps }}
+{{- include "stentor.account" (dict "root" . "name" $name "rules" $rules) }}
+{{- end }}
+{{- if .Values.gitOps }}
+{{- $pod := include "stentor.secrets.pod" (dict "root" . "account" $name) }}
+---
+# Pods wait for its Secrets. A Job cannot be changed, so each version has its own name.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "stentor.metadata" (dict "root" . "component" "secrets" "name" (printf "%s-%s" $name (sha256sum $pod | trunc 8))) | nindent 2 }}
+spec:
+  backoffLimit: 10
+  template:
+    {{- $pod | nindent 4 }}
+{{- else }}
 {{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $first := printf "%s-first" $name }}
-{{- include "stentor.secrets.rights" (dict "root" . "name" $first "annotations" (merge (dict "helm.sh/hook-weight" "-10") $hook)) }}
+{{- include "stentor.account" (dict "root" . "name" $first "rules" $rules "annotations" (merge (dict "helm.sh/hook-weight" "-10") $hook)) }}
 ---
 # The Secrets must be there before the pods that mount them.
 apiVersion: batch/v1
@@ -15,8 +36,8 @@ spec:
   activeDeadlineSeconds: 240
   template:
     {{- include "stentor.secrets.pod" (dict "root" . "account" $first) | nindent 4 }}
+{{- end }}
 {{- if $makes }}
-{{- include "stentor.secrets.rights" (dict "root" . "name" $name) }}
 ---
 apiVersion: batch/v1
 kind: CronJob
@@ -36,37 +57,6 @@ spec:
 {{- end }}
 {{- end }}
 
-{{- define "stentor.secrets.rights" }}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  {{- include "stentor.metadata" . | nindent 2 }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  {{- include "stentor.metadata" . | nindent 2 }}
-rules:
-  - { apiGroups: [""], resources: [secrets], verbs: [create] }
-  - apiGroups: [""]
-    resources: [secrets]
-    verbs: [get, update]
-    resourceNames:
-      - {{ include "stentor.fullname" .root }}-authority
-      - {{ include "stentor.fullname" .root }}-broker-tls
-      - {{ include "stentor.fullname" .root }}-gateway-tls
-      - {{ include "stentor.fullname" .root }}-operator
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  {{- include "stentor.metadata" . | nindent 2 }}
-roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .name }} }
-subjects:
-  - { kind: ServiceAccount, name: {{ .name }}, namespace: {{ .root.Release.Namespace }} }
-{{- end }}
-
 {{- define "stentor.secrets.pod" -}}
 {{- $full := include "stentor.fullname" .root -}}
 {{- $args := list "kubernetes" "secrets" -}}
@@ -77,23 +67,5 @@ subjects:
 {{- end -}}
 {{- if not .root.Values.operatorSecret -}}{{- $args = concat $args (list "--operator-key" (printf "%s-operator" $full)) -}}{{- end -}}
 {{- range $key, $value := include "stentor.selector" .root | fromYaml -}}{{- $args = concat $args (list "--label" (printf "%s=%s" $key $value)) -}}{{- end -}}
-metadata:
-  labels:
-    {{- include "stentor.podLabels" .root | nindent 4 }}
-    app.kubernetes.io/component: secrets
-spec:
-  serviceAccountName: {{ .account }}
-  restartPolicy: Never
-  {{- include "stentor.podSecurity" .root | nindent 2 }}
-  {{- with .root.Values.imagePullSecrets }}
-  imagePullSecrets: {{ toJson . }}
-  {{- end }}
-  containers:
-    - name: secrets
-      {{- include "stentor.container" .root | nindent 6 }}
-      args:
-        {{- toYaml $args | nindent 8 }}
-      resources:
-        requests: { cpu: 10m, memory: 32Mi }
-        limits: { memory: 128Mi }
+{{- include "stentor.apiPod" (dict "root" .root "component" "secrets" "account" .account "args" $args) -}}
 {{- end }}

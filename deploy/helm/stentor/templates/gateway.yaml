@@ -7,6 +7,14 @@
 {{- if and $scales (gt (int $values.replicas) (int $values.autoscaling.maxReplicas)) }}
 {{- fail (printf "gateway.replicas, the least number with autoscaling, is %v, and gateway.autoscaling.maxReplicas is %v" $values.replicas $values.autoscaling.maxReplicas) }}
 {{- end }}
+{{- $pod := dict "root" . "values" $values "component" "gateway" }}
+{{- /* Kubernetes resets `replicas` to 1 when it leaves the manifest. With gitOps it is never there, and an autoscaler keeps even
+       a fixed number. Otherwise it stays once it was there, with the autoscaler's current number. */}}
+{{- $hasScaler := or $scales (and .Values.gitOps (gt (int $values.replicas) 0)) }}
+{{- $max := ternary $values.autoscaling.maxReplicas $values.replicas $scales | int }}
+{{- $live := lookup "apps/v1" "Deployment" .Release.Namespace $name | default dict }}
+{{- $liveScaler := lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace $name }}
+{{- $keeps := and $hasScaler $live (or (not $liveScaler) (dig "metadata" "annotations" "stentor/replicas" "" $live)) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -18,10 +26,12 @@ data:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  {{- include "stentor.metadata" $common | nindent 2 }}
+  {{- include "stentor.metadata" (merge (dict "annotations" (ternary dict (dict "stentor/replicas" "kept") (not $keeps))) $common) | nindent 2 }}
 spec:
-  {{- if not $scales }}
+  {{- if not $hasScaler }}
   replicas: {{ int $values.replicas }}
+  {{- else if $keeps }}
+  replicas: {{ dig "spec" "replicas" 0 $live | max $values.replicas | min $max }}
   {{- end }}
   strategy:
     # A port of a node has room for one pod.
@@ -41,12 +51,15 @@ spec:
       {{- /* Devices get 1.25 times drain_ms to leave. */}}
       {{- $drainMs := dig "limits" "drain_ms" 5000 $values.settings | int }}
       terminationGracePeriodSeconds: {{ add (int $values.forgetSeconds) (div (mul $drainMs 5) 4000) 11 }}
-      {{- include "stentor.podSecurity" . | nindent 6 }}
-      {{- include "stentor.placement" (dict "root" . "values" $values "component" "gateway") | nindent 6 }}
-      {{- include "stentor.zoneInit" . | nindent 6 }}
+      {{- include "stentor.podSecurity" $pod | nindent 6 }}
+      {{- include "stentor.placement" $pod | nindent 6 }}
+      {{- if .Values.zone.fromNode }}
+      initContainers:
+        {{- include "stentor.zoneInit" $pod | nindent 8 }}
+      {{- end }}
       containers:
-        - name: gateway
-          {{- include "stentor.container" . | nindent 10 }}
+        - name: {{ include "stentor.gatewayContainer" . }}
+          {{- include "stentor.container" $pod | nindent 10 }}
           args: [gateway, --config, /etc/stentor/config/gateway.toml]
           env:
             - name: STENTOR__NAME
@@ -82,8 +95,9 @@ spec:
             - { name: public, mountPath: /etc/stentor/public, readOnly: true }
             {{- end }}
             {{- if .Values.zone.fromNode }}
-            - { name: zone, mountPath: /run/stentor, readOnly: true }
+            - { name: run, mountPath: /run/stentor, readOnly: true }
             {{- end }}
+            {{- include "stentor.extraVolumeMounts" $pod | nindent 12 }}
       volumes:
         - name: config
           configMap: { name: {{ $name }} }
@@ -93,7 +107,10 @@ spec:
         - name: public
           secret: { secretName: {{ . }}, defaultMode: 0440 }
         {{- end }}
-        {{- include "stentor.zoneVolumes" . | nindent 8 }}
+        {{- if .Values.zone.fromNode }}
+        {{- include "stentor.initVolumes" . | nindent 8 }}
+        {{- end }}
+        {{- include "stentor.extraVolumes" $pod | nindent 8 }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -106,7 +123,7 @@ spec:
     matchLabels:
       {{- include "stentor.selector" . | nindent 6 }}
       app.kubernetes.io/component: gateway
-{{- if $scales }}
+{{- if $hasScaler }}
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
@@ -115,7 +132,7 @@ metadata:
 spec:
   scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: {{ $name }} }
   minReplicas: {{ int $values.replicas }}
-  maxReplicas: {{ int $values.autoscaling.maxReplicas }}
+  maxReplicas: {{ $max }}
   metrics:
     - type: Resource
       resource:

@@ -25,4 +25,5 @@ metadata:
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $global }} }
 subjects:
   - { kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }} }
+  - { kind: ServiceAccount, name: {{ include "stentor.fullname" . }}-broker, namespace: {{ .Release.Namespace }} }
 {{- end }}

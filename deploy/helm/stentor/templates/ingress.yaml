@@ -1,0 +1,32 @@
+{{- $ingress := .Values.ingress | default dict }}
+{{- if $ingress.enabled }}
+{{- $name := printf "%s-gateway" (include "stentor.fullname" .) }}
+{{- if not (include "stentor.routeHosts" . | fromJsonArray) }}{{ fail "ingress.enabled needs a DNS name in gateway.hostnames" }}{{ end }}
+{{- /* Gateways speak TLS only, and a WebSocket lasts longer than ingress-nginx waits by default. */}}
+{{- $nginx := "nginx.ingress.kubernetes.io" }}
+{{- $defaults := dict (printf "%s/backend-protocol" $nginx) "HTTPS" (printf "%s/proxy-read-timeout" $nginx) "3600" (printf "%s/proxy-send-timeout" $nginx) "3600" }}
+{{- $annotations := include "stentor.override" (dict "defaults" $defaults "with" $ingress.annotations) | fromJson }}
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  {{- include "stentor.metadata" (dict "root" . "component" "gateway" "name" $name "annotations" $annotations) | nindent 2 }}
+spec:
+  {{- with $ingress.className }}
+  ingressClassName: {{ . }}
+  {{- end }}
+  tls:
+    - hosts: {{ include "stentor.routeHosts" . }}
+      {{- with $ingress.tlsSecret | default .Values.gateway.publicCertificate }}
+      secretName: {{ . }}
+      {{- end }}
+  rules:
+    {{- range include "stentor.routeHosts" . | fromJsonArray }}
+    - host: {{ quote . }}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service: { name: {{ $name }}, port: { name: https } }
+    {{- end }}
+{{- end }}
