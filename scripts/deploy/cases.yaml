@@ -42,6 +42,40 @@ good:
     bench: { enabled: true, workers: 3, json: true, args: [send, --conversations, 1000000], tolerations: [{ operator: Exists }] }
   a benchmark without workers:
     bench: { enabled: true, workers: 0 }
+  a platform: # every kind of pod
+    pods:
+      tolerations: [{ key: pool, operator: Exists }]
+      nodeSelector: { pool: chat, disk: any }
+      priorityClassName: chat
+      podLabels: { team: chat }
+      podAnnotations: { sidecar.istio.io/inject: "false" }
+      fixedUser: false
+      podSecurityContext: { fsGroupChangePolicy: Always }
+      securityContext: { privileged: false }
+      extraVolumes: [{ name: roots, secret: { secretName: roots } }]
+      extraVolumeMounts: [{ name: roots, mountPath: /roots }]
+    broker: { removal: always, replicas: 6, tolerations: [{ key: ssd, operator: Exists }], nodeSelector: { disk: ssd } }
+    gateway: { tolerations: [{ key: edge, operator: Exists }] }
+    canary: { tolerations: [{ key: canary, operator: Exists }], adminApp: my-app }
+    jobs: { tolerations: [{ key: spot, operator: Exists }] }
+    backup: { enabled: true, url: s3://bucket/chat, encryptionSecret: key, tolerations: [{ key: batch, operator: Exists }] }
+    zone: { fromNode: true, required: true }
+    bench: { enabled: true, tolerations: [{ key: load, operator: Exists }] }
+  routes:
+    gateway: { hostnames: [chat.example, 192.0.2.1], service: { separateUdp: true, port: 8443 } }
+    ingress: { enabled: true, className: nginx, tlsSecret: public }
+    gatewayApi:
+      http: { parentRefs: [{ name: edge, sectionName: https }] }
+      tls: { parentRefs: [{ name: edge, sectionName: passthrough }] }
+      udp: { parentRefs: [{ name: edge, sectionName: quic }] }
+  GitOps:
+    gitOps: true
+  GitOps with cert-manager, after the first sync:
+    gitOps: true
+    cluster: { founded: true }
+    certificates: { source: certManager }
+  an empty cluster for a restore:
+    cluster: { founded: false }
   backups into a volume:
     backup: { enabled: true, url: /backup/chat, claim: backups, drill: { enabled: false } }
   backups into a volume, by URL:
@@ -89,6 +123,73 @@ upgrades:
       - { kind: StatefulSet, metadata: { name: demo-stentor-broker }, spec: { replicas: 3 }, status: { readyReplicas: 2 } }
     has: ["[bootstrap]", 'stentor/founded: "false"']
     lacks: ["remove-broker"]
+  brokers decide on their first volumes, since nobody knows whether the cluster exists:
+    values: { gitOps: true }
+    cluster: []
+    has: ["bootstrap.toml: |", "--record=demo-stentor-broker-volumes", "/run/stentor/broker.toml]", "maxReplicas: 2"]
+    lacks: ["helm.sh/hook", "  replicas: 2"]
+  the first upgrade keeps the init container, and restarts no broker:
+    values: {}
+    cluster:
+      - kind: StatefulSet
+        metadata: { name: demo-stentor-broker }
+        spec: { replicas: 3, template: { spec: { initContainers: [{ name: bootstrap }] } } }
+        status: { readyReplicas: 3 }
+    has: ["--record=demo-stentor-broker-volumes"]
+    lacks: ["[bootstrap]"]
+  an image of 0.2 gets none of the new commands:
+    values: { image: { tag: 0.2.0 } }
+    cluster: []
+    has: ["[bootstrap]"]
+    lacks: ["bootstrap.toml", "demo-stentor-ports"]
+  the same ports need no Job:
+    values: {}
+    cluster: &service
+      - kind: Service
+        metadata: { name: demo-stentor-gateway }
+        spec:
+          type: ClusterIP
+          ports:
+            - { name: https, port: 443, protocol: TCP, targetPort: https }
+            - { name: quic, port: 443, protocol: UDP, targetPort: quic }
+    has: ["helm.sh/hook: pre-rollback,post-rollback"]
+  a Job sets another port:
+    values: { gateway: { service: { port: 8443 } } }
+    cluster: *service
+    has: ["helm.sh/hook: pre-upgrade,post-upgrade,pre-rollback,post-rollback"]
+  an image of 0.2 cannot:
+    values: { image: { tag: 0.2.0 }, gateway: { service: { port: 8443 } } }
+    cluster: *service
+    says: "needs an image of 0.3.0 or newer"
+  a Job restores the port that an earlier upgrade lost:
+    values: {}
+    cluster:
+      - kind: Service
+        metadata: { name: demo-stentor-gateway }
+        spec: { type: ClusterIP, ports: [{ name: https, port: 443, protocol: TCP, targetPort: https }] }
+    has: ["helm.sh/hook: pre-upgrade,post-upgrade,pre-rollback,post-rollback"]
+  the canary follows UDP to its own Service:
+    values: { gateway: { service: { separateUdp: true } } }
+    cluster: *service
+    has: ["Repeated in place of UDP", '"--server","demo-stentor-gateway-udp.chat.svc.cluster.local:443"']
+  autoscaling begins with the gateways that run:
+    values: { gateway: { autoscaling: { enabled: true } } }
+    cluster: [{ kind: Deployment, metadata: { name: demo-stentor-gateway }, spec: { replicas: 7 } }]
+    has: ["  replicas: 7"]
+  zones, erasure, the key of backups and the app of admin commands:
+    values:
+      zone: { required: true }
+      broker: { settings: { store: { erase_within: 24h, erase_bytes_per_s: 16777216 } } }
+      backup: { enabled: true, url: s3://a/b, encryptionSecret: key }
+      canary: { adminApp: my-app }
+    cluster: []
+    has:
+      - "minDomains: 3"
+      - 'store.erase_within = "24h"'
+      - store.erase_bytes_per_s = 16777216
+      - '{"name":"STENTOR_BACKUP_KEY_FILE","value":"/etc/stentor/backup/backup.key"}'
+      - '{"name":"STENTOR_FOR_APP","value":"my-app"}'
+    lacks: [ScheduleAnyway]
   alerts link to the page that operators read:
     values: { monitoring: { rules: { enabled: true, runbookUrl: "https://docs.example/runbook" } } }
     cluster: []
@@ -106,6 +207,10 @@ wrong:
   - { values: { certificates: { source: secrets } }, says: "minLength" }
   - { values: { certificates: { renewBeforeDays: 14 } }, says: "minimum" }
   - { values: { gateway: { replicas: 12, autoscaling: { enabled: true } } }, says: "gateway.autoscaling.maxReplicas is 10" }
+  - { values: { ingress: { enabled: true } }, says: "needs a DNS name in gateway.hostnames" }
+  - { values: { zone: { required: true }, broker: { replicas: 5 } }, says: "zone.required needs zone.fromNode" }
+  - { values: { gitOps: true, broker: { removal: always } }, says: "gitOps renders none" }
+  - { values: { gateway: { service: { separateUdp: true, nodePort: 30443, udpNodePort: 30443 } } }, says: "must differ" }
   - { values: { backup: { enabled: true } }, says: "backup.enabled needs backup.url" }
   - { values: { backup: { enabled: true, url: /backup/chat } }, says: "where backup.claim is mounted" }
   - { values: { backup: { enabled: true, url: /tmp/chat, claim: a } }, says: "where backup.claim is mounted" }

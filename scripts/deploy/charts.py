@@ -7,6 +7,7 @@ Usage: charts.py TOOL STENTOR, the program of main.go and the binary that checks
 import functools
 import json
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -16,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 import kubernetes_validate
+import options
 import yaml
 
 HERE = Path(__file__).resolve().parent
@@ -38,15 +40,15 @@ MADE_BY_CHART = (
     *("peers", "brokers", "seeds", "bootstrap", "apps", "zone", "zone_file", "gossip", "development"),
 )
 # Kinds that operators add to a cluster, whose schemas come with them.
-FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/")
+FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/", "gateway.networking.k8s.io/")
 
 Object = dict[str, Any]
 
 
-def render(tool: str, cases: list[Object]) -> list[Object]:
+def render(tool: str, cases: list[Object], chart: Path = CHART) -> list[Object]:
     """What Helm says to each case."""
     asked = json.dumps([{"kube": f"{VERSIONS[0]}.0"} | case for case in cases])
-    told = subprocess.run([tool, "chart", CHART], input=asked, check=True, capture_output=True, text=True)
+    told = subprocess.run([tool, "chart", chart], input=asked, check=True, capture_output=True, text=True)
     results: list[Object] = json.loads(told.stdout)
     return results
 
@@ -162,10 +164,12 @@ def certify(stentor: str, folder: str) -> dict[str, str]:
 
 def config_faults(items: list[Object], stentor: str, certificates: dict[str, str]) -> Iterator[str]:
     """Brokers and gateways take their configurations, with the variables of their pods."""
-    texts = {file: text for item in items if item["kind"] == "ConfigMap" for file, text in item["data"].items()}
+    texts = {file: text for item in items if item["kind"] == "ConfigMap" for file, text in item.get("data", {}).items()}
+    # As the init container joins them.
+    texts["broker.toml"] += texts.get("bootstrap.toml", "")
     for pod in (pod for item in items for pod in pods(item)):
         container = pod["spec"]["containers"][0]
-        role = container["name"]
+        role = container["args"][0]
         if (text := texts.get(f"{role}.toml")) is None:
             continue
         given = {entry["name"]: entry.get("value", f"demo-stentor-{role}-0") for entry in container["env"]}
@@ -235,6 +239,32 @@ def upgrade_faults(case: Object, told: Object) -> Iterator[str]:
     yield from (f"`{line}` is there" for line in case.get("lacks", []) if line in text)
 
 
+def subchart_faults(tool: str) -> Iterator[str]:
+    """Below a parent, with the keys that Helm adds there, and a name as aliases have it."""
+    with tempfile.TemporaryDirectory() as folder:
+        parent = Path(folder)
+        own = shutil.copytree(CHART, parent / "charts/chatBackbone") / "Chart.yaml"
+        own.write_text(own.read_text().replace("name: stentor", "name: chatBackbone"))
+        (parent / "Chart.yaml").write_text("{ apiVersion: v2, name: parent, version: 1.0.0 }")
+        values = {"global": {"team": "chat"}, "chatBackbone": {"enabled": True, "broker": {"replicas": 5}}}
+        (told,) = render(tool, [{"values": values}], parent)
+    if told["error"]:
+        yield told["error"]
+        return
+    brokers = [(one["metadata"]["name"], one["spec"]["replicas"]) for one in objects(told["files"]) if one["kind"] == "StatefulSet"]
+    if brokers != [("demo-chatbackbone-broker", 5)]:
+        yield f"its brokers are {brokers}"
+
+
+def reused_value_faults(tool: str) -> Iterator[str]:
+    """`helm upgrade --reuse-values` renders this chart with the defaults of the released one."""
+    with tempfile.TemporaryDirectory() as folder:
+        chart = shutil.copytree(CHART, Path(folder, "stentor"))
+        shutil.copy(HERE / "released-values.yaml", chart / "values.yaml")
+        for told in render(tool, [{"values": {}}, {"values": {"backup": {"enabled": True, "url": "s3://a/b"}}}], chart):
+            yield from [told["error"]] if told["error"] else pod_faults(objects(told["files"]))
+
+
 def main() -> None:
     tool, stentor = sys.argv[1:]
     cases = yaml.safe_load((HERE / "cases.yaml").read_text())
@@ -268,6 +298,14 @@ def main() -> None:
     check_all("pods have few rights and all that they mount", pod_faults)
     check_all("services lead to pods", service_faults)
     check_all("pods reach the brokers that they ask", caller_faults)
+    check_all("routes lead to services", options.route_faults)
+    check_all("pods have their accounts", lambda items: options.account_faults(items, [p for i in items for p in pods(i)]))
+    every_pod = [pod for item in made.get("a platform", []) for pod in pods(item)]
+    check("every pod takes the options", list(options.pod_option_faults(every_pod, cases["good"]["a platform"])))
+    check("the chart as a subchart", list(subchart_faults(tool)))
+    check("the chart with the released defaults", list(reused_value_faults(tool)))
+    compose = yaml.safe_load((HERE.parents[1] / "deploy/compose.yaml").read_text())
+    check("no node of the compose file gets the authority's key", list(options.authority_faults(compose)))
     if subprocess.run([stentor, "config", "--help"], capture_output=True).returncode == 0:
         with tempfile.TemporaryDirectory() as folder:
             certificates = certify(stentor, folder)
