@@ -31,7 +31,7 @@ Files = dict[str, Path | str]
 
 
 def attempt(*command: str | Path, cwd: Path = ROOT) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    return subprocess.run(command, check=False, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True)
 
 
 def run(*command: str | Path, cwd: Path = ROOT) -> str:
@@ -165,7 +165,9 @@ def try_archives(binary: Path, rust_sdk: Path, work: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("binary", type=Path, help="the `stentor` that `make build` prints")
-    parser.add_argument("--out", type=Path, default=ROOT / "dist" / VERSION, help="a new folder (default: dist/VERSION)")
+    parser.add_argument(
+        "--out", type=Path, default=ROOT / "dist" / VERSION, help="a new folder (default: dist/VERSION)"
+    )
     parser.add_argument("--require-advisories", action="store_true", help="fail if a database cannot be reached")
     args = parser.parse_args()
     binary, out = args.binary.resolve(), args.out.resolve()

@@ -32,7 +32,7 @@ class Failed(Exception):
 
 
 def run(*command: str | Path, text: str | None = None, timeout_s: int = WITHIN_S + 60) -> str:
-    done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=timeout_s)
+    done = subprocess.run(command, check=False, input=text, capture_output=True, text=True, timeout=timeout_s)
     if done.returncode:
         raise Failed(f"{' '.join(map(str, command[:4]))}…: {(done.stderr or done.stdout).strip()}")
     return done.stdout

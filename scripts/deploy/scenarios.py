@@ -34,7 +34,10 @@ def through_services(release: Release) -> str:
 
 def ports(release: Release) -> Iterator[Step]:
     """Changes the Service in every way, beginning with the released chart."""
-    yield "install the released chart", lambda: release.install_released(SMALL | {"gateway.hostnames": node_ips(release)})
+    yield (
+        "install the released chart",
+        lambda: release.install_released(SMALL | {"gateway.hostnames": node_ips(release)}),
+    )
     address = release.get("service", GATEWAY)["spec"]["clusterIP"]
 
     def change(service: Values, *flags: str) -> str:
@@ -138,7 +141,9 @@ def lost(release: Release) -> Iterator[Step]:
     def found_again() -> str:
         release.upgrade({"gateway.replicas": 0, "cluster.founded": False}, flags=())
         lose_volumes(release)
-        eventually(lambda: expect("ready", release.get("statefulset", f"{NAME}-broker")["status"].get("readyReplicas"), 3), 180)
+        eventually(
+            lambda: expect("ready", release.get("statefulset", f"{NAME}-broker")["status"].get("readyReplicas"), 3), 180
+        )
         release.upgrade({"gateway.replicas": 1, "cluster.founded": None})
         return release.client().exchange()
 
