@@ -47,9 +47,10 @@ spec:
 {{- $changes := and $isPatched (include "stentor.portsDiffer" (dict "live" $live.spec "wanted" $spec)) }}
 {{- if not (include "stentor.hasCommands" .) }}
 {{- if $changes }}{{ fail "a change of the gateways' Service needs an image of 0.3.0 or newer; with this one it would lose QUIC" }}{{ end }}
-{{- else if or $isPatched (not .Values.gitOps) }}
+{{- else if or $isPatched (and (not .Values.gitOps) (hasPrefix "v3." .Capabilities.HelmVersion.Version)) }}
 {{- $changes = or $changes (and $isPatched (ne $nodePort (dig "metadata" "annotations" "stentor/node-port" "" $live))) }}
-{{- /* A rollback runs the hooks of the revision that it returns to, so every revision has them. */}}
+{{- /* A rollback runs the hooks of the revision that it returns to, so every revision has them. Under server-side apply
+       (gitOps, Helm 4) the Job would only take fields away from their manager. */}}
 {{- $events := print (ternary "" "pre-upgrade,post-upgrade," (not $changes)) "pre-rollback,post-rollback" }}
 {{- $job := printf "%s-ports" (include "stentor.fullname" .) }}
 {{- $hook := dict "helm.sh/hook" $events "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
