@@ -12,7 +12,8 @@ def pod_option_faults(pods: list[Object], values: Object) -> Iterator[str]:
     common = values["pods"]
     for pod in pods:
         spec, component = pod["spec"], pod["metadata"]["labels"][COMPONENT]
-        own = values.get(component if component in ("broker", "gateway", "canary", "backup", "bench") else "jobs", {})
+        key = component.removesuffix("-worker")
+        own = values.get(key if key in ("broker", "gateway", "canary", "backup", "bench") else "jobs", {})
         main, security = spec["containers"][0], spec["securityContext"]
         holds = {
             "tolerations": spec.get("tolerations") == common["tolerations"] + own.get("tolerations", []),
