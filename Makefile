@@ -25,6 +25,7 @@ help:
 	@echo "make release       check security advisories; write binary, image, chart and SDK archives with checksums into dist/"
 	@echo "                   (these three take a prebuilt binary as STENTOR_BIN=PATH)"
 	@echo "make soak          what takes too long for every change: 1,000 simulated seeds, fuzzing, make chaos"
+	@echo "make scale-test    check that costs do not grow with the data; needs 30 GB of disk (ARGS=--help: all options)"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
 	@echo "make chaos         kill real processes under load and judge what clients were promised"
 	@echo "                   (ARGS='brokers --json': one run, for programs; ARGS=--help: all options)"
@@ -80,6 +81,10 @@ soak: setup
 # Takes about 10 minutes.
 alerts-test: build
 	@. scripts/env.sh && scripts/deploy/alerts.py $(ARGS) $(DIST)
+
+.PHONY: scale-test
+scale-test: build
+	@. scripts/env.sh && exec python3 -B scripts/scale/main.py $(DIST) $(ARGS)
 
 # Builds the releases once, into a cache outside the clone.
 upgrade-test: setup
