@@ -16,6 +16,7 @@ mod tasks;
 pub use base::config::{
     AppConfig, AppKeys, Bootstrap, BrokerConfig, ConfigError, KeyConfig, KeySource, PeerConfig, StoreTuning,
 };
+pub use base::deadline::Deadline;
 pub use base::environment::{Environment, Observer, Place};
 pub use base::error::{Addresses, ReadyError, StartError};
 pub use start::{Broker, start, start_in};

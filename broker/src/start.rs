@@ -39,7 +39,7 @@ use crate::{
     },
     cluster::{
         app_keys, enrol, gossip_key, hand_over, health, heartbeat, join, membership, moves, peers, remove_replicas,
-        upgrade, upkeep,
+        scrub, upgrade, upkeep,
     },
     network::Links,
     node::{
@@ -174,7 +174,7 @@ fn begin(
     node.run(remove_replicas::run(node.clone()));
     node.run(upkeep::checkpoints(node.clone()));
     node.run(upkeep::rounds(node.clone()));
-    node.run(upkeep::scrubs(node.clone()));
+    node.run(scrub::run(node.clone()));
     node.run(runner::poll(node.clone()));
     node.run(retention::run(node.clone()));
     node.run(upkeep::failures(node.clone()));

@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use crate::{
     memory::table::{Change, MemoryDb, MemoryIter, MemoryView},
-    options,
+    options::{self, Bottom},
 };
 
 /// Which instance.
@@ -244,7 +244,7 @@ impl Db {
     }
 }
 
-/// Where tables are written anew, one after the other.
+/// Tables and their compaction.
 impl Db {
     /// The number of the last change.
     pub(crate) fn sequence(&self) -> u64 {
@@ -261,28 +261,53 @@ impl Db {
         Ok(oldest.is_some_and(|oldest| oldest > 0 && oldest < sequence))
     }
 
-    /// The first and the last key of each table of the lowest level, ascending.
-    pub(crate) fn tables(&self) -> Result<Vec<Span>, DbError> {
+    /// All tables.
+    pub(crate) fn tables(&self) -> Result<Vec<Table>, DbError> {
         let Self::Rocks(rocks) = self else { return Ok(Vec::new()) };
-        let files = rocks.db.live_files()?;
-        let lowest = files.iter().map(|file| file.level).max();
-        let of_lowest = files.into_iter().filter(|file| Some(file.level) == lowest && file.level > 0);
-        let mut tables: Vec<_> = of_lowest.filter_map(|file| Some((file.start_key?, file.end_key?))).collect();
-        tables.sort_unstable();
-        Ok(tables)
+        let table = |file: rocksdb::LiveFile| {
+            let number = file.name.trim_start_matches('/').trim_end_matches(".sst").parse();
+            let number = number.map_err(|_| DbError::Io(format!("a table has the name {}", file.name)))?;
+            let (first, last) = (file.start_key.unwrap_or_default(), file.end_key.unwrap_or_default());
+            Ok(Table { number, level: file.level, bytes: file.size as u64, first, last })
+        };
+        rocks.db.live_files()?.into_iter().map(table).collect()
     }
 
-    /// Writes all tables anew that have keys from `from` to `to`, both included: what was overwritten or removed is gone then.
-    /// Blocks the thread for as long as that takes.
-    pub(crate) fn rewrite(&self, from: Option<&[u8]>, to: Option<&[u8]>) {
-        if let Self::Rocks(rocks) = self {
-            rocks.db.compact_range_opt(from, to, &options::rewriting());
-        }
+    /// The number of the newest table; 0 without one.
+    pub(crate) fn last_table(&self) -> Result<u64, DbError> {
+        Ok(self.tables()?.iter().map(|table| table.number).max().unwrap_or_default())
+    }
+
+    /// The size of all tables.
+    pub(crate) fn table_bytes(&self) -> Result<u64, DbError> {
+        let Self::Rocks(rocks) = self else { return Ok(0) };
+        Ok(rocks.db.property_int_value("rocksdb.live-sst-files-size")?.unwrap_or_default())
+    }
+
+    /// Compacts the keys from a first to a last one, or all keys, down to the last level. Blocks the thread meanwhile.
+    pub(crate) fn compact(&self, keys: Option<(&[u8], &[u8])>, bottom: Bottom) -> Result<(), DbError> {
+        let db = match self {
+            Self::Rocks(rocks) => &rocks.db,
+            // The simulated disk has no tables, but the operation can fail there too.
+            Self::Memory(db) => return db.flush_now(),
+        };
+        // RocksDB's C interface returns no status for a compaction.
+        let errors = || db.property_int_value("rocksdb.background-errors");
+        let (before, (first, last)) = (errors()?, keys.unzip());
+        db.compact_range_opt(first, last, &options::compacting(bottom));
+        if errors()? == before { Ok(()) } else { Err(DbError::Io("RocksDB's LOG file has the cause".into())) }
     }
 }
 
-/// A first and a last key.
-pub(crate) type Span = (Vec<u8>, Vec<u8>);
+/// A table file. Newer ones have higher numbers.
+#[derive(Debug)]
+pub(crate) struct Table {
+    pub(crate) number: u64,
+    pub(crate) level: i32,
+    pub(crate) bytes: u64,
+    pub(crate) first: Vec<u8>,
+    pub(crate) last: Vec<u8>,
+}
 
 /// A batch is made by the instance that it is written to.
 fn foreign_batch() -> DbError {

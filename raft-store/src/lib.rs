@@ -50,6 +50,7 @@ pub use memory::{DiskError, DiskFaults, MemoryDisk, ReadFault};
 pub use open::{open, open_in_memory};
 pub use options::takes_direct_io;
 pub use reader::{ReadError, ShardReader};
+pub use scrub::ScrubStats;
 pub use snapshot::{RowChunk, SnapshotReceiver, SnapshotRows};
 pub use space::space;
 pub use store::{

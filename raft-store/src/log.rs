@@ -308,7 +308,7 @@ impl LogCore {
 }
 
 /// A small value that is a protobuf, if it is there.
-fn small<M: Message + Default>(db: &Db, shard: ShardId, kind: LogKind) -> Result<Option<M>, DbError> {
+pub(crate) fn small<M: Message + Default>(db: &Db, shard: ShardId, kind: LogKind) -> Result<Option<M>, DbError> {
     let key = logkey::small(shard, kind);
     let value = db.get(key)?;
     value.map(|value| logkey::unseal_message(&key, &value)).transpose().map_err(DbError::Corrupt)

@@ -50,6 +50,9 @@ fn both() -> Options {
     options.set_max_log_file_size(4 << 20);
     // Two instances share one machine with everything else.
     options.set_max_background_jobs(2);
+    // Data settles in the last level, whatever its size.
+    options.set_num_levels(LAST_LEVEL + 1);
+    options.set_level_compaction_dynamic_level_bytes(true);
     // 20,000 descriptors a process is the hard limit on small machines; sockets come first.
     options.set_max_open_files(512);
     options.set_writable_file_max_buffer_size(WRITE_BYTES);
@@ -158,11 +161,24 @@ pub(crate) fn without_wal() -> WriteOptions {
     options
 }
 
-/// Tables are written anew down to the lowest level, while others are merged as always.
-pub(crate) fn rewriting() -> CompactOptions {
+/// RocksDB's last level, where a manual compaction ends.
+pub(crate) const LAST_LEVEL: i32 = 6;
+
+/// What a manual compaction does with the tables of the last level into which it has merged nothing.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Bottom {
+    Keep,
+    Rewrite,
+}
+
+/// A manual compaction, beside which automatic ones go on.
+pub(crate) fn compacting(bottom: Bottom) -> CompactOptions {
     let mut options = CompactOptions::default();
     options.set_exclusive_manual_compaction(false);
-    options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
+    options.set_bottommost_level_compaction(match bottom {
+        Bottom::Keep => BottommostLevelCompaction::Skip,
+        Bottom::Rewrite => BottommostLevelCompaction::ForceOptimized,
+    });
     options
 }
 

@@ -19,16 +19,16 @@ use crate::{on_both, support};
 
 on_both!(replicas_that_wrote_checkpoints_at_other_times_are_equal);
 
-fn actor(admin: bool) -> Option<Actor> {
+pub fn actor(admin: bool) -> Option<Actor> {
     let (ann, device) = (UserId::new("ann").unwrap(), DeviceId::new("phone").unwrap());
     Some(command::actor(&ann, Some(&device), admin))
 }
 
-fn tea() -> ConversationId {
+pub fn tea() -> ConversationId {
     ConversationId::new("tea").unwrap()
 }
 
-fn create() -> Command {
+pub fn create() -> Command {
     let create = Create { actor: actor(false), kind: ConversationKind::Group as i32, ..Create::default() };
     command::create(&app(), &tea(), create)
 }
@@ -39,7 +39,7 @@ fn message(n: u64) -> Command {
     command::send(&app(), &tea(), Send { actor: actor(false), body, ..Send::default() })
 }
 
-fn about(seq: u64, relation: Relation, body: &str) -> Command {
+pub fn about(seq: u64, relation: Relation, body: &str) -> Command {
     let (author, body) = ("ann".into(), body.to_owned().into());
     let relate_ = Relate { actor: actor(false), seq, relation: relation as i32, author, body, ..Relate::default() };
     relate(&app(), &tea(), relate_)
@@ -120,7 +120,10 @@ pub async fn leave_the_files(store: &Store, replica: &mut Replica) {
     replica.checkpoint().await;
     let durable = store.position(ShardId(1)).unwrap().durable.unwrap();
     replica.shard.log.purge(durable).await.unwrap();
-    store.scrub().await.unwrap();
+    // A vote is synced behind the purge.
+    replica.vote(1).await;
+    store.force_scrub(0);
+    crate::scrub::run_until_idle(store, crate::scrub::POLICY, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

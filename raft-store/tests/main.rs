@@ -13,6 +13,7 @@ mod giveup;
 mod operations;
 mod quarantine;
 mod removal;
+mod scrub;
 mod state;
 mod support;
 mod tasks;

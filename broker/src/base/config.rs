@@ -3,12 +3,13 @@
 use std::{
     collections::BTreeSet,
     fmt,
+    num::NonZeroU64,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
-use stentor_engine::limits;
+use stentor_engine::{limits, scrub};
 use stentor_gossip::GossipConfig;
 use stentor_proto::ids::{AppId, BrokerId};
 use stentor_raft_store::StoreConfig;
@@ -19,6 +20,8 @@ use stentor_transport::{
     role::{Allowed, Role},
     tls::TlsFiles,
 };
+
+use super::deadline::Deadline;
 
 pub use stentor_transport::config::ConfigError;
 
@@ -245,8 +248,14 @@ pub struct StoreTuning {
     pub tail_bytes: usize,
     /// Log kept below a shard's own checkpoint for slower replicas, in bytes.
     pub keep_log_bytes: u64,
-    /// So long after a deletion, in ms, the log is purged past it, though slower replicas may need it.
+    /// The shortest time, in ms, from the checkpoint after a deletion until the log is purged past it.
     pub erase_after_ms: u64,
+    /// The deadline for removing deleted content from the files. The default depends on the cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erase_within: Option<Deadline>,
+    /// The I/O budget of that removal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erase_bytes_per_s: Option<NonZeroU64>,
     /// So often, in ms, leaders look for events that are older than their retention.
     pub expire_every_ms: u64,
 }
@@ -261,7 +270,9 @@ impl Default for StoreTuning {
             undurable_log_bytes: store.undurable_log_bytes,
             tail_bytes: store.tail_bytes,
             keep_log_bytes: store.keep_log_bytes,
-            erase_after_ms: store.erase_after.as_millis() as u64,
+            erase_after_ms: scrub::AFTER_MS,
+            erase_within: None,
+            erase_bytes_per_s: None,
             expire_every_ms: 60 * 60 * 1_000,
         }
     }
@@ -336,7 +347,6 @@ impl BrokerConfig {
             undurable_log_bytes: self.store.undurable_log_bytes,
             tail_bytes: self.store.tail_bytes,
             keep_log_bytes: self.store.keep_log_bytes,
-            erase_after: Duration::from_millis(self.store.erase_after_ms),
         }
     }
 }
@@ -371,6 +381,10 @@ impl NodeConfig for BrokerConfig {
         for KeyConfig { kid, .. } in keys.filter(|key| key.dev && !self.development) {
             unless(false, &format!("`bootstrap` has the development key `{kid}`, but `development` is not true"));
         }
+        unless(
+            self.store.erase_within.is_none_or(|within| within.as_ms() / 2 >= self.store.checkpoint_interval_ms),
+            "`erase_within` is at least twice `checkpoint_interval_ms`",
+        );
         found.extend(self.wrong_apps());
         found
     }

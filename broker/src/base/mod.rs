@@ -2,6 +2,7 @@
 
 pub(crate) mod clocks;
 pub(crate) mod config;
+pub(crate) mod deadline;
 pub(crate) mod environment;
 pub(crate) mod error;
 pub(crate) mod levels;

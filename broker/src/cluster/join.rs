@@ -81,7 +81,10 @@ async fn place(node: &Arc<Node>) -> Option<Identity> {
         let answers = ask_all(node).await;
         let answers: Vec<_> = answers.into_iter().map(|(broker, told)| (broker, told.map(|t| t.answer))).collect();
         let found = match join::choose(founds, &answers) {
-            Way::Found => founds.map(|cluster| (cluster.to_owned(), FIRST_INCARNATION)),
+            Way::Found => {
+                node.levels.set_founder();
+                founds.map(|cluster| (cluster.to_owned(), FIRST_INCARNATION))
+            }
             Way::Join { cluster_id, last } => {
                 number(node, &cluster_id, last).await.map(|incarnation| (cluster_id, incarnation))
             }

@@ -98,6 +98,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
     Ok(Some(MetaView {
         cluster_id: text(&cluster.cluster_id),
         level: upgrade::level(cluster.level),
+        founded_level: cluster.founded_level,
         gossip_keys: cluster.gossip_keys,
         backup_ms: cluster.backup_ms,
         slots,

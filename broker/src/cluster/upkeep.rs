@@ -14,7 +14,10 @@ use stentor_raft_store::{Store, types::RaftLogId};
 use stentor_transport::probes::Probes;
 use tokio::time::Instant;
 
-use super::open_replicas;
+use super::{
+    log_retention::{self, Lag, LogRetention},
+    open_replicas,
+};
 use crate::{
     node::{Node, meta_view::MetaView},
     replica::{replicas::All, shard::HostedShard},
@@ -50,6 +53,7 @@ pub(crate) async fn rounds(node: Arc<Node>) {
     // Parked, checkpointed and purged. One that wakes is looked at again among those that tick, which it does for a round
     // at least.
     let mut at_rest: BTreeSet<ShardId> = BTreeSet::new();
+    let mut retention = LogRetention::default();
     for round in 0u64.. {
         every.tick().await;
         if node.store.has_lost_a_thread() {
@@ -62,12 +66,14 @@ pub(crate) async fn rounds(node: Arc<Node>) {
             true => node.replicas.all().iter().filter(|hosted| !at_rest.contains(&hosted.shard)).cloned().collect(),
             false => node.links.parking.ticking(&node.replicas),
         };
+        let may_keep_log = node.store.may_keep_log();
         for hosted in &all {
             let Progress { lag, follower_lag, purged: purged_here } = look(&node, hosted);
             worst_lag = worst_lag.max(lag);
             worst_follower = worst_follower.max(follower_lag);
             purged.insert(hosted.shard, purged_here.map_or(0, |id| id.index + 1));
-            let done = purge(&node.store, hosted, purged_here).await;
+            let others_lag = may_keep_log.then(|| log_retention::lag(&node, hosted)).flatten();
+            let done = purge(&node.store, hosted, purged_here, (&mut retention, others_lag)).await;
             match done && hosted.idle.is_parked() {
                 true => at_rest.insert(hosted.shard),
                 false => at_rest.remove(&hosted.shard),
@@ -128,31 +134,23 @@ fn look(node: &Node, hosted: &HostedShard) -> Progress {
     }
 }
 
-/// What lies further below the durable checkpoint than slower replicas may be is not kept for them: they get a
-/// snapshot. Whether nothing is left to be purged, or to be checkpointed first.
-async fn purge(store: &Store, hosted: &HostedShard, purged: Option<RaftLogId>) -> bool {
+/// Purges the log that neither this replica nor, within bounds, another one needs. Returns whether nothing is left to
+/// purge or to checkpoint.
+async fn purge(
+    store: &Store,
+    hosted: &HostedShard,
+    purged: Option<RaftLogId>,
+    (retention, lag): (&mut LogRetention, Option<Lag>),
+) -> bool {
     let Some(position) = store.position(hosted.shard) else { return false };
-    if let Some(upto) = position.purgeable
+    if let Some(upto) = retention.purgeable(hosted.shard, &position, lag)
         && purged.is_none_or(|purged| purged.index < upto.index)
     {
         // An error means that this replica has stopped; the next round sees it.
         let _ = hosted.raft.trigger().purge_log(upto.index).await;
         return false;
     }
-    position.durable == position.applied && !position.is_stale
-}
-
-/// Files are written anew at most so often, as all shards' writes wait for it.
-const SCRUB: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(15)];
-
-/// Takes what was erased out of the files, some time after it was.
-pub(crate) async fn scrubs(node: Arc<Node>) {
-    let pause = Duration::from_millis(node.config.store.erase_after_ms).clamp(SCRUB[0], SCRUB[1]);
-    loop {
-        tokio::time::sleep(pause).await;
-        // An error means that the store has failed, which stops the broker.
-        let _ = node.store.scrub().await;
-    }
+    position.durable == position.applied && !position.is_stale && position.purgeable <= purged
 }
 
 /// Stops the broker when its store has failed.

@@ -46,6 +46,8 @@ pub(crate) struct MetaView {
     pub(crate) keys: Keys,
     /// The rules that the cluster follows.
     pub(crate) level: ApplyLevel,
+    /// The level of the release that founded the cluster; 0: one before 0.3.0.
+    pub(crate) founded_level: u32,
     /// What nodes gossip is sealed with these, the newest first.
     pub(crate) gossip_keys: Vec<Bytes>,
     /// When the newest complete backup was begun; 0: there is none.

@@ -173,9 +173,9 @@ impl Proposer {
     }
 
     /// Proposes the command that raises the cluster's apply level, in an entry of that level.
-    pub(crate) async fn raise(&self, level: ApplyLevel) -> ProposalAnswer {
+    pub(crate) async fn raise(&self, level: ApplyLevel, is_new_cluster: bool) -> ProposalAnswer {
         let (sender, receiver) = oneshot::channel();
-        self.propose_at(level, command::encode(&command::raise_level(level)), 1, Reply::Once(sender));
+        self.propose_at(level, command::encode(&command::raise_level(level, is_new_cluster)), 1, Reply::Once(sender));
         receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
     }
 }

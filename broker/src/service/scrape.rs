@@ -7,7 +7,7 @@ use stentor_raft_store::Stats;
 use stentor_telemetry::Figures;
 use tokio::time::Instant;
 
-use crate::node::Node;
+use crate::{cluster::scrub, node::Node};
 
 /// Lets a broker's metrics have them, for as long as it is there.
 pub(crate) fn begin(node: &Arc<Node>) {
@@ -23,6 +23,7 @@ fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     store(&stats, out)?;
     queues(node, &stats, out)?;
     tasks(node, out)?;
+    erasure(node, out)?;
     if let Some(view) = node.meta.view() {
         let help = "Shards of the cluster, the meta shard included.";
         out.gauge("stentor_broker_cluster_shards", help, view.placement.shards.len() as u64)?;
@@ -88,6 +89,17 @@ fn tasks(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
         (kind.declaration().name, oldest_ms.map_or(0, |ms| now_ms.saturating_sub(ms)) as f64 / 1e3)
     });
     out.gauges(("stentor_broker_task_age_seconds", "kind"), "How long the oldest due task has waited.", ages)
+}
+
+fn erasure(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
+    let stats = node.store.scrub_stats();
+    let help = "How long the oldest deleted content has waited for its removal from the files.";
+    out.gauge("stentor_broker_erase_backlog_age_seconds", help, stats.backlog_age_ms.unwrap_or(0) / 1_000)?;
+    let help = "The deadline for that removal.";
+    out.gauge("stentor_broker_erase_within_seconds", help, scrub::within_ms(node) / 1_000)?;
+    let help = "Bytes of the tables that were written to remove deleted content.";
+    out.counter("stentor_broker_erase_written_bytes", help, stats.written_bytes)?;
+    out.counter("stentor_broker_erase_failures", "Compactions of deleted content that failed.", stats.failures)
 }
 
 /// Each beside its bound, where commands are refused or wait.

@@ -208,7 +208,7 @@ fn meta() -> Vec<Op> {
         op!(MarkInitialized { shard: 1 }),
         op!(JoinBroker { broker: 2, cluster_id: "x".into() }),
         op!(ChangeBroker { broker: 1, zone: Some("z".into()) }),
-        op!(RaiseLevel { level: LEVEL.0 }),
+        op!(RaiseLevel { level: LEVEL.0, is_new_cluster: true }),
         op!(PutGossipKey { key: vec![7; 32].into() }),
         op!(Revoke { app: "a".into(), user: "bob".into(), issued_ms: 1, until_ms: 900_000 }),
         op!(NoteBackup { begun_ms: 1 }),

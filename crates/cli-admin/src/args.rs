@@ -39,6 +39,17 @@ pub enum AdminVerb {
     },
     /// Read every byte of every replica, check the checksums, and compare the replicas
     Verify(ContextArgs),
+    /// Remove deleted content of all apps from the brokers' files now, instead of within `erase_within`
+    Scrub {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// Return when no broker's files have it any more
+        #[arg(long)]
+        wait: bool,
+        /// Only show how long deleted content has waited on each broker
+        #[arg(long, conflicts_with = "wait")]
+        dry_run: bool,
+    },
     /// Revoke the tokens of --user, or of one --device, and close their connections; tokens issued later stay valid
     #[command(mut_arg("user", |arg| arg.help("The user whose tokens are revoked")))]
     #[command(mut_arg("device", |arg| arg.help("Only the tokens of this device of the user")))]

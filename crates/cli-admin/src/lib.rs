@@ -10,6 +10,7 @@ pub mod kubernetes;
 mod pages;
 mod placement;
 mod revoke;
+mod scrub;
 mod top;
 mod transfer;
 mod upgrade;
@@ -44,6 +45,7 @@ async fn execute(verb: AdminVerb, drill: RunDrill, output: Output) -> Result<(),
         AdminVerb::Placement(args) => members(&ask(&api(&args)?).await?, output),
         AdminVerb::TransferLeader { context, shard, broker } => transfer(&context, shard, broker, output).await,
         AdminVerb::Verify(args) => verify::run(&args, output).await,
+        AdminVerb::Scrub { context, wait, dry_run } => scrub::run(&context, wait, dry_run, output).await,
         AdminVerb::RotateGossipKey(args) => rotate(&args, output).await,
         AdminVerb::Revoke { context, revoked_token } => revoke::run(context, revoked_token, output).await,
         AdminVerb::Upgrade(verb) => upgrade::run(&verb, output).await,

@@ -1,5 +1,6 @@
 //! Tests that deleted content disappears for readers at once, and then from all brokers' disks.
 
+mod batches;
 mod retention;
 mod user;
 

@@ -40,6 +40,7 @@ cfg_if::cfg_if! {
         pub mod route;
         pub mod rows;
         pub mod rules;
+        pub mod scrub;
         pub mod stamp;
         mod state;
         pub mod task;

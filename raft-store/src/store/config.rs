@@ -20,14 +20,17 @@ pub struct StoreConfig {
     /// Bytes of log that a replica keeps below its checkpoint for slower ones; less where there are many shards
     /// ([`stentor_engine::limits::KEPT_LOG_BYTES`]).
     pub keep_log_bytes: u64,
-    /// So long after something was erased its log is purged, though slower replicas may need it.
-    pub erase_after: Duration,
 }
 
 impl StoreConfig {
     /// The part of the cache that is for dirty rows: from there on they are checkpointed early.
     pub(crate) fn dirty_bytes(&self) -> usize {
         self.cache_bytes / 4
+    }
+
+    /// The most log that is kept for replicas that are absent or catching up, in bytes over all shards.
+    pub(crate) fn catch_up_log_bytes(&self) -> u64 {
+        self.keep_log_bytes.saturating_mul(64)
     }
 
     /// A memtable of the log instance, in bytes: half of the cache, and on top of it. What 16 busy shards keep of their logs
@@ -46,7 +49,6 @@ impl StoreConfig {
             undurable_log_bytes: 256 << 20,
             tail_bytes: 4 << 20,
             keep_log_bytes: 64 << 20,
-            erase_after: Duration::from_secs(30),
         }
     }
 }

@@ -49,6 +49,9 @@ pub enum OpenError {
 /// Why the store refuses a call.
 #[derive(Debug, Clone, Error)]
 pub enum StoreError {
+    /// A compaction failed. Nothing is lost, and it can be retried.
+    #[error("a compaction failed: {0}")]
+    Compaction(String),
     /// A write or an fsync has failed before: the broker must stop. It is unknown what reached the disk.
     #[error("the store has failed: {0}")]
     Failed(Failure),

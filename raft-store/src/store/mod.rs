@@ -45,7 +45,7 @@ use crate::{
     machine::ShardMachine,
     quarantine::Quarantine,
     reader::ShardReader,
-    scrub::Scrubs,
+    scrub::{Scrubber, Scrubs},
     shard::{ShardCore, ShardState, Undurable},
     snapshot::SnapshotReceiver,
     types::RaftLogId,
@@ -87,6 +87,8 @@ pub struct ShardPosition {
     pub durable: Option<RaftLogId>,
     /// The log up to here lies more than what is kept for slower replicas below the durable checkpoint.
     pub purgeable: Option<RaftLogId>,
+    /// The part of it that goes even if another replica needs it: it has erased data, or exceeds the limit.
+    pub must_purge: Option<RaftLogId>,
     /// Bytes of log applied since the last cut.
     pub undurable_log_bytes: u64,
     /// Its files may still have something that was erased.
@@ -206,6 +208,7 @@ pub struct Store {
     workers: Mutex<Vec<Worker>>,
     shards: Mutex<BTreeMap<ShardId, Arc<ShardCore>>>,
     undurable: Arc<Undurable>,
+    pub(crate) scrubber: Scrubber,
     /// One shard is opened at a time: thousands that began at once would take each other the time to elect a leader.
     pub(crate) opening: tokio::sync::Mutex<()>,
     /// Held for as long as the directory is in use.
@@ -224,6 +227,7 @@ impl Store {
             workers: Mutex::new(workers),
             shards: Mutex::default(),
             undurable: Arc::default(),
+            scrubber: Scrubber::default(),
             opening: tokio::sync::Mutex::default(),
             _lock: lock,
         }
@@ -404,17 +408,21 @@ impl Store {
         let keep = self.config.keep_log_bytes.min(share);
         let durable = *core.durable.borrow();
         let applied = *core.applied.borrow();
+        let erased = self.parts.scrubs.purgeable(shard);
+        let purgeable = |keep| core.log.purgeable(keep).max(erased).min(durable);
         Some(ShardPosition {
             applied,
             durable,
-            purgeable: core
-                .log
-                .purgeable(keep)
-                .max(self.parts.scrubs.purgeable(shard, self.config.erase_after))
-                .min(durable),
+            purgeable: purgeable(keep),
+            must_purge: purgeable(self.config.catch_up_log_bytes()),
             is_stale: self.parts.scrubs.is_pending(shard),
             undurable_log_bytes: core.undurable_log(),
         })
+    }
+
+    /// Whether the log is small enough to keep more of it for replicas that are behind.
+    pub fn may_keep_log(&self) -> bool {
+        self.log_db.table_bytes().is_ok_and(|bytes| bytes <= self.config.catch_up_log_bytes())
     }
 
     /// True while new work should be refused (`OVERLOADED`): undurable log or dirty rows fill their bounds.

@@ -23,7 +23,7 @@ use tonic::{
     metadata::{MetadataMap, MetadataValue},
 };
 
-use super::{Api, apps, backup, because, erase, inspect, placement, refused, revoke};
+use super::{Api, apps, backup, because, erase, inspect, placement, refused, revoke, scrub};
 use crate::{
     cluster::{gossip_key, moves, parking, upgrade},
     node::Node,
@@ -80,6 +80,7 @@ admin_table! { |api, node, admin, metadata, request|
     shards(Shards) => Ok(v1::ShardsResponse { shards: api.local_shards()?, time_ms: node.host.wall_ms() }),
     transfer_leader(TransferLeader) => Ok(api.transfer(metadata, request).await?),
     verify_local(VerifyLocal) => Ok(api.verify(request).await),
+    scrub(Scrub) => Ok(scrub::all(api, &metadata, request).await?),
     upgrade(Upgrade) => change_upgrade(node, request.action()).await,
     list_apps(ListApps) => api.apps(metadata).await,
     put_app(PutApp) via other_meta_leader =>

@@ -8,6 +8,7 @@ mod inspect;
 mod placement;
 mod remove_app;
 mod revoke;
+mod scrub;
 mod status;
 
 use std::{ops::RangeInclusive, sync::Arc};

@@ -13,12 +13,13 @@ use crate::{
     effect::Outcome,
     operation::{Operation, Scope, Stop},
     rows::Rows,
+    rules::LEVEL_4,
     state,
 };
 
 /// Raises the active apply level; its entry must have that level.
-pub fn raise_level(level: ApplyLevel) -> Command {
-    command::of_meta(Op::RaiseLevel(RaiseLevel { level: level.0 }))
+pub fn raise_level(level: ApplyLevel, is_new_cluster: bool) -> Command {
+    command::of_meta(Op::RaiseLevel(RaiseLevel { level: level.0, is_new_cluster: is_new_cluster && level > LEVEL_4 }))
 }
 
 impl Operation for RaiseLevel {
@@ -31,7 +32,12 @@ impl Operation for RaiseLevel {
         }
         let cluster = state::read::<ClusterRow>(txn.rows, &cluster_key())?.ok_or(Reason::Unavailable)?;
         if cluster.level < self.level {
-            state::change::<ClusterRow>(txn.rows, &cluster_key())?.level = self.level;
+            let is_new = self.is_new_cluster && txn.ctx.level > LEVEL_4;
+            let cluster = state::change::<ClusterRow>(txn.rows, &cluster_key())?;
+            cluster.level = self.level;
+            if is_new {
+                cluster.founded_level = self.level;
+            }
         }
         Ok(Outcome::Done)
     }

@@ -23,6 +23,9 @@ tests:
       - {series: 'stentor_gateway_shards_without_quorum{namespace="chat",job="gateway",instance="g1"}', values: "0x720"}
       - {series: 'stentor_broker_unreachable_brokers{namespace="chat",job="broker",instance="b1"}', values: "0x300 1x2 0x417"}
       - {series: 'stentor_broker_clock_offset_seconds{namespace="chat",job="broker",instance="b1"}', values: "-0.004x720"}
+      # Deleted content waits for its batch.
+      - {series: 'stentor_broker_erase_backlog_age_seconds{namespace="chat",job="broker",instance="b1"}', values: "0+30x720"}
+      - {series: 'stentor_broker_erase_within_seconds{namespace="chat",job="broker",instance="b1"}', values: "86400x720"}
       # 90 days, and daily backups.
       - {series: 'stentor_certificate_expiry_timestamp_seconds{namespace="chat",job="broker",instance="b1",certificate="node"}', values: "7776000x720"}
       - {series: 'stentor_broker_last_backup_timestamp_seconds{namespace="chat",job="broker",instance="b1"}', values: "0x300 9000x420"}
@@ -120,6 +123,14 @@ tests:
       - {series: 'stentor_certificate_expiry_timestamp_seconds{namespace="chat",job="broker",instance="b1",certificate="authority"}', values: "7200x80"}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 30m, exp_samples: [{labels: '{alertname="StentorCertificateExpiresToday"}', value: 1}, {labels: '{alertname="StentorCertificateExpiring"}', value: 1}]}
+
+  - name: deleted content misses its deadline
+    interval: 30s
+    input_series:
+      - {series: 'stentor_broker_erase_backlog_age_seconds{namespace="chat",job="broker",instance="b1"}', values: "0+30x40"}
+      - {series: 'stentor_broker_erase_within_seconds{namespace="chat",job="broker",instance="b1"}', values: "600x40"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{alertname="StentorErasureOverdue"}', value: 1}]}
 
   - name: backups have stopped
     interval: 30s

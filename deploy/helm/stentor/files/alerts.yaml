@@ -72,6 +72,16 @@ groups:
           description: "Nobody can connect once the certificate `{{ $labels.certificate }}` of {{ $labels.instance }} has ended: {{ $value | humanizeDuration }} from now."
           runbook_url: docs/operations/runbook.md#stentorcertificateexpirestoday
 
+      - alert: StentorErasureOverdue
+        expr: stentor_broker_erase_backlog_age_seconds > stentor_broker_erase_within_seconds
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Deleted content has stayed in a broker's files past its deadline
+          description: "{{ $labels.instance }} has kept deleted content for {{ $value | humanizeDuration }}."
+          runbook_url: docs/operations/runbook.md#stentorerasureoverdue
+
       - alert: StentorBackupTooOld
         expr: time() - max by (namespace) (stentor_broker_last_backup_timestamp_seconds > 0) > 2 * 86400
         for: 10m

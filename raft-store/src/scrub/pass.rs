@@ -1,0 +1,265 @@
+//! The compactions of one batch, in steps between which the caller can pause.
+//!
+//! A pass compacts the log, then merges each stale key down to the last level, which drops its old versions. A table of that
+//! level can still have two versions if it was written while a snapshot was open, so those that the merges left are
+//! rewritten last.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use stentor_engine::key::prefix_end;
+
+use super::backlog::Stale;
+use crate::{
+    db::{Db, DbError, Table},
+    options::{Bottom, LAST_LEVEL},
+    shard::key_range,
+    task_index::UNTIMED_AREA,
+};
+
+/// Bytes of the last level that one merge of a key range covers. Each such merge also compacts level 0 into the level below.
+const STRIPE_BYTES: u64 = 256 << 20;
+/// Merges that one step tries before it returns, if none of them writes anything.
+const MERGES_PER_STEP: usize = 1_024;
+
+/// A first and a last key.
+type Span = (Vec<u8>, Vec<u8>);
+
+/// The keys whose old versions must go.
+#[derive(Default)]
+struct Targets {
+    keys: BTreeSet<Vec<u8>>,
+    /// Ascending and disjoint, each with the newest table that can have two versions.
+    ranges: Vec<(Span, u64)>,
+    /// The same table for `keys`.
+    last_table: u64,
+}
+
+impl Targets {
+    fn new(batch: &[Stale], last_table: u64) -> Self {
+        let mut targets = Self { last_table, ..Self::default() };
+        let whole = |prefix: &[u8]| ((prefix.to_vec(), prefix_end(prefix)), last_table);
+        for stale in batch {
+            let (slots, keys): (Vec<_>, Vec<_>) = stale.keys.iter().partition(|key| key.len() == size_of::<u16>());
+            targets.keys.extend(keys.into_iter().cloned());
+            targets.ranges.extend(slots.into_iter().map(|slot| whole(slot)));
+            if stale.everything {
+                targets.ranges.push((key_range(&stale.slots), stale.last_table.unwrap_or(last_table)));
+            }
+        }
+        if !targets.ranges.is_empty() {
+            // A name that must leave a slot can also be in the keys of the task index.
+            targets.ranges.push(whole(&UNTIMED_AREA));
+        }
+        targets.ranges.sort_unstable();
+        targets
+    }
+
+    /// Whether a table covers a target and predates the pass.
+    fn is_stale(&self, table: &Table) -> bool {
+        let has_key = || self.keys.range(table.first.clone()..).next().is_some_and(|key| *key <= table.last);
+        let ranges = &self.ranges[self.ranges.partition_point(|((_, to), _)| *to < table.first)..];
+        let mut covered = ranges.iter().take_while(|((from, _), _)| *from <= table.last);
+        table.number <= self.last_table && has_key() || covered.any(|(_, last_table)| table.number <= *last_table)
+    }
+
+    /// The merges: one for the ranges in each stripe of the last level, then one for each key. RocksDB skips the levels
+    /// above the newest version of a single key, and does nothing for one that an earlier merge took along.
+    fn merges(&self, tables: &[Table]) -> VecDeque<Span> {
+        let mut last_level: Vec<_> = tables.iter().filter(|table| table.level == LAST_LEVEL).collect();
+        last_level.sort_unstable_by(|a, b| a.first.cmp(&b.first));
+        let (mut stripe_ends, mut bytes) = (Vec::new(), 0);
+        for table in last_level {
+            bytes += table.bytes;
+            if bytes >= STRIPE_BYTES {
+                stripe_ends.push(&table.last);
+                bytes = 0;
+            }
+        }
+        let (mut merges, mut last_stripe) = (VecDeque::<Span>::new(), None);
+        for ((from, to), _) in &self.ranges {
+            let stripe_of = |key: &Vec<u8>| stripe_ends.partition_point(|end| *end < key);
+            let mut from = from.clone();
+            for stripe in stripe_of(&from)..=stripe_of(to) {
+                let end = stripe_ends.get(stripe).map_or(to, |end| to.min(end));
+                match merges.back_mut().filter(|_| last_stripe == Some(stripe)) {
+                    Some((_, merge_end)) => merge_end.clone_from(end),
+                    None => merges.push_back((from, end.clone())),
+                }
+                (from, last_stripe) = ([end.as_slice(), &[0]].concat(), Some(stripe));
+            }
+        }
+        merges.extend(self.keys.iter().map(|key| (key.clone(), key.clone())));
+        merges
+    }
+}
+
+/// The result of a step.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Step {
+    /// Bytes of the tables that it produced.
+    pub(super) written: u64,
+    /// Bytes of the tables that may still need a compaction.
+    pub(super) remaining: u64,
+    pub(super) is_last: bool,
+}
+
+/// The compactions that are left of a batch.
+pub(super) struct Pass {
+    is_log_left: bool,
+    targets: Targets,
+    merges: VecDeque<Span>,
+}
+
+impl Pass {
+    /// `None` while an open snapshot, such as that of a backup, keeps the erased data. Blocks on the disk.
+    pub(super) fn begin(log_db: &Db, state_db: &Db, batch: &[Stale]) -> Result<Option<Self>, DbError> {
+        let newest = batch.iter().map(|stale| stale.sequence).max().unwrap_or_default();
+        if state_db.is_read_before(newest)? || log_db.is_read_before(log_db.sequence())? {
+            return Ok(None);
+        }
+        let is_log_left = batch.iter().any(|stale| stale.log.is_some() || stale.everything);
+        if is_log_left {
+            // A flush also removes the WAL files.
+            log_db.flush_now()?;
+        }
+        state_db.flush_now()?;
+        let targets = Targets::new(batch, state_db.last_table()?);
+        let merges = targets.merges(&state_db.tables()?);
+        Ok(Some(Self { is_log_left, targets, merges }))
+    }
+
+    /// Runs the next compaction. After an error, the same one is next again. Blocks on the disk.
+    pub(super) fn step(&mut self, log_db: &Db, state_db: &Db) -> Result<Step, DbError> {
+        let db = if self.is_log_left { log_db } else { state_db };
+        let before = db.tables()?;
+        let mut is_last = false;
+        if self.is_log_left {
+            let last_table = db.last_table()?;
+            db.compact(None, Bottom::Rewrite)?;
+            ensure_gone(db, |table| table.number <= last_table)?;
+            self.is_log_left = false;
+        } else if !self.merges.is_empty() {
+            self.merge(db)?;
+        } else if let Some(table) = before.iter().find(|t| t.level == LAST_LEVEL && self.targets.is_stale(t)) {
+            rewrite(db, table)?;
+        } else {
+            is_last = true;
+        }
+        let before: BTreeSet<_> = before.iter().map(|table| table.number).collect();
+        let is_output = |table: &&Table| table.level > 0 && !before.contains(&table.number);
+        let written = db.tables()?.iter().filter(is_output).map(|table| table.bytes).sum();
+        let remaining = state_db.tables()?.iter().filter(|t| self.targets.is_stale(t)).map(|table| table.bytes).sum();
+        Ok(Step { written, remaining, is_last })
+    }
+
+    /// Runs merges until one has changed the tables.
+    fn merge(&mut self, db: &Db) -> Result<(), DbError> {
+        let bytes = db.table_bytes()?;
+        for _ in 0..MERGES_PER_STEP {
+            let Some((from, to)) = self.merges.front() else { break };
+            db.compact(Some((from, to)), Bottom::Keep)?;
+            self.merges.pop_front();
+            if db.table_bytes()? != bytes {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Rewrites one table of the last level.
+fn rewrite(db: &Db, table: &Table) -> Result<(), DbError> {
+    let is_it = |other: &Table| other.number == table.number;
+    // A single key leaves the levels above alone. It does not select the table if it is only the start of a range deletion.
+    db.compact(Some((&table.first, &table.first)), Bottom::Rewrite)?;
+    if db.tables()?.iter().any(is_it) {
+        db.compact(Some((&table.first, &table.last)), Bottom::Rewrite)?;
+    }
+    ensure_gone(db, is_it)
+}
+
+fn ensure_gone(db: &Db, is_stale: impl Fn(&Table) -> bool) -> Result<(), DbError> {
+    let left = db.tables()?.into_iter().find(is_stale);
+    left.map_or(Ok(()), |table| Err(DbError::Io(format!("table {} was not compacted", table.number))))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::{db::Instance, disk::Disk};
+
+    fn table(number: u64, first: &[u8], last: &[u8]) -> Table {
+        Table { number, level: LAST_LEVEL, bytes: STRIPE_BYTES / 2, first: first.to_vec(), last: last.to_vec() }
+    }
+
+    fn targets(keys: &[&[u8]], everything: bool) -> Targets {
+        let mut stale = Stale::new(&(0..9));
+        (stale.keys, stale.everything) = (keys.iter().map(|key| key.to_vec()).collect(), everything);
+        Targets::new(&[stale], 10)
+    }
+
+    #[test]
+    fn ranges_are_merged_stripe_by_stripe_and_keys_one_by_one() {
+        let tables: Vec<_> = (0..4).map(|n| table(1, &[0, 2 * n, 1], &[0, 2 * n + 1, 9])).collect();
+        let span = |from: &[u8], to: &[u8]| (from.to_vec(), to.to_vec());
+        let index = span(&[0x80, 1], &[0x80, 2]);
+        assert_eq!(
+            targets(&[&[0, 0], &[0, 2], &[0, 5], &[0, 4, 4]], false).merges(&tables),
+            [span(&[0, 0], &[0, 3]), span(&[0, 5], &[0, 6]), index, span(&[0, 4, 4], &[0, 4, 4])]
+        );
+        assert_eq!(
+            targets(&[], true).merges(&tables),
+            [span(&[0, 0], &[0, 3, 9]), span(&[0, 3, 9, 0], &[0, 7, 9]), span(&[0, 7, 9, 0], &[0x80, 2])]
+        );
+    }
+
+    #[test]
+    fn the_task_index_is_compacted_with_a_slot_but_not_with_a_block() {
+        let has_index = |key: &[u8], all| targets(&[key], all).is_stale(&table(1, &[0x80, 1, 0], &[0x80, 1, 9]));
+        assert!(has_index(&[0, 7], false) && has_index(b"block", true) && !has_index(b"block", false));
+    }
+
+    #[test]
+    fn only_older_tables_that_cover_a_target_are_stale() {
+        let targets = targets(&[b"mmm", &[0, 3]], false);
+        assert!(targets.is_stale(&table(10, b"a", b"mmm")) && targets.is_stale(&table(10, &[0, 3, 1], &[0, 3, 2])));
+        assert!(!targets.is_stale(&table(11, &[0], b"z")) && !targets.is_stale(&table(10, b"n", b"z")));
+    }
+
+    #[test]
+    fn an_old_version_that_a_snapshot_carried_into_the_last_level_is_removed() {
+        let (dir, text) = (tempfile::tempdir().unwrap(), b"7361 a text that nobody else has 9174");
+        let open = |instance| Disk::Real.open_db(dir.path(), instance, 1 << 20, true).unwrap();
+        let (log_db, db) = (open(Instance::Log), open(Instance::State));
+        let put = |value: &[u8]| {
+            let mut batch = db.batch();
+            batch.put(b"block", value);
+            db.write(batch).unwrap();
+        };
+        let has_text = || {
+            let files = fs::read_dir(dir.path().join("state")).unwrap().map(|file| fs::read(file.unwrap().path()));
+            files.flatten().any(|bytes| bytes.windows(text.len()).any(|window| window == text))
+        };
+        put(text);
+        let snapshot = db.snapshot();
+        put(b"");
+        db.compact(None, Bottom::Rewrite).unwrap();
+        let mut stale = Stale::new(&(0..9));
+        (stale.keys, stale.sequence) = ([b"block".to_vec()].into(), db.sequence());
+        assert!(has_text() && Pass::begin(&log_db, &db, &[stale.clone()]).unwrap().is_none());
+        drop(snapshot);
+        let mut pass = Pass::begin(&log_db, &db, &[stale]).unwrap().unwrap();
+        while !pass.step(&log_db, &db).unwrap().is_last {}
+        assert!(!has_text());
+    }
+
+    #[test]
+    fn the_tables_of_an_installed_snapshot_are_not_rewritten() {
+        let mut removed = Stale::new(&(0..9));
+        (removed.everything, removed.last_table) = (true, Some(4));
+        let targets = Targets::new(&[removed], 10);
+        assert!(targets.is_stale(&table(4, &[0, 1], &[0, 2])) && !targets.is_stale(&table(5, &[0, 1], &[0, 2])));
+    }
+}
