@@ -1,7 +1,7 @@
 //! The database interface that this crate needs, implemented by RocksDB and by the simulated disk. Callers decide what
 //! is written and when.
 
-use std::{io, ops::Deref};
+use std::{collections::BTreeSet, fs, io, ops::Deref};
 
 use bytes::Bytes;
 use rocksdb::{DB, FlushOptions, WriteBatch, WriteOptions};
@@ -265,8 +265,7 @@ impl Db {
     pub(crate) fn tables(&self) -> Result<Vec<Table>, DbError> {
         let Self::Rocks(rocks) = self else { return Ok(Vec::new()) };
         let table = |file: rocksdb::LiveFile| {
-            let number = file.name.trim_start_matches('/').trim_end_matches(".sst").parse();
-            let number = number.map_err(|_| DbError::Io(format!("a table has the name {}", file.name)))?;
+            let number = table_number(&file.name).ok_or_else(|| DbError::Io(format!("{} is no table", file.name)))?;
             let (first, last) = (file.start_key.unwrap_or_default(), file.end_key.unwrap_or_default());
             Ok(Table { number, level: file.level, bytes: file.size as u64, first, last })
         };
@@ -276,6 +275,18 @@ impl Db {
     /// The number of the newest table; 0 without one.
     pub(crate) fn last_table(&self) -> Result<u64, DbError> {
         Ok(self.tables()?.iter().map(|table| table.number).max().unwrap_or_default())
+    }
+
+    /// Whether a table up to this number was compacted but is still on disk, as while an iterator reads it.
+    pub(crate) fn has_obsolete_table(&self, upto: u64) -> Result<bool, DbError> {
+        let Self::Rocks(rocks) = self else { return Ok(false) };
+        let live: BTreeSet<_> = self.tables()?.iter().map(|table| table.number).collect();
+        for file in fs::read_dir(rocks.db.path())? {
+            if table_number(&file?.file_name().to_string_lossy()).is_some_and(|n| n <= upto && !live.contains(&n)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The size of all tables.
@@ -297,6 +308,10 @@ impl Db {
         db.compact_range_opt(first, last, &options::compacting(bottom));
         if errors()? == before { Ok(()) } else { Err(DbError::Io("RocksDB's LOG file has the cause".into())) }
     }
+}
+
+fn table_number(file_name: &str) -> Option<u64> {
+    file_name.trim_start_matches('/').strip_suffix(".sst")?.parse().ok()
 }
 
 /// A table file. Newer ones have higher numbers.

@@ -123,7 +123,7 @@ pub async fn leave_the_files(store: &Store, replica: &mut Replica) {
     // A vote is synced behind the purge.
     replica.vote(1).await;
     store.force_scrub(0);
-    crate::scrub::run_until_idle(store, crate::scrub::POLICY, 1).await;
+    crate::scrub::finish(store, crate::scrub::POLICY, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

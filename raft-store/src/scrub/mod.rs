@@ -75,7 +75,7 @@ impl Store {
         let pause_ms = policy.pause_ms(age_ms, (written, running.took.as_millis() as u64), remaining);
         let pause = Duration::from_millis(pause_ms).saturating_sub(running.ended.elapsed());
         if pause.is_zero() || is_forced {
-            return self.step(running.pass).await.map(|()| Duration::ZERO);
+            return self.step(running.pass).await;
         }
         *self.scrubber.running.lock() = Some(running);
         Ok(pause.min(POLL_INTERVAL))
@@ -113,7 +113,7 @@ impl Store {
         Ok(Duration::ZERO)
     }
 
-    async fn step(&self, mut pass: Pass) -> Result<(), StoreError> {
+    async fn step(&self, mut pass: Pass) -> Result<Duration, StoreError> {
         let began = Instant::now();
         let (result, pass) = self.on_databases(move |log_db, state_db| (pass.step(log_db, state_db), pass)).await?;
         let last_step = result.clone().unwrap_or_default();
@@ -122,11 +122,11 @@ impl Store {
             let scrubs = self.parts.scrubs.clone();
             // Without the flush, a restart would repeat the batch.
             let done = self.on_databases(move |_, db| scrubs.done(db).and_then(|()| db.flush_now())).await?;
-            return done.map_err(|error| self.scrub_failed(error));
+            return done.map(|()| Duration::ZERO).map_err(|error| self.scrub_failed(error));
         }
         *self.scrubber.running.lock() = Some(Running { pass, last_step, took: began.elapsed(), ended: Instant::now() });
         match result {
-            Ok(_) => Ok(()),
+            Ok(step) => Ok(if step.is_blocked { POLL_INTERVAL } else { Duration::ZERO }),
             Err(DbError::Io(what)) => {
                 self.scrubber.failures.fetch_add(1, Relaxed);
                 Err(StoreError::Compaction(what))

@@ -100,6 +100,8 @@ pub(super) struct Step {
     pub(super) written: u64,
     /// Bytes of the tables that may still need a compaction.
     pub(super) remaining: u64,
+    /// A reader still keeps a compacted table on disk.
+    pub(super) is_blocked: bool,
     pub(super) is_last: bool,
 }
 
@@ -108,6 +110,8 @@ pub(super) struct Pass {
     is_log_left: bool,
     targets: Targets,
     merges: VecDeque<Span>,
+    /// The newest tables of the log and of the state after the last compaction.
+    last_tables: Option<[u64; 2]>,
 }
 
 impl Pass {
@@ -125,14 +129,13 @@ impl Pass {
         state_db.flush_now()?;
         let targets = Targets::new(batch, state_db.last_table()?);
         let merges = targets.merges(&state_db.tables()?);
-        Ok(Some(Self { is_log_left, targets, merges }))
+        Ok(Some(Self { is_log_left, targets, merges, last_tables: None }))
     }
 
     /// Runs the next compaction. After an error, the same one is next again. Blocks on the disk.
     pub(super) fn step(&mut self, log_db: &Db, state_db: &Db) -> Result<Step, DbError> {
         let db = if self.is_log_left { log_db } else { state_db };
         let before = db.tables()?;
-        let mut is_last = false;
         if self.is_log_left {
             let last_table = db.last_table()?;
             db.compact(None, Bottom::Rewrite)?;
@@ -143,13 +146,20 @@ impl Pass {
         } else if let Some(table) = before.iter().find(|t| t.level == LAST_LEVEL && self.targets.is_stale(t)) {
             rewrite(db, table)?;
         } else {
-            is_last = true;
+            return self.finish(log_db, state_db);
         }
         let before: BTreeSet<_> = before.iter().map(|table| table.number).collect();
         let is_output = |table: &&Table| table.level > 0 && !before.contains(&table.number);
         let written = db.tables()?.iter().filter(is_output).map(|table| table.bytes).sum();
         let remaining = state_db.tables()?.iter().filter(|t| self.targets.is_stale(t)).map(|table| table.bytes).sum();
-        Ok(Step { written, remaining, is_last })
+        Ok(Step { written, remaining, ..Step::default() })
+    }
+
+    /// The pass ends when RocksDB has deleted the tables that it compacted.
+    fn finish(&mut self, log_db: &Db, state_db: &Db) -> Result<Step, DbError> {
+        let [log, state] = *self.last_tables.get_or_insert([log_db.last_table()?, state_db.last_table()?]);
+        let is_blocked = log_db.has_obsolete_table(log)? || state_db.has_obsolete_table(state)?;
+        Ok(Step { is_blocked, is_last: !is_blocked, ..Step::default() })
     }
 
     /// Runs merges until one has changed the tables.
@@ -188,7 +198,10 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::{db::Instance, disk::Disk};
+    use crate::{
+        db::{Instance, KeyRange},
+        disk::Disk,
+    };
 
     fn table(number: u64, first: &[u8], last: &[u8]) -> Table {
         Table { number, level: LAST_LEVEL, bytes: STRIPE_BYTES / 2, first: first.to_vec(), last: last.to_vec() }
@@ -249,8 +262,12 @@ mod tests {
         let mut stale = Stale::new(&(0..9));
         (stale.keys, stale.sequence) = ([b"block".to_vec()].into(), db.sequence());
         assert!(has_text() && Pass::begin(&log_db, &db, &[stale.clone()]).unwrap().is_none());
+        let reader = db.iter(KeyRange::default());
         drop(snapshot);
         let mut pass = Pass::begin(&log_db, &db, &[stale]).unwrap().unwrap();
+        while !pass.step(&log_db, &db).unwrap().is_blocked {}
+        assert!(has_text() && !pass.step(&log_db, &db).unwrap().is_last, "a reader has the old table open");
+        drop(reader);
         while !pass.step(&log_db, &db).unwrap().is_last {}
         assert!(!has_text());
     }
