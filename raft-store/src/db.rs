@@ -295,8 +295,8 @@ impl Db {
         Ok(rocks.db.property_int_value("rocksdb.live-sst-files-size")?.unwrap_or_default())
     }
 
-    /// Compacts the keys from a first to a last one, or all keys, down to the last level. Blocks the thread meanwhile.
-    pub(crate) fn compact(&self, keys: Option<(&[u8], &[u8])>, bottom: Bottom) -> Result<(), DbError> {
+    /// Compacts the keys from a first to a last one down to the last level. Blocks the thread meanwhile.
+    pub(crate) fn compact(&self, (first, last): (&[u8], &[u8]), bottom: Bottom) -> Result<(), DbError> {
         let db = match self {
             Self::Rocks(rocks) => &rocks.db,
             // The simulated disk has no tables, but the operation can fail there too.
@@ -304,8 +304,8 @@ impl Db {
         };
         // RocksDB's C interface returns no status for a compaction.
         let errors = || db.property_int_value("rocksdb.background-errors");
-        let (before, (first, last)) = (errors()?, keys.unzip());
-        db.compact_range_opt(first, last, &options::compacting(bottom));
+        let before = errors()?;
+        db.compact_range_opt(Some(first), Some(last), &options::compacting(bottom));
         if errors()? == before { Ok(()) } else { Err(DbError::Io("RocksDB's LOG file has the cause".into())) }
     }
 }

@@ -12,25 +12,26 @@ use crate::{node::Node, replica::shard::HostedShard};
 /// How long log is kept for a broker that does not answer.
 const ABSENCE: Duration = Duration::from_secs(15 * 60);
 
-/// Why another replica needs this one's log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lag {
-    /// Its broker does not answer. Followers keep log for it too, since they can become the leader.
-    Absent,
-    /// It is catching up with this replica, which leads, and has the log up to here.
-    CatchingUp(Option<RaftLogId>),
+/// Why other replicas need this one's log.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Lag {
+    /// The broker of one does not answer. Followers keep log for it too, since they can become the leader.
+    is_absent: bool,
+    /// If this replica leads and another one lacks checkpointed entries: how far the slowest is.
+    catching_up: Option<Option<RaftLogId>>,
 }
 
-/// The lag of the other replica that is furthest behind, if it lacks checkpointed entries or is absent.
-pub(crate) fn lag(node: &Node, hosted: &HostedShard) -> Option<Lag> {
-    let durable = node.store.position(hosted.shard)?.durable;
+/// The lag of a shard's other replicas.
+pub(crate) fn lag(node: &Node, hosted: &HostedShard) -> Lag {
+    let durable = node.store.position(hosted.shard).and_then(|position| position.durable);
     let metrics = hosted.raft.metrics();
     let metrics = metrics.borrow_watched();
     let is_reached = |broker| broker == node.broker || node.links.reaches(broker);
     let reached = metrics.replication.iter().flatten().filter(|(id, _)| is_reached(id.broker));
-    let slowest = reached.map(|(_, matched)| *matched).min().filter(|matched| *matched < durable);
-    let is_absent = metrics.membership_config.membership().nodes().any(|(id, _)| !is_reached(id.broker));
-    if is_absent { Some(Lag::Absent) } else { slowest.map(Lag::CatchingUp) }
+    Lag {
+        is_absent: metrics.membership_config.membership().nodes().any(|(id, _)| !is_reached(id.broker)),
+        catching_up: reached.map(|(_, matched)| *matched).min().filter(|matched| *matched < durable),
+    }
 }
 
 /// Since when each shard has had an absent replica.
@@ -39,22 +40,13 @@ pub(crate) struct LogRetention(BTreeMap<ShardId, Instant>);
 
 impl LogRetention {
     /// Up to where a replica's log is to be purged now.
-    pub(crate) fn purgeable(
-        &mut self,
-        shard: ShardId,
-        position: &ShardPosition,
-        lag: Option<Lag>,
-    ) -> Option<RaftLogId> {
-        let needed_after = match lag {
-            Some(Lag::Absent) if self.0.entry(shard).or_insert_with(Instant::now).elapsed() < ABSENCE => None,
-            Some(Lag::Absent) => position.purgeable,
-            Some(Lag::CatchingUp(matched)) => matched,
-            None => position.purgeable,
-        };
-        if lag != Some(Lag::Absent) {
+    pub(crate) fn purgeable(&mut self, shard: ShardId, position: &ShardPosition, lag: Lag) -> Option<RaftLogId> {
+        if !lag.is_absent {
             self.0.remove(&shard);
+        } else if self.0.entry(shard).or_insert_with(Instant::now).elapsed() < ABSENCE {
+            return position.must_purge;
         }
-        position.purgeable.min(needed_after).max(position.must_purge)
+        lag.catching_up.map_or(position.purgeable, |matched| matched.min(position.purgeable)).max(position.must_purge)
     }
 }
 
@@ -69,13 +61,15 @@ mod tests {
         let id = |index| Some(wire::log_id(1, index));
         let position = ShardPosition { purgeable: id(90), must_purge: id(10), ..ShardPosition::default() };
         let mut retention = LogRetention::default();
-        let mut purgeable = |lag| retention.purgeable(ShardId(1), &position, lag);
-        assert_eq!(purgeable(None), id(90));
-        assert_eq!(purgeable(Some(Lag::CatchingUp(id(50)))), id(50));
-        assert_eq!(purgeable(Some(Lag::CatchingUp(id(5)))), id(10), "a deadline or the size limit wins");
-        assert_eq!(purgeable(Some(Lag::Absent)), id(10));
+        let mut purgeable =
+            |is_absent, catching_up| retention.purgeable(ShardId(1), &position, Lag { is_absent, catching_up });
+        assert_eq!(purgeable(false, None), id(90));
+        assert_eq!(purgeable(false, Some(id(50))), id(50));
+        assert_eq!(purgeable(false, Some(id(5))), id(10), "a deadline or the size limit wins");
+        assert_eq!(purgeable(true, None), id(10));
         tokio::time::advance(ABSENCE).await;
-        assert_eq!(purgeable(Some(Lag::Absent)), id(90));
-        assert_eq!((purgeable(None), purgeable(Some(Lag::Absent))), (id(90), id(10)), "each absence has its own time");
+        assert_eq!(purgeable(true, Some(id(50))), id(50), "the replacement of the absent one catches up");
+        assert_eq!(purgeable(true, None), id(90));
+        assert_eq!((purgeable(false, None), purgeable(true, None)), (id(90), id(10)), "each absence has its own time");
     }
 }

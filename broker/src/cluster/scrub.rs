@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use stentor_engine::scrub::{self, Policy};
 use stentor_raft_store::StoreError;
 
-use super::log_retention;
+use super::log_retention::{self, Lag};
 use crate::node::Node;
 
 /// The time from a failed compaction to its retry.
@@ -32,7 +32,11 @@ pub(crate) fn within_ms(node: &Node) -> u64 {
     let tuning = &node.config.store;
     // Until the cluster is known, the longer deadline avoids a batch that nobody asked for.
     let is_new_cluster = node.meta.view().is_none_or(|view| view.founded_level > 0);
-    scrub::deadline_ms(tuning.erase_within.map(|within| within.as_ms()), tuning.erase_after_ms, is_new_cluster)
+    scrub::deadline_ms(
+        tuning.erase_within.map(|within| within.as_ms()),
+        (tuning.erase_after_ms, tuning.checkpoint_interval_ms),
+        is_new_cluster,
+    )
 }
 
 fn policy(node: &Node) -> Policy {
@@ -44,6 +48,7 @@ fn policy(node: &Node) -> Policy {
         within_ms: within_ms(node),
         checkpoint_ms: tuning.checkpoint_interval_ms,
         bytes_per_s: tuning.erase_bytes_per_s.map_or(scrub::BYTES_PER_S, u64::from),
-        is_replica_behind: has_backlog && ticking.iter().any(|hosted| log_retention::lag(node, hosted).is_some()),
+        is_replica_behind: has_backlog
+            && ticking.iter().any(|hosted| log_retention::lag(node, hosted) != Lag::default()),
     }
 }

@@ -13,11 +13,16 @@ pub const MIN_WITHIN_MS: u64 = 90_000;
 pub const SMALL_STORE_BYTES: u64 = 64 << 20;
 
 /// The deadline of a broker. Without `erase_within`, only a new cluster that leaves `erase_after_ms` alone gets the long one.
-pub fn deadline_ms(within_ms: Option<u64>, after_ms: u64, is_new_cluster: bool) -> u64 {
+pub fn deadline_ms(within_ms: Option<u64>, (after_ms, checkpoint_ms): (u64, u64), is_new_cluster: bool) -> u64 {
     within_ms.unwrap_or(match is_new_cluster && after_ms == AFTER_MS {
         true => NEW_CLUSTER_WITHIN_MS,
-        false => after_ms.saturating_add(MIN_WITHIN_MS),
+        false => after_ms.saturating_add(work_ms(checkpoint_ms)),
     })
+}
+
+/// The part of a deadline that is for the checkpoint and the compactions.
+fn work_ms(checkpoint_ms: u64) -> u64 {
+    checkpoint_ms.saturating_add(60_000).max(MIN_WITHIN_MS)
 }
 
 /// The settings and circumstances of one broker. An age counts from the checkpoint after a deletion.
@@ -39,7 +44,7 @@ impl Policy {
     /// The policy of a store that should not wait for a batch: a small one, or one that needs the space.
     #[must_use]
     pub fn unbatched(self) -> Self {
-        Self { within_ms: self.within_ms.min(self.after_ms.saturating_add(MIN_WITHIN_MS)), ..self }
+        Self { within_ms: self.within_ms.min(self.after_ms.saturating_add(work_ms(self.checkpoint_ms))), ..self }
     }
 
     /// The age from which a shard's erased data joins a batch.
@@ -71,7 +76,7 @@ impl Policy {
     }
 
     fn latest_start_ms(&self) -> u64 {
-        self.within_ms.saturating_sub(MIN_WITHIN_MS)
+        self.within_ms.saturating_sub(work_ms(self.checkpoint_ms))
     }
 }
 
@@ -99,15 +104,16 @@ mod tests {
 
     #[test]
     fn only_a_new_cluster_gets_the_long_deadline_by_default() {
-        assert_eq!(deadline_ms(None, AFTER_MS, true), 24 * 60 * MINUTE_MS);
-        assert_eq!(deadline_ms(None, AFTER_MS, false), 2 * MINUTE_MS);
-        assert_eq!(deadline_ms(Some(10 * MINUTE_MS), AFTER_MS, false), 10 * MINUTE_MS);
+        assert_eq!(deadline_ms(None, (AFTER_MS, 30_000), true), 24 * 60 * MINUTE_MS);
+        assert_eq!(deadline_ms(None, (AFTER_MS, 30_000), false), 2 * MINUTE_MS);
+        assert_eq!(deadline_ms(Some(10 * MINUTE_MS), (AFTER_MS, 30_000), false), 10 * MINUTE_MS);
     }
 
     #[test]
     fn erase_after_ms_alone_is_the_start_of_a_batch() {
         for (after_ms, is_new) in [(0, true), (AFTER_MS, false), (10 * MINUTE_MS, true), (10 * MINUTE_MS, false)] {
-            let policy = Policy { after_ms, is_replica_behind: true, ..policy(deadline_ms(None, after_ms, is_new)) };
+            let policy =
+                Policy { after_ms, is_replica_behind: true, ..policy(deadline_ms(None, (after_ms, 30_000), is_new)) };
             assert_eq!((policy.min_age_ms(), policy.start_age_ms()), (after_ms, after_ms));
         }
     }
@@ -117,6 +123,7 @@ mod tests {
         let ten = policy(10 * MINUTE_MS);
         assert_eq!((ten.start_age_ms(), Policy { is_replica_behind: true, ..ten }.start_age_ms()), (255_000, 340_000));
         assert_eq!(Policy { after_ms: 60 * MINUTE_MS, ..ten }.start_age_ms(), 510_000);
+        assert_eq!(Policy { checkpoint_ms: 5 * MINUTE_MS, is_replica_behind: true, ..ten }.start_age_ms(), 160_000);
     }
 
     #[test]

@@ -141,6 +141,8 @@ struct Backlog {
     clock: Option<(u64, Instant)>,
     /// When the last batch started.
     started: Option<Instant>,
+    /// Since when some log has been waiting for its purge.
+    purging_since: Option<Instant>,
 }
 
 impl Backlog {
@@ -276,15 +278,18 @@ impl Scrubs {
     }
 
     /// Returns what is to be compacted now: the batch once its logs are `purged`, or what a failed attempt left.
-    pub(super) fn take(&self, purged: &BTreeSet<ShardId>) -> Vec<Stale> {
+    pub(super) fn take(&self, purged: &BTreeSet<ShardId>) -> Vec<(ShardId, Stale)> {
         let mut backlog = self.0.lock();
-        let is_late = backlog.started.is_some_and(|at| at.elapsed() >= PURGE_TIMEOUT);
+        let is_late = backlog.purging_since.get_or_insert_with(Instant::now).elapsed() >= PURGE_TIMEOUT;
         if is_late || backlog.shards.iter().all(|(shard, stages)| stages.purging.is_none() || purged.contains(shard)) {
             for (_, stages) in backlog.shards.iter_mut().filter(|(shard, _)| purged.contains(shard)) {
                 merge(&mut stages.compacting, stages.purging.take());
             }
         }
-        backlog.shards.values().filter_map(|stages| stages.compacting.clone()).collect()
+        if backlog.shards.values().all(|stages| stages.purging.is_none()) {
+            backlog.purging_since = None;
+        }
+        backlog.shards.iter().filter_map(|(&shard, stages)| Some((shard, stages.compacting.clone()?))).collect()
     }
 
     /// Forgets what was taken, in memory and on disk.
@@ -347,6 +352,8 @@ mod tests {
         let purged = [ShardId(1)].into();
         assert!(scrubs.take(&purged).is_empty());
         tokio::time::advance(PURGE_TIMEOUT).await;
+        erase(&scrubs, (2, 8), 315);
+        purgeable(&scrubs, 600);
         assert_eq!((scrubs.take(&purged).len(), scrubs.take(&purged).len()), (1, 1), "until it is done");
         assert_eq!(scrubs.purging(), [(ShardId(2), Some(wire::log_id(1, 6)))]);
     }

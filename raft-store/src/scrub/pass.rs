@@ -1,16 +1,18 @@
 //! The compactions of one batch, in steps between which the caller can pause.
 //!
-//! A pass compacts the log, then merges each stale key down to the last level, which drops its old versions. A table of that
-//! level can still have two versions if it was written while a snapshot was open, so those that the merges left are
-//! rewritten last.
+//! In the log and then in the state, a pass merges each stale key down to the last level, which drops its old versions. A
+//! table of that level can still have two versions if it was written while a snapshot was open, so those that the merges
+//! left are rewritten last.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use stentor_engine::key::prefix_end;
+use stentor_proto::ids::ShardId;
 
 use super::backlog::Stale;
 use crate::{
     db::{Db, DbError, Table},
+    logkey,
     options::{Bottom, LAST_LEVEL},
     shard::key_range,
     task_index::UNTIMED_AREA,
@@ -35,10 +37,16 @@ struct Targets {
 }
 
 impl Targets {
-    fn new(batch: &[Stale], last_table: u64) -> Self {
+    /// All entries of the shards, since a truncated one can lie behind the purge. The logs of other shards can be large.
+    fn of_log(batch: &[(ShardId, Stale)], last_table: u64) -> Self {
+        let entries = |shard| (logkey::entry(shard, 0).to_vec(), logkey::entry(shard, u64::MAX).to_vec());
+        Self { ranges: batch.iter().map(|(shard, _)| (entries(*shard), last_table)).collect(), ..Self::default() }
+    }
+
+    fn of_state(batch: &[(ShardId, Stale)], last_table: u64) -> Self {
         let mut targets = Self { last_table, ..Self::default() };
         let whole = |prefix: &[u8]| ((prefix.to_vec(), prefix_end(prefix)), last_table);
-        for stale in batch {
+        for (_, stale) in batch {
             let (slots, keys): (Vec<_>, Vec<_>) = stale.keys.iter().partition(|key| key.len() == size_of::<u16>());
             targets.keys.extend(keys.into_iter().cloned());
             targets.ranges.extend(slots.into_iter().map(|slot| whole(slot)));
@@ -105,61 +113,35 @@ pub(super) struct Step {
     pub(super) is_last: bool,
 }
 
-/// The compactions that are left of a batch.
-pub(super) struct Pass {
-    is_log_left: bool,
+/// The compactions that are left in one database.
+struct Work {
     targets: Targets,
     merges: VecDeque<Span>,
-    /// The newest tables of the log and of the state after the last compaction.
-    last_tables: Option<[u64; 2]>,
+    /// The newest table after the last compaction.
+    done_at: Option<u64>,
 }
 
-impl Pass {
-    /// `None` while an open snapshot, such as that of a backup, keeps the erased data. Blocks on the disk.
-    pub(super) fn begin(log_db: &Db, state_db: &Db, batch: &[Stale]) -> Result<Option<Self>, DbError> {
-        let newest = batch.iter().map(|stale| stale.sequence).max().unwrap_or_default();
-        if state_db.is_read_before(newest)? || log_db.is_read_before(log_db.sequence())? {
-            return Ok(None);
-        }
-        let is_log_left = batch.iter().any(|stale| stale.log.is_some() || stale.everything);
-        if is_log_left {
-            // A flush also removes the WAL files.
-            log_db.flush_now()?;
-        }
-        state_db.flush_now()?;
-        let targets = Targets::new(batch, state_db.last_table()?);
-        let merges = targets.merges(&state_db.tables()?);
-        Ok(Some(Self { is_log_left, targets, merges, last_tables: None }))
+impl Work {
+    fn new(db: &Db, targets: impl FnOnce(u64) -> Targets) -> Result<Self, DbError> {
+        // A flush also removes the WAL files.
+        db.flush_now()?;
+        let targets = targets(db.last_table()?);
+        Ok(Self { merges: targets.merges(&db.tables()?), targets, done_at: None })
     }
 
-    /// Runs the next compaction. After an error, the same one is next again. Blocks on the disk.
-    pub(super) fn step(&mut self, log_db: &Db, state_db: &Db) -> Result<Step, DbError> {
-        let db = if self.is_log_left { log_db } else { state_db };
+    /// Runs the next compaction, and returns the bytes of the tables that it produced.
+    fn step(&mut self, db: &Db) -> Result<u64, DbError> {
         let before = db.tables()?;
-        if self.is_log_left {
-            let last_table = db.last_table()?;
-            db.compact(None, Bottom::Rewrite)?;
-            ensure_gone(db, |table| table.number <= last_table)?;
-            self.is_log_left = false;
-        } else if !self.merges.is_empty() {
+        if !self.merges.is_empty() {
             self.merge(db)?;
         } else if let Some(table) = before.iter().find(|t| t.level == LAST_LEVEL && self.targets.is_stale(t)) {
             rewrite(db, table)?;
         } else {
-            return self.finish(log_db, state_db);
+            self.done_at = Some(db.last_table()?);
         }
         let before: BTreeSet<_> = before.iter().map(|table| table.number).collect();
         let is_output = |table: &&Table| table.level > 0 && !before.contains(&table.number);
-        let written = db.tables()?.iter().filter(is_output).map(|table| table.bytes).sum();
-        let remaining = state_db.tables()?.iter().filter(|t| self.targets.is_stale(t)).map(|table| table.bytes).sum();
-        Ok(Step { written, remaining, ..Step::default() })
-    }
-
-    /// The pass ends when RocksDB has deleted the tables that it compacted.
-    fn finish(&mut self, log_db: &Db, state_db: &Db) -> Result<Step, DbError> {
-        let [log, state] = *self.last_tables.get_or_insert([log_db.last_table()?, state_db.last_table()?]);
-        let is_blocked = log_db.has_obsolete_table(log)? || state_db.has_obsolete_table(state)?;
-        Ok(Step { is_blocked, is_last: !is_blocked, ..Step::default() })
+        Ok(db.tables()?.iter().filter(is_output).map(|table| table.bytes).sum())
     }
 
     /// Runs merges until one has changed the tables.
@@ -167,7 +149,7 @@ impl Pass {
         let bytes = db.table_bytes()?;
         for _ in 0..MERGES_PER_STEP {
             let Some((from, to)) = self.merges.front() else { break };
-            db.compact(Some((from, to)), Bottom::Keep)?;
+            db.compact((from, to), Bottom::Keep)?;
             self.merges.pop_front();
             if db.table_bytes()? != bytes {
                 break;
@@ -175,22 +157,60 @@ impl Pass {
         }
         Ok(())
     }
+
+    fn remaining(&self, db: &Db) -> Result<u64, DbError> {
+        Ok(db.tables()?.iter().filter(|table| self.targets.is_stale(table)).map(|table| table.bytes).sum())
+    }
+}
+
+/// The compactions that are left of a batch.
+pub(super) struct Pass {
+    log: Work,
+    state: Work,
+}
+
+impl Pass {
+    /// `None` while an open snapshot, such as that of a backup, keeps the erased data. Blocks on the disk.
+    pub(super) fn begin(log_db: &Db, state_db: &Db, batch: &[(ShardId, Stale)]) -> Result<Option<Self>, DbError> {
+        let newest = batch.iter().map(|(_, stale)| stale.sequence).max().unwrap_or_default();
+        if state_db.is_read_before(newest)? || log_db.is_read_before(log_db.sequence())? {
+            return Ok(None);
+        }
+        let log = Work::new(log_db, |last_table| Targets::of_log(batch, last_table))?;
+        let state = Work::new(state_db, |last_table| Targets::of_state(batch, last_table))?;
+        Ok(Some(Self { log, state }))
+    }
+
+    /// Runs the next compaction. After an error, the same one is next again. Blocks on the disk.
+    pub(super) fn step(&mut self, log_db: &Db, state_db: &Db) -> Result<Step, DbError> {
+        let written = match (self.log.done_at, self.state.done_at) {
+            (None, _) => self.log.step(log_db)?,
+            (_, None) => self.state.step(state_db)?,
+            (Some(log), Some(state)) => {
+                let is_blocked = log_db.has_obsolete_table(log)? || state_db.has_obsolete_table(state)?;
+                return Ok(Step { is_blocked, is_last: !is_blocked, ..Step::default() });
+            }
+        };
+        Ok(Step {
+            written,
+            remaining: self.log.remaining(log_db)? + self.state.remaining(state_db)?,
+            ..Step::default()
+        })
+    }
 }
 
 /// Rewrites one table of the last level.
 fn rewrite(db: &Db, table: &Table) -> Result<(), DbError> {
     let is_it = |other: &Table| other.number == table.number;
     // A single key leaves the levels above alone. It does not select the table if it is only the start of a range deletion.
-    db.compact(Some((&table.first, &table.first)), Bottom::Rewrite)?;
+    db.compact((&table.first, &table.first), Bottom::Rewrite)?;
     if db.tables()?.iter().any(is_it) {
-        db.compact(Some((&table.first, &table.last)), Bottom::Rewrite)?;
+        db.compact((&table.first, &table.last), Bottom::Rewrite)?;
     }
-    ensure_gone(db, is_it)
-}
-
-fn ensure_gone(db: &Db, is_stale: impl Fn(&Table) -> bool) -> Result<(), DbError> {
-    let left = db.tables()?.into_iter().find(is_stale);
-    left.map_or(Ok(()), |table| Err(DbError::Io(format!("table {} was not compacted", table.number))))
+    match db.tables()?.iter().any(is_it) {
+        true => Err(DbError::Io(format!("table {} was not compacted", table.number))),
+        false => Ok(()),
+    }
 }
 
 #[cfg(test)]
@@ -210,7 +230,7 @@ mod tests {
     fn targets(keys: &[&[u8]], everything: bool) -> Targets {
         let mut stale = Stale::new(&(0..9));
         (stale.keys, stale.everything) = (keys.iter().map(|key| key.to_vec()).collect(), everything);
-        Targets::new(&[stale], 10)
+        Targets::of_state(&[(ShardId(1), stale)], 10)
     }
 
     #[test]
@@ -258,13 +278,13 @@ mod tests {
         put(text);
         let snapshot = db.snapshot();
         put(b"");
-        db.compact(None, Bottom::Rewrite).unwrap();
+        db.compact((b"a", b"z"), Bottom::Rewrite).unwrap();
         let mut stale = Stale::new(&(0..9));
         (stale.keys, stale.sequence) = ([b"block".to_vec()].into(), db.sequence());
-        assert!(has_text() && Pass::begin(&log_db, &db, &[stale.clone()]).unwrap().is_none());
+        assert!(has_text() && Pass::begin(&log_db, &db, &[(ShardId(1), stale.clone())]).unwrap().is_none());
         let reader = db.iter(KeyRange::default());
         drop(snapshot);
-        let mut pass = Pass::begin(&log_db, &db, &[stale]).unwrap().unwrap();
+        let mut pass = Pass::begin(&log_db, &db, &[(ShardId(1), stale)]).unwrap().unwrap();
         while !pass.step(&log_db, &db).unwrap().is_blocked {}
         assert!(has_text() && !pass.step(&log_db, &db).unwrap().is_last, "a reader has the old table open");
         drop(reader);
@@ -276,7 +296,7 @@ mod tests {
     fn the_tables_of_an_installed_snapshot_are_not_rewritten() {
         let mut removed = Stale::new(&(0..9));
         (removed.everything, removed.last_table) = (true, Some(4));
-        let targets = Targets::new(&[removed], 10);
+        let targets = Targets::of_state(&[(ShardId(1), removed)], 10);
         assert!(targets.is_stale(&table(4, &[0, 1], &[0, 2])) && !targets.is_stale(&table(5, &[0, 1], &[0, 2])));
     }
 }
