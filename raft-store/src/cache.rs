@@ -1,5 +1,5 @@
-//! A shard's rows in memory, in three layers: dirty, frozen and clean. Only clean rows are evicted; heads stay
-//! resident. A row is reported as absent only if the disk cannot have it.
+//! A shard's rows in memory, in three layers: dirty, frozen and clean. Only clean rows are evicted. A row is reported
+//! as absent only if the disk cannot have it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,6 +20,7 @@ use stentor_engine::{
 use stentor_proto::ids::Seq;
 
 use crate::{
+    conversation_index::{Change, Changes},
     event_blocks::EventRun,
     sieve::{ROW_OVERHEAD_BYTES, Sieve},
     task_index::{Counts, Summary},
@@ -37,6 +38,8 @@ pub(crate) struct Layer {
     pub(crate) order: BTreeSet<RowKey>,
     /// The rows that are pending tasks, by kind.
     tasks: [BTreeSet<Task>; TaskKind::ALL.len()],
+    /// What these rows change in the conversation index.
+    pub(crate) index: Changes,
     /// Events by conversation.
     pub(crate) events: Map<Entity, EventRun>,
     /// Conversations whose oldest events have expired, with the first seq that stays.
@@ -91,6 +94,7 @@ impl Layer {
         above.removed.iter().for_each(|entity| self.remove_events(entity));
         self.expired.extend(above.expired);
         self.scrubbed.extend(above.scrubbed);
+        self.bytes += self.index.extend(above.index);
         for (key, row) in above.rows {
             self.insert(key, row);
         }
@@ -118,7 +122,6 @@ pub(crate) enum Drained {
 
 /// A shard's rows in memory.
 pub(crate) struct Cache {
-    heads: Map<RowKey, Row>,
     pub(crate) tasks: Summary,
     dirty: Layer,
     frozen: Option<Arc<Layer>>,
@@ -140,7 +143,6 @@ pub(crate) struct Cache {
 impl Cache {
     pub(crate) fn new(budget: Arc<AtomicUsize>) -> Self {
         Self {
-            heads: Map::default(),
             tasks: Summary::default(),
             dirty: Layer::default(),
             frozen: None,
@@ -152,11 +154,6 @@ impl Cache {
             appended: 0,
             broken: None,
         }
-    }
-
-    /// Adds a head from disk, before anything is applied.
-    pub(crate) fn add_head(&mut self, key: RowKey, row: Row) {
-        self.heads.insert(key, row);
     }
 
     /// Whether memory overrides what the disk has of this row.
@@ -206,6 +203,11 @@ impl Cache {
         self.frozen.as_ref()
     }
 
+    /// The layers that no checkpoint has written yet, the newest first.
+    pub(crate) fn layers(&self) -> impl Iterator<Item = &Layer> {
+        [&self.dirty].into_iter().chain(self.frozen.as_deref())
+    }
+
     pub(crate) fn generation(&self) -> u64 {
         self.generation
     }
@@ -227,16 +229,7 @@ impl Cache {
         if let Some(row) = self.frozen.as_ref().and_then(|frozen| frozen.rows.get(key)) {
             return Some(row.as_ref());
         }
-        match key.kind() {
-            // All heads are resident: one that is not here does not exist.
-            Some(Kind::Conversation) => Some(self.heads.get(key)),
-            _ => self.clean.get(key),
-        }
-    }
-
-    /// The keys of all heads and of all changed rows; some come more than once.
-    pub(crate) fn head_keys(&self) -> impl Iterator<Item = &RowKey> {
-        self.heads.keys().chain(self.changed_keys())
+        self.clean.get(key)
     }
 
     /// The keys of the rows that no checkpoint has written yet; some come twice.
@@ -317,12 +310,7 @@ impl Cache {
         let mut moved = 0;
         for (key, row) in layer.rows.extract_if(|_, _| true).take(count) {
             moved += 1;
-            if key.kind() == Some(Kind::Conversation) {
-                match row {
-                    Some(row) => self.heads.insert(key, row),
-                    None => self.heads.remove(&key),
-                };
-            } else if asked_for_again(&key) {
+            if asked_for_again(&key) {
                 self.clean.insert(key, row);
             } else {
                 self.clean.forget(&key);
@@ -343,7 +331,7 @@ impl Cache {
 
     /// Takes over what is always in memory from a cache that was loaded beside this one.
     pub(crate) fn adopt(&mut self, loaded: Self) {
-        (self.heads, self.tasks) = (loaded.heads, loaded.tasks);
+        self.tasks = loaded.tasks;
     }
 
     fn write(&mut self, key: RowKey, row: Option<Row>) {
@@ -354,6 +342,8 @@ impl Cache {
                 counts[kind as usize] += i64::from(is_pending) - i64::from(was_pending);
             }
         }
+        let change = Change::of(&key, || self.peek(&key), row.as_ref());
+        self.dirty.bytes += self.dirty.index.add(change);
         self.dirty.insert(key, row);
     }
 
@@ -361,10 +351,10 @@ impl Cache {
         let frozen = self.frozen.as_ref().and_then(|frozen| frozen.rows.get(key)).cloned();
         let row = match frozen {
             Some(row) => row,
-            None if key.kind() == Some(Kind::Conversation) => self.heads.get(key).cloned(),
             None => self.clean.take(key).flatten(),
         };
         if row.is_some() {
+            self.dirty.bytes += self.dirty.index.add(Change::of(key, || Some(row.as_ref()), row.as_ref()));
             self.dirty.insert(key.clone(), row);
         }
     }
@@ -399,6 +389,7 @@ impl Rows for Cache {
     fn expire_events(&mut self, conversation: &Entity, first: Seq, count: u64) {
         self.appended = self.appended.saturating_sub_unsigned(count);
         self.dirty.expired.insert(conversation.clone(), first);
+        self.dirty.index.stale.insert(conversation.clone());
     }
 
     fn remove_events(&mut self, conversation: &Entity, count: u64) {

@@ -343,6 +343,15 @@ impl Snapshot<'_> {
         }
     }
 
+    pub(crate) fn multi_get<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) -> Vec<Result<Option<Vec<u8>>, DbError>> {
+        match self {
+            Self::Rocks(snapshot) => {
+                snapshot.multi_get(keys).into_iter().map(|value| value.map_err(DbError::from)).collect()
+            }
+            Self::Memory(_) => keys.map(|key| Ok(self.get(key)?.map(|value| value.to_vec()))).collect(),
+        }
+    }
+
     pub(crate) fn iter(&self, range: KeyRange) -> Iter<'_> {
         match self {
             Self::Rocks(snapshot) => Iter::Rocks(snapshot.raw_iterator_opt(options::range(range))),

@@ -71,11 +71,10 @@ fn rows_of(entity: &[u8]) -> Vec<u8> {
 impl ShardReader {
     /// Events of a conversation, dense and ascending, as readers get them.
     pub(crate) async fn shown(&self, conversation: &Entity, events: Vec<Bytes>) -> Result<Vec<Bytes>, ReadError> {
-        let has_erased = match self.core.state.lock().cache.peek(&conversation.head()) {
-            Some(Some(Row::Conversation(head))) => head.erased,
-            _ => false,
-        };
-        let Some(first) = events.first().filter(|_| has_erased) else { return Ok(events) };
+        let Some(first) = events.first() else { return Ok(events) };
+        if !matches!(self.row(&conversation.head()).await?, Some(Row::Conversation(head)) if head.erased) {
+            return Ok(events);
+        }
         let damaged = |bad: record::BadRecord| ReadError::Damaged(bad.to_string());
         let first = record::header(first).map_err(damaged)?.seq;
         let last = first + events.len() as u64 - 1;

@@ -9,6 +9,7 @@ use stentor_engine::key::RowKey;
 use stentor_proto::{ids::ShardId, internal};
 
 use crate::{
+    conversation_index,
     db::{Db, DbError},
     install,
     logkey::{self, LogKind},
@@ -38,6 +39,7 @@ pub(crate) fn wipe(db: &Db, shard: ShardId, slots: &Range<u16>) -> Result<(), Db
     let (from, end) = shard::key_range(slots);
     rows.delete_range(from, end);
     task_index::remove(shard, &mut rows);
+    conversation_index::remove(shard, &mut rows);
     db.write(rows)
 }
 

@@ -7,6 +7,7 @@ mod apply;
 pub mod baseline;
 mod cache;
 mod checkpoint;
+mod conversation_index;
 mod db;
 mod disk;
 mod erased;

@@ -13,7 +13,7 @@ use std::{
 
 use parking_lot::Mutex;
 use stentor_engine::{
-    key::{self, Class, Kind, Parts, RowKey},
+    key::{Parts, RowKey},
     rows::Row,
 };
 use stentor_proto::{
@@ -24,7 +24,8 @@ use tokio::sync::{Notify, watch};
 
 use crate::{
     cache::Cache,
-    db::{Db, DbError, KeyRange},
+    conversation_index,
+    db::{Db, DbError},
     log::LogCore,
     prefetch::Prefetch,
     task_index,
@@ -85,8 +86,8 @@ impl ShardState {
         if let Some(row) = applied_row(db, shard)? {
             progress = Progress::from_row(&row).map_err(|e| DbError::Corrupt(format!("the applied row: {e}")))?;
             cache.tasks = task_index::open(db, shard, slots, &row)?;
+            conversation_index::open(db, shard, slots, &row)?;
         }
-        load_heads(slots, db, &mut cache)?;
         Ok(Self { cache, progress, stopped: None })
     }
 }
@@ -116,22 +117,6 @@ pub(crate) fn key_range(slots: &Range<u16>) -> (Vec<u8>, Vec<u8>) {
 pub(crate) fn entity_prefix(key: &[u8]) -> Option<&[u8]> {
     let parts = Parts::of(key)?;
     key.get(..key.len() - parts.sub.len() - 1)
-}
-
-/// Loads the heads, which are the first rows of their conversations. It seeks past all other rows.
-fn load_heads(slots: &Range<u16>, db: &Db, cache: &mut Cache) -> Result<(), DbError> {
-    let (from, end) = key_range(slots);
-    let mut iter = db.iter(KeyRange::new(from, end));
-    iter.seek_to_first();
-    while let Some((key, value)) = iter.item() {
-        let bad = |what: &str| DbError::Corrupt(format!("row {}: {what}", key.escape_ascii()));
-        let entity = entity_prefix(key).ok_or_else(|| bad("is under no key of ours"))?;
-        if key[entity.len()] == Kind::Conversation as u8 {
-            cache.add_head(RowKey::from_bytes(key), Row::decode(key, value).map_err(|e| bad(&e.to_string()))?);
-        }
-        iter.seek(key::toward(Class::Conversation, key).unwrap_or_else(|| key::prefix_end(entity)));
-    }
-    iter.status()
 }
 
 /// One open shard.

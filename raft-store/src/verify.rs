@@ -15,6 +15,7 @@ use stentor_proto::{
 
 use crate::{
     cache::Map,
+    conversation_index,
     db::{Db, KeyRange, Snapshot},
     erased::{self, Erased},
     event_blocks::{EventBlock, EventRun},
@@ -195,6 +196,9 @@ pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<ReplicaReport, ReadErr
     left.iter().try_for_each(|entity| totals.judge(entity))?;
     if totals.events != progress.events {
         return Err(contradiction(format!("{} events are stored, {} were applied", totals.events, progress.events)));
+    }
+    if !conversation_index::matches_rows(&snapshot, core.shard, &core.slots).map_err(io_error)? {
+        return Err(contradiction("the conversation index does not match the rows"));
     }
     Ok(ReplicaReport {
         applied: progress.applied,

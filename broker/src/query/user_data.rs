@@ -1,13 +1,13 @@
 //! Finds the data of a user who is being erased, one bounded step at a time, and builds the command that removes it.
 //!
-//! It scans the shard's conversations, because the user's own list lacks those that the user left long ago.
+//! It uses the store's index of conversations by user, because the user's own list lacks those that the user left long ago.
 
 use std::cmp::Reverse;
 
 use stentor_engine::{
     access, command,
     conversation::forget::{self, AT_ONCE, KINDS},
-    key::{Entity, Kind, Parts, RowKey},
+    key::{Entity, Kind, RowKey},
     limits,
     rows::Row,
 };
@@ -29,12 +29,8 @@ use super::{
 };
 use crate::replica::shard::HostedShard;
 
-/// Conversations that one search looks into.
-const SEARCHED: usize = 512;
 /// Rows that one step reads: some have thousands of names.
 const ROWS: usize = 128;
-/// A conversation that knows a user has one of these rows under his name, or a send state.
-const MARKS: [Kind; 4] = [Kind::Participant, Kind::ClientScope, Kind::Ban, Kind::Applicant];
 
 struct Search<'a> {
     hosted: &'a HostedShard,
@@ -58,10 +54,6 @@ impl Query for ErasurePlace {
             Stage::User => search.own_rows(self).await,
         }
     }
-}
-
-fn id_of(key: &RowKey) -> Result<ConversationId, NotRead> {
-    ConversationId::new(Parts::of(key.as_bytes()).ok_or(Reason::Internal)?.id).map_err(bad_id)
 }
 
 impl Search<'_> {
@@ -93,18 +85,13 @@ impl Search<'_> {
     /// The next conversation that knows him, which he leaves.
     async fn conversation(&self, after: Option<ConversationId>) -> Result<UserData, NotRead> {
         let (reader, user) = (&self.hosted.reader, self.user.as_str());
-        let after = after.map(|id| self.entity(&id).head());
-        let heads = reader.heads(after.as_ref(), SEARCHED, |parts, _| parts.app == self.app.as_str().as_bytes());
-        let ids = heads.iter().map(|(key, _)| id_of(key)).collect::<Result<Vec<_>, _>>()?;
-        let Some(last) = ids.last() else { return Ok(UserData::default()) };
-        let entities: Vec<_> = ids.iter().map(|id| self.entity(id)).collect();
-        let marks: Vec<_> = entities.iter().flat_map(|of| MARKS.map(|kind| of.key(kind, &[user.as_bytes()]))).collect();
-        let marked = reader.rows(marks.clone()).await?.into_iter().zip(marks).find_map(|(row, key)| row.map(|_| key));
-        let sends = entities.iter().map(|of| forget::prefix(of, Kind::SendState, user)).collect();
-        let Some(first) = reader.send_states(sends, 1).await?.into_iter().chain(marked).min() else {
-            return Ok(UserData { next: Some(self.place(Stage::Search, last)), ..UserData::default() });
+        let Some(id) = reader.next_conversation_of(self.app.as_str(), user, after.as_ref()).await? else {
+            return Ok(UserData::default());
         };
-        let id = id_of(&first)?;
+        // A conversation that is being restored has no kind yet, and accepts no erasure.
+        if !matches!(reader.row(&self.entity(&id).head()).await?, Some(Row::Conversation(head)) if head.kind != 0) {
+            return Ok(UserData { next: Some(self.place(Stage::Search, &id)), ..UserData::default() });
+        }
         let direct = id.direct_users().filter(|(a, b)| [*a, *b].contains(&user)).map(|_| id.to_string());
         let found = EraseUserResponse { conversations: 1, direct: direct.into_iter().collect(), ..Default::default() };
         let leave = Step::Leave(ForgetParticipant { heir: self.heir(&id).await? });
@@ -178,7 +165,7 @@ impl Search<'_> {
             return Ok(reader.scan(of.as_bytes(), after.as_ref(), limit).await?);
         }
         // Those before `after` are gone by now.
-        let keys = reader.send_states([of].into(), limit).await?;
+        let keys = reader.send_states(of, limit).await?;
         let rows = reader.rows(keys.clone()).await?;
         Ok(keys.into_iter().zip(rows).filter_map(|(key, row)| Some((key, row?))).collect())
     }

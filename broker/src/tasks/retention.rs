@@ -13,7 +13,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{AppId, ConversationId, Seq},
-    internal::{ConversationRow, RowName},
+    internal::RowName,
     reason::Reason,
     record,
 };
@@ -24,9 +24,7 @@ use crate::{
     replica::shard::HostedShard,
 };
 
-/// Conversations that are taken from memory at a time.
-const HEADS: usize = 4_096;
-/// Those of them that wait for a commit together.
+/// Conversations that wait for a commit together.
 const AT_ONCE: usize = 16;
 /// Rows about events that one scan reads.
 const ROWS: usize = 64;
@@ -42,16 +40,20 @@ pub(crate) async fn run(node: Arc<Node>) {
     }
 }
 
+/// Visits only the conversations that the store's index reports as due.
 async fn shard(node: &Node, hosted: &HostedShard) {
-    let (Some(meta), mut after) = (node.meta.view(), None) else { return };
-    let may_expire = |parts: &Parts<'_>, head: &ConversationRow| {
-        head.first_seq < head.next_seq && (head.expires || meta.retention_ms(parts.app) > 0)
-    };
+    let Some(meta) = node.meta.view() else { return };
+    let mut expiring = hosted.reader.expiring(&meta.retentions, node.wall_ms());
     while hosted.ready() {
-        let heads = hosted.reader.heads(after.as_ref(), HEADS, may_expire);
-        let Some((last, _)) = heads.last() else { return };
-        after = Some(last.clone());
-        stream::iter(heads).for_each_concurrent(AT_ONCE, |(key, _)| conversation(node, hosted, key)).await;
+        let heads = match expiring.next_page().await {
+            Ok(Some(heads)) => heads,
+            Ok(None) => return,
+            Err(why) => {
+                tracing::warn!(event = "expiry_failed", shard = %hosted.shard, ?why, "old events stay until the next round");
+                return;
+            }
+        };
+        stream::iter(heads).for_each_concurrent(AT_ONCE, |head| conversation(node, hosted, head)).await;
     }
 }
 

@@ -7,13 +7,14 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes,
     ids::{Seq, key_crc},
+    internal::ConversationRow,
     record,
 };
 
-use super::{ReadError, io_error};
+use super::{ReadError, decode_row, io_error};
 use crate::{
     cache::Cache,
-    db::{Db, KeyRange},
+    db::{Db, KeyRange, Snapshot},
     event_blocks::{EventBlock, EventRun},
     shard::ShardCore,
 };
@@ -43,6 +44,21 @@ fn checked(event: &[u8], seq: u64, crc: u32) -> Result<(), ReadError> {
 fn block_range(conversation: &Entity) -> KeyRange {
     let end = prefix_end(&[conversation.as_bytes(), &[Kind::EventBlock as u8]].concat());
     KeyRange::new(conversation.event_block(Seq(0)).as_bytes(), end)
+}
+
+/// A conversation's head as memory has it; `None` if only the disk can tell. All its events are then on disk too.
+fn cached_head(cache: &Cache, conversation: &Entity) -> Option<Option<ConversationRow>> {
+    cache.peek(&conversation.head()).map(head_of)
+}
+
+fn stored_head(snapshot: &Snapshot<'_>, conversation: &Entity) -> Result<Option<ConversationRow>, ReadError> {
+    let key = conversation.head();
+    let value = snapshot.get(key.as_bytes()).map_err(io_error)?;
+    Ok(head_of(value.map(|value| decode_row(key.as_bytes(), &value)).transpose()?.as_ref()))
+}
+
+fn head_of(row: Option<&Row>) -> Option<ConversationRow> {
+    if let Some(Row::Conversation(head)) = row { Some(*head) } else { None }
 }
 
 /// Collects records while they are dense and fit.
@@ -123,17 +139,17 @@ fn collect(conversation: &Entity, want: Want, events: Vec<Bytes>) -> Result<Vec<
 
 pub(super) fn events(core: &ShardCore, db: &Db, conversation: &Entity, want: Want) -> Result<Vec<Bytes>, ReadError> {
     let mut memory = Vec::new();
-    let (snapshot, memory_first) = {
+    let (snapshot, memory_first, head) = {
         let state = core.state.lock();
-        // It may have expired since the reader looked.
-        if matches!(state.cache.peek(&conversation.head()), Some(Some(Row::Conversation(head))) if want.from < head.first_seq)
-        {
-            return Ok(Vec::new());
-        }
         let first = state.cache.runs(conversation).next().map(|run| run.first());
         copy_runs(&state.cache, conversation, want, &mut memory);
-        (db.snapshot(), first)
+        (db.snapshot(), first, cached_head(&state.cache, conversation))
     };
+    let head = head.map_or_else(|| stored_head(&snapshot, conversation), Ok)?;
+    // It may have expired since the reader looked.
+    if head.is_some_and(|head| want.from < head.first_seq) {
+        return Ok(Vec::new());
+    }
     // Blocks of a written cut may be both here and there: memory wins from its first seq on.
     let disk_end = memory_first.unwrap_or(u64::MAX);
     let mut collect = Collect::new(conversation, want)?;
@@ -187,9 +203,9 @@ struct Backward {
 }
 
 impl Backward {
-    /// `None` for a conversation that is not there. To be called under the shard's lock.
-    fn new(cache: &Cache, conversation: &Entity, last: Last) -> Result<Option<Self>, ReadError> {
-        let Some(Some(Row::Conversation(head))) = cache.peek(&conversation.head()) else { return Ok(None) };
+    /// `None` for a conversation that is not there.
+    fn new(head: Option<ConversationRow>, conversation: &Entity, last: Last) -> Result<Option<Self>, ReadError> {
+        let Some(head) = head else { return Ok(None) };
         let (floor, at) = (head.first_seq.max(1), last.before.min(head.next_seq));
         let crc = crc_of(conversation)?;
         Ok(Some(Self { last, floor, crc, at, bytes: 0, full: false, events: Vec::new() }))
@@ -237,7 +253,7 @@ pub(super) fn last_from_memory(
 ) -> Option<Result<Vec<Bytes>, ReadError>> {
     let backward = {
         let state = core.state.lock();
-        let mut backward = match Backward::new(&state.cache, conversation, last) {
+        let mut backward = match Backward::new(cached_head(&state.cache, conversation)?, conversation, last) {
             Ok(Some(backward)) => backward,
             Ok(None) => return Some(Ok(Vec::new())),
             Err(error) => return Some(Err(error)),
@@ -255,13 +271,19 @@ pub(super) fn last_events(
     conversation: &Entity,
     last: Last,
 ) -> Result<Vec<Bytes>, ReadError> {
-    let (mut backward, snapshot) = {
-        let state = core.state.lock();
-        let Some(mut backward) = Backward::new(&state.cache, conversation, last)? else { return Ok(Vec::new()) };
+    let state = core.state.lock();
+    let snapshot = db.snapshot();
+    let backward = if let Some(head) = cached_head(&state.cache, conversation) {
+        let mut backward = Backward::new(head, conversation, last)?;
         // Blocks of a written cut may be both here and there: memory goes first.
-        backward.take_runs(&state.cache, conversation);
-        (backward, db.snapshot())
+        backward.iter_mut().for_each(|backward| backward.take_runs(&state.cache, conversation));
+        drop(state);
+        backward
+    } else {
+        drop(state);
+        Backward::new(stored_head(&snapshot, conversation)?, conversation, last)?
     };
+    let Some(mut backward) = backward else { return Ok(Vec::new()) };
     let mut iter = snapshot.iter(block_range(conversation));
     if !backward.done() {
         iter.seek_for_prev(conversation.event_block(Seq(backward.at - 1)).as_bytes());

@@ -2,6 +2,7 @@
 //! before anything is returned.
 
 mod app_keys;
+mod conversations;
 mod events;
 mod tasks;
 
@@ -24,6 +25,7 @@ use stentor_proto::{
 use thiserror::Error;
 use tokio::sync::watch;
 
+pub use self::conversations::Expiring;
 use self::events::{Last, Want, events, from_memory, last_events, last_from_memory};
 use crate::{
     db::{Db, DbError, KeyRange},
@@ -87,39 +89,47 @@ impl ShardReader {
         if let Some(row) = self.core.state.lock().cache.peek(key) {
             return Ok(row.cloned());
         }
-        let key = key.clone();
-        self.blocking(move |_, db| {
-            // A row that memory did not have stands on disk, and can only have become newer since.
-            let value = db.get(key.as_bytes()).map_err(io_error)?;
-            value.map(|value| decode_row(key.as_bytes(), &value)).transpose()
-        })
-        .await
+        Ok(self.stored_rows(vec![key.clone()]).await?.pop().flatten())
     }
 
-    /// Several rows, in the order of their keys here; what is not in memory is read at once.
+    /// Several rows as of the same applied entry, in the order of their keys here.
     pub async fn rows(&self, keys: Vec<RowKey>) -> Result<Vec<Option<Row>>, ReadError> {
-        let (mut rows, mut missing) = (Vec::with_capacity(keys.len()), Vec::new());
-        {
-            let state = self.core.state.lock();
-            for (place, key) in keys.into_iter().enumerate() {
-                let known = state.cache.peek(&key);
-                rows.push(known.and_then(|row| row.cloned()));
-                if known.is_none() {
-                    missing.push((place, key));
+        let cached: Option<Vec<_>> = {
+            let cache = &self.core.state.lock().cache;
+            keys.iter().map(|key| Some(cache.peek(key)?.cloned())).collect()
+        };
+        match cached {
+            Some(rows) => Ok(rows),
+            None => self.stored_rows(keys).await,
+        }
+    }
+
+    /// Reads the rows that are not in memory from a snapshot: a head that is newer than a participant's row would show
+    /// events to a user who has lost access. Heads stay in the cache, since every read of a conversation needs its head.
+    async fn stored_rows(&self, keys: Vec<RowKey>) -> Result<Vec<Option<Row>>, ReadError> {
+        let read = move |core: &ShardCore, db: &Db| {
+            let state = core.state.lock();
+            let mut rows: Vec<_> = keys.iter().map(|key| state.cache.peek(key).map(Option::<&Row>::cloned)).collect();
+            let (snapshot, generation) = (db.snapshot(), state.cache.generation());
+            drop(state);
+            let missing: Vec<_> = keys.into_iter().zip(&mut rows).filter(|(_, row)| row.is_none()).collect();
+            let values = snapshot.multi_get(missing.iter().map(|(key, _)| key.as_bytes()));
+            let mut heads = Vec::new();
+            for ((key, place), value) in missing.into_iter().zip(values) {
+                let row = value.map_err(io_error)?.map(|value| decode_row(key.as_bytes(), &value)).transpose()?;
+                if matches!(row, Some(Row::Conversation(_))) {
+                    heads.push((key, row.clone()));
                 }
+                *place = Some(row);
             }
-        }
-        if missing.is_empty() {
-            return Ok(rows);
-        }
-        let read = move |_: &ShardCore, db: &Db| {
-            // A row that memory did not have stands on disk, and can only have become newer since.
-            let values = db.multi_get(missing.iter().map(|(_, key)| key.as_bytes()));
-            for ((place, key), value) in missing.iter().zip(values) {
-                let value = value.map_err(io_error)?;
-                rows[*place] = value.map(|value| decode_row(key.as_bytes(), &value)).transpose()?;
+            if !heads.is_empty() {
+                let cache = &mut core.state.lock().cache;
+                for (key, head) in heads {
+                    cache.loaded(key, head, generation);
+                }
+                cache.trim();
             }
-            Ok(rows)
+            Ok(rows.into_iter().map(Option::flatten).collect())
         };
         self.blocking(read).await
     }

@@ -7,7 +7,7 @@ use std::{path::PathBuf, time::Duration};
 pub struct StoreConfig {
     /// The data directory; made when missing.
     pub dir: PathBuf,
-    /// Bytes of rows in memory, dirty and clean, of all shards; resident heads come on top.
+    /// Bytes of rows in memory, dirty and clean, of all shards.
     pub cache_bytes: usize,
     /// A shard is checkpointed after this much log, in bytes, or up to four times as much where it lies in many rows.
     pub checkpoint_log_bytes: u64,

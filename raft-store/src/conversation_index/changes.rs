@@ -1,0 +1,84 @@
+//! The changes to the conversation index that no checkpoint has written yet. A message from a known device to a
+//! conversation with events adds none.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stentor_engine::{
+    key::{Entity, Kind, Parts, RowKey},
+    rows::Row,
+};
+use stentor_proto::{ids::Seq, internal::ConversationRow};
+
+use super::{keys, listed_head};
+use crate::sieve::ROW_OVERHEAD_BYTES;
+
+/// The changes of one layer of the cache.
+#[derive(Default)]
+pub(crate) struct Changes {
+    /// Directory and user entries, and whether they exist now.
+    pub(crate) entries: BTreeMap<Vec<u8>, bool>,
+    /// Conversations whose expiry entries may be out of date. The checkpoint recomputes them.
+    pub(crate) stale: BTreeSet<Entity>,
+}
+
+/// The effect of one write of a row.
+pub(crate) struct Change {
+    entry: Option<(Vec<u8>, bool)>,
+    stale: Option<Entity>,
+}
+
+impl Change {
+    /// `before` returns the previous row, or `None` if it is not in memory.
+    pub(crate) fn of<'a>(
+        key: &RowKey,
+        before: impl FnOnce() -> Option<Option<&'a Row>>,
+        after: Option<&Row>,
+    ) -> Option<Self> {
+        let parts = Parts::of(key.as_bytes())?;
+        let (entry, is_stale) = match parts.kind {
+            Kind::Conversation => {
+                let (before, after) = (before().map(listed_head), listed_head(after));
+                let differs = before.map(|head| head.is_some()) != Some(after.is_some());
+                let entry = differs.then(|| (keys::directory(parts.app, parts.id), after.is_some()));
+                (entry, before.flatten().zip(after).is_none_or(|(before, after)| affects_expiry(before, after)))
+            }
+            Kind::Hold | Kind::Details => (None, true),
+            kind if keys::USER_KINDS.contains(&kind) && before().map(|row| row.is_some()) != Some(after.is_some()) => {
+                (Some((keys::user(key.as_bytes(), &parts)?, after.is_some())), false)
+            }
+            _ => return None,
+        };
+        Some(Self { entry, stale: if is_stale { keys::conversation(&parts) } else { None } })
+    }
+}
+
+/// Whether the oldest event or the retention can differ. A head that is changed in place is passed as both arguments, so
+/// a conversation that may be empty always counts: the change can be its first event.
+fn affects_expiry(before: &ConversationRow, after: &ConversationRow) -> bool {
+    let (first, next) = (Seq(before.first_seq.max(1)), Seq(before.next_seq));
+    first > next || next.follows(first) || (before.first_seq, before.expires) != (after.first_seq, after.expires)
+}
+
+impl Changes {
+    /// Records a change, and returns roughly the bytes of memory that it adds.
+    pub(crate) fn add(&mut self, change: Option<Change>) -> usize {
+        let Some(Change { entry, stale }) = change else { return 0 };
+        let mut bytes = 0;
+        if let Some((entry, exists)) = entry {
+            let size = ROW_OVERHEAD_BYTES + entry.len();
+            bytes += if self.entries.insert(entry, exists).is_none() { size } else { 0 };
+        }
+        if let Some(conversation) = stale {
+            let size = ROW_OVERHEAD_BYTES + conversation.as_bytes().len();
+            bytes += if self.stale.insert(conversation) { size } else { 0 };
+        }
+        bytes
+    }
+
+    /// Records the changes of a newer layer, and returns roughly the bytes of memory that they add.
+    pub(crate) fn extend(&mut self, newer: Self) -> usize {
+        let entries = newer.entries.into_iter().map(|entry| Change { entry: Some(entry), stale: None });
+        let stale = newer.stale.into_iter().map(|stale| Change { entry: None, stale: Some(stale) });
+        entries.chain(stale).map(|change| self.add(Some(change))).sum()
+    }
+}

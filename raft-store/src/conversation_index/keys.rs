@@ -1,0 +1,69 @@
+//! The entries of the conversation index. On disk each follows `u16 area │ u32 shard`.
+//!
+//! ```text
+//! directory    1 │ u8 app_len │ app │ id                       →   u64 oldest │ u64 due, or empty
+//! user         2 │ hash of app and user │ row key without its sub key │ hash of a send state's sub key
+//! app expiry   3 │ u8 app_len │ app │ u64 oldest │ key of the head
+//! own expiry   4 │ u64 due │ key of the head
+//! ```
+//!
+//! User and device names appear only as hashes, so an erasure does not have to rewrite the files of the index.
+
+use ring::digest::{Context, SHA256};
+use stentor_engine::key::{Entity, Kind, Parts};
+
+const DIRECTORY: u8 = 1;
+const USER: u8 = 2;
+const APP_EXPIRY: u8 = 3;
+const OWN_EXPIRY: u8 = 4;
+/// Users choose their names, and a collision would hide one user's conversation from an erasure.
+const HASH_BYTES: usize = 16;
+
+/// The rows that tie a user to a conversation, ascending. An erasure removes them last.
+pub(super) const USER_KINDS: [Kind; 5] =
+    [Kind::Participant, Kind::SendState, Kind::ClientScope, Kind::Ban, Kind::Applicant];
+
+fn hash(parts: &[&[u8]]) -> [u8; HASH_BYTES] {
+    let mut context = Context::new(&SHA256);
+    parts.iter().for_each(|part| context.update(part));
+    context.finish().as_ref().first_chunk().copied().unwrap_or_default()
+}
+
+/// The conversation that a row belongs to.
+pub(crate) fn conversation(row: &Parts<'_>) -> Option<Entity> {
+    Some(Entity::conversation(str::from_utf8(row.app).ok()?, str::from_utf8(row.id).ok()?))
+}
+
+/// A conversation's directory entry, or the prefix of all entries whose ids begin with `id`.
+pub(crate) fn directory(app: &[u8], id: &[u8]) -> Vec<u8> {
+    [&[DIRECTORY, app.len() as u8], app, id].concat()
+}
+
+pub(super) fn is_directory(entry: &[u8]) -> bool {
+    entry.first() == Some(&DIRECTORY)
+}
+
+/// The prefix of a user's entries.
+pub(crate) fn user_prefix(app: &[u8], user: &[u8]) -> Vec<u8> {
+    [&[USER][..], &hash(&[app, &[0], user])].concat()
+}
+
+/// The entry for a row of one of the [`USER_KINDS`].
+pub(super) fn user(key: &[u8], row: &Parts<'_>) -> Option<Vec<u8>> {
+    let without_sub = key.get(..key.len() - row.sub.len())?;
+    if row.kind != Kind::SendState {
+        return Some([&user_prefix(row.app, row.sub), without_sub].concat());
+    }
+    let (&length, names) = row.sub.split_first()?;
+    Some([&user_prefix(row.app, names.get(..length.into())?), without_sub, &hash(&[row.sub])].concat())
+}
+
+/// The prefix of an app's conversations whose oldest event has this time.
+pub(crate) fn app_expiry(app: &[u8], oldest_ms: u64) -> Vec<u8> {
+    [&[APP_EXPIRY, app.len() as u8], app, &oldest_ms.to_be_bytes()].concat()
+}
+
+/// The prefix of the conversations whose own retention removes an event at this time.
+pub(crate) fn own_expiry(due_ms: u64) -> Vec<u8> {
+    [&[OWN_EXPIRY][..], &due_ms.to_be_bytes()].concat()
+}

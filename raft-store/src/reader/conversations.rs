@@ -1,0 +1,150 @@
+//! Finds conversations by id, by user and by age: the conversation index on disk, merged with its changes in memory.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
+    ops::{Bound, Range},
+};
+
+use stentor_engine::{
+    conversation::expire::cutoff_ms,
+    key::{Entity, Parts, RowKey, prefix_end},
+};
+use stentor_proto::{Bytes, ids::ConversationId};
+
+use super::{ReadError, ShardReader, io_error};
+use crate::{
+    conversation_index::{self, keys, listed_head},
+    db::Db,
+    shard::ShardCore,
+};
+
+/// Conversations in one page of [`Expiring`].
+const EXPIRING_PAGE: usize = 1_024;
+
+impl ShardReader {
+    async fn index_entries(&self, range: Range<Vec<u8>>, limit: usize) -> Result<Vec<Vec<u8>>, ReadError> {
+        if range.is_empty() || limit == 0 {
+            return Ok(Vec::new());
+        }
+        self.blocking(move |core, db| entries(core, db, &range.start..&range.end, limit)).await
+    }
+
+    /// The first `limit` of an app's conversations whose ids begin with `prefix` and follow `after`, in byte order.
+    pub async fn conversations(
+        &self,
+        app: &str,
+        prefix: &str,
+        after: Option<&ConversationId>,
+        limit: usize,
+    ) -> Result<Vec<ConversationId>, ReadError> {
+        let entry = |id: &str| keys::directory(app.as_bytes(), id.as_bytes());
+        let from = after.map(|id| successor(&entry(id.as_str()))).unwrap_or_default().max(entry(prefix));
+        let entries = self.index_entries(from..prefix_end(&entry(prefix)), limit).await?;
+        let id_at = entry("").len();
+        entries.iter().map(|entry| ConversationId::new(&entry[id_at..]).map_err(|_| bad_entry(entry))).collect()
+    }
+
+    /// The next conversation in which a user has a participant row, send state, client ids, ban or application. The order
+    /// is that of the conversations' keys, as in 0.2.0, so an erasure can continue under a leader of either release.
+    pub async fn next_conversation_of(
+        &self,
+        app: &str,
+        user: &str,
+        after: Option<&ConversationId>,
+    ) -> Result<Option<ConversationId>, ReadError> {
+        let prefix = keys::user_prefix(app.as_bytes(), user.as_bytes());
+        let from = match after {
+            Some(id) => prefix_end(&[&prefix, Entity::conversation(app, id.as_str()).as_bytes()].concat()),
+            None => prefix.clone(),
+        };
+        let Some(entry) = self.index_entries(from..prefix_end(&prefix), 1).await?.pop() else { return Ok(None) };
+        let id = Parts::of(&entry[prefix.len()..]).and_then(|row| ConversationId::new(row.id).ok());
+        id.map(Some).ok_or_else(|| bad_entry(&entry))
+    }
+
+    /// The conversations that may have expired events at `now_ms`, given the retention of each app in ms.
+    pub fn expiring<'a>(&'a self, retentions: &'a BTreeMap<Bytes, u64>, now_ms: u64) -> Expiring<'a> {
+        // Taken before the index is read: what a checkpoint removes from memory later is on disk by then.
+        let unindexed: BTreeSet<_> = {
+            let cache = &self.core.state.lock().cache;
+            cache.layers().flat_map(|layer| &layer.index.stale).map(Entity::head).collect()
+        };
+        let by_app = retentions.iter().filter_map(|(app, &retention_ms)| {
+            Some(keys::app_expiry(app, 0)..keys::app_expiry(app, cutoff_ms([retention_ms, 0], now_ms)?))
+        });
+        let own = keys::own_expiry(0)..keys::own_expiry(now_ms.saturating_add(1));
+        Expiring { reader: self, retentions, unindexed, ranges: by_app.chain([own]).collect() }
+    }
+}
+
+/// The conversations that one round of retention visits: those that are due by the index, and those whose oldest event,
+/// retention or hold may have changed since the last checkpoint. One can come more than once, but not within a page.
+pub struct Expiring<'a> {
+    reader: &'a ShardReader,
+    retentions: &'a BTreeMap<Bytes, u64>,
+    unindexed: BTreeSet<RowKey>,
+    /// The unread entries. The end of each range is as long as the part of an entry before the head's key.
+    ranges: Vec<Range<Vec<u8>>>,
+}
+
+impl Expiring<'_> {
+    /// The keys of the next heads, possibly none; `None` at the end.
+    pub async fn next_page(&mut self) -> Result<Option<Vec<RowKey>>, ReadError> {
+        if let Some(range) = self.ranges.pop() {
+            let entries = self.reader.index_entries(range.clone(), EXPIRING_PAGE).await?;
+            let head =
+                |entry: &Vec<u8>| entry.get(range.end.len()..).map(RowKey::from_bytes).ok_or_else(|| bad_entry(entry));
+            let heads = entries.iter().map(head).collect::<Result<_, _>>()?;
+            self.ranges.extend(entries.get(EXPIRING_PAGE - 1).map(|last| successor(last)..range.end));
+            return Ok(Some(heads));
+        }
+        let keys: Vec<_> = std::iter::from_fn(|| self.unindexed.pop_first()).take(EXPIRING_PAGE).collect();
+        if keys.is_empty() {
+            return Ok(None);
+        }
+        let heads = self.reader.rows(keys.clone()).await?;
+        let app_retains = |key: &RowKey| {
+            Parts::of(key.as_bytes()).and_then(|parts| self.retentions.get(parts.app)).is_some_and(|ms| *ms > 0)
+        };
+        let candidates = keys.into_iter().zip(heads).filter(|(key, row)| {
+            listed_head(row.as_ref())
+                .is_some_and(|head| head.first_seq < head.next_seq && (head.expires || app_retains(key)))
+        });
+        Ok(Some(candidates.map(|(key, _)| key).collect()))
+    }
+}
+
+fn successor(entry: &[u8]) -> Vec<u8> {
+    [entry, &[0]].concat()
+}
+
+fn bad_entry(entry: &[u8]) -> ReadError {
+    ReadError::Contradiction(format!("the index entry {} names no conversation", entry.escape_ascii()))
+}
+
+/// The first `limit` entries in a range that is not empty.
+fn entries(core: &ShardCore, db: &Db, range: Range<&[u8]>, limit: usize) -> Result<Vec<Vec<u8>>, ReadError> {
+    let mut merged = BTreeMap::new();
+    let state = core.state.lock();
+    for layer in state.cache.layers() {
+        let changed = layer.index.entries.range::<[u8], _>((Bound::Included(range.start), Bound::Excluded(range.end)));
+        let mut found = 0;
+        for (entry, &exists) in changed {
+            if let Entry::Vacant(place) = merged.entry(entry.clone()) {
+                found += usize::from(*place.insert(exists));
+            }
+            if found == limit {
+                break;
+            }
+        }
+    }
+    let snapshot = db.snapshot();
+    drop(state);
+    let mut found = 0;
+    let visit = |entry: &[u8], _: &[u8]| {
+        found += usize::from(*merged.entry(entry.to_vec()).or_insert(true));
+        found < limit
+    };
+    conversation_index::read(&snapshot, core.shard, range, visit).map_err(io_error)?;
+    Ok(merged.into_iter().filter_map(|(entry, exists)| exists.then_some(entry)).take(limit).collect())
+}
