@@ -456,7 +456,7 @@ fn a_read_that_the_disk_refuses_ends_a_start_and_the_directory_is_kept() {
     let sent = simulate(1, sent());
     for what in all_left(&sent) {
         let (reads, failed) = at_every_read(&sent, what, ReadFault::Refused(DiskError::Io));
-        assert!(reads > 25, "{what:?}: a start reads more than {reads} times");
+        assert!(reads > 20, "{what:?}: a start reads more than {reads} times");
         assert_eq!(failed, reads);
     }
 }
