@@ -212,13 +212,17 @@ impl ApplyThread {
                 apply::apply_command(&mut state.cache, &run.context, command, &mut self.records, &mut run.out);
             match applied {
                 Ok(()) => run.next += 1,
-                Err(ApplyError::NotLoaded(missing)) => return Step::Park(Box::new(run), missing.0),
+                Err(ApplyError::NotLoaded(missing)) => {
+                    state.is_mid_entry = run.next > 0;
+                    return Step::Park(Box::new(run), missing.0);
+                }
                 Err(error) => return Step::Stop(format!("entry {}: {error}", run.log_id)),
             }
         }
         if let Some(what) = state.cache.broken() {
             return Step::Stop(format!("entry {}: {what}", run.log_id));
         }
+        state.is_mid_entry = false;
         let appended = state.cache.take_appended();
         let progress = &mut state.progress;
         progress.applied = Some(run.log_id);

@@ -75,6 +75,8 @@ impl Progress {
 pub(crate) struct ShardState {
     pub(crate) cache: Cache,
     pub(crate) progress: Progress,
+    /// An entry waits for rows after some of its commands, so the rows are ahead of `progress`.
+    pub(crate) is_mid_entry: bool,
     /// Why this replica must not go on.
     pub(crate) stopped: Option<String>,
 }
@@ -88,7 +90,7 @@ impl ShardState {
             cache.tasks = task_index::open(db, shard, slots, &row)?;
             conversation_index::open(db, shard, slots, &row)?;
         }
-        Ok(Self { cache, progress, stopped: None })
+        Ok(Self { cache, progress, is_mid_entry: false, stopped: None })
     }
 }
 

@@ -145,13 +145,15 @@ struct Memory {
     removed: BTreeSet<Vec<u8>>,
 }
 
-/// The whole read, the log's entries first. Blocks on the disk.
-pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<ReplicaReport, ReadError> {
-    core.log.verify()?;
+/// Reads all rows and events; `None` while an entry is half applied. Blocks on the disk.
+pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<Option<ReplicaReport>, ReadError> {
     let (snapshot, memory, progress) = {
         let state = core.state.lock();
         if state.stopped.is_some() {
             return Err(ReadError::Stopped);
+        }
+        if state.is_mid_entry {
+            return Ok(None);
         }
         let mut memory = Memory::default();
         for layer in state.cache.frozen().map(AsRef::as_ref).into_iter().chain([state.cache.dirty()]) {
@@ -200,13 +202,13 @@ pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<ReplicaReport, ReadErr
     if !conversation_index::matches_rows(&snapshot, core.shard, &core.slots).map_err(io_error)? {
         return Err(contradiction("the conversation index does not match the rows"));
     }
-    Ok(ReplicaReport {
+    Ok(Some(ReplicaReport {
         applied: progress.applied,
         events: totals.events,
         rows: totals.rows,
         chain_hash: progress.chain,
         state_hash: totals.hash,
-    })
+    }))
 }
 
 fn indexed_tasks(snapshot: &Snapshot<'_>, shard: ShardId) -> Result<u64, ReadError> {

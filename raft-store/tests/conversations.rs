@@ -367,3 +367,25 @@ fn reads_are_right_when_no_head_stays_in_memory() {
         assert_eq!((store.stats().clean_bytes, store.position(ShardId(1)).unwrap().undurable_log_bytes), (0, 0));
     });
 }
+
+#[test]
+fn verify_does_not_see_half_of_an_entry_that_waits_for_a_head() {
+    simulate(1, async {
+        let store = open_twin(&MemoryDisk::new(1)).unwrap();
+        let mut replica = started(&store).await;
+        propose(&mut replica, 1_000, [create("tea", "ann")]).await;
+        let reader = replica.shard.reader.clone();
+        let mut verifying = Box::pin(async move { while reader.verify().await.unwrap().events < 41 {} });
+        // It wakes itself, and so runs between any two steps of the store's workers.
+        let verifier = tokio::spawn(std::future::poll_fn(move |cx| {
+            cx.waker().wake_by_ref();
+            verifying.as_mut().poll(cx)
+        }));
+        let loads = store.stats().loads;
+        for n in 0..20 {
+            propose(&mut replica, 1_000, [message("tea"), create(&format!("c{n}"), "ann")]).await;
+        }
+        assert_eq!(store.stats().loads - loads, 20);
+        verifier.await.unwrap();
+    });
+}

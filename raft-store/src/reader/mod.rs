@@ -10,6 +10,7 @@ use std::{
     collections::{BTreeMap, btree_map::Entry},
     ops::Bound,
     sync::Arc,
+    time::Duration,
 };
 
 use stentor_engine::{
@@ -36,6 +37,10 @@ use crate::{
     types::RaftLogId,
     verify::{self, ReplicaReport},
 };
+
+/// How often `verify` tries to begin between two entries, and how long it waits for the end of one.
+const VERIFY_ATTEMPTS: usize = 1_000;
+const VERIFY_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// Why a read has no answer. State has not moved.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -249,7 +254,15 @@ impl ShardReader {
 
     /// Reads every byte of this replica, checks all checksums and densities, and hashes what it reads.
     pub async fn verify(&self) -> Result<ReplicaReport, ReadError> {
-        self.blocking(verify::verify).await
+        self.blocking(|core, _| core.log.verify()).await?;
+        let mut applied = self.applied();
+        for _ in 0..VERIFY_ATTEMPTS {
+            if let Some(report) = self.blocking(verify::verify).await? {
+                return Ok(report);
+            }
+            let _ = tokio::time::timeout(VERIFY_RETRY_DELAY, applied.changed()).await;
+        }
+        Err(ReadError::Io("an entry is still waiting for its rows".into()))
     }
 }
 
