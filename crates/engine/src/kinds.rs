@@ -233,7 +233,7 @@ macro_rules! row_kinds {
 // Every `Row` takes as much memory as the largest variant, so large messages are boxed.
 row_kinds! {
     // byte, kind: variant of `Row`(message),                  level sub key   erasure   expiry  backup   restore
-    /// The head of a conversation. Always in memory.
+    /// The head of a conversation.
     0x01 Conversation: Conversation(ConversationRow),              1 Empty     NoName    Trimmed Rows     Last;
     /// A present or former participant.
     0x02 Participant: Participant(ParticipantRow),                 1 User      ByKey(13) Stale   Rows     Put;

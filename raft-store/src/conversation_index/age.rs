@@ -66,7 +66,7 @@ impl View<'_> {
     /// The first record at or after `first`, which can lie in a gap.
     fn first_event(&self, conversation: &Entity, first: u64) -> Result<Option<Bytes>, DbError> {
         let run = self.layer.events.get(conversation);
-        if run.is_none_or(|run| run.first() > first) {
+        if run.is_none_or(|run| run.first() > first) && !self.layer.removed.contains(conversation) {
             let [from, at, end] = [0, first, u64::MAX].map(|seq| conversation.event_block(Seq(seq)));
             let mut blocks = self.snapshot.iter(KeyRange::new(from.as_bytes(), end.as_bytes()).once());
             blocks.seek_for_prev(at.as_bytes());

@@ -176,6 +176,7 @@ impl Operation for Forget {
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
+        visit(entity.head());
         visit(entity.hold());
         if let Some(Step::Rows(named)) = &self.step {
             named.rows.iter().filter_map(|row| entity.named(row)).for_each(visit);

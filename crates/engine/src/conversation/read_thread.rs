@@ -36,6 +36,7 @@ impl Operation for ReadThread {
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
+        visit(entity.head());
         visit(entity.related(Seq(self.seq)));
         self.actor.iter().for_each(|actor| visit(entity.participant(command::text(&actor.user))));
     }
