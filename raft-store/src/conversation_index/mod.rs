@@ -38,6 +38,11 @@ fn disk_key(area: u16, shard: ShardId, entry: &[u8]) -> Vec<u8> {
     [&area.to_be_bytes()[..], &shard.0.to_be_bytes(), entry].concat()
 }
 
+/// The prefix of all entries of a shard.
+pub(crate) fn prefix(shard: ShardId) -> Vec<u8> {
+    disk_key(ENTRY_AREA, shard, &[])
+}
+
 fn put(batch: &mut Batch, key: &[u8], value: &[u8]) {
     batch.put(key, logkey::seal(key, value));
 }

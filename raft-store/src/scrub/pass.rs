@@ -11,6 +11,7 @@ use stentor_proto::ids::ShardId;
 
 use super::backlog::Stale;
 use crate::{
+    conversation_index,
     db::{Db, DbError, Table},
     logkey,
     options::{Bottom, LAST_LEVEL},
@@ -46,8 +47,13 @@ impl Targets {
     fn of_state(batch: &[(ShardId, Stale)], last_table: u64) -> Self {
         let mut targets = Self { last_table, ..Self::default() };
         let whole = |prefix: &[u8]| ((prefix.to_vec(), prefix_end(prefix)), last_table);
-        for (_, stale) in batch {
+        for (shard, stale) in batch {
             let (slots, keys): (Vec<_>, Vec<_>) = stale.keys.iter().partition(|key| key.len() == size_of::<u16>());
+            if stale.everything || !slots.is_empty() {
+                // The index has the ids of conversations that were removed.
+                let (index, _) = whole(&conversation_index::prefix(*shard));
+                targets.ranges.push((index, stale.last_table.unwrap_or(last_table)));
+            }
             targets.keys.extend(keys.into_iter().cloned());
             targets.ranges.extend(slots.into_iter().map(|slot| whole(slot)));
             if stale.everything {
@@ -237,14 +243,18 @@ mod tests {
     fn ranges_are_merged_stripe_by_stripe_and_keys_one_by_one() {
         let tables: Vec<_> = (0..4).map(|n| table(1, &[0, 2 * n, 1], &[0, 2 * n + 1, 9])).collect();
         let span = |from: &[u8], to: &[u8]| (from.to_vec(), to.to_vec());
-        let index = span(&[0x80, 1], &[0x80, 2]);
+        let index = span(&[0x80, 1], &[0x80, 0x10, 0, 0, 0, 2]);
         assert_eq!(
             targets(&[&[0, 0], &[0, 2], &[0, 5], &[0, 4, 4]], false).merges(&tables),
             [span(&[0, 0], &[0, 3]), span(&[0, 5], &[0, 6]), index, span(&[0, 4, 4], &[0, 4, 4])]
         );
         assert_eq!(
             targets(&[], true).merges(&tables),
-            [span(&[0, 0], &[0, 3, 9]), span(&[0, 3, 9, 0], &[0, 7, 9]), span(&[0, 7, 9, 0], &[0x80, 2])]
+            [
+                span(&[0, 0], &[0, 3, 9]),
+                span(&[0, 3, 9, 0], &[0, 7, 9]),
+                span(&[0, 7, 9, 0], &[0x80, 0x10, 0, 0, 0, 2])
+            ]
         );
     }
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use stentor_engine::{apply::APP_REMOVAL, command, effect::Outcome};
 use stentor_proto::{
     Bytes, Message,
@@ -49,6 +49,8 @@ pub(super) async fn run(api: &Api, admin: &Claims, request: RemoveAppRequest) ->
             return Ok(RemoveAppResponse { next: place.encode_to_vec().into(), ..response });
         }
     }
+    // The caller keeps `after`, which may be stale. Data without keys would belong to whoever creates the app again.
+    place.found = place.found || has_data(node, admin, &shards).await?;
     if !place.found {
         propose(node, META_SHARD, command::encode(&command::remove_app(&admin.app))).await?;
     }
@@ -72,13 +74,27 @@ fn check(node: &Node, admin: &Claims, app: &str) -> Result<Vec<u32>, Refusal> {
     Ok(shards)
 }
 
-async fn remove_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Result<AppData, Refusal> {
+async fn has_data(node: &Node, admin: &Claims, shards: &[u32]) -> Result<bool, Refusal> {
+    let probe = |shard| async move {
+        let page = read_page(node, admin, &AppRemovalPlace { shard, ..AppRemovalPlace::default() }).await?;
+        Ok::<_, Refusal>(!page.commands.is_empty())
+    };
+    let found = try_join_all(shards.iter().copied().map(probe).collect::<Vec<_>>()).await?;
+    Ok(found.contains(&true))
+}
+
+async fn read_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Result<AppData, Refusal> {
     let (app, user) = (admin.app.as_str().into(), admin.user.as_str().into());
     let what = Some(lookup::What::AppData(place.clone()));
     let lookup = Lookup { shard: place.shard, app, user, what, ..Lookup::default() };
     let lookup_done::Result::AppData(data) = router::lookup(node, lookup).await? else {
         return Err(Reason::Internal.refusal());
     };
+    Ok(data)
+}
+
+async fn remove_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Result<AppData, Refusal> {
+    let data = read_page(node, admin, place).await?;
     let proposals = stream::iter(data.commands.clone()).map(|command| propose(node, ShardId(place.shard), command));
     proposals.buffer_unordered(MAX_IN_FLIGHT).try_collect::<()>().await?;
     Ok(data)

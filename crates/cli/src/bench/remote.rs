@@ -3,7 +3,11 @@
 //! An app's key derives from the signing key and the app's name. Workers and a later `bench clean` therefore need no
 //! other secret, and an app that merely has a similar name is never removed.
 
-use std::{path::Path, time::Duration};
+use std::{
+    path::Path,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use stentor_bench::{
     Target,
@@ -56,6 +60,8 @@ const PASS_DELAY: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(super) struct Operator {
     server: Address,
+    /// What `server` resolved to. On Kubernetes, its Service can be deleted together with the run.
+    gateways: Arc<OnceLock<Vec<Address>>>,
     context: ApiContext,
     key_pem: String,
 }
@@ -78,7 +84,7 @@ impl Operator {
         let Credential::Key(signer) = &context.credential else {
             return Err(Failure::misuse("the folder has no signing key: name one with --signing-key"));
         };
-        Ok(Self { server, key_pem: signer.private_key_pem().to_owned(), context })
+        Ok(Self { server, gateways: Arc::default(), key_pem: signer.private_key_pem().to_owned(), context })
     }
 
     /// The certificate with which coordinator and workers authenticate each other.
@@ -94,6 +100,7 @@ impl Operator {
             Some(_) => self.server.hosts().await.map_err(Failure::failed)?.into_iter().map(Address::from).collect(),
             None => vec![self.server.clone()],
         };
+        self.gateways.get_or_init(|| gateways.clone());
         let nodes = scrape::discover(metrics).await.map_err(failure)?;
         let up = |role: &'static str| status.nodes.iter().filter(move |node| node.role == role && node.state == "up");
         let missing = up("broker").chain(up("gateway")).filter(|up| nodes.iter().all(|node| node.name != up.name));
@@ -134,18 +141,24 @@ impl Operator {
         Ok(PutAppRequest { app: Some(App { app: app.into(), keys: kids.iter().map(key).collect() }) })
     }
 
-    /// Calls `server` as the admin of a temporary app.
-    fn api_of(&self, app: &str, server: Address) -> Result<Api, Failure> {
+    /// The address of the cluster, then those that it had at the start.
+    fn addresses(&self) -> Vec<Address> {
+        [&self.server].into_iter().chain(self.gateways.get().into_iter().flatten()).cloned().collect()
+    }
+
+    /// Calls these addresses as the admin of a temporary app.
+    fn api_of(&self, app: &str, apis: Vec<Address>) -> Result<Api, Failure> {
         let (user, expires_s) = (UserId::new("admin")?, (unix_time() + ADMIN_TOKEN_LIFETIME).as_secs());
         let claims = Claims { app: AppId::new(app)?, user, device: None, admin: true, expires_s };
         let token = token::mint(&self.app_key(app)?.0, ADMIN_KID, &claims).map_err(Failure::failed)?;
         let credential = Credential::Token(token);
-        Api::new(&ApiContext { apis: vec![server], credential, ..self.context.clone() })
+        Api::new(&ApiContext { apis, credential, ..self.context.clone() })
     }
 
     /// The temporary apps of this signing key that exist.
     pub(super) async fn apps(&self) -> Result<Vec<String>, Failure> {
-        let apps = Api::new(&self.context)?.call::<admin::ListApps>(ListAppsRequest {}).await?.apps;
+        let api = Api::new(&ApiContext { apis: self.addresses(), ..self.context.clone() })?;
+        let apps = api.call::<admin::ListApps>(ListAppsRequest {}).await?.apps;
         let has_derived_key = |app: &App| {
             let derived = self.app_key(&app.app).map(|(_, public)| public).unwrap_or_default();
             app.keys.iter().any(|key| key.public_key_pem == derived)
@@ -172,14 +185,14 @@ impl Operator {
     pub(super) async fn create(&self, app: &str, gateways: Vec<Address>) -> Result<(), Failure> {
         Api::new(&self.context)?.call::<admin::PutApp>(self.put_request(app, &[ADMIN_KID, LOAD_KID])?).await?;
         for gateway in gateways {
-            call::<conversations::List>(&self.api_of(app, gateway)?, ListRequest::default()).await?;
+            call::<conversations::List>(&self.api_of(app, vec![gateway])?, ListRequest::default()).await?;
         }
         Ok(())
     }
 
     /// Removes a temporary app with all its data, if it exists. Returns what was removed.
     pub(super) async fn remove(&self, app: &str) -> Result<RemoveAppResponse, Failure> {
-        let (api, mut total) = (self.api_of(app, self.server.clone())?, RemoveAppResponse::default());
+        let (api, mut total) = (self.api_of(app, self.addresses())?, RemoveAppResponse::default());
         let exists = async || self.apps().await.map(|apps| apps.iter().any(|known| known == app));
         if !exists().await? {
             return Ok(total);
