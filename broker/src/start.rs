@@ -38,8 +38,8 @@ use crate::{
         metrics::Metrics,
     },
     cluster::{
-        app_keys, enrol, gossip_key, hand_over, health, heartbeat, join, membership, moves, peers, remove_replicas,
-        scrub, upgrade, upkeep,
+        app_keys, enrol, gossip_key, hand_over, health, heartbeat, join, membership, moves, peers, readiness,
+        remove_replicas, scrub, upgrade, upkeep,
     },
     network::Links,
     node::{
@@ -145,6 +145,7 @@ fn begin(
     let clocks = Arc::new(Clocks::default());
     let parking = Arc::new(Parking::new(config.park_after(), host.wall_ms() << 20));
     let links = Links::new(parking, config.snapshot_bytes_per_s);
+    links.fence(&store.fences().map_err(|error| StartError::Serve(format!("the file `fenced`: {error}")))?.to_proto());
     let keys = Credentials::load(&config.tls)?;
     metrics.describe(&config.name, keys.clone());
     let (server_tls, api_tls) = (keys.peer_server()?, keys.api_server()?);
@@ -167,6 +168,7 @@ fn begin(
     node.run(membership::run(node.clone()));
     node.run(heartbeat::run(node.clone()));
     node.run(health::run(node.clone()));
+    node.run(readiness::catch_up(node.clone()));
     node.run(upgrade::run(node.clone()));
     node.run(gossip_key::keep_key(node.clone()));
     node.run(app_keys::run(node.clone()));
@@ -249,7 +251,7 @@ fn serve(
     probes.set_started(true);
     let serving = serve_probes(http, probes.clone(), node.stop.clone().cancelled_owned());
     run(node, servers, "probes", serving);
-    servers.spawn(node.supervised(upkeep::probes(node.clone(), probes, health)));
+    servers.spawn(node.supervised(readiness::probes(node.clone(), probes, health)));
     Ok(())
 }
 
@@ -279,14 +281,14 @@ impl Broker {
         Some(view.placement.shards.iter().filter(|placement| ShardId(placement.shard) != META_SHARD).count() as u32)
     }
 
-    /// Returns when every replica here knows its leader and the cluster is made.
+    /// Returns when the cluster is made, and every replica here has caught up and knows its leader.
     ///
     /// # Errors
     /// See [`ReadyError`].
     pub async fn ready(&self, deadline: Duration) -> Result<(), ReadyError> {
         let mut failed = self.node.failed.subscribe();
         let ready = async {
-            let mut readiness = upkeep::Readiness::default();
+            let mut readiness = readiness::Readiness::default();
             while !readiness.is_ready(&self.node) {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
@@ -312,7 +314,8 @@ impl Broker {
         let leaderless = in_short(&leaderless.map(|h| h.shard).collect());
         let new = view.placement.shards.iter().filter(|p| !p.initialized).map(|p| ShardId(p.shard));
         let new = in_short(&new.collect());
-        format!("shards without a leader: {leaderless}; not begun: {new}")
+        let behind = in_short(&self.node.catching_up.lock().clone().unwrap_or_default());
+        format!("shards without a leader: {leaderless}; not begun: {new}; without their data or vote here: {behind}")
     }
 
     /// Completes when the broker cannot go on, with the reason; then it should be shut down.

@@ -224,6 +224,7 @@ impl ApplyThread {
         }
         state.is_mid_entry = false;
         let appended = state.cache.take_appended();
+        state.progress.seqs = state.cache.seqs;
         let progress = &mut state.progress;
         progress.applied = Some(run.log_id);
         progress.chain = apply::chain(progress.chain, &run.bundle);
@@ -264,6 +265,7 @@ const ENTRY_BYTES: u64 = 64;
 fn begin(state: &mut ShardState, log_id: RaftLogId, bundle: Bytes, asked: Asked) -> Result<EntryRun, String> {
     let parsed = Bundle::parse(bundle.clone()).map_err(|e| format!("entry {log_id}: {e}"))?;
     let context = apply::begin_entry(&mut state.progress.stamp, &parsed).map_err(|e| format!("entry {log_id}: {e}"))?;
+    state.cache.seqs = state.progress.seqs;
     let commands: Vec<Bytes> = parsed.commands().collect();
     let out = Applied { outcomes: Vec::with_capacity(commands.len()), effects: Vec::with_capacity(commands.len()) };
     Ok(EntryRun { log_id, bundle, context, commands, next: 0, out, asked })

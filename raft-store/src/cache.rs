@@ -22,6 +22,7 @@ use stentor_proto::ids::Seq;
 use crate::{
     conversation_index::{Change, Changes},
     event_blocks::EventRun,
+    seqs::Seqs,
     sieve::{ROW_OVERHEAD_BYTES, Sieve},
     task_index::{Counts, Summary},
 };
@@ -136,6 +137,8 @@ pub(crate) struct Cache {
     generation: u64,
     /// Events appended since the last [`Self::take_appended`], less those that expired.
     appended: i64,
+    /// A working copy of `Progress::seqs` while an entry is applied.
+    pub(crate) seqs: Seqs,
     /// A write that broke the contract of [`Rows`]: the replica must stop.
     broken: Option<String>,
 }
@@ -152,6 +155,7 @@ impl Cache {
             waited_for: false,
             generation: 0,
             appended: 0,
+            seqs: Seqs::default(),
             broken: None,
         }
     }
@@ -379,6 +383,7 @@ impl Rows for Cache {
     }
 
     fn put(&mut self, key: RowKey, row: Row) {
+        self.seqs.note(&row);
         self.write(key, Some(row));
     }
 
@@ -395,6 +400,14 @@ impl Rows for Cache {
     fn remove_events(&mut self, conversation: &Entity, count: u64) {
         self.appended = self.appended.saturating_sub_unsigned(count);
         self.dirty.remove_events(conversation);
+    }
+
+    fn seq_floor(&self) -> u64 {
+        self.seqs.floor
+    }
+
+    fn raise_seq_floor(&mut self, floor: u64) {
+        self.seqs.floor = self.seqs.floor.max(floor);
     }
 
     fn scrub(&mut self, entity: &Entity) {

@@ -28,6 +28,7 @@ use crate::{
     db::{Db, DbError},
     log::LogCore,
     prefetch::Prefetch,
+    seqs::Seqs,
     task_index,
     types::{RaftLogId, StoredMembership},
     wire::{self, BadWire},
@@ -41,6 +42,7 @@ pub(crate) struct Progress {
     pub(crate) stamp: StampMs,
     pub(crate) chain: u64,
     pub(crate) events: u64,
+    pub(crate) seqs: Seqs,
 }
 
 impl Progress {
@@ -55,6 +57,8 @@ impl Progress {
             last_stamp_ms: self.stamp.0,
             chain_hash: self.chain,
             events: self.events,
+            seq_floor: self.seqs.floor,
+            highest_seq: self.seqs.highest,
             membership_logged: logged.is_some(),
             applied_any: self.applied.is_some(),
         }
@@ -67,6 +71,7 @@ impl Progress {
             stamp: StampMs(row.last_stamp_ms),
             chain: row.chain_hash,
             events: row.events,
+            seqs: Seqs { floor: row.seq_floor, highest: row.highest_seq },
         })
     }
 }

@@ -367,7 +367,10 @@ FAULTS: dict[str, tuple[Fault, set[str]]] = {
     # First: other faults restart nodes too, and this alert looks back for an hour.
     "crashes": (crashes, {"StentorRestarting"}),
     "canary": (canary_stopped, {"StentorCanaryMissing"}),
-    "broker": (lambda cluster: killed(cluster, "broker-1"), {"StentorNodeDown", "StentorBrokerMissing"}),
+    "broker": (
+        lambda cluster: killed(cluster, "broker-1"),
+        {"StentorNodeDown", "StentorBrokerMissing", "StentorShardsUnderReplicated"},
+    ),
     "majority": (lambda cluster: killed(cluster, *BROKERS[:2]), {"StentorShardsWithoutLeader", "StentorCanaryFailing"}),
     "disk": (full_disk, {"StentorDiskFilling", "StentorDiskNearlyFull"}),
     "certificate": (old_certificate, {"StentorCertificateExpiring", "StentorCertificateExpiresToday"}),

@@ -40,6 +40,8 @@ pub(crate) struct Metrics {
     pub(crate) leaders: Gauge,
     /// Shards of which this broker knows that they have no quorum or no leader.
     pub(crate) without_quorum: Gauge,
+    /// Shards led here with fewer reachable, up-to-date voters than they should have.
+    pub(crate) under_replicated: Gauge,
     /// Replicas hosted here.
     pub(crate) replicas: Gauge,
     /// Replicas that are parked.
@@ -111,6 +113,8 @@ impl Metrics {
         broker.register("led_shards", "Shards led here, with a quorum", self.leaders.clone());
         let help = "Shards with a replica here and without a quorum or a leader";
         broker.register("shards_without_quorum", help, self.without_quorum.clone());
+        let help = "Shards led here with fewer reachable, up-to-date voters than they should have";
+        broker.register("under_replicated_shards", help, self.under_replicated.clone());
         broker.register("hosted_replicas", "Replicas hosted here", self.replicas.clone());
         broker.register("parked_replicas", "Replicas that are parked", self.parked.clone());
         broker.register("apply_lag_entries", "Entries committed and not applied", self.apply_lag.clone());

@@ -33,6 +33,8 @@ pub(crate) struct Told {
     pub(crate) replaced: Vec<ShardId>,
     /// The cluster has removed this broker.
     pub(crate) removed: bool,
+    /// A rescue has fenced this broker's directory.
+    pub(crate) fenced: bool,
     pub(crate) answer: JoinAnswer,
 }
 
@@ -59,6 +61,7 @@ impl From<IdentifyResponse> for Told {
             current,
             replaced: response.replaced.into_iter().map(ShardId).collect(),
             removed: response.removed,
+            fenced: response.fenced,
             answer,
         }
     }

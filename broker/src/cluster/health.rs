@@ -7,7 +7,7 @@ use stentor_engine::health::{NEWS, News, in_short};
 use stentor_raft_store::space;
 use tokio::time::Instant;
 
-use super::upkeep::Readiness;
+use super::{readiness::Readiness, replication};
 use crate::{base::environment::Place, node::Node, replica::shard::HostedShard};
 
 /// Between two looks.
@@ -47,6 +47,7 @@ fn look(node: &Node, has_begun: bool) {
         node.metrics.disk.0.set(free as i64);
         node.metrics.disk.1.set(all as i64);
     }
+    node.metrics.under_replicated.set(if has_begun { replication::count(node) as i64 } else { 0 });
     let mut health = node.health.lock();
     let mut news = health.look(node.started.elapsed().as_millis() as u64, silent, without);
     let lost = health.lost_shards();

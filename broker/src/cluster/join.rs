@@ -186,6 +186,7 @@ pub(crate) async fn identify(node: &Node, asked: &IdentifyRequest) -> IdentifyRe
     // Who is the newest directory of its broker as far as known here does not ask for its shards.
     let is_replaced = asked.incarnation > 0 && view.as_ref().is_some_and(|view| view.is_replaced(asking));
     let hosted = if is_replaced { node.replicas.all() } else { Arc::default() };
+    let fenced = asked.cluster_id == cluster_id && node.links.is_fenced(asking);
     IdentifyResponse {
         replaced: hosted.iter().filter(|h| h.has_replaced(asking)).map(|h| h.shard.0).collect(),
         cluster_id,
@@ -198,7 +199,8 @@ pub(crate) async fn identify(node: &Node, asked: &IdentifyRequest) -> IdentifyRe
         protocol: line::CONTROL.newest,
         upgrade_held: upgrade_task::is_held(node).await,
         knows_brokers: view.is_some(),
-        removed: asked.incarnation > 0 && view.is_some_and(|view| view.is_removed(asking)),
+        fenced,
+        removed: fenced || asked.incarnation > 0 && view.is_some_and(|view| view.is_removed(asking)),
     }
 }
 
@@ -373,7 +375,7 @@ async fn announce(node: &Node, own: ReplicaId, cluster_id: &str) {
         for (peer, told) in ask_all(node).await {
             let Some(told) = told.filter(|told| told.answer.cluster_id == cluster_id) else { continue };
             if told.removed {
-                return node.fail(REMOVED);
+                return node.fail(if told.fenced { retire::FENCED } else { REMOVED });
             }
             if told.current > own.incarnation {
                 superseded = true;

@@ -112,6 +112,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
             .without(revoked.clone()),
         apps,
         position,
+        rescues: cluster.rescues,
         revoked,
         retentions,
     }))
@@ -150,6 +151,7 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
             Ok(Some(mut view)) => {
                 view.brokers.iter_mut().for_each(|broker| relocate(broker, &node.config));
                 node.levels.heard(view.level);
+                node.links.fence(&view.fences().to_proto());
                 node.gossip.hear_keys(&view.gossip_keys);
                 node.hook.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));
                 node.meta.publish(view);

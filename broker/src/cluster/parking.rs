@@ -227,6 +227,7 @@ pub(crate) fn told(
         let parking = &node.links.parking;
         let checks = stream::iter(todo.park).map(|park| {
             let leader = leaders.get(&park.shard).map(|&id| ReplicaId::from_u64(id));
+            let leader = leader.filter(|leader| !node.links.is_fenced(*leader));
             let node = &node;
             async move { (park.shard, follow(&node.replicas, park, leader).await) }
         });

@@ -1,6 +1,10 @@
 //! Removes replicas that have moved to other brokers. One that may still be a voter stays: its data may be needed.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
@@ -24,7 +28,7 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) async fn run(node: Arc<Node>) {
     let mut changed = node.meta.watch();
     loop {
-        let view = changed.borrow_and_update().clone();
+        let (view, hosted) = (changed.borrow_and_update().clone(), Arc::downgrade(&node.replicas.all()));
         let left = view.as_ref().map(|view| left(&node.replicas, view)).unwrap_or_default();
         if let Some(view) = view.filter(|_| !left.is_empty()) {
             for hosted in unneeded(&node.links, &view, &left).await {
@@ -36,7 +40,15 @@ pub(crate) async fn run(node: Arc<Node>) {
         tokio::select! {
             changed = changed.changed() => if changed.is_err() { return },
             () = tokio::time::sleep(RETRY_DELAY), if !left.is_empty() => {}
+            () = opened(&node, &hosted), if left.is_empty() => {}
         }
+    }
+}
+
+/// Returns when the hosted replicas differ from `before`. After a start, those on disk open later than the placement loads.
+async fn opened(node: &Node, before: &Weak<[Arc<HostedShard>]>) {
+    while before.ptr_eq(&Arc::downgrade(&node.replicas.all())) {
+        node.heartbeats.notified().await;
     }
 }
 

@@ -7,6 +7,10 @@ use stentor_proto::ids::{Incarnation, ReplicaId};
 
 use crate::{network::replaced::Told, node::Node};
 
+/// Why a broker stops on a directory that a rescue has given up.
+pub(crate) const FENCED: &str = "FENCED: `stentor admin rescue` has declared this data directory lost, and the cluster has \
+                                 continued without it; move it away and start this broker with an empty one";
+
 /// Why a directory takes part no more; `by`: its broker's newest directory, as far as known.
 fn verdict(own: ReplicaId, by: Incarnation) -> String {
     let by = if by > own.incarnation { format!("incarnation {by}") } else { "a newer one".into() };
@@ -33,7 +37,10 @@ pub(crate) async fn leave(node: Arc<Node>, own: ReplicaId) {
     let mut told = node.links.replaced.0.subscribe();
     let mut left = BTreeSet::new();
     loop {
-        let Told { shards, newest } = told.borrow_and_update().clone();
+        let Told { shards, newest, fenced } = told.borrow_and_update().clone();
+        if fenced {
+            return node.fail(FENCED);
+        }
         for shard in shards.difference(&left) {
             tracing::error!(
                 event = "replaced",

@@ -1,4 +1,4 @@
-//! Periodic maintenance: checkpoints, log purges, failure checks and readiness. Only durably checkpointed log is
+//! Periodic maintenance: checkpoints, log purges and failure checks. Only durably checkpointed log is
 //! purged.
 
 use std::{
@@ -8,20 +8,15 @@ use std::{
 };
 
 use openraft::async_runtime::WatchReceiver;
-use stentor_api::Health;
 use stentor_proto::ids::ShardId;
 use stentor_raft_store::{Store, types::RaftLogId};
-use stentor_transport::probes::Probes;
 use tokio::time::Instant;
 
 use super::{
     log_retention::{self, Lag, LogRetention},
     open_replicas,
 };
-use crate::{
-    node::{Node, meta_view::MetaView},
-    replica::{replicas::All, shard::HostedShard},
-};
+use crate::{node::Node, replica::shard::HostedShard};
 
 /// How often logs are purged, lag is measured and new shards are noted as initialized.
 const ROUND: Duration = Duration::from_secs(1);
@@ -163,66 +158,4 @@ pub(crate) async fn failures(node: Arc<Node>) {
         }
         let Ok(()) = failed.changed().await else { return };
     }
-}
-
-/// Judges whether callers should be sent to a broker.
-#[derive(Default)]
-pub(crate) struct Readiness {
-    /// The picture of the cluster and the replicas here that were seen to have begun.
-    begun: Option<(Arc<MetaView>, All)>,
-}
-
-impl Readiness {
-    /// Whether the cluster is made, and every replica here knows a leader.
-    pub(crate) fn is_ready(&mut self, node: &Node) -> bool {
-        let Some(view) = node.meta.view() else { return false };
-        if node.failed.borrow().is_some() || node.stop.is_cancelled() {
-            return false;
-        }
-        let all = node.replicas.all();
-        // Shards are many, and what they are is asked often and changes rarely.
-        let same = |(of, here): &(Arc<MetaView>, All)| Arc::ptr_eq(of, &view) && Arc::ptr_eq(here, &all);
-        if !self.begun.as_ref().is_some_and(same) {
-            self.begun = have_begun(node, &view, &all).then_some((view, all));
-        }
-        // A parked replica knows its leader.
-        let settled = |hosted: &Arc<HostedShard>| {
-            let known = hosted.leadership();
-            known.leader.is_some() && (known.ready || !known.leads)
-        };
-        self.begun.is_some() && node.links.parking.ticking(&node.replicas).iter().all(settled)
-    }
-}
-
-/// Whether all shards are initialized, and those that ought to be here are.
-fn have_begun(node: &Node, view: &MetaView, all: &All) -> bool {
-    // Two ascending lists: who is here and who ought to be.
-    let mut hosted = all.iter().map(|hosted| hosted.shard).peekable();
-    let mut is_hosted = |shard| {
-        while hosted.next_if(|at| *at < shard).is_some() {}
-        hosted.peek() == Some(&shard) || node.replicas.get(shard).is_some()
-    };
-    view.placement.shards.iter().all(|placement| {
-        let here = placement.replicas.iter().any(|&id| id >> 32 == u64::from(node.broker.0));
-        placement.initialized && (!here || is_hosted(ShardId(placement.shard)))
-    })
-}
-
-/// Keeps the probes and the gRPC health service true, after each heartbeat.
-pub(crate) async fn probes(node: Arc<Node>, probes: Probes, health: Health) {
-    let (mut told, mut readiness) = (None, Readiness::default());
-    loop {
-        tokio::select! {
-            () = node.heartbeats.notified() => {}
-            () = node.stop.cancelled() => break,
-        }
-        let ready = readiness.is_ready(&node);
-        probes.set_ready(ready);
-        probes.set_live(node.failed.borrow().is_none());
-        if told.replace(ready) != Some(ready) {
-            health.set(ready).await;
-        }
-    }
-    probes.set_ready(false);
-    health.set(false).await;
 }

@@ -84,6 +84,9 @@ pub(crate) struct Way {
 impl Way {
     fn link(&self, lane: Lane) -> Result<Arc<Link>, Error> {
         let peer = self.route.to.broker;
+        if self.links.is_fenced(self.route.to) {
+            return Err(RPCError::Unreachable(Unreachable::from_string(format!("broker {peer} is fenced"))));
+        }
         self.links.link(peer, lane).ok_or_else(|| {
             RPCError::Unreachable(Unreachable::from_string(format!("broker {peer} is not known to this one")))
         })

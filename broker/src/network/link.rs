@@ -28,7 +28,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::replaced::{REPLACED, Replaced};
+use super::replaced::{FENCED, REPLACED, Replaced};
 use crate::base::{
     clocks::Clocks,
     metrics::Metrics,
@@ -202,6 +202,8 @@ impl Link {
             Some(Message::Error(error)) => {
                 if error.reason == REPLACED {
                     self.replaced.note(ShardId(frame.shard));
+                } else if error.reason == FENCED {
+                    self.replaced.note_fenced();
                 }
                 let refused = LinkError::Refused(self.peer, format!("{}: {}", error.reason, error.message));
                 self.answered(frame.id, Err(refused));

@@ -11,7 +11,11 @@ pub(crate) mod snapshot;
 use std::{collections::BTreeMap, sync::Arc};
 
 use arc_swap::ArcSwap;
-use stentor_proto::ids::BrokerId;
+use stentor_engine::rescue::Fences;
+use stentor_proto::{
+    ids::{BrokerId, ReplicaId},
+    internal::Fence,
+};
 use stentor_transport::{Address, grpc::Channel};
 use tokio_util::sync::CancellationToken;
 
@@ -48,6 +52,8 @@ pub(crate) struct Links {
     peers: ArcSwap<BTreeMap<BrokerId, Arc<Peer>>>,
     /// What peers say of this directory's places.
     pub(crate) replaced: Arc<Replaced>,
+    /// Directories with which no Raft message is exchanged.
+    fences: ArcSwap<Fences>,
     /// Which shards are parked: no vote may be asked for there.
     pub(crate) parking: Arc<Parking>,
     /// What all snapshots share.
@@ -58,7 +64,13 @@ impl Links {
     /// Without any peer yet: see `cluster::peers::meet`.
     pub(crate) fn new(parking: Arc<Parking>, snapshot_bytes_per_s: u64) -> Arc<Self> {
         let snapshots = Pace::new(snapshot_bytes_per_s);
-        Arc::new(Self { peers: ArcSwap::default(), replaced: Arc::default(), parking, snapshots })
+        Arc::new(Self {
+            peers: ArcSwap::default(),
+            replaced: Arc::default(),
+            fences: ArcSwap::default(),
+            parking,
+            snapshots,
+        })
     }
 
     pub(crate) fn peer(&self, peer: BrokerId) -> Option<Arc<Peer>> {
@@ -78,6 +90,21 @@ impl Links {
     /// Whether there is a stream to a peer. It is told to `parking` after it is there ([`Parking::connected`]).
     pub(crate) fn reaches(&self, peer: BrokerId) -> bool {
         self.peers.load().get(&peer).is_some_and(|peer| peer.control.is_connected())
+    }
+
+    /// Whether a rescue has fenced a directory.
+    pub(crate) fn is_fenced(&self, id: ReplicaId) -> bool {
+        self.fences.load().covers(id)
+    }
+
+    /// All fences.
+    pub(crate) fn fences(&self) -> Vec<Fence> {
+        self.fences.load().to_proto()
+    }
+
+    /// Enforces these fences too, until the process ends.
+    pub(crate) fn fence(&self, more: &[Fence]) {
+        self.fences.rcu(|fences| Fences::clone(fences).with(more));
     }
 
     /// All peers, ascending.

@@ -7,6 +7,8 @@ use tokio::sync::watch;
 
 /// Why a message of a replaced replica is refused. Its sender leaves the shard for good.
 pub(crate) const REPLACED: &str = "REPLACED";
+/// Why a message of a fenced directory is refused. Its sender stops.
+pub(crate) const FENCED: &str = "FENCED";
 
 /// What others have said.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -15,6 +17,8 @@ pub(crate) struct Told {
     pub(crate) shards: BTreeSet<ShardId>,
     /// The newest directory of its broker; 0: nobody has said it.
     pub(crate) newest: Incarnation,
+    /// A rescue has fenced this directory.
+    pub(crate) fenced: bool,
 }
 
 /// What others have said so far. It never becomes less: see `stentor_engine::membership`.
@@ -36,6 +40,11 @@ impl Replaced {
             *told != before
         });
         before.newest == Incarnation(0)
+    }
+
+    /// Another broker says that this directory is fenced.
+    pub(crate) fn note_fenced(&self) {
+        self.0.send_if_modified(|told| !std::mem::replace(&mut told.fenced, true));
     }
 
     /// Whether the place in a shard is taken.

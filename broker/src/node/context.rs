@@ -1,13 +1,13 @@
 //! `Node`: the state that all parts of a broker share, and its background tasks. Whatever holds it must end on `stop`.
 
-use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use stentor_api::Receipts;
 use stentor_engine::health::{Health, NEWS};
 use stentor_gossip::Gossip;
-use stentor_proto::ids::BrokerId;
+use stentor_proto::ids::{BrokerId, ShardId};
 use stentor_raft_store::Store;
 use stentor_transport::{Host, tls::ClientTls};
 use tokio::{
@@ -59,6 +59,8 @@ pub(crate) struct Node {
     pub(crate) heartbeats: Notify,
     /// Which brokers are silent, and which shards have no quorum.
     pub(crate) health: Mutex<Health>,
+    /// The shards that still lack this broker's data or vote since its start; `None` once it has caught up.
+    pub(crate) catching_up: Mutex<Option<BTreeSet<ShardId>>>,
     /// What this broker waits for before it can take part, for people.
     waits_for: Mutex<Option<String>>,
     /// Everything that runs beside calls: a stopped broker must hold nothing of its directory any more.
@@ -122,6 +124,7 @@ impl Node {
             leaders: watch::Sender::new(()),
             heartbeats: Notify::new(),
             health: Mutex::default(),
+            catching_up: Mutex::new(Some(BTreeSet::new())),
             waits_for: Mutex::default(),
             tasks: Mutex::default(),
         })

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use stentor_engine::{membership::Goal, meta::numbers, placement::SlotMap};
+use stentor_engine::{membership::Goal, meta::numbers, placement::SlotMap, rescue::Fences};
 use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
@@ -26,6 +26,10 @@ pub(crate) struct Known {
     /// The last one given.
     given: Incarnation,
     zone: String,
+    /// Empty until its first directory has joined.
+    pub(crate) name: String,
+    /// Directories up to this one are fenced.
+    pub(crate) fenced: Incarnation,
     pub(crate) state: BrokerState,
 }
 
@@ -54,6 +58,8 @@ pub(crate) struct MetaView {
     pub(crate) backup_ms: u64,
     /// Of this shard's log, that the picture shows at least.
     pub(crate) position: u64,
+    /// The number of completed rescues.
+    pub(crate) rescues: u32,
     /// Whose tokens are refused.
     pub(crate) revoked: Vec<Revoke>,
     /// The age in ms at which events are removed, by app.
@@ -126,6 +132,13 @@ impl MetaView {
         self.incarnation(replica.broker) > replica.incarnation
     }
 
+    /// The fences of all completed rescues.
+    pub(crate) fn fences(&self) -> Fences {
+        let mut fences = Fences::default();
+        self.known.iter().for_each(|(&broker, known)| fences.add(ReplicaId { broker, incarnation: known.fenced }));
+        fences
+    }
+
     /// As gateways get it.
     pub(crate) fn to_proto(&self, leaders: Vec<LeaderHint>) -> PlacementView {
         PlacementView {
@@ -137,7 +150,8 @@ impl MetaView {
             leaders,
             level: self.level.0,
             gossip_keys: self.gossip_keys.clone(),
-            position: self.position,
+            // Gateways ignore lower positions, and may have seen some that a rescue has lost.
+            position: self.position + (u64::from(self.rescues) << 40),
             revoked: Some(Revoked { tokens: self.revoked.clone() }),
         }
     }
@@ -165,7 +179,15 @@ impl Known {
     pub(crate) fn of(row: &BrokerRow) -> Self {
         let (current, given) = numbers(row);
         let state = BrokerState::try_from(row.state).unwrap_or_default();
-        Self { current: Incarnation(current), given: Incarnation(given), zone: text(&row.zone), state }
+        let name = row.broker.as_ref().map(|put| text(&put.name)).unwrap_or_default();
+        Self {
+            current: Incarnation(current),
+            given: Incarnation(given),
+            zone: text(&row.zone),
+            name,
+            fenced: Incarnation(row.fenced),
+            state,
+        }
     }
 }
 

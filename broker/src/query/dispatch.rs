@@ -37,6 +37,10 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read) -> Result<HistoryRes
         reader.held = hosted.reader.row(&reader.entity.hold()).await?.is_some();
     }
     may_go_on(&reader.view, read)?;
+    if read.upto_removal && request.after_seq.is_some_and(|after| Seq(after) >= reader.view.head()) {
+        // The stream may be waiting for events that a rescue has lost.
+        reader.view = reader.view.above_floor(hosted.reader.seq_floor());
+    }
     let limit = match request.limit as usize {
         0 => limits::PAGE_ITEMS,
         n => n.min(limits::PAGE_ITEMS),

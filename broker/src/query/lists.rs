@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use stentor_engine::{
     key::{Entity, Kind},
     limits,
+    rescue::floor,
     rows::Row,
     user::{self, set_view},
 };
@@ -22,7 +23,7 @@ use super::{
     Context, Query,
     access::Caller,
     paging::{self, limit, sub},
-    reader::{NotRead, bad_id, user_head},
+    reader::{NotRead, bad_id, user_row},
 };
 use crate::replica::shard::HostedShard;
 
@@ -38,7 +39,8 @@ impl Query for ListRequest {
 
     async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
         // Before the list: whatever changes while that is read has a higher seq.
-        let head = user_head(cx.hosted, &user).await?.0;
+        let (row, seq_floor) = (user_row(cx.hosted, &user).await?, cx.hosted.reader.seq_floor());
+        let (head, lost_sessions) = (floor::user_head(&row, seq_floor).0, floor::lost_sessions(&row, seq_floor));
         let (listed, next) = page(cx.hosted, &user, cx.lookup, self).await?;
         let device = DeviceId::check(cx.lookup.device.as_bytes()).ok();
         let mut keys: Vec<_> = device.map(|device| user::device_key(&user, device)).into_iter().collect();
@@ -61,7 +63,7 @@ impl Query for ListRequest {
             seq: row.seq,
             view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), cx.now.0)),
         };
-        Ok(UserState { conversations: listed.into_iter().map(state).collect(), next, head, session_no })
+        Ok(UserState { conversations: listed.into_iter().map(state).collect(), next, head, session_no, lost_sessions })
     }
 }
 

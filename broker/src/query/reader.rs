@@ -13,13 +13,14 @@ use openraft::{
 use stentor_engine::{
     access::{self, Segment, View},
     key::Entity,
+    rescue::floor,
     rows::Row,
     user,
 };
 use stentor_proto::{
     Bytes,
     ids::{BrokerId, Seq},
-    internal::{ConversationRow, ParticipantRow},
+    internal::{ConversationRow, ParticipantRow, UserRow},
     reason::Reason,
     v1::{HistoryResponse, Item, Refusal, item},
 };
@@ -259,9 +260,14 @@ pub(crate) fn bad_id(_: stentor_proto::ids::BadId) -> NotRead {
 
 /// The head of a user's own stream.
 pub(crate) async fn user_head(hosted: &HostedShard, user: &Entity) -> Result<Seq, NotRead> {
+    Ok(floor::user_head(&user_row(hosted, user).await?, hosted.reader.seq_floor()))
+}
+
+/// A user's own row; the default for an unknown user.
+pub(crate) async fn user_row(hosted: &HostedShard, user: &Entity) -> Result<UserRow, NotRead> {
     match hosted.reader.row(&user::user_key(user)).await? {
-        None => Ok(Seq(0)),
-        Some(Row::User(row)) => Ok(user::head(&row)),
+        None => Ok(UserRow::default()),
+        Some(Row::User(row)) => Ok(row),
         Some(_) => Err(Reason::Internal.into()),
     }
 }

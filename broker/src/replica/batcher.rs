@@ -172,11 +172,16 @@ impl Proposer {
         receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
     }
 
+    /// Proposes a command in an entry of at least this level, whichever level the cluster follows.
+    pub(crate) async fn call_at(&self, level: ApplyLevel, command: Bytes) -> ProposalAnswer {
+        let (sender, receiver) = oneshot::channel();
+        self.propose_at(level, command, 1, Reply::Once(sender));
+        receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
+    }
+
     /// Proposes the command that raises the cluster's apply level, in an entry of that level.
     pub(crate) async fn raise(&self, level: ApplyLevel, is_new_cluster: bool) -> ProposalAnswer {
-        let (sender, receiver) = oneshot::channel();
-        self.propose_at(level, command::encode(&command::raise_level(level, is_new_cluster)), 1, Reply::Once(sender));
-        receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
+        self.call_at(level, command::encode(&command::raise_level(level, is_new_cluster))).await
     }
 }
 

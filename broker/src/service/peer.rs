@@ -14,8 +14,9 @@ use stentor_proto::{
     internal::{
         AnnounceRequest, EnrolRequest, EnrolResponse, HoldUpgradeRequest, HoldUpgradeResponse, IdentifyRequest,
         IdentifyResponse, JoinRequest, JoinResponse, PeerBatch, PeerError, PeerFrame, ReleaseRequest, ReleaseResponse,
-        ResignRequest, ResignResponse, SettledRequest, SettledResponse, SnapshotAnswer, SnapshotChunk, join_response,
-        peer_frame::Message, peer_server::Peer,
+        RescueDone, RescueOrder, ResignRequest, ResignResponse, SettledRequest, SettledResponse, SnapshotAnswer,
+        SnapshotChunk, SpareRequest, SpareResponse, SurveyRequest, SurveyResponse, join_response, peer_frame::Message,
+        peer_server::Peer,
     },
     v1::Refusal,
 };
@@ -29,15 +30,16 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
     base::queue::{FrameQueue, next_batch},
-    cluster::{enrol, join, moves, parking, remove_replicas, upgrade},
+    cluster::{enrol, join, moves, parking, remove_replicas, replication, rescue, upgrade},
     network::{
         codec,
         link::{Lane, batches},
-        replaced::REPLACED,
+        replaced::{FENCED, REPLACED},
         snapshot,
     },
     node::{Node, meta_view::Meta},
     replica::shard::HostedShard,
+    status::from_refusal,
 };
 
 type Work = Pin<Box<dyn Future<Output = Message> + Send>>;
@@ -52,6 +54,9 @@ impl Peer for PeerService {
     async fn snapshot(&self, request: Request<Streaming<SnapshotChunk>>) -> Result<Response<SnapshotAnswer>, Status> {
         let mut inbound = request.into_inner();
         let announced = snapshot::announced(&mut inbound).await?;
+        if self.node.links.is_fenced(announced.from) {
+            return Err(Status::failed_precondition(GIVEN_UP));
+        }
         let shard = self.node.replicas.get(announced.shard);
         if shard.as_ref().is_some_and(|shard| is_replaced(&self.node.meta, shard, announced.from)) {
             let error = PeerError { reason: REPLACED.into(), message: TAKEN.into() };
@@ -102,6 +107,20 @@ impl Peer for PeerService {
     async fn settled(&self, request: Request<SettledRequest>) -> Result<Response<SettledResponse>, Status> {
         let shards = moves::settled_here(&self.node, request.into_inner().placement_version);
         Ok(Response::new(SettledResponse { shards }))
+    }
+
+    async fn spare(&self, request: Request<SpareRequest>) -> Result<Response<SpareResponse>, Status> {
+        Ok(Response::new(SpareResponse { shards: replication::spare(&self.node, request.get_ref()) }))
+    }
+
+    async fn survey(&self, request: Request<SurveyRequest>) -> Result<Response<SurveyResponse>, Status> {
+        let report = rescue::survivor::survey(&self.node, request.into_inner()).await;
+        report.map(Response::new).map_err(|refusal| from_refusal(&refusal))
+    }
+
+    async fn rescue(&self, request: Request<RescueOrder>) -> Result<Response<RescueDone>, Status> {
+        let done = rescue::survivor::carry_out(&self.node, request.into_inner()).await;
+        done.map(|()| Response::new(RescueDone {})).map_err(|refusal| from_refusal(&refusal))
     }
 
     async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
@@ -173,6 +192,7 @@ fn begin(node: &Arc<Node>, frame: PeerFrame) -> Option<impl Future<Output = Peer
             node.clocks.heard(sender.broker, beat.wall_ms, Instant::now());
             return None;
         }
+        _ if node.links.is_fenced(sender) => Err(error(FENCED, GIVEN_UP)),
         Message::Parked(told) if told.parks.len() > PARKS_AT_ONCE => Err(error("MALFORMED", "too many shards at once")),
         Message::Parked(told) => Ok(Box::pin(parking::told(node, sender.broker, told))),
         message => match node.replicas.get(ShardId(shard)) {
@@ -186,6 +206,7 @@ fn begin(node: &Arc<Node>, frame: PeerFrame) -> Option<impl Future<Output = Peer
 }
 
 const PARKED: &str = "this broker keeps the shard parked for its leader, or did less than a lease ago";
+const GIVEN_UP: &str = "a rescue has fenced this data directory";
 const TAKEN: &str = "a newer directory of this broker has its place in the shard";
 
 /// Whether the sender's place in a shard is taken. Placements change first and shards follow, so most messages are

@@ -14,9 +14,9 @@ use stentor_proto::{
     internal::{
         AnnounceRequest, AppendRequest, AppliedRow, EnrolRequest, EnrolResponse, HoldUpgradeRequest,
         HoldUpgradeResponse, IdentifyRequest, IdentifyResponse, JoinRequest, JoinResponse, PeerBatch, PeerError,
-        PeerFrame, RaftVote, ReleaseRequest, ReleaseResponse, ResignRequest, ResignResponse, SettledRequest,
-        SettledResponse, SnapshotAnswer, SnapshotChunk, SnapshotHead, Stage, TransferRequest, VoteRequest,
-        join_response,
+        PeerFrame, RaftVote, ReleaseRequest, ReleaseResponse, RescueDone, RescueOrder, ResignRequest, ResignResponse,
+        SettledRequest, SettledResponse, SnapshotAnswer, SnapshotChunk, SnapshotHead, SpareRequest, SpareResponse,
+        Stage, SurveyRequest, SurveyResponse, TransferRequest, VoteRequest, join_response,
         peer_client::PeerClient,
         peer_frame::Message,
         peer_server::{Peer, PeerServer},
@@ -83,6 +83,18 @@ impl Peer for Phantom {
     }
 
     async fn settled(&self, _: Request<SettledRequest>) -> Result<Response<SettledResponse>, Status> {
+        nothing()
+    }
+
+    async fn spare(&self, _: Request<SpareRequest>) -> Result<Response<SpareResponse>, Status> {
+        nothing()
+    }
+
+    async fn survey(&self, _: Request<SurveyRequest>) -> Result<Response<SurveyResponse>, Status> {
+        nothing()
+    }
+
+    async fn rescue(&self, _: Request<RescueOrder>) -> Result<Response<RescueDone>, Status> {
         nothing()
     }
 

@@ -126,6 +126,8 @@ pub fn commands() -> Vec<Command> {
         ("a", "x", removed),
         ("a", "ann", user()),
         ("", "", meta()),
+        ("", "", vec![op!(RaiseSeqFloor { floor: 1 << 32 })]),
+        ("a", "c", vec![op!(Hold { actor: actor("admin") })]),
     ];
     let commands = all.into_iter().flat_map(|(app, target, ops)| {
         ops.into_iter().map(move |op| wrap(app.into(), Bytes::copy_from_slice(target.as_bytes()), op))
@@ -211,6 +213,7 @@ fn meta() -> Vec<Op> {
         op!(RaiseLevel { level: LEVEL.0, is_new_cluster: true }),
         op!(PutGossipKey { key: vec![7; 32].into() }),
         op!(Revoke { app: "a".into(), user: "bob".into(), issued_ms: 1, until_ms: 900_000 }),
+        op!(FenceBrokers { fences: vec![Fence { broker: 1, incarnation: 1 }], holders: vec![Holder { shard: 1, replica: 2 << 32 | 2 }] }),
         op!(NoteBackup { begun_ms: 1 }),
         op!(PutRetention { app: "a".into(), retention_ms: 5_000 }),
         op!(RemoveApp { app: "b".into() }),

@@ -5,7 +5,10 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use stentor_cli_core::args::{ContextArgs, InArgs, retention};
 
-use crate::backup::args::{BackupVerb, RestoreArgs};
+use crate::{
+    backup::args::{BackupVerb, RestoreArgs},
+    rescue::RescueArgs,
+};
 
 /// What to do with an upgrade.
 #[derive(Debug, Subcommand)]
@@ -149,6 +152,8 @@ pub enum AdminVerb {
         #[arg(long, requires = "ordinals_from")]
         prefix: Option<String>,
     },
+    /// Recover shards that have lost their majority for good; without confirmation it only says what may be lost
+    Rescue(RescueArgs),
     /// Back up a cluster and manage its backups
     #[command(subcommand)]
     Backup(BackupVerb),

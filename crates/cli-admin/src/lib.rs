@@ -9,6 +9,7 @@ mod hold;
 pub mod kubernetes;
 mod pages;
 mod placement;
+mod rescue;
 mod revoke;
 mod scrub;
 mod top;
@@ -61,6 +62,7 @@ async fn execute(verb: AdminVerb, drill: RunDrill, output: Output) -> Result<(),
             let (least, prefix) = (ordinals_from.unwrap_or_default(), prefix.unwrap_or_default());
             placement::remove_from(&context, &prefix, least, output).await
         }
+        AdminVerb::Rescue(args) => rescue::run(args, output).await,
         AdminVerb::Hold { at, release } => hold::hold(at, release, output).await,
         AdminVerb::Retention { context, time } => erase::retention(&context, time, output).await,
         AdminVerb::EraseUser { context, erased } => erase::user(&context, erased, output).await,

@@ -118,6 +118,7 @@ mod tests {
             "admin transfer-leader 3 broker-2 --dir d",
             "admin verify --json --dir d",
             "admin rotate-gossip-key --dir d",
+            "admin rescue --confirm-lost broker-2,broker-3 --confirm-empty-shards --json",
             "presence --dir d",
             "presence ann bob --conversation c --watch --json --dir d",
             "presence set busy --text lunch --for 30m --user ann --dir d",

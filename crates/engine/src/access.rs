@@ -67,6 +67,13 @@ impl View {
         Self { gaps: row.unwrap_or_default().gaps, ..self }
     }
 
+    /// The view as it is once the conversation has moved up to its shard's seq floor.
+    #[must_use]
+    pub fn above_floor(mut self, floor: u64) -> Self {
+        crate::rescue::floor::leap(&mut self.conversation, &mut self.gaps, floor);
+        self
+    }
+
     fn stays(&self) -> &[Stay] {
         self.participant.as_ref().map_or(&[], |p| &p.stays)
     }

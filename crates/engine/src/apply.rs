@@ -89,7 +89,7 @@ pub fn begin_entry(last: &mut StampMs, bundle: &Bundle) -> Result<Context, Apply
 /// `records` is a reusable arena for event records; it must be empty, and is empty again afterwards.
 ///
 /// # Errors
-/// See [`ApplyError`]; `rows` and `out` are unchanged.
+/// See [`ApplyError`]; `rows` and `out` are unchanged, except that a conversation may have moved up to the seq floor.
 pub fn apply_command(
     rows: &mut impl Rows,
     ctx: &Context,
@@ -112,6 +112,7 @@ pub fn apply_command(
     match &command.op {
         Some(op) if operation::kind(op).1 <= ctx.level => {
             let mut txn = Txn { rows, ctx, records, effects: &mut out.effects, command: &command };
+            crate::rescue::floor::skip_lost_seqs(op, &mut txn)?;
             operation::apply(op, &mut txn, &mut out.outcomes)
         }
         // Nobody proposes it at that level, and a build that ends there would not know it.

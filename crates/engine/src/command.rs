@@ -36,6 +36,7 @@ pub use crate::{
     },
     meta::{
         change_broker::{put_broker_state, put_zone},
+        fence_brokers::fence_brokers,
         join_broker::join_broker,
         mark_initialized::mark_initialized,
         note_backup::note_backup,
@@ -49,6 +50,7 @@ pub use crate::{
         remove_app::remove_app,
         revoke::revoke,
     },
+    rescue::floor::raise_seq_floor,
     user::{
         block::{block, block_told},
         forget_conversation::forget_conversation,

@@ -36,11 +36,13 @@ cfg_if::cfg_if! {
         pub mod planted;
         pub mod receipts;
         pub mod related;
+        pub mod rescue;
         pub mod rights;
         pub mod route;
         pub mod rows;
         pub mod rules;
         pub mod scrub;
+        pub mod seq_floor;
         pub mod stamp;
         mod state;
         pub mod task;

@@ -185,6 +185,7 @@ operations! {
     OpenSession RemoveDevice MoveCursors UserConversation ForgetConversation SetStatus RestoreUser
     PutCluster PutApp PutBroker PutPlacement MarkInitialized JoinBroker RaiseLevel PutGossipKey ChangeBroker Revoke
     NoteBackup
+    FenceBrokers RaiseSeqFloor
     Receive
     SetView UpdateProfile Block BlockTold Blocked
     SetPermissions Restrict ChangeLink Join

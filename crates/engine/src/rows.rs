@@ -173,6 +173,12 @@ pub trait Rows {
     fn remove_events(&mut self, conversation: &Entity, count: u64);
     /// What this entity has lost must leave the files soon, too.
     fn scrub(&mut self, _: &Entity) {}
+    /// The lowest seq that the shard may assign since its latest rescue; 0 if it was never rescued.
+    fn seq_floor(&self) -> u64 {
+        0
+    }
+    /// Raises [`Self::seq_floor`].
+    fn raise_seq_floor(&mut self, _: u64) {}
 }
 
 /// Rows in a map: tests, models and the simulation's twin. Everything is always loaded.
@@ -182,6 +188,8 @@ pub struct MemoryRows {
     pub rows: BTreeMap<RowKey, Row>,
     /// All event records.
     pub events: BTreeMap<(Entity, Seq), Vec<u8>>,
+    /// See [`Rows::seq_floor`].
+    pub seq_floor: u64,
 }
 
 impl Rows for MemoryRows {
@@ -211,6 +219,14 @@ impl Rows for MemoryRows {
 
     fn expire_events(&mut self, conversation: &Entity, first: Seq, _: u64) {
         self.events.retain(|(of, seq), _| of != conversation || *seq >= first);
+    }
+
+    fn seq_floor(&self) -> u64 {
+        self.seq_floor
+    }
+
+    fn raise_seq_floor(&mut self, floor: u64) {
+        self.seq_floor = self.seq_floor.max(floor);
     }
 }
 

@@ -121,9 +121,9 @@ impl Session {
                 let (delivered, read) = (cursors(moves.delivered), cursors(moves.read));
                 return self.out.push(v1::CursorsMoved { delivered, read, refused: Vec::new() });
             }
-            // Another session of the device took over, or the user has removed it.
+            // Another session of the device took over, the user has removed it, or a rescue has lost the session.
             Ok(Reply::Outcome(Outcome::Refused {
-                reason: reason @ (Reason::SessionSuperseded | Reason::UnknownDevice),
+                reason: reason @ (Reason::SessionSuperseded | Reason::UnknownDevice | Reason::Unavailable),
                 ..
             })) => return self.fatal(reason.refusal()),
             Ok(Reply::Outcome(outcome)) => outcome.refusal().unwrap_or_else(|| Reason::Internal.refusal()),

@@ -3,6 +3,7 @@
 
 use stentor_engine::{
     limits,
+    rescue::floor,
     session::listing::{Ask, Listed},
 };
 use stentor_proto::{
@@ -55,12 +56,15 @@ impl Session {
     }
 
     /// Why this session is over, if the newest one of its device is another; 0: the user has removed the device.
-    fn is_over(&self, newest: Option<u64>) -> Option<Reason> {
-        match (newest?, self.server.session_no().0) {
+    fn is_over(&self, state: &internal::UserState) -> Option<Reason> {
+        match (state.session_no?, self.server.session_no().0) {
             // A caller without a device.
             (_, 0) => None,
+            (newest, own) if newest > own => Some(Reason::SessionSuperseded),
+            // Retryable: the device reconnects, which opens its session again.
+            (_, own) if floor::is_lost(state.lost_sessions, own) => Some(Reason::Unavailable),
             (0, _) => Some(Reason::UnknownDevice),
-            (newest, own) => (newest > own).then_some(Reason::SessionSuperseded),
+            _ => None,
         }
     }
 
@@ -103,7 +107,7 @@ impl Session {
             // The device takes what waits for it first: nothing that changed is left out, and no more is held.
             Ok(Reply::Lookup(Conversations(state))) if !self.has_room_for(&state) => self.streams.list.failed(now_ms),
             Ok(Reply::Lookup(Conversations(state))) => {
-                if let Some(reason) = self.is_over(state.session_no) {
+                if let Some(reason) = self.is_over(&state) {
                     return self.fatal(reason.refusal());
                 }
                 let (resuming, mut all) = (!self.streams.list.is_whole(), true);

@@ -233,6 +233,10 @@ impl Store {
         }
     }
 
+    pub(crate) fn dir(&self) -> &std::path::Path {
+        &self.config.dir
+    }
+
     /// Who this directory is; `None` while it is new.
     pub fn identity(&self) -> Option<Identity> {
         self.parts.identity.lock().clone()

@@ -6,6 +6,7 @@ mod guard;
 mod lifetime;
 mod naive;
 mod replicas;
+mod rescued;
 mod rules;
 mod seen;
 

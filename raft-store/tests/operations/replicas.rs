@@ -9,6 +9,7 @@ use openraft::{
 };
 use parking_lot::Mutex;
 use stentor_engine::{
+    access::View,
     apply,
     effect::{Applied, Outcome},
     key::{Entity, RowKey},
@@ -156,9 +157,20 @@ impl One {
             let keys: Vec<_> = sends.chain([entity.head()]).collect();
             let found = reader.rows(keys.clone()).await.unwrap();
             rows.extend(keys.into_iter().zip(found).filter_map(|(key, row)| Some((key, row?))));
-            let first = if let Some(Row::Conversation(head)) = rows.get(&entity.head()) { head.first_seq } else { 1 };
-            let forward = reader.events(&entity, Seq(first), Seq(u64::MAX), usize::MAX).await.unwrap();
-            let backward = reader.events_before(&entity, Seq(u64::MAX), usize::MAX, usize::MAX).await.unwrap();
+            let Some(Row::Conversation(head)) = rows.get(&entity.head()) else {
+                events.push(Vec::new());
+                continue;
+            };
+            let gaps = if let Some(Row::Gaps(gaps)) = rows.get(&entity.gaps()) { Some(gaps.clone()) } else { None };
+            let (mut forward, mut backward) = (Vec::new(), Vec::new());
+            for (from, to) in View::admin(*head).with_gaps(gaps).visible(Seq(0)) {
+                // Only a gap needs a bound.
+                let is_open = to.next().0 == head.next_seq;
+                let (end, before) = if is_open { (Seq(u64::MAX), Seq(u64::MAX)) } else { (to, to.next()) };
+                let limit = if from.0 == head.first_seq { usize::MAX } else { (to.0 - from.0 + 1) as usize };
+                forward.extend(reader.events(&entity, from, end, usize::MAX).await.unwrap());
+                backward.extend(reader.events_before(&entity, before, limit, usize::MAX).await.unwrap());
+            }
             assert!(forward == backward, "events of {id} are others when they are read from the end");
             events.push(forward);
         }

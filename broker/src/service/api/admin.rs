@@ -93,6 +93,7 @@ admin_table! { |api, node, admin, metadata, request|
     move_replica(MoveReplica) via other_meta_leader =>
         moves::move_one(node, ShardId(request.shard), &request.from, &request.to).await.map(|()| v1::MoveReplicaResponse {}),
     change_broker(ChangeBroker) via other_meta_leader => placement::change_broker(node, &request).await,
+    rescue(Rescue) => crate::cluster::rescue::run(node, &request).await,
     preview(Preview) => Ok(api.preview_at_leader(metadata, request).await?),
     restore(Restore) => backup::restore(node, request.parts).await.map(|taken| v1::RestoreResponse { taken }),
     note_backup(NoteBackup) => backup::note(node, request.begun_ms).await.map(|()| v1::NoteBackupResponse {}),

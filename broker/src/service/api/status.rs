@@ -14,7 +14,7 @@ use tonic::{Request, Status, metadata::MetadataMap};
 
 use super::{Api, because};
 use crate::{
-    cluster::{gossip_key, membership},
+    cluster::{gossip_key, membership, replication},
     node::meta_view::MetaView,
     replica::{parked::Parking, shard::HostedShard},
 };
@@ -46,7 +46,9 @@ impl Api {
         Ok(all
             .iter()
             .map(|hosted| {
-                shard_status(&self.node.links.parking, &view, hosted, durable(hosted.shard).map_or(0, |id| id.index))
+                let durable = durable(hosted.shard).map_or(0, |id| id.index);
+                let under_replicated = hosted.leadership().leads && replication::is_short(&self.node, &view, hosted);
+                ShardStatus { under_replicated, ..shard_status(&self.node.links.parking, &view, hosted, durable) }
             })
             .collect())
     }
@@ -97,6 +99,7 @@ fn shard_status(parking: &Parking, view: &MetaView, hosted: &HostedShard, durabl
         end_slot: hosted.slots.end.into(),
         initialized: placement.is_some_and(|p| p.initialized),
         settled: membership::is_settled(view, hosted),
+        under_replicated: false,
         replicas: Vec::new(),
     }
 }

@@ -91,12 +91,12 @@ fn majority(cluster: &StatusResponse) -> Finding {
     };
     Finding::new("majority", State::of(!without.is_empty(), false), figure).explained(
         "Nobody can write to the conversations of these shards.",
-        "start the brokers that hold them: stentor admin explain SHARD lists them",
+        "start the brokers that hold them: stentor admin explain SHARD lists them. If their data is lost for good: stentor admin rescue",
     )
 }
 
 fn settled(cluster: &StatusResponse) -> Finding {
-    let moving = shards(cluster.shards.iter().filter(|shard| !shard.settled));
+    let moving = shards(cluster.shards.iter().filter(|shard| !shard.settled || shard.under_replicated));
     let figure = match moving.is_empty() {
         true => "where they should be".to_owned(),
         false => format!("shards whose replicas move or are missing: {}", in_short(&moving)),
@@ -194,6 +194,10 @@ mod tests {
                 && found[3].figure.contains("20000 entries, c")
         );
         assert!(found.iter().all(|finding| !finding.remedy.is_empty()));
+        assert!(found[1].remedy.contains("stentor admin rescue"));
+        let mut rescued = cluster();
+        rescued.shards[1].under_replicated = true;
+        assert_eq!(settled(&rescued).state, State::Warning);
     }
 
     #[test]

@@ -42,6 +42,12 @@ impl Processes {
         Self::start(dir, folder, &["--brokers", "3", "--gateways", &gateways, "--shards", &shards])
     }
 
+    /// A cluster with these options of `cluster up`.
+    pub(crate) fn with(options: &[&str]) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        Self::start(folder.path().to_owned(), folder, options)
+    }
+
     /// Starts the cluster that is in `dir` already.
     pub(crate) fn existing(dir: PathBuf, folder: TempDir) -> Self {
         Self::start(dir, folder, &[])

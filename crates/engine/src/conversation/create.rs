@@ -86,12 +86,14 @@ impl Operation for Create {
             return Err(Reason::AlreadyExists.into());
         }
         let insert = keys::admit(txn, &entity, actor, key, hash)??;
+        // A conversation of this id may have been lost in a rescue, and devices remember its seqs.
+        let first = Seq(txn.rows.seq_floor().max(1));
         let mut conversation = ConversationRow {
             kind: self.kind,
             history_full: self.history_full,
             created_ms: txn.ctx.stamp.0,
-            first_seq: 1,
-            next_seq: 1,
+            first_seq: first.0,
+            next_seq: first.0,
             ..ConversationRow::default()
         };
         let direct = self.kind() == ConversationKind::Direct;
@@ -107,9 +109,9 @@ impl Operation for Create {
         let version = conversation.version;
         txn.rows.put(head_key, conversation.into());
         if let Some(insert) = insert {
-            insert.write(txn, Seq(1));
+            insert.write(txn, first);
         }
-        Ok(accepted(txn, Seq(1), version))
+        Ok(accepted(txn, first, version))
     }
 }
 
@@ -143,11 +145,11 @@ fn come_back<R: Rows>(
 
 /// A direct conversation is there or it is made: both users may ask. Any other belongs to who made it with this key.
 fn existing(create: &Create, head: &ConversationRow, key: &keys::Lookup) -> Outcome {
-    let first = |stamp| Outcome::Accepted { seq: Seq(1), stamp, repeat: true, version: Version(head.version) };
+    let first = |seq, stamp| Outcome::Accepted { seq, stamp, repeat: true, version: Version(head.version) };
     match key.known {
-        Known::First { stamp, .. } => first(stamp),
+        Known::First { seq, stamp } => first(seq, stamp),
         Known::Reused => Outcome::refused(Reason::ClientIdReused),
-        _ if create.kind() == ConversationKind::Direct => first(StampMs(head.created_ms)),
+        _ if create.kind() == ConversationKind::Direct => first(Seq(1), StampMs(head.created_ms)),
         _ => Outcome::refused(Reason::AlreadyExists),
     }
 }

@@ -26,7 +26,7 @@ pub fn restore(app: &AppId, conversation: &ConversationId, restore: Restore) -> 
 }
 
 /// Whether only the restoration knows of the conversation: no other head is without a kind.
-pub(super) fn is_under_way(head: &ConversationRow) -> bool {
+pub(crate) fn is_under_way(head: &ConversationRow) -> bool {
     head.kind == 0
 }
 

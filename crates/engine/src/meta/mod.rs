@@ -2,6 +2,7 @@
 //! initialized shard stays initialized, and no incarnation is assigned twice.
 
 pub(crate) mod change_broker;
+pub(crate) mod fence_brokers;
 pub(crate) mod join_broker;
 pub(crate) mod mark_initialized;
 pub(crate) mod note_backup;

@@ -15,6 +15,7 @@ use crate::{
     effect::{Crowd, Outcome},
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
+    rescue::floor,
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -65,9 +66,12 @@ impl Operation for MoveCursors {
         let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
         let device_key = device_key(&entity, command::text(&self.device));
         let device = state::read::<DeviceRow>(txn.rows, &device_key)?.map(|device| (device.session_no, device.used_ms));
+        let is_lost = floor::is_lost(floor::lost_sessions(&user, txn.rows.seq_floor()), self.session_no);
         let used_ms = match device {
-            None => return Err(Reason::UnknownDevice.into()),
             Some((current, _)) if self.session_no < current => return Err(Reason::SessionSuperseded.into()),
+            // The gateway ends the connection, and the device opens its session again.
+            _ if is_lost => return Err(Reason::Unavailable.into()),
+            None => return Err(Reason::UnknownDevice.into()),
             // A number that nobody gave.
             Some((current, _)) if self.session_no > current => return Err(Reason::Malformed.into()),
             Some((_, used_ms)) => used_ms,

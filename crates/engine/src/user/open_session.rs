@@ -15,6 +15,7 @@ use crate::{
     effect::{Crowd, Outcome},
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
+    rescue::floor::lost_sessions,
     rows::Rows,
     rules::{LEVEL_4, Rules},
     state,
@@ -44,7 +45,7 @@ impl Operation for OpenSession {
         let entity = Entity::user(txn.app(), txn.target());
         let (user_key, device_key) = (user_key(&entity), device_key(&entity, command::text(&self.device)));
         let user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
-        let status = user.status.clone();
+        let (status, floor) = (user.status.clone(), txn.rows.seq_floor());
         let device = state::read::<DeviceRow>(txn.rows, &device_key)?;
         if let Some(device) = device {
             if device.nonce == self.nonce {
@@ -60,7 +61,7 @@ impl Operation for OpenSession {
             }
             return Err(Reason::TooManyDevices.into());
         }
-        let session_no = user.next_session_no.max(1);
+        let (session_no, lost_sessions) = (user.next_session_no.max(floor).max(1), lost_sessions(&user, floor));
         let nonce = state::own(&self.nonce);
         let (known, rules) = (device.is_some(), txn.ctx.rules());
         let used_ms = if txn.ctx.level >= LEVEL_4 { txn.ctx.stamp.0 } else { 0 };
@@ -78,7 +79,7 @@ impl Operation for OpenSession {
             txn.rows.put(device_key, row.into());
         }
         let devices = user.devices + u32::from(!known);
-        txn.rows.put(user_key, UserRow { devices, next_session_no: session_no + 1, ..user }.into());
+        txn.rows.put(user_key, UserRow { devices, next_session_no: session_no + 1, lost_sessions, ..user }.into());
         if !known && devices > rules.devices_kept {
             super::crowded(txn, Crowd::Devices);
         }

@@ -65,12 +65,13 @@ impl Operation for RemoveDevice {
         cursors.iter().for_each(|key| txn.rows.remove(key));
         txn.rows.remove(&device_key);
         if user.is_some() {
+            let floor = txn.rows.seq_floor();
             let row = state::change::<UserRow>(txn.rows, &user_key)?;
             row.devices = row.devices.saturating_sub(u32::from(known));
             row.cursors = row.cursors.saturating_sub(cursors.len() as u32);
             if known && txn.ctx.level >= LEVEL_4 {
                 // Its sessions look at the user's stream, and find that they are over.
-                row.next_seq = super::head(row).next().next().0;
+                row.next_seq = super::head(row).next().0.max(floor) + 1;
                 let head = super::head(row);
                 super::changed(txn, head);
             }

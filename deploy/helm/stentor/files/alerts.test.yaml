@@ -22,6 +22,7 @@ tests:
       - {series: 'stentor_broker_shards_without_quorum{namespace="chat",job="broker",instance="b1"}', values: "0x100 5 0x619"}
       - {series: 'stentor_gateway_shards_without_quorum{namespace="chat",job="gateway",instance="g1"}', values: "0x720"}
       - {series: 'stentor_broker_unreachable_brokers{namespace="chat",job="broker",instance="b1"}', values: "0x300 1x2 0x417"}
+      - {series: 'stentor_broker_under_replicated_shards{namespace="chat",job="broker",instance="b1"}', values: "0x300 8x20 0x399"}
       - {series: 'stentor_broker_clock_offset_seconds{namespace="chat",job="broker",instance="b1"}', values: "-0.004x720"}
       # Deleted content waits for its batch.
       - {series: 'stentor_broker_erase_backlog_age_seconds{namespace="chat",job="broker",instance="b1"}', values: "0+30x720"}
@@ -94,6 +95,13 @@ tests:
       - {series: 'stentor_broker_unreachable_brokers{namespace="chat",job="broker",instance="b1"}', values: "0x4 1x20"}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 10m, exp_samples: [{labels: '{alertname="StentorBrokerMissing"}', value: 1}]}
+
+  - name: shards stay without their third replica
+    interval: 30s
+    input_series:
+      - {series: 'stentor_broker_under_replicated_shards{namespace="chat",job="broker",instance="b1"}', values: "0x4 8x60"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorShardsUnderReplicated"}', value: 1}]}
 
   - name: a node crashes and starts again
     interval: 30s

@@ -33,6 +33,16 @@ groups:
           description: "{{ $value }} brokers have not answered the others for 3 minutes. After the loss of one more, shards may have no majority."
           runbook_url: docs/operations/runbook.md#stentorbrokermissing
 
+      - alert: StentorShardsUnderReplicated
+        expr: sum by (namespace) (stentor_broker_under_replicated_shards) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Shards lack replicas
+          description: "{{ $value }} shards have had too few reachable, up-to-date voters for 15 minutes. They survive the loss of fewer brokers."
+          runbook_url: docs/operations/runbook.md#stentorshardsunderreplicated
+
       - alert: StentorRestarting
         expr: changes(process_start_time_seconds[1h]) > 2 and on (job, instance) stentor_build_info
         labels:

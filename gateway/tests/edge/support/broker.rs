@@ -636,7 +636,8 @@ impl State {
             view: None,
         };
         let session_no = Some(user.sessions.get(&lookup.device).map_or(0, |session| session.1));
-        internal::UserState { conversations: changed.map(conversation).collect(), next, head: user.head, session_no }
+        let conversations = changed.map(conversation).collect();
+        internal::UserState { conversations, next, head: user.head, session_no, lost_sessions: None }
     }
 }
 

@@ -1,0 +1,208 @@
+//! Coordinates a rescue on the broker that got the admin call; `stentor_engine::rescue` plans it. The order matters: all
+//! survivors are fenced before any shard changes, and the meta shard comes last, so that a repeat finds the remaining work.
+
+pub(crate) mod survivor;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures_util::future::{join_all, try_join_all};
+use stentor_engine::rescue::{self, Broker, Plan, Rescued, Survey, Unconfirmed};
+use stentor_proto::{
+    ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
+    internal::{Fence, RescueOrder, SurveyRequest, SurveyResponse, Takeover, peer_client::PeerClient},
+    reason::Reason,
+    text::quoted,
+    v1::{Refusal, RescueRequest, RescueResponse, RescuedShard},
+};
+use stentor_transport::grpc::Channel;
+use tonic::{Code, Response, Status};
+
+use super::ask::ask_at;
+use crate::{
+    node::{Node, meta_view::MetaView},
+    status,
+};
+
+/// How long a survivor may take for a step.
+const STEP_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Returns the plan, and carries it out if the request confirms it.
+pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<RescueResponse, Refusal> {
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let brokers = identify(node, &view).await;
+    let before = survey(node, &view, brokers, &[]).await?;
+    let plan = before.plan();
+    if request.confirm_lost.is_empty() {
+        return Ok(response(&view, &plan, false));
+    }
+    let named = named(&view, &plan, &request.confirm_lost)?;
+    let confirm = |survey: &Survey, plan: &Plan| {
+        survey.confirm(plan, &named, request.confirm_empty_shards).map_err(|why| refusal(&view, why))
+    };
+    confirm(&before, &plan)?;
+    if plan.lost.is_empty() {
+        return Ok(response(&view, &plan, false));
+    }
+    // Only behind the fences are the survivors' logs final.
+    let alive: Vec<ReplicaId> = before.survivors().collect();
+    let brokers = before.brokers.iter().map(|it| Broker { answers: it.answers.filter(|id| alive.contains(id)), ..*it });
+    let fenced = survey(node, &view, brokers.collect(), &plan.finish.fences).await?;
+    let (fences, plan) = (plan.lost, fenced.plan());
+    if plan.lost != fences {
+        return Err(Reason::Unavailable.with("the cluster has changed during the rescue; run it again"));
+    }
+    confirm(&fenced, &plan)?;
+    carry_out(node, &view, &plan).await?;
+    Ok(response(&view, &plan, true))
+}
+
+/// Asks which directory answers for each broker.
+async fn identify(node: &Node, view: &MetaView) -> Vec<Broker> {
+    let brokers = view.brokers.iter().map(|info| BrokerId(info.broker)).map(|broker| async move {
+        let incarnation = match node.links.channel(broker) {
+            _ if broker == node.broker => node.store.identity().map(|identity| identity.incarnation),
+            Some(channel) => {
+                let answer = ask_at(node, channel).await.filter(|it| it.broker == broker && it.has_directory());
+                answer.filter(|it| it.answer.cluster_id == view.cluster_id).map(|it| it.incarnation)
+            }
+            None => None,
+        };
+        let answers = incarnation.map(|incarnation| ReplicaId { broker, incarnation });
+        Broker { id: ReplicaId { broker, incarnation: view.incarnation(broker) }, given: view.given(broker), answers }
+    });
+    join_all(brokers).await
+}
+
+/// Collects the reports of all brokers that answer, after each has persisted `fences`.
+async fn survey(node: &Node, view: &MetaView, brokers: Vec<Broker>, fences: &[Fence]) -> Result<Survey, Refusal> {
+    let answering = brokers.iter().filter_map(|broker| broker.answers).filter(|id| !node.links.is_fenced(*id));
+    let reports = answering.map(|ReplicaId { broker, .. }| async move {
+        let request = SurveyRequest { fences: fences.to_vec() };
+        let report = match broker == node.broker {
+            true => survivor::survey(node, request).await?,
+            false => step(view, broker, client(node, broker)?.survey(request)).await?,
+        };
+        check_view(view, broker, &report).map(|()| report)
+    });
+    let reports = try_join_all(reports).await?;
+    let completed = view.fences();
+    Ok(Survey {
+        brokers,
+        placement: view.placement.shards.clone(),
+        enforced: reports.iter().fold(completed.clone(), |all, report| all.with(&report.fences)),
+        completed,
+        replicas: reports.into_iter().flat_map(|report| report.replicas).collect(),
+        now_ms: node.wall_ms(),
+    })
+}
+
+/// Refuses, so that the caller tries another broker, if this one is too far behind to know all survivors.
+fn check_view(view: &MetaView, peer: BrokerId, report: &SurveyResponse) -> Result<(), Refusal> {
+    let is_known = |broker: &u32| view.brokers.iter().any(|known| known.broker == *broker);
+    if report.position > view.position && !report.brokers.iter().all(is_known) {
+        return Err(Reason::Unavailable.with(format!("{} knows newer brokers; call that one", name(view, peer))));
+    }
+    Ok(())
+}
+
+async fn carry_out(node: &Arc<Node>, view: &MetaView, plan: &Plan) -> Result<(), Refusal> {
+    let is_meta = |rescued: &&Rescued| ShardId(rescued.takeover.shard) == META_SHARD;
+    let mut by_holder: BTreeMap<BrokerId, Vec<Takeover>> = BTreeMap::new();
+    for rescued in plan.shards.iter().filter(|rescued| !is_meta(rescued)) {
+        by_holder.entry(rescued.holder.broker).or_default().push(rescued.takeover);
+    }
+    let orders = by_holder.into_iter().map(|(holder, takeovers)| (holder, RescueOrder { takeovers, finish: None }));
+    try_join_all(orders.map(|(holder, it)| order(node, view, holder, it))).await?;
+    let meta = plan.shards.iter().find(is_meta);
+    let leader = || Some(node.replicas.get(META_SHARD)?.leadership().leader?.broker);
+    let last = meta.map(|meta| meta.holder.broker).or_else(leader).ok_or_else(|| Reason::Unavailable.refusal())?;
+    let takeovers = meta.map(|meta| meta.takeover).into_iter().collect();
+    order(node, view, last, RescueOrder { takeovers, finish: Some(plan.finish.clone()) }).await
+}
+
+async fn order(node: &Arc<Node>, view: &MetaView, broker: BrokerId, order: RescueOrder) -> Result<(), Refusal> {
+    match broker == node.broker {
+        true => survivor::carry_out(node, order).await,
+        false => step(view, broker, client(node, broker)?.rescue(order)).await.map(drop),
+    }
+}
+
+fn client(node: &Node, peer: BrokerId) -> Result<PeerClient<Channel>, Refusal> {
+    node.links.channel(peer).map(PeerClient::new).ok_or_else(|| Reason::Unavailable.refusal())
+}
+
+/// Waits for a call to a survivor, and names the survivor in a refusal.
+async fn step<T>(
+    view: &MetaView,
+    peer: BrokerId,
+    call: impl Future<Output = Result<Response<T>, Status>>,
+) -> Result<T, Refusal> {
+    let name = name(view, peer);
+    match tokio::time::timeout(STEP_TIMEOUT, call).await {
+        Ok(Ok(response)) => Ok(response.into_inner()),
+        Ok(Err(error)) if error.code() == Code::Unimplemented => {
+            Err(Reason::UnsupportedVersion.with(format!("{name} runs a release without rescue; upgrade it first")))
+        }
+        Ok(Err(error)) => {
+            let refusal = status::to_refusal(&error).unwrap_or_else(|| Reason::Unavailable.with(error.message()));
+            Err(Refusal { message: format!("{name}: {}", refusal.message), ..refusal })
+        }
+        Err(_) => Err(Reason::Unavailable.with(format!("{name} has not answered in time"))),
+    }
+}
+
+/// A broker's name, also after its removal.
+fn name(view: &MetaView, broker: BrokerId) -> String {
+    let known = view.known.get(&broker).map(|known| known.name.clone()).filter(|name| !name.is_empty());
+    known.unwrap_or_else(|| format!("#{broker}"))
+}
+
+/// The brokers of these names. A removed broker can share its name with its successor.
+fn named(view: &MetaView, plan: &Plan, names: &[String]) -> Result<BTreeSet<BrokerId>, Refusal> {
+    let mut named = BTreeSet::new();
+    for wanted in names {
+        let is_it = |broker: &BrokerId| name(view, *broker) == *wanted;
+        let mut found: Vec<BrokerId> = plan.lost.iter().map(|id| id.broker).filter(is_it).collect();
+        if found.is_empty() {
+            let fenced = view.fences().iter().map(|id| id.broker).find(is_it).filter(|_| plan.lost.is_empty());
+            found.extend(fenced.or_else(|| view.known.keys().copied().rfind(is_it)));
+        }
+        if found.is_empty() {
+            return Err(Reason::UnknownBroker.with(format!("the cluster has no broker {}", quoted(wanted))));
+        }
+        named.extend(found);
+    }
+    Ok(named)
+}
+
+fn refusal(view: &MetaView, why: Unconfirmed) -> Refusal {
+    match why {
+        Unconfirmed::Answers(broker) => {
+            Reason::BrokerInUse.with(format!("{} still answers with its data directory", name(view, broker)))
+        }
+        Unconfirmed::NotNamed(broker) => Reason::Malformed
+            .with(format!("{} is missing too; start it with its data, or confirm it as lost", name(view, broker))),
+        Unconfirmed::Empty(shard) => Reason::TooFewBrokers
+            .with(format!("no replica of shard {shard} has survived; confirm that such shards start empty")),
+    }
+}
+
+fn response(view: &MetaView, plan: &Plan, done: bool) -> RescueResponse {
+    let shard = |rescued: &Rescued| RescuedShard {
+        shard: rescued.takeover.shard,
+        survivor: rescued.takeover.last.map(|_| name(view, rescued.holder.broker)).unwrap_or_default(),
+        last_index: rescued.takeover.last.map_or(0, |last| last.index),
+        complete_until_ms: rescued.complete_until_ms,
+        seq_floor: rescued.takeover.floor,
+    };
+    RescueResponse {
+        lost: plan.lost.iter().map(|id| name(view, id.broker)).collect(),
+        shards: plan.shards.iter().map(shard).collect(),
+        done,
+        ends_upgrade: !plan.lost.is_empty() && view.level < rescue::SINCE,
+    }
+}

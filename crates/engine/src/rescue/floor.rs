@@ -1,0 +1,92 @@
+//! The seq floor of a rescued shard. Lost entries may have assigned any number below it, so a conversation, a user's
+//! stream and a user's session numbers each move up to it when they are next used.
+
+use stentor_proto::{
+    ids::{ApplyLevel, Seq},
+    internal::{Command, ConversationRow, GapsRow, RaiseSeqFloor, Stay, UserRow, command::Op},
+    reason::Reason,
+};
+
+use crate::{
+    apply::{ApplyError, Txn},
+    command,
+    conversation::restore::is_under_way,
+    effect::Outcome,
+    key::Entity,
+    operation::{self, Operation, Scope, Stop},
+    rows::{MOST, Rows},
+    rules::Rules,
+    seq_floor, state,
+};
+
+/// The floor for a rescue at this time, in a shard whose seqs have reached the era of `highest_seq`.
+pub fn choose(now_ms: u64, highest_seq: u64) -> u64 {
+    // A wrong clock or an imported seq must leave numbers to count on with.
+    const HIGHEST: u64 = MOST - (1 << 44);
+    Seq(seq_floor::at(now_ms).max(highest_seq).min(HIGHEST)).next_era().0
+}
+
+/// Raises the floor of the shard in whose log it stands. It is never routed: a rescue writes it into the log directly.
+pub fn raise_seq_floor(floor: u64) -> Command {
+    command::of_meta(Op::RaiseSeqFloor(RaiseSeqFloor { floor }))
+}
+
+impl Operation for RaiseSeqFloor {
+    const SCOPE: Scope = Scope::Meta;
+    const SINCE: ApplyLevel = super::SINCE;
+
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+        let starts_an_era = (1..MOST).contains(&self.floor) && Seq(self.floor - 1).next_era().0 == self.floor;
+        if starts_an_era { Ok(()) } else { Err(Reason::Malformed) }
+    }
+
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        txn.rows.raise_seq_floor(self.floor);
+        Ok(Outcome::Done)
+    }
+}
+
+/// Moves the command's conversation up to the floor. This is complete in itself, so the command may still wait for rows.
+pub(crate) fn skip_lost_seqs<R: Rows>(op: &Op, txn: &mut Txn<'_, R>) -> Result<(), ApplyError> {
+    let floor = txn.rows.seq_floor();
+    // A restore recognizes a repeated part by the unchanged head.
+    if floor == 0 || operation::kind(op).0 != Scope::Conversation || matches!(op, Op::Restore(_)) {
+        return Ok(());
+    }
+    let entity = Entity::conversation(txn.app(), txn.target());
+    let head = state::read::<ConversationRow>(txn.rows, &entity.head())?.copied();
+    let Some(mut head) = head.filter(|head| head.next_seq < floor && !is_under_way(head)) else { return Ok(()) };
+    let mut gaps = state::read::<GapsRow>(txn.rows, &entity.gaps())?.cloned().unwrap_or_default();
+    leap(&mut head, &mut gaps.gaps, floor);
+    txn.rows.put(entity.gaps(), gaps.into());
+    txn.rows.put(entity.head(), head.into());
+    Ok(())
+}
+
+/// Records the seqs between the head and the floor as a gap.
+pub(crate) fn leap(head: &mut ConversationRow, gaps: &mut Vec<Stay>, floor: u64) {
+    if head.next_seq >= floor {
+        return;
+    }
+    match gaps.last_mut().filter(|last| last.to + 1 == head.next_seq) {
+        Some(last) => last.to = floor - 1,
+        None => gaps.push(Stay { from: head.next_seq, to: floor - 1 }),
+    }
+    head.next_seq = floor;
+}
+
+/// The head of a user's own stream as readers get it. It covers the lost changes that gateways may have heard of.
+pub fn user_head(user: &UserRow, floor: u64) -> Seq {
+    crate::user::head(user).max(Seq(floor.saturating_sub(1)))
+}
+
+/// The session numbers that entries lost in the latest rescue may have given to a user's devices.
+pub fn lost_sessions(user: &UserRow, floor: u64) -> Option<Stay> {
+    let from = user.next_session_no.max(1);
+    if from < floor { Some(Stay { from, to: floor - 1 }) } else { user.lost_sessions }
+}
+
+/// Whether a session's number is one of [`lost_sessions`]. Such a session must be opened again.
+pub fn is_lost(lost: Option<Stay>, session_no: u64) -> bool {
+    lost.is_some_and(|lost| (lost.from..=lost.to).contains(&session_no))
+}

@@ -1,0 +1,246 @@
+use std::collections::BTreeSet;
+
+use bytes::BytesMut;
+use stentor_proto::{
+    ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, ShardId, StampMs, UserId},
+    internal::{
+        BrokerState, Command, Create, FenceBrokers, Holder, Membership, MembershipConfig, PutBroker, RaftLogId,
+        ReplicaSurvey, Send, ShardPlacement, Stay,
+    },
+    reason::Reason,
+    v1::ConversationKind,
+};
+
+use super::*;
+use crate::{
+    apply::{Context, LEVEL, apply_command},
+    command,
+    effect::{Applied, Outcome},
+    key::Entity,
+    meta,
+    rows::{MOST, MemoryRows, Row},
+    seq_floor, user,
+};
+
+const NOW_MS: u64 = 1_800_000_000_000;
+const FLOOR: u64 = 7 << 32;
+
+fn dir(broker: u32, incarnation: u32) -> ReplicaId {
+    ReplicaId { broker: BrokerId(broker), incarnation: Incarnation(incarnation) }
+}
+
+fn ids(brokers: &[u32]) -> Vec<u64> {
+    brokers.iter().map(|&broker| dir(broker, 1).to_u64()).collect()
+}
+
+fn placed(shard: u32, brokers: &[u32]) -> ShardPlacement {
+    let end_slot = if shard == 0 { 0 } else { 16_384 };
+    ShardPlacement { shard, replicas: ids(brokers), first_slot: 0, end_slot, initialized: true }
+}
+
+fn replica(shard: u32, broker: u32, (term, index): (u64, u64), configs: &[&[u32]]) -> ReplicaSurvey {
+    let configs = configs.iter().map(|voters| MembershipConfig { voters: ids(voters) }).collect();
+    ReplicaSurvey {
+        shard,
+        replica: dir(broker, 1).to_u64(),
+        term,
+        last: Some(RaftLogId { term, index }),
+        membership: Some(Membership { configs, nodes: Vec::new() }),
+        may_vote: true,
+        stamp_ms: index,
+        highest_seq: 0,
+    }
+}
+
+/// Five brokers of which these answer, with a meta shard on all of them and shard 1 on `placed_on`.
+fn survey(alive: &[u32], placed_on: &[u32], of_shard: Vec<ReplicaSurvey>) -> Survey {
+    const ALL: &[u32] = &[1, 2, 3, 4, 5];
+    let broker = |&n| Broker { id: dir(n, 1), given: Incarnation(1), answers: alive.contains(&n).then_some(dir(n, 1)) };
+    let meta = alive.iter().map(|&n| replica(0, n, (1, 9), &[ALL]));
+    Survey {
+        brokers: ALL.iter().map(broker).collect(),
+        placement: vec![placed(0, ALL), placed(1, placed_on)],
+        replicas: meta.chain(of_shard).collect(),
+        now_ms: NOW_MS,
+        ..Survey::default()
+    }
+}
+
+fn holders(plan: &Plan) -> Vec<(u32, u32)> {
+    plan.shards.iter().map(|it| (it.takeover.shard, it.holder.broker.0)).collect()
+}
+
+fn named(brokers: &[u32]) -> BTreeSet<BrokerId> {
+    brokers.iter().copied().map(BrokerId).collect()
+}
+
+#[test]
+fn a_shard_that_can_elect_a_leader_is_left_alone() {
+    let voters: &[&[u32]] = &[&[1, 2, 4]];
+    let two = vec![replica(1, 1, (2, 5), voters), replica(1, 2, (2, 9), voters)];
+    assert_eq!(survey(&[1, 2, 3], &[1, 2, 4], two.clone()).plan(), Plan::default());
+    let mut indebted = two;
+    indebted[0].may_vote = false;
+    assert_eq!(holders(&survey(&[1, 2, 3], &[1, 2, 4], indebted).plan()), [(1, 2)]);
+}
+
+#[test]
+fn the_most_complete_log_continues_also_on_a_learner_or_in_a_joint_membership() {
+    let voters: &[&[u32]] = &[&[1, 4, 5]];
+    let plan =
+        survey(&[1, 2, 3], &[1, 2, 5], vec![replica(1, 1, (2, 90), voters), replica(1, 2, (3, 50), voters)]).plan();
+    assert_eq!(holders(&plan), [(1, 2)]);
+    assert_eq!((plan.shards[0].complete_until_ms, plan.shards[0].takeover.term), (50, 1_003));
+    assert_eq!(plan.lost.iter().collect::<Vec<_>>(), [dir(4, 1), dir(5, 1)]);
+    let joint: &[&[u32]] = &[&[1, 4, 5], &[1, 2, 5]];
+    let plan = survey(&[1, 2, 3], &[1, 2, 5], vec![replica(1, 1, (2, 9), joint), replica(1, 2, (2, 8), joint)]).plan();
+    assert_eq!(holders(&plan), [(1, 1)]);
+}
+
+#[test]
+fn every_loss_must_be_confirmed_and_no_living_broker() {
+    let survey = survey(&[1, 2], &[3, 4, 5], Vec::new());
+    let plan = survey.plan();
+    assert!(plan.shards.len() == 2 && plan.shards[1].takeover.last.is_none());
+    assert!(plan.lost.covers(dir(3, 2)), "the lost meta entries may have assigned it");
+    assert_eq!(survey.confirm(&plan, &named(&[2, 3, 4, 5]), true), Err(Unconfirmed::Answers(BrokerId(2))));
+    assert_eq!(survey.confirm(&plan, &named(&[3, 5]), true), Err(Unconfirmed::NotNamed(BrokerId(4))));
+    assert_eq!(survey.confirm(&plan, &named(&[3, 4, 5]), false), Err(Unconfirmed::Empty(ShardId(1))));
+    assert_eq!(survey.confirm(&plan, &named(&[3, 4, 5]), true), Ok(()));
+}
+
+#[test]
+fn the_successor_of_a_lost_directory_is_not_fenced() {
+    let mut survey = survey(&[1, 2, 3], &[1, 4, 5], vec![replica(1, 1, (2, 9), &[&[1, 4, 5]])]);
+    survey.brokers[3] = Broker { id: dir(4, 2), given: Incarnation(2), answers: Some(dir(4, 2)) };
+    let plan = survey.plan();
+    assert!(plan.lost.covers(dir(4, 1)) && !plan.lost.covers(dir(4, 2)));
+    assert_eq!(survey.confirm(&plan, &named(&[4, 5]), false), Ok(()));
+    // The predecessor answers in place of the present directory.
+    survey.brokers[4] = Broker { id: dir(5, 2), given: Incarnation(2), answers: Some(dir(5, 1)) };
+    assert_eq!(survey.confirm(&survey.plan(), &named(&[4, 5]), false), Err(Unconfirmed::Answers(BrokerId(5))));
+}
+
+#[test]
+fn an_interrupted_rescue_is_completed_and_a_complete_one_is_not_repeated() {
+    let mut survey = survey(&[1, 2, 3], &[1, 4, 5], vec![replica(1, 1, (2, 9), &[&[1, 4, 5]])]);
+    let first = survey.plan();
+    survey.enforced = first.lost.clone();
+    // A fenced directory that answers is no survivor.
+    survey.brokers[3].answers = Some(dir(4, 1));
+    survey.replicas.push(replica(1, 4, (2, 99), &[&[1, 4, 5]]));
+    assert_eq!(survey.plan(), first);
+    survey.replicas[3] = replica(1, 1, (1_003, 12), &[&[1]]);
+    let rest = survey.plan();
+    assert!(rest.shards.is_empty() && rest.finish == first.finish);
+    survey.completed = first.lost;
+    assert_eq!(survey.plan(), Plan::default());
+}
+
+#[test]
+fn the_floor_is_above_the_clock_and_the_shard_and_leaves_numbers() {
+    assert_eq!(seq_floor::at(1_760_000_002_999), 2 << 24);
+    let first = floor::choose(NOW_MS, 0);
+    assert!(first > seq_floor::at(NOW_MS) && Seq(first).follows(Seq(1)));
+    assert!(floor::choose(NOW_MS, first) >= first + (1 << 32));
+    assert!(floor::choose(0, first) > first, "a clock that is behind");
+    assert!(floor::choose(u64::MAX, u64::MAX) < MOST);
+}
+
+fn apply_at(level: ApplyLevel, rows: &mut MemoryRows, command: &Command) -> Outcome {
+    let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(5), level, time_ms: 0 });
+    apply_command(rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
+    out.outcomes.remove(0)
+}
+
+fn apply(rows: &mut MemoryRows, command: &Command) -> Outcome {
+    apply_at(LEVEL, rows, command)
+}
+
+fn app() -> AppId {
+    AppId::new("app").unwrap()
+}
+
+fn ann() -> UserId {
+    UserId::new("ann").unwrap()
+}
+
+#[test]
+fn conversations_continue_and_begin_at_the_floor() {
+    let (mut rows, actor) = (MemoryRows::default(), Some(command::actor(&ann(), None, false)));
+    let id = |id| ConversationId::new(id).unwrap();
+    let group = Create { actor: actor.clone(), kind: ConversationKind::Group as i32, ..Create::default() };
+    let send = command::send(&app(), &id("old"), Send { actor, body: "x".into(), ..Send::default() });
+    let seq = |rows: &mut MemoryRows, command: &Command| match apply(rows, command) {
+        Outcome::Accepted { seq, .. } => seq.0,
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(seq(&mut rows, &command::create(&app(), &id("old"), group.clone())), 1);
+    let malformed = Outcome::refused(Reason::Malformed);
+    assert_eq!(apply_at(ApplyLevel(4), &mut rows, &command::raise_seq_floor(FLOOR)), malformed);
+    for bad in [0, FLOOR + 1, MOST] {
+        assert_eq!(apply(&mut rows, &command::raise_seq_floor(bad)), malformed);
+    }
+    assert_eq!(seq(&mut rows, &send), 2);
+    for floor in [FLOOR, 1 << 32] {
+        assert_eq!(apply(&mut rows, &command::raise_seq_floor(floor)), Outcome::Done);
+    }
+    assert_eq!([seq(&mut rows, &send), seq(&mut rows, &send)], [FLOOR, FLOOR + 1]);
+    assert_eq!(seq(&mut rows, &command::create(&app(), &id("new"), group)), FLOOR);
+    apply(&mut rows, &command::raise_seq_floor(2 * FLOOR));
+    assert_eq!(seq(&mut rows, &send), 2 * FLOOR);
+    let Some(Row::Gaps(row)) = rows.rows.get(&Entity::conversation("app", "old").gaps()) else { panic!("no gaps") };
+    assert_eq!(row.gaps, [Stay { from: 3, to: FLOOR - 1 }, Stay { from: FLOOR + 2, to: 2 * FLOOR - 1 }]);
+}
+
+#[test]
+fn a_lost_session_opens_again_above_the_floor_and_a_removed_device_stays_removed() {
+    let (mut rows, device) = (MemoryRows::default(), |name| DeviceId::new(name).unwrap());
+    let open = |name, nonce| command::open_session(&app(), &ann(), &device(name), &[nonce; 16]);
+    let moves = |name, no| command::move_cursors(&app(), &ann(), &device(name), SessionNo(no), &[], &[]);
+    apply(&mut rows, &open("phone", 1));
+    apply(&mut rows, &open("desk", 1));
+    apply(&mut rows, &command::raise_seq_floor(FLOOR));
+    let lost = Outcome::refused(Reason::Unavailable);
+    assert_eq!(apply(&mut rows, &moves("desk", 2)), Outcome::Done);
+    assert_eq!(apply(&mut rows, &moves("phone", 3)), lost);
+    assert_eq!(
+        apply(&mut rows, &open("phone", 2)),
+        Outcome::SessionOpened { session_no: SessionNo(FLOOR), status: None }
+    );
+    assert_eq!(apply(&mut rows, &moves("phone", 3)), Outcome::refused(Reason::SessionSuperseded));
+    assert_eq!(apply(&mut rows, &moves("tablet", 4)), lost);
+    assert_eq!(apply(&mut rows, &moves("removed", 1)), Outcome::refused(Reason::UnknownDevice));
+    apply(&mut rows, &command::user_conversation(&app(), &ann(), &ConversationId::new("tea").unwrap(), Seq(1), false));
+    let Some(Row::User(row)) = rows.rows.get(&user::user_key(&Entity::user("app", "ann"))) else { panic!("no user") };
+    assert_eq!(user::head(row), Seq(FLOOR));
+}
+
+#[test]
+fn fenced_brokers_leave_the_placement_once_and_return_with_a_later_directory() {
+    let mut rows = MemoryRows::default();
+    let put = |broker, incarnation| {
+        command::put_broker(PutBroker { broker, name: "b".into(), peer: "p".into(), api: "a".into(), incarnation })
+    };
+    let founding = [command::put_cluster("c", 1), put(1, 1), put(2, 1), put(3, 1)];
+    for command in
+        founding.into_iter().chain([command::put_placement(vec![placed(0, &[1, 2, 3]), placed(1, &[2, 3])], 0)])
+    {
+        assert_eq!(apply(&mut rows, &command), Outcome::Done);
+    }
+    let fences = [2, 3].map(|broker| Fence { broker, incarnation: 101 }).to_vec();
+    let fence =
+        command::fence_brokers(FenceBrokers { fences, holders: vec![Holder { shard: 1, replica: ids(&[1])[0] }] });
+    assert_eq!(apply(&mut rows, &fence), Outcome::Done);
+    let Some(Row::Placement(row)) = rows.rows.get(&meta::placement_key()) else { panic!("no placement") };
+    assert_eq!((&row.shards[..], row.version), (&[placed(0, &[1]), placed(1, &[1])][..], 1_000_001));
+    let state = |rows: &MemoryRows| match rows.rows.get(&meta::broker_key(2)) {
+        Some(Row::Broker(row)) => row.state(),
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(state(&rows), BrokerState::Removed);
+    assert_eq!(apply(&mut rows, &put(2, 102)), Outcome::Done);
+    let before = rows.clone();
+    assert_eq!(apply(&mut rows, &fence), Outcome::Done);
+    assert!(rows == before && state(&rows) == BrokerState::Unspecified);
+}

@@ -1,0 +1,90 @@
+//! Plays the model's commands in a shard that is rescued twice. The model knows nothing of it: apart from their numbering,
+//! the events and all answers must be the same.
+
+use std::collections::BTreeMap;
+
+use stentor_engine::{command, effect::Outcome};
+use stentor_proto::internal::{Command, command::Op};
+
+use super::{
+    draw::{CONVERSATIONS, Step, Then, proposed, steps},
+    naive::{Answer, Naive, text},
+    replicas::Replicas,
+};
+use crate::support::{Place, simulate};
+
+/// For each conversation and rescue: the model's head at that time, and the floor.
+#[derive(Default)]
+struct Numbering(BTreeMap<String, Vec<(u64, u64)>>);
+
+impl Numbering {
+    /// The real seq of an event of the model.
+    fn seq(&self, id: &str, seq: u64) -> u64 {
+        let latest = self.0.get(id).and_then(|rescues| rescues.iter().rfind(|(head, _)| seq > *head));
+        latest.map_or(seq, |(head, floor)| floor + (seq - head - 1))
+    }
+
+    fn command(&self, id: &str, command: Command) -> Command {
+        let (mut op, renumber) = (command.op.unwrap(), |seq: &mut u64| *seq = self.seq(id, *seq));
+        match &mut op {
+            Op::Relate(relate) => [&mut relate.seq, &mut relate.answers].into_iter().for_each(renumber),
+            Op::SendRun(run) => run.items.iter_mut().map(|item| &mut item.reply_to).for_each(renumber),
+            Op::Receive(op) => {
+                op.positions.iter_mut().flat_map(|at| [&mut at.delivered, &mut at.read]).for_each(renumber)
+            }
+            _ => {}
+        }
+        command::wrap(command.app, command.target, op)
+    }
+}
+
+async fn play(seed: u64) {
+    let (mut replicas, mut naive, mut numbering) =
+        (Replicas::new(Place::twin).await, Naive::default(), Numbering::default());
+    let (mut open, mut entries, mut above) = (Vec::new(), 0u64, 0);
+    for step in steps(seed) {
+        let (after_ms, then) = match step {
+            Step::Ask(id, head, op) => {
+                open.push((id, head, op));
+                continue;
+            }
+            Step::Apply(after_ms, then) => (after_ms, then),
+        };
+        entries += 1;
+        if entries == 1 + seed % 10 || entries == 20 {
+            let floor = entries << 32;
+            let raised = replicas.apply(&[command::raise_seq_floor(floor)], naive.now, Then::Nothing).await;
+            assert_eq!(raised, [Outcome::Done]);
+            CONVERSATIONS
+                .iter()
+                .for_each(|(id, _)| numbering.0.entry((*id).into()).or_default().push((naive.head(id), floor)));
+        }
+        naive.now += after_ms;
+        let (mut commands, mut wanted) = (Vec::new(), Vec::new());
+        for (id, head, op) in open.drain(..) {
+            let Some(command) = proposed(id, head, &op, &naive) else { continue };
+            wanted.extend(naive.apply(&command).into_iter().map(|answer| (answer, command.clone())));
+            commands.push(numbering.command(id, command));
+        }
+        let outcomes = replicas.apply(&commands, naive.now, then).await;
+        assert_eq!(outcomes.len(), wanted.len(), "seed {seed}");
+        for (outcome, (mut answer, command)) in outcomes.iter().zip(wanted) {
+            // A direct conversation that exists already reports seq 1, whatever its first event is.
+            let exists = matches!(outcome, Outcome::Accepted { seq, repeat: true, .. } if seq.0 == 1);
+            if let Answer::Event { seq, .. } = &mut answer
+                && !(exists && matches!(command.op, Some(Op::Create(_))))
+            {
+                *seq = numbering.seq(&text(&command.target), *seq);
+                above += u64::from(*seq >> 32 > 0);
+            }
+            assert!(answer.is(outcome), "seed {seed}: {command:?} has the outcome {outcome:?} and not {answer:?}");
+        }
+    }
+    replicas.compare().await.unwrap_or_else(|what| panic!("seed {seed}: {what}"));
+    assert!(above > 0, "seed {seed} has no event after a rescue");
+}
+
+#[test]
+fn rescued_replicas_stay_equal_and_only_the_seqs_change() {
+    (0..12).for_each(|seed| simulate(seed, play(seed)));
+}
