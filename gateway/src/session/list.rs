@@ -62,7 +62,7 @@ impl Session {
             (_, 0) => None,
             (newest, own) if newest > own => Some(Reason::SessionSuperseded),
             // Retryable: the device reconnects, which opens its session again.
-            (_, own) if floor::is_lost(state.lost_sessions, own) => Some(Reason::Unavailable),
+            (newest, own) if newest < own && floor::is_lost(state.lost_sessions, own) => Some(Reason::Unavailable),
             (0, _) => Some(Reason::UnknownDevice),
             _ => None,
         }

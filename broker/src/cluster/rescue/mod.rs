@@ -18,14 +18,11 @@ use stentor_proto::{
     text::quoted,
     v1::{Refusal, RescueRequest, RescueResponse, RescuedShard},
 };
-use stentor_transport::grpc::Channel;
+use stentor_transport::{grpc::Channel, status};
 use tonic::{Code, Response, Status};
 
 use super::ask::ask_at;
-use crate::{
-    node::{Node, meta_view::MetaView},
-    status,
-};
+use crate::node::{Node, meta_view::MetaView};
 
 /// How long a survivor may take for a step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(15);

@@ -210,6 +210,10 @@ fn a_lost_session_opens_again_above_the_floor_and_a_removed_device_stays_removed
     );
     assert_eq!(apply(&mut rows, &moves("phone", 3)), Outcome::refused(Reason::SessionSuperseded));
     assert_eq!(apply(&mut rows, &moves("tablet", 4)), lost);
+    // A restore brings the device back with its session.
+    let tablet = stentor_proto::internal::DeviceRow { session_no: 4, ..Default::default() };
+    rows.rows.insert(user::device_key(&Entity::user("app", "ann"), "tablet"), tablet.into());
+    assert_eq!(apply(&mut rows, &moves("tablet", 4)), Outcome::Done);
     assert_eq!(apply(&mut rows, &moves("removed", 1)), Outcome::refused(Reason::UnknownDevice));
     apply(&mut rows, &command::user_conversation(&app(), &ann(), &ConversationId::new("tea").unwrap(), Seq(1), false));
     let Some(Row::User(row)) = rows.rows.get(&user::user_key(&Entity::user("app", "ann"))) else { panic!("no user") };

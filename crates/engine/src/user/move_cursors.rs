@@ -70,7 +70,9 @@ impl Operation for MoveCursors {
         let used_ms = match device {
             Some((current, _)) if self.session_no < current => return Err(Reason::SessionSuperseded.into()),
             // The gateway ends the connection, and the device opens its session again.
-            _ if is_lost => return Err(Reason::Unavailable.into()),
+            _ if is_lost && device.is_none_or(|(current, _)| current != self.session_no) => {
+                return Err(Reason::Unavailable.into());
+            }
             None => return Err(Reason::UnknownDevice.into()),
             // A number that nobody gave.
             Some((current, _)) if self.session_no > current => return Err(Reason::Malformed.into()),
