@@ -76,7 +76,7 @@ impl Load {
     }
 
     async fn read(&mut self, cluster: &Processes, device: &'static str) {
-        let (bob, seen) = (cluster.client("bob", device).connect().await.unwrap(), self.seen.clone());
+        let (bob, seen) = (cluster.client("bob", device).follow_all().connect().await.unwrap(), self.seen.clone());
         seen.lock().unwrap().received.entry(device).or_default();
         self.tasks.spawn(async move {
             while let Some(incoming) = bob.next().await {
