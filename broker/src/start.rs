@@ -1,6 +1,11 @@
 //! Starts and stops a broker. After a stop, nothing that could write to the data directory is still running.
 
-use std::{future::Future, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    future::Future,
+    net::SocketAddr,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use stentor_engine::{
@@ -39,7 +44,7 @@ use crate::{
     },
     cluster::{
         app_keys, enrol, gossip_key, hand_over, health, heartbeat, join, membership, moves, peers, readiness,
-        remove_replicas, scrub, upgrade, upkeep,
+        remove_replicas, scrub, space, upgrade, upkeep,
     },
     network::Links,
     node::{
@@ -146,6 +151,8 @@ fn begin(
     let parking = Arc::new(Parking::new(config.park_after(), host.wall_ms() << 20));
     let links = Links::new(parking, config.snapshot_bytes_per_s);
     links.fence(&store.fences().map_err(|error| StartError::Serve(format!("the file `fenced`: {error}")))?.to_proto());
+    // A receiver may still have the tables of a transfer from before this start.
+    links.transfers.store(host.wall_ms() << 20 | 1, Ordering::Relaxed);
     let keys = Credentials::load(&config.tls)?;
     metrics.describe(&config.name, keys.clone());
     let (server_tls, api_tls) = (keys.peer_server()?, keys.api_server()?);
@@ -169,6 +176,7 @@ fn begin(
     node.run(heartbeat::run(node.clone()));
     node.run(health::run(node.clone()));
     node.run(readiness::catch_up(node.clone()));
+    node.run(space::run(node.clone()));
     node.run(upgrade::run(node.clone()));
     node.run(gossip_key::keep_key(node.clone()));
     node.run(app_keys::run(node.clone()));

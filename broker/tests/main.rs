@@ -10,6 +10,7 @@ mod growth;
 mod inspect;
 mod parking;
 mod rejoin;
+mod space;
 mod support;
 mod tasks;
 mod tokens;

@@ -114,6 +114,7 @@ reasons! {
     TooFewBrokers = 86, "TOO_FEW_BROKERS", false, "too few brokers would remain for the replicas of a shard";
     MoveUnderWay = 87, "MOVE_UNDER_WAY", true, "the shard's members are already changing";
     WrongRole = 88, "WRONG_ROLE", false, "the node's certificate lacks the required role";
+    DiskFull = 89, "DISK_FULL", true, "a broker's disk is nearly full; new data is refused until there is space";
     Banned = 90, "BANNED", false, "the user is banned from this conversation";
     Muted = 91, "MUTED", false, "the user is muted in this conversation";
     SlowMode = 92, "SLOW_MODE", false, "slow mode prevents the user from sending";

@@ -1,6 +1,9 @@
 //! The database interface that this crate needs, implemented by RocksDB and by the simulated disk. Callers decide what
 //! is written and when.
 
+pub(crate) mod ingest;
+mod usage;
+
 use std::{collections::BTreeSet, fs, io, ops::Deref};
 
 use bytes::Bytes;

@@ -17,7 +17,7 @@ use crate::{
         Life,
         files::{MemoryFile, MemoryLock},
     },
-    options,
+    options, space,
     store::OpenError,
 };
 
@@ -163,6 +163,8 @@ impl Disk {
                 // The instance may be a mount of its own.
                 let place = if path.is_dir() { &path } else { dir };
                 options::past_the_page_cache(&mut options, place);
+                let options = space::fit_options(options, place)
+                    .map_err(|error| OpenError::Io { dir: path.clone(), source: io::Error::other(error) })?;
                 open_rocks(path, &options).map_err(|error| match error {
                     // The whole directory is to be given up, not this part of it.
                     OpenError::Corrupt { dir: part, what } => {

@@ -34,9 +34,11 @@ pub(crate) fn wipe(db: &Db, shard: ShardId, slots: &Range<u16>) -> Result<(), Db
     let mut unsaid = db.batch();
     unsaid.delete(RowKey::applied(shard).as_bytes());
     db.write(unsaid)?;
+    let sequence = db.sequence();
     db.flush_now()?;
     let mut rows = db.batch();
     let (from, end) = shard::key_range(slots);
+    db.drop_tables(&from, &end, sequence)?;
     rows.delete_range(from, end);
     task_index::remove(shard, &mut rows);
     conversation_index::remove(shard, &mut rows);

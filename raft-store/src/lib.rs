@@ -47,6 +47,7 @@ pub mod verify;
 mod wal;
 pub mod wire;
 
+pub use install::staging::{RESUME_WITHIN, SnapshotReceiver, Transfer};
 pub use log::ShardLog;
 pub use machine::ShardMachine;
 pub use memory::{DiskError, DiskFaults, MemoryDisk, ReadFault};
@@ -54,8 +55,8 @@ pub use open::{open, open_in_memory};
 pub use options::takes_direct_io;
 pub use reader::{ReadError, ShardReader};
 pub use scrub::ScrubStats;
-pub use snapshot::{RowChunk, SnapshotReceiver, SnapshotRows};
-pub use space::space;
+pub use snapshot::{ResumePoint, RowChunk, RowStream, SnapshotRows};
+pub use space::{DiskSpace, space};
 pub use store::{
     ApplyHook, Failure, Identity, META_SLOTS, OpenError, REBUILD, Shard, ShardPosition, Stats, Store, StoreConfig,
     StoreError,

@@ -100,6 +100,8 @@ pub(crate) struct Platter {
     read_fault_at: Option<(u64, ReadFault)>,
     pub(crate) tables: BTreeMap<(PathBuf, Instance), Table>,
     pub(crate) files: Files,
+    /// The free and total bytes that it reports.
+    pub(crate) space: Option<(u64, u64)>,
 }
 
 /// How a process ends that is not asked.
@@ -276,6 +278,7 @@ impl MemoryDisk {
             read_fault_at: None,
             tables: BTreeMap::new(),
             files: Files::default(),
+            space: None,
         };
         Self { shared: Arc::new(Shared { platter: Mutex::new(platter), votes: watch::Sender::new(0) }) }
     }
@@ -295,6 +298,11 @@ impl MemoryDisk {
     /// do; the default), or nothing of it.
     pub fn set_torn(&self, torn: bool) {
         self.shared.platter.lock().torn = torn;
+    }
+
+    /// From now on it reports this free space and size, whatever is written. Until then it reports none.
+    pub fn set_space(&self, free: u64, total: u64) {
+        self.shared.platter.lock().space = Some((free, total));
     }
 
     /// From now on an fsync of the log and a flush of the state take this much simulated time.

@@ -21,13 +21,14 @@ use crate::{
     db::{Db, DbError, Instance},
     disk::{Disk, Lock},
     identity::{self, Found},
-    install,
+    install::{self, staging::StagingArea},
     loader::Loader,
     logkey,
     memory::MemoryDisk,
     options::STATE_MEMTABLE_BYTES,
     quarantine::{self, Quarantine},
     scrub::Scrubs,
+    space::{self, Space},
     store::{ApplyHook, Identity, OpenError, Opened, Parts, Store, StoreConfig},
     synced::SyncedFile,
     wal::Wal,
@@ -70,6 +71,7 @@ fn open_on(disk: Disk, config: StoreConfig, on_applied: Arc<dyn ApplyHook>) -> R
         Found::Newer(found) => return Err(OpenError::NewerFormat { dir, found, known: identity::FORMAT }),
         Found::Damaged(what) => return Err(corrupt(what.into())),
     };
+    space::prepare_start(&disk, &dir);
     // A known directory without its databases has lost them: opening must not make empty ones in their place.
     let log_db = Arc::new(disk.open_db(&dir, Instance::Log, config.log_memtable_bytes(), new)?);
     let state_db = Arc::new(disk.open_db(&dir, Instance::State, STATE_MEMTABLE_BYTES, new)?);
@@ -117,6 +119,7 @@ fn start(
     position: u64,
     identity: Option<Identity>,
 ) -> io::Result<Arc<Store>> {
+    let staging = Arc::new(StagingArea::open(&disk, &config.dir.join("install"), config.snapshot_table_bytes)?);
     let failed = watch::Sender::new(None);
     let epoch = Instant::now();
     let exec = disk.exec();
@@ -131,6 +134,7 @@ fn start(
     let (loader, load_worker) = Loader::start(exec, state_db.clone(), apply.downgrade())?;
     let apply_stats = Arc::new(ApplyStats::default());
     let apply_worker = apply::start(exec, apply_rx, loader.clone(), hook, apply_stats.clone(), epoch)?;
+    let space = Arc::new(Space::open(&disk, &config, (&log_db, &state_db), wal.stats.clone()));
     let parts = Parts {
         disk,
         state_db,
@@ -141,6 +145,8 @@ fn start(
         failed,
         quarantine,
         install_dir: config.dir.join("install"),
+        staging,
+        space,
         clean_budget: Arc::new(AtomicUsize::new(config.cache_bytes - config.dirty_bytes())),
         epoch,
         identity: Arc::new(Mutex::new(identity)),

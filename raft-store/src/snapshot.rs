@@ -1,7 +1,6 @@
-//! Transfers a shard's rows between brokers as a stream of chunks, and stages them at the receiver. Both sides verify
-//! every row's checksum.
+//! Reads a shard's rows as a stream of chunks, for another broker or a backup. Both sides verify every row's checksum.
 
-use std::{io, ops::Range, path::Path, sync::Arc};
+use std::{io, sync::Arc};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use stentor_engine::{
@@ -10,19 +9,19 @@ use stentor_engine::{
     rows::Row,
 };
 use stentor_proto::{
-    ids::{Seq, ShardId, key_crc},
+    ids::{Seq, key_crc},
     internal::AppliedRow,
     record,
 };
-use tokio::sync::{OwnedMutexGuard, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 
 use crate::{
     db::{Iter, KeyRange},
-    disk::DiskFile,
     event_blocks::EventBlock,
+    install::staging::Staged,
     reader::{ReadError, io_error},
     shard::{self, ShardCore},
-    store::{Parts as StoreParts, StoreError},
+    store::Parts as StoreParts,
     types::SnapshotMeta,
     wire,
 };
@@ -43,25 +42,30 @@ pub struct RowChunk {
 /// openraft's `SnapshotData`: rows to send, or rows received and staged.
 pub struct SnapshotRows {
     applied: AppliedRow,
+    bytes: u64,
     pub(crate) source: Source,
 }
 
 pub(crate) enum Source {
     /// A thread holds the RocksDB snapshot and reads on demand; it ends when this is dropped.
-    Stored { begin: Option<oneshot::Sender<()>>, chunks: mpsc::Receiver<Result<RowChunk, ReadError>> },
-    /// Verified and synced in a file of ours.
-    Staged(Staged),
+    Stored { passes: mpsc::UnboundedSender<(ResumePoint, Chunks)>, first: Option<RowStream> },
+    /// Verified and synced in files of ours.
+    Staged(Box<Staged>),
+    /// See [`SnapshotRows::already_applied`].
+    Nothing,
 }
 
-/// Rows that wait to be installed.
-#[derive(Debug, Clone)]
-pub(crate) struct Staged {
-    pub(crate) bytes: u64,
-    pub(crate) crc: u32,
-    pub(crate) row_count: u64,
-    /// As long as it lives nobody else writes the file.
-    pub(crate) claim: Arc<OwnedMutexGuard<()>>,
+/// The rows that a receiver has; the default is none.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ResumePoint {
+    /// Their number.
+    pub row_count: u64,
+    /// The key of the last one.
+    pub last_key: Vec<u8>,
 }
+
+/// The chunks of one pass over a stored snapshot. It ends after the last chunk or an error.
+pub type RowStream = mpsc::Receiver<Result<RowChunk, ReadError>>;
 
 impl SnapshotRows {
     /// The shard's rows as of its last written checkpoint, or only those of one class; `None` when there is none.
@@ -73,8 +77,8 @@ impl SnapshotRows {
         // While another snapshot is installed, the rows on disk are neither the old nor the new ones.
         let _open = core.gate.clone().read_owned().await;
         let (head, head_rx) = oneshot::channel();
-        let (begin, begin_rx) = oneshot::channel();
-        let (chunks, chunks_rx) = mpsc::channel(2);
+        // One pass for each attempt to send it.
+        let (passes, mut passes_rx) = mpsc::unbounded_channel::<(ResumePoint, Chunks)>();
         let (db, log, shard, slots) = (parts.state_db.clone(), core.log.clone(), core.shard, core.slots.clone());
         // Nobody waits for it: it ends with whoever holds the other end.
         let _worker = parts.disk.exec().spawn("snapshot", async move {
@@ -89,22 +93,56 @@ impl SnapshotRows {
             };
             let row = row.inspect_err(|error| log.report(error));
             let none = !matches!(row, Ok(Some(_)));
+            let (from, end) = shard::key_range(&slots);
             // Nobody waits, or nobody wants the rows: done.
-            if head.send(row).is_err() || none || begin_rx.await.is_err() {
+            if head.send((row, db.size_of(&from, &end))).is_err() || none {
                 return;
             }
-            // The whole shard passes through once.
-            let (from, end) = shard::key_range(&slots);
-            let iter = snapshot.iter(KeyRange::new(from, end).once());
-            if let Err(error) = send_rows(iter, only, &chunks).await {
-                log.report(&error);
-                // Whoever received may be gone.
-                let _ = chunks.send(Err(error)).await;
+            let mut next = passes_rx.recv().await;
+            while let Some((point, chunks)) = next {
+                let next_key = [point.last_key, vec![0]].concat().clamp(from.clone(), end.clone());
+                let iter = snapshot.iter(KeyRange::new(next_key, end.clone()).once());
+                let pass = async {
+                    if let Err(error) = send_rows(iter, only, point.row_count, &chunks).await {
+                        log.report(&error);
+                        // Whoever received may be gone.
+                        let _ = chunks.send(Err(error)).await;
+                    }
+                };
+                tokio::select! {
+                    biased;
+                    Some(newer) = passes_rx.recv() => next = Some(newer),
+                    () = pass => next = None,
+                }
+                drop(chunks);
+                if next.is_none() {
+                    next = passes_rx.recv().await;
+                }
             }
         })?;
-        let row = head_rx.await.map_err(io::Error::other)?;
+        let (row, bytes) = head_rx.await.map_err(io::Error::other)?;
         let row = row.map_err(io::Error::other)?;
-        Ok(row.map(|applied| Self { applied, source: Source::Stored { begin: Some(begin), chunks: chunks_rx } }))
+        Ok(row.map(|applied| Self { applied, bytes, source: Source::Stored { passes, first: None } }))
+    }
+
+    pub(crate) fn new(applied: AppliedRow, source: Source) -> Self {
+        Self { applied, bytes: 0, source }
+    }
+
+    /// A snapshot without rows, for a replica that has applied its position. openraft only handles the sender's vote then.
+    pub fn already_applied(applied: AppliedRow) -> Self {
+        Self::new(applied, Source::Nothing)
+    }
+
+    /// The rows after a resume point. Every call reads the same database snapshot, and ends the stream of the previous one.
+    ///
+    /// # Errors
+    /// [`ReadError::Stopped`] for a snapshot that was received rather than stored.
+    pub fn rows_after(&self, point: ResumePoint) -> Result<RowStream, ReadError> {
+        let Source::Stored { passes, .. } = &self.source else { return Err(ReadError::Stopped) };
+        let (chunks, stream) = mpsc::channel(2);
+        passes.send((point, chunks)).map_err(|_| ReadError::Stopped)?;
+        Ok(stream)
     }
 
     /// What the snapshot says about itself, as it travels in `SnapshotHead`.
@@ -112,7 +150,12 @@ impl SnapshotRows {
         &self.applied
     }
 
-    /// The same as openraft wants it.
+    /// The estimated size on disk of a stored snapshot.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Its position as openraft wants it.
     pub(crate) fn meta(&self) -> io::Result<SnapshotMeta> {
         wire::snapshot_meta(&self.applied).map_err(io::Error::other)
     }
@@ -123,14 +166,14 @@ impl SnapshotRows {
     /// [`ReadError::Damaged`] when a stored row does not match its checksum; [`ReadError::Stopped`] for a snapshot
     /// that was received rather than stored.
     pub async fn next_chunk(&mut self) -> Result<Option<RowChunk>, ReadError> {
+        if let Source::Stored { first: None, .. } = self.source {
+            let first = Some(self.rows_after(ResumePoint::default())?);
+            // Closing the channel lets the thread release the database snapshot after this pass.
+            self.source = Source::Stored { passes: mpsc::unbounded_channel().0, first };
+        }
         match &mut self.source {
-            Source::Stored { begin, chunks } => {
-                if let Some(begin) = begin.take() {
-                    begin.send(()).map_err(|()| ReadError::Stopped)?;
-                }
-                chunks.recv().await.transpose()
-            }
-            Source::Staged(_) => Err(ReadError::Stopped),
+            Source::Stored { first: Some(chunks), .. } => chunks.recv().await.transpose(),
+            _ => Err(ReadError::Stopped),
         }
     }
 }
@@ -143,9 +186,13 @@ async fn send_chunk(chunks: &Chunks, rows: &mut BytesMut, row_count: u64, last: 
     chunks.send(Ok(RowChunk { rows, crc, last, row_count })).await.map_err(|_| ReadError::Stopped)
 }
 
-async fn send_rows(mut iter: Iter<'_>, only: Option<Class>, chunks: &Chunks) -> Result<(), ReadError> {
+async fn send_rows(
+    mut iter: Iter<'_>,
+    only: Option<Class>,
+    mut row_count: u64,
+    chunks: &Chunks,
+) -> Result<(), ReadError> {
     let mut rows = BytesMut::new();
-    let mut row_count = 0;
     iter.seek_to_first();
     while let Some((key, value)) = iter.item() {
         if let Some(further) = only.and_then(|class| toward(class, key)) {
@@ -225,146 +272,4 @@ pub fn rows_of(mut chunk: &[u8]) -> impl Iterator<Item = Result<(&[u8], &[u8]), 
             }
         }
     })
-}
-
-/// Takes a snapshot's chunks from a peer and stages them on disk.
-pub struct SnapshotReceiver {
-    staging: Staging,
-    parts: StoreParts,
-    applied: AppliedRow,
-    done: bool,
-}
-
-fn staging(error: &io::Error) -> String {
-    format!("staging a snapshot failed: {error}")
-}
-
-fn refused_before(shard: ShardId) -> StoreError {
-    StoreError::Damaged { shard, what: "an earlier chunk of this snapshot was refused".into() }
-}
-
-/// The file under way; moves to a blocking thread and back.
-struct Staging {
-    shard: ShardId,
-    slots: Range<u16>,
-    file: Option<DiskFile>,
-    staged: Staged,
-    crc: crc32fast::Hasher,
-    /// Keys must ascend: a peer that repeats or reorders rows is refused.
-    last_key: Vec<u8>,
-}
-
-impl SnapshotReceiver {
-    pub(crate) fn create(
-        core: &ShardCore,
-        parts: &StoreParts,
-        path: &Path,
-        applied: AppliedRow,
-        claim: OwnedMutexGuard<()>,
-    ) -> Result<Self, StoreError> {
-        parts.check()?;
-        let file = Some(parts.disk.create(path).map_err(|e| parts.fail(staging(&e)))?);
-        let staged = Staged { bytes: 0, crc: 0, row_count: 0, claim: Arc::new(claim) };
-        let crc = crc32fast::Hasher::new();
-        let (shard, slots) = (core.shard, core.slots.clone());
-        let staging = Staging { shard, slots, file, staged, crc, last_key: Vec::new() };
-        Ok(Self { staging, parts: parts.clone(), applied, done: false })
-    }
-
-    /// Verifies and stages one chunk.
-    ///
-    /// # Errors
-    /// The stream must be abandoned: [`StoreError::Damaged`] when the chunk is not what a healthy peer sends;
-    /// [`StoreError::Failed`] when the disk refuses.
-    pub async fn push(&mut self, chunk: RowChunk) -> Result<(), StoreError> {
-        let shard = self.staging.shard;
-        let damaged = |what: String| StoreError::Damaged { shard, what };
-        if self.done {
-            return Err(damaged("a chunk came after the last one".into()));
-        }
-        let last = chunk.last;
-        // The file and its hash go along and come back: no lock, and no blocking write on this thread.
-        let (mut staging, parts) = (self.staging.take(), self.parts.clone());
-        let work = move || staging.push(&chunk, &parts).map(|()| staging);
-        self.staging = self.parts.disk.exec().run(work).await.map_err(|_| StoreError::Closed)??;
-        self.done = last;
-        Ok(())
-    }
-
-    /// After the last chunk: what to give to `Raft::install_full_snapshot`.
-    ///
-    /// # Errors
-    /// [`StoreError::Damaged`] without a last chunk; [`StoreError::Failed`] when the disk refuses.
-    pub async fn finish(self) -> Result<SnapshotRows, StoreError> {
-        let shard = self.staging.shard;
-        let damaged = |what: String| StoreError::Damaged { shard, what };
-        if !self.done {
-            return Err(damaged("the snapshot ended before its last chunk".into()));
-        }
-        let (staging, parts) = (self.staging, self.parts.clone());
-        let work = move || staging.finish(&parts);
-        let staged = self.parts.disk.exec().run(work).await.map_err(|_| StoreError::Closed)??;
-        Ok(SnapshotRows { applied: self.applied, source: Source::Staged(staged) })
-    }
-
-    /// What to tell openraft about this snapshot, besides its rows.
-    pub fn meta(&self) -> Result<SnapshotMeta, StoreError> {
-        let shard = self.staging.shard;
-        wire::snapshot_meta(&self.applied).map_err(|e| StoreError::Damaged { shard, what: e.to_string() })
-    }
-}
-
-impl Staging {
-    fn take(&mut self) -> Self {
-        Self {
-            shard: self.shard,
-            slots: self.slots.clone(),
-            file: self.file.take(),
-            staged: self.staged.clone(),
-            crc: self.crc.clone(),
-            last_key: std::mem::take(&mut self.last_key),
-        }
-    }
-
-    fn push(&mut self, chunk: &RowChunk, parts: &StoreParts) -> Result<(), StoreError> {
-        let shard = self.shard;
-        self.judge(chunk).map_err(|what| StoreError::Damaged { shard, what })?;
-        parts.check()?;
-        self.crc.update(&chunk.rows);
-        self.staged.bytes += chunk.rows.len() as u64;
-        let file = self.file.as_mut().ok_or_else(|| refused_before(shard))?;
-        file.write_all(&chunk.rows).map_err(|e| parts.fail(staging(&e)))
-    }
-
-    /// Whether a chunk is what a healthy peer sends next.
-    fn judge(&mut self, chunk: &RowChunk) -> Result<(), String> {
-        if chunk.rows.len() > limits::SNAPSHOT_MAX_CHUNK_BYTES {
-            return Err("a chunk is longer than any may be".into());
-        }
-        if crc32fast::hash(&chunk.rows) != chunk.crc {
-            return Err("a chunk does not match its checksum".into());
-        }
-        let (from, end) = shard::key_range(&self.slots);
-        for row in rows_of(&chunk.rows) {
-            let (key, value) = row?;
-            if key < from.as_slice() || key >= end.as_slice() || key <= self.last_key.as_slice() {
-                return Err("a row lies outside of the shard, or out of order".into());
-            }
-            check_row(key, value)?;
-            self.last_key.clear();
-            self.last_key.extend_from_slice(key);
-            self.staged.row_count += 1;
-        }
-        if self.staged.row_count != chunk.row_count {
-            return Err(format!("{} rows came, {} were announced", self.staged.row_count, chunk.row_count));
-        }
-        Ok(())
-    }
-
-    fn finish(self, parts: &StoreParts) -> Result<Staged, StoreError> {
-        parts.check()?;
-        let file = self.file.ok_or_else(|| refused_before(self.shard))?;
-        file.sync_all().map_err(|e| parts.fail(staging(&e)))?;
-        Ok(Staged { crc: self.crc.finalize(), ..self.staged })
-    }
 }

@@ -1,6 +1,36 @@
-//! The free space of a data directory's file system.
+//! Measures the data directory's disk, and keeps the databases, the reserve and incoming snapshots within the budget
+//! that `stentor_engine::space` derives from it.
 
-use std::{io, path::Path};
+mod reserve;
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+};
+
+use parking_lot::Mutex;
+use rocksdb::Options;
+use stentor_engine::space::{Budget, Measured};
+use stentor_proto::ids::ShardId;
+
+use self::reserve::Reserve;
+use crate::{
+    db::Db,
+    disk::Disk,
+    shard::{Undurable, key_range},
+    store::{Store, StoreConfig, StoreError},
+    wal::WalStats,
+};
+
+/// With less free space, a start releases the reserve and preallocates nothing: it may flush two log memtables of 256 MiB.
+const TIGHT_START_BYTES: u64 = 1 << 30;
+/// Between two measurements, each byte of log counts this many times: for the WAL, the log's tables and the state's.
+const WRITE_AMPLIFICATION: u64 = 4;
 
 /// Bytes that this process may still write there, and bytes in all.
 ///
@@ -10,6 +40,211 @@ pub fn space(dir: &Path) -> io::Result<(u64, u64)> {
     let system = rustix::fs::statvfs(dir)?;
     let bytes = |blocks: u64| blocks.saturating_mul(system.f_frsize);
     Ok((bytes(system.f_bavail), bytes(system.f_blocks)))
+}
+
+fn is_tight(dir: &Path) -> bool {
+    space(dir).is_ok_and(|(free, _)| free < TIGHT_START_BYTES)
+}
+
+/// Releases the reserve if the recovery of the databases may need it.
+pub(crate) fn prepare_start(disk: &Disk, dir: &Path) {
+    if matches!(disk, Disk::Real) && is_tight(dir) {
+        Reserve::release(dir);
+    }
+}
+
+/// The options for opening a database in `dir`. A preallocation that fails can keep all remaining blocks, and a
+/// compaction must wait for the first measurement.
+pub(crate) fn fit_options(mut options: Options, dir: &Path) -> Result<Options, rocksdb::Error> {
+    if !is_tight(dir) {
+        return Ok(options);
+    }
+    options.get_options_from_string("allow_fallocate=false;disable_auto_compactions=true")
+}
+
+/// The last measurement of the disk, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// Free on the file system.
+    pub free: u64,
+    /// The size of the file system.
+    pub total: u64,
+    /// Allocated to the reserve, and therefore not free.
+    pub reserve: u64,
+    /// How much the stored data may grow. If negative, new data is refused until this much is freed.
+    pub spare: i64,
+    /// Whether there is space for a compaction. Automatic ones are paused otherwise.
+    pub may_compact: bool,
+}
+
+/// The disk space of one store.
+pub(crate) struct Space {
+    disk: Disk,
+    dir: PathBuf,
+    min_free: u64,
+    configured_memtable: u64,
+    log_db: Arc<Db>,
+    wal: Arc<WalStats>,
+    pub(crate) undurable: Arc<Undurable>,
+    /// The counts of WAL bytes from which space is low, and exhausted. A burst cannot outrun the next measurement.
+    low_at: AtomicU64,
+    exhausted_at: AtomicU64,
+    last: Mutex<Option<DiskSpace>>,
+    /// What incoming snapshots have still to write.
+    claims: Mutex<BTreeMap<ShardId, u64>>,
+    /// Locked during I/O.
+    settings: Mutex<Settings>,
+}
+
+struct Settings {
+    /// The simulated disk has none.
+    reserve: Option<Reserve>,
+    log_memtable: u64,
+    /// `None` until it has been set.
+    is_paused: Option<bool>,
+}
+
+impl Space {
+    pub(crate) fn open(
+        disk: &Disk,
+        config: &StoreConfig,
+        (log_db, state_db): (&Arc<Db>, &Db),
+        wal: Arc<WalStats>,
+    ) -> Self {
+        let log_memtable = config.log_memtable_bytes() as u64;
+        let reserve = matches!(disk, Disk::Real).then(|| Reserve::open(&config.dir));
+        // A recovery does not free this much, so `fit_options` has paused nothing.
+        let has_plenty = reserve.is_some() && space(&config.dir).is_ok_and(|(free, _)| free > 4 * TIGHT_START_BYTES);
+        let space = Self {
+            disk: disk.clone(),
+            dir: config.dir.clone(),
+            min_free: config.min_free_bytes,
+            configured_memtable: log_memtable,
+            log_db: log_db.clone(),
+            wal,
+            undurable: Arc::default(),
+            low_at: AtomicU64::new(u64::MAX),
+            exhausted_at: AtomicU64::new(u64::MAX),
+            last: Mutex::default(),
+            claims: Mutex::default(),
+            settings: Mutex::new(Settings { reserve, log_memtable, is_paused: has_plenty.then_some(false) }),
+        };
+        space.measure(state_db, false);
+        space
+    }
+
+    /// Measures the disk and applies the budget. `None` if the disk does not report its space. Blocks on the disk.
+    fn measure(&self, state_db: &Db, may_grow_reserve: bool) -> Option<Budget> {
+        let mut settings = self.settings.lock();
+        let written = self.wal.bytes.load(Relaxed);
+        settings.reserve.iter_mut().for_each(Reserve::recount);
+        let (free, total) = match &self.disk {
+            Disk::Real => space(&self.dir).ok()?,
+            Disk::Memory(life) => life.with(|platter, _| Ok(platter.space)).ok()??,
+        };
+        let reserved = |settings: &Settings| settings.reserve.as_ref().map_or(0, Reserve::bytes);
+        let measured = Measured {
+            free,
+            total,
+            reserve: reserved(&settings),
+            unflushed: self.log_db.memtable_bytes() + state_db.memtable_bytes() + self.undurable.log.load(Relaxed),
+            tables: self.log_db.table_bytes().unwrap_or(0) + state_db.table_bytes().unwrap_or(0),
+            min_free: self.min_free,
+        };
+        let budget = Budget::of(&measured, self.last.lock().is_some_and(|last| last.spare < 0));
+        let allowance = |bytes: u64| written.saturating_add(bytes / WRITE_AMPLIFICATION);
+        self.low_at.store(u64::try_from(budget.spare).map_or(0, |spare| allowance(spare) + 1), Relaxed);
+        self.exhausted_at.store(allowance(budget.writable), Relaxed);
+        if let Some(reserve) = settings.reserve.as_mut().filter(|it| may_grow_reserve || budget.reserve < it.bytes()) {
+            reserve.resize(budget.reserve);
+        }
+        self.tune(&mut settings, state_db, &budget);
+        let reserve = reserved(&settings);
+        let free = (free + measured.reserve).saturating_sub(reserve);
+        *self.last.lock() =
+            Some(DiskSpace { free, total, reserve, spare: budget.spare, may_compact: budget.may_compact });
+        Some(budget)
+    }
+
+    /// A change of options writes a file and can fail on a full disk. The next measurement repeats it then.
+    fn tune(&self, settings: &mut Settings, state_db: &Db, budget: &Budget) {
+        let pause = !budget.may_compact;
+        if settings.is_paused != Some(pause) {
+            let results = [&*self.log_db, state_db].map(|db| db.pause_compactions(pause));
+            settings.is_paused = results.iter().all(Result::is_ok).then_some(pause);
+        }
+        let memtable = budget.log_memtable(settings.log_memtable, self.configured_memtable);
+        if memtable != settings.log_memtable && self.log_db.resize_memtable(memtable).is_ok() {
+            settings.log_memtable = memtable;
+        }
+    }
+
+    /// Sets space aside for the rest of a snapshot. A new replica must not make the disk low. One that `replaces`
+    /// another may, since the old one's space is freed afterwards. Blocks on the disk.
+    pub(crate) fn claim(&self, state_db: &Db, shard: ShardId, needed: u64, replaces: bool) -> Result<(), StoreError> {
+        let Some(budget) = self.measure(state_db, false) else { return Ok(()) };
+        let mut claims = self.claims.lock();
+        claims.remove(&shard);
+        let room = if replaces { budget.writable } else { budget.spare.max(0).unsigned_abs() };
+        let room = claims.values().fold(room, |room, claimed| room.saturating_sub(*claimed));
+        if needed >= room {
+            return Err(StoreError::NoSpace { shard, needed, room });
+        }
+        claims.insert(shard, needed);
+        Ok(())
+    }
+
+    pub(crate) fn release(&self, shard: ShardId) {
+        self.claims.lock().remove(&shard);
+    }
+}
+
+impl Store {
+    /// Whether new data must be refused (`DISK_FULL`). It only loads two atomics.
+    pub fn is_low_on_space(&self) -> bool {
+        let space = &self.parts.space;
+        space.wal.bytes.load(Relaxed) >= space.low_at.load(Relaxed)
+    }
+
+    /// Whether the disk can take log entries of this size. Deletions and other small commands fit long after it is low.
+    pub fn has_space_for_entries(&self, bytes: usize) -> bool {
+        let space = &self.parts.space;
+        let written = space.wal.bytes.load(Relaxed);
+        written + bytes as u64 <= space.exhausted_at.load(Relaxed)
+    }
+
+    /// The bytes of all entries that were written to the log since the store was opened.
+    pub fn log_written_bytes(&self) -> u64 {
+        self.parts.space.wal.bytes.load(Relaxed)
+    }
+
+    /// The last measurement; `None` if the disk does not report its space.
+    pub fn disk_space(&self) -> Option<DiskSpace> {
+        *self.parts.space.last.lock()
+    }
+
+    /// Measures the disk, resizes the reserve and removes abandoned snapshots. Call it at least once a second.
+    ///
+    /// # Errors
+    /// The store has failed or is closed.
+    pub async fn check_space(&self) -> Result<(), StoreError> {
+        self.parts.check()?;
+        let parts = self.parts.clone();
+        let work = move || {
+            let budget = parts.space.measure(&parts.state_db, true);
+            parts.staging.expire(&parts, budget.is_some_and(|budget| !budget.may_compact))
+        };
+        self.parts.disk.exec().run(work).await.map_err(|_| StoreError::Closed)?
+    }
+
+    /// The estimated size on disk of each replica that has applied anything.
+    pub async fn replica_sizes(&self) -> BTreeMap<ShardId, u64> {
+        let with_data = self.cores().into_iter().filter(|core| core.applied.borrow().is_some());
+        let ranges: Vec<_> = with_data.map(|core| (core.shard, key_range(&core.slots))).collect();
+        let db = self.parts.state_db.clone();
+        let work = move || ranges.iter().map(|(shard, (from, end))| (*shard, db.size_of(from, end))).collect();
+        self.parts.disk.exec().run(work).await.unwrap_or_default()
+    }
 }
 
 #[cfg(test)]

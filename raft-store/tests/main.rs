@@ -15,6 +15,7 @@ mod operations;
 mod quarantine;
 mod removal;
 mod scrub;
+mod snapshots;
 mod state;
 mod support;
 mod tasks;

@@ -101,6 +101,10 @@ fn is_no_number(broker: &BrokerId) -> bool {
     broker.0 == 0
 }
 
+fn is_zero(bytes: &u64) -> bool {
+    *bytes == 0
+}
+
 fn shards() -> u32 {
     limits::SHARDS
 }
@@ -238,6 +242,9 @@ pub struct KeyConfig {
 pub struct StoreTuning {
     /// Rows kept in memory, in bytes, over all shards.
     pub cache_bytes: usize,
+    /// Disk space that stays free in addition to what the broker needs for its own work, in bytes.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub min_free_bytes: u64,
     /// A shard is checkpointed at the latest after so many bytes of log.
     pub checkpoint_log_bytes: u64,
     /// A shard is checkpointed at the latest after so long, in ms.
@@ -265,6 +272,7 @@ impl Default for StoreTuning {
         let store = StoreConfig::new(PathBuf::new());
         Self {
             cache_bytes: store.cache_bytes,
+            min_free_bytes: store.min_free_bytes,
             checkpoint_log_bytes: store.checkpoint_log_bytes,
             checkpoint_interval_ms: store.checkpoint_interval.as_millis() as u64,
             undurable_log_bytes: store.undurable_log_bytes,
@@ -342,6 +350,8 @@ impl BrokerConfig {
         StoreConfig {
             dir: self.data_dir.clone(),
             cache_bytes: self.store.cache_bytes,
+            min_free_bytes: self.store.min_free_bytes,
+            snapshot_table_bytes: StoreConfig::SNAPSHOT_TABLE_BYTES,
             checkpoint_log_bytes: self.store.checkpoint_log_bytes,
             checkpoint_interval: Duration::from_millis(self.store.checkpoint_interval_ms),
             undurable_log_bytes: self.store.undurable_log_bytes,

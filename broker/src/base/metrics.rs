@@ -18,6 +18,8 @@ pub(crate) struct Metrics {
     pub(crate) proposals: Counter,
     /// Commands that were refused before they were proposed, for want of room.
     pub(crate) overloads: Counter,
+    /// Commands that were refused with `DISK_FULL`.
+    pub(crate) disk_full_refusals: Counter,
     /// Entries that were proposed.
     pub(crate) bundles: Counter,
     /// Commands of one entry.
@@ -32,6 +34,10 @@ pub(crate) struct Metrics {
     pub(crate) peer_connects: Counter,
     /// Snapshots received from peers and installed.
     pub(crate) snapshots_received: Counter,
+    /// Incoming transfers that continued an interrupted one.
+    pub(crate) snapshots_resumed: Counter,
+    /// Incoming transfers that did not fit on the disk.
+    pub(crate) snapshots_refused: Counter,
     /// Entries purged from the logs of all replicas here.
     pub(crate) purged: Gauge,
     /// Gateways attached.
@@ -97,6 +103,7 @@ impl Metrics {
         let broker = registry.sub_registry_with_prefix("stentor_broker");
         broker.register("proposals", "Commands proposed", self.proposals.clone());
         broker.register("overloads", "Commands refused for want of room", self.overloads.clone());
+        broker.register("disk_full_refusals", "Commands refused with DISK_FULL", self.disk_full_refusals.clone());
         broker.register("bundles", "Entries proposed", self.bundles.clone());
         broker.register(
             "bundle_commands",
@@ -108,6 +115,8 @@ impl Metrics {
         broker.register("read_pages", "Pages read", self.pages.clone());
         broker.register("peer_connects", "Streams to peers that were opened", self.peer_connects.clone());
         broker.register("received_snapshots", "Snapshots installed", self.snapshots_received.clone());
+        broker.register("resumed_snapshots", "Incoming snapshots that were resumed", self.snapshots_resumed.clone());
+        broker.register("refused_snapshots", "Incoming snapshots that did not fit", self.snapshots_refused.clone());
         broker.register("purged_entries", "Log entries purged, of all replicas", self.purged.clone());
         broker.register("attached_gateways", "Gateways attached", self.gateways.clone());
         broker.register("led_shards", "Shards led here, with a quorum", self.leaders.clone());

@@ -22,6 +22,8 @@ pub(crate) mod replication;
 pub(crate) mod rescue;
 pub(crate) mod retire;
 pub(crate) mod scrub;
+pub(crate) mod space;
 pub(crate) mod succession;
 pub(crate) mod upgrade;
 pub(crate) mod upkeep;
+pub(crate) mod usage;

@@ -12,6 +12,7 @@ use openraft::async_runtime::WatchReceiver;
 use stentor_engine::{
     command,
     planner::{self, Broker, Duty},
+    usage::Usage,
 };
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
@@ -21,12 +22,15 @@ use stentor_proto::{
 };
 use tokio::time::Instant;
 
-use super::{hand_over, membership};
+use super::{
+    hand_over, membership,
+    usage::{self, FRESH_AGE, IDLE_AGE},
+};
 use crate::node::{
     Node,
     meta_view::{Meta, MetaView},
     move_state::Silence,
-    router,
+    router, space,
 };
 
 /// Between two looks while all is well, and while something moves.
@@ -127,17 +131,21 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
     let leaving: Vec<_> =
         view.brokers.iter().filter(|b| view.state(BrokerId(b.broker)) == BrokerState::Leaving).collect();
     let spreads = node.moves.leaders.load(Ordering::Relaxed);
-    if leaving.is_empty() && !spreads && planner::next_move(&shards, &brokers, replicas, |_| false).is_none() {
+    let usage = usage::collect(node, if space::is_any_low(node) { FRESH_AGE } else { IDLE_AGE }).await;
+    if leaving.is_empty() && !spreads && planner::next_move(&shards, &brokers, &usage, replicas, |_| false).is_none() {
         return false;
     }
+    let usage = usage::collect(node, FRESH_AGE).await;
     let led = settled(node, view).await;
     let unsettled: BTreeSet<ShardId> = unsettled(view, &led).collect();
     // Who waits for a broker that is lost, or is to have nothing, would wait for ever.
-    let in_vain = |shard: &ShardId| waits_in_vain(view, &brokers, *shard);
+    let overfull = planner::overfull(&shards, &usage);
+    let in_vain =
+        |shard: &ShardId| waits_in_vain(view, &brokers, *shard) || cannot_arrive(node, view, &overfull, *shard);
     let mut busy: BTreeSet<ShardId> = unsettled.iter().copied().filter(|shard| !in_vain(shard)).collect();
     let mut begun = Vec::new();
     while busy.len() < AT_ONCE
-        && let Some(step) = planner::next_move(&shards, &brokers, replicas, |shard| busy.contains(&shard))
+        && let Some(step) = planner::next_move(&shards, &brokers, &usage, replicas, |shard| busy.contains(&shard))
     {
         planner::carry_out(&mut shards, &step);
         busy.insert(step.shard);
@@ -172,6 +180,11 @@ fn waits_in_vain(view: &MetaView, brokers: &[Broker], shard: ShardId) -> bool {
         matches!(duty, None | Some(Duty::Lost | Duty::Leaves))
     };
     view.slots.replicas(shard).iter().any(is_away)
+}
+
+/// Whether a shard's new replica is placed on a broker that has no room for it any more.
+fn cannot_arrive(node: &Node, view: &MetaView, overfull: &BTreeSet<BrokerId>, shard: ShardId) -> bool {
+    view.slots.replicas(shard).iter().any(|id| overfull.contains(&id.broker) && usage::lacks(node, id.broker, shard))
 }
 
 fn tell(view: &MetaView, step: &planner::Move) {
@@ -295,10 +308,11 @@ async fn outlook_from(node: &Node, view: &MetaView, shards: Vec<ShardPlacement>,
     let replicas = node.config.replicas;
     let led = settled(node, view).await;
     let under_way = unsettled(view, &led).collect();
+    let usage = usage::collect(node, FRESH_AGE).await;
     // Thousands of shards take a while.
     let plan = node.environment.blocking(move || {
         let leaders = planner::leaders(&data_leaders(&led), &shards, &brokers);
-        (planner::plan(&shards, &brokers, replicas), leaders)
+        (planner::plan(&shards, &brokers, &usage, replicas), leaders)
     });
     let (moves, leaders) = plan.await.unwrap_or_default();
     Outlook { moves, under_way, leaders }
@@ -356,7 +370,17 @@ async fn checked_move(
     if !settled(node, view).await.contains_key(&shard) {
         return Err(Reason::MoveUnderWay.refusal());
     }
-    Ok(planner::Move { shard, from: Some(of(from)), to: Some(of(to)), why: planner::Why::Asked })
+    let step = planner::Move { shard, from: Some(of(from)), to: Some(of(to)), why: planner::Why::Asked };
+    if overfills(view, &usage::collect(node, FRESH_AGE).await, &step) {
+        return Err(Reason::DiskFull.with(format!("{} has no disk space for shard {shard}", name(to))));
+    }
+    Ok(step)
+}
+
+fn overfills(view: &MetaView, usage: &Usage, step: &planner::Move) -> bool {
+    let mut shards = view.placement.shards.clone();
+    planner::carry_out(&mut shards, step);
+    step.shard != META_SHARD && step.to.is_some_and(|to| planner::overfull(&shards, usage).contains(&to.broker))
 }
 
 /// Waits until this broker's own picture has a change that was committed.

@@ -193,12 +193,9 @@ impl RaftNetworkV2<TypeConfig> for Way {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let channel = self.links.channel(self.route.to.broker).ok_or_else(|| {
-            StreamingError::Unreachable(Unreachable::from_string("the peer is not in this broker's config"))
-        })?;
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
-            sent = snapshot::send((channel, &self.links), self.route, vote, snapshot.snapshot) => sent,
+            sent = snapshot::send(&self.links, self.route, vote, snapshot.snapshot) => sent,
         }
     }
 

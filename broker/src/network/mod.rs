@@ -8,7 +8,10 @@ pub(crate) mod pace;
 pub(crate) mod replaced;
 pub(crate) mod snapshot;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicU64},
+};
 
 use arc_swap::ArcSwap;
 use stentor_engine::rescue::Fences;
@@ -58,6 +61,8 @@ pub(crate) struct Links {
     pub(crate) parking: Arc<Parking>,
     /// What all snapshots share.
     pub(crate) snapshots: Pace,
+    /// The id of the next snapshot transfer.
+    pub(crate) transfers: AtomicU64,
 }
 
 impl Links {
@@ -70,6 +75,7 @@ impl Links {
             fences: ArcSwap::default(),
             parking,
             snapshots,
+            transfers: AtomicU64::new(1),
         })
     }
 

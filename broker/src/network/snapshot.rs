@@ -1,34 +1,51 @@
-//! Transfers a snapshot in chunks on its own stream. The receiver installs it only when it is complete and verified.
+//! Transfers a snapshot in chunks on its own stream, and resumes it after an interruption. The receiver installs it only
+//! when it is complete and verified.
 
-use std::sync::Arc;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
-use futures_util::stream;
+use futures_util::{Stream, StreamExt, stream};
 use openraft::{
     Snapshot,
+    async_runtime::WatchReceiver,
     errors::{NetworkError, StreamingError, Unreachable},
     raft::SnapshotResponse,
 };
 use stentor_engine::limits;
 use stentor_proto::{
     ids::{ReplicaId, ShardId},
-    internal::{PeerError, SnapshotAnswer, SnapshotChunk, SnapshotHead, peer_client::PeerClient},
+    internal::{
+        AppliedRow, PeerError, ResumeSnapshotResponse, SnapshotAnswer, SnapshotChunk, SnapshotHead,
+        peer_client::PeerClient,
+    },
 };
 use stentor_raft_store::{
-    RowChunk, SnapshotRows, Store,
-    types::{TypeConfig, Vote},
+    RESUME_WITHIN, ReadError, ResumePoint, RowChunk, RowStream, SnapshotReceiver, SnapshotRows, Store, StoreError,
+    Transfer,
+    types::{SnapshotMeta, TypeConfig, Vote},
     wire,
 };
 use stentor_transport::grpc::Channel;
-use tonic::{Status, Streaming};
+use tokio::{sync::oneshot, time::Instant};
+use tokio_util::sync::CancellationToken;
+use tonic::{Code, Status, Streaming};
 
 use super::{Links, link::Route, replaced::REPLACED};
-use crate::base::raft::Raft;
+use crate::base::{metrics::Metrics, raft::Raft};
 
 type Error = StreamingError<TypeConfig>;
 
-/// Sends one snapshot; returns when the peer has installed or refused it.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+
+/// Sends one snapshot; returns when the peer has installed or refused it. Interruptions are retried here: openraft would
+/// retry with a newer snapshot, and credit the peer with that one's position.
 pub(crate) async fn send(
-    (channel, links): (Channel, &Arc<Links>),
+    links: &Arc<Links>,
     route: Route,
     vote: Vote,
     rows: SnapshotRows,
@@ -39,38 +56,29 @@ pub(crate) async fn send(
         to: route.to.to_u64(),
         vote: Some(wire::vote_to_proto(&vote)),
         applied: Some(rows.applied().clone()),
+        transfer: links.transfers.fetch_add(1, Relaxed),
+        bytes: rows.bytes(),
+        skipped_rows: 0,
     };
-    let (failed, read_failure) = tokio::sync::oneshot::channel();
-    let start = (Some(head), rows, Some(failed), links.clone());
-    let chunks = stream::unfold(start, async |(head, mut rows, mut failed, links)| {
-        if let Some(head) = head {
-            let chunk = SnapshotChunk { head: Some(head), ..Default::default() };
-            return Some((chunk, (None, rows, failed, links)));
+    let mut sender = Sender { links: links.clone(), head, rows, sent_rows: Arc::default(), can_resume: false };
+    let mut deadline = Instant::now();
+    let answer = loop {
+        let unknown = || StreamingError::Unreachable(Unreachable::from_string("the peer is not known to this broker"));
+        let channel = links.channel(route.to.broker).ok_or_else(unknown)?;
+        let before = sender.sent_rows.load(Relaxed);
+        let status = match sender.attempt(channel).await {
+            Ok(answer) => break answer,
+            Err(Failure::Read(error)) => return Err(StreamingError::Unreachable(Unreachable::new(&error))),
+            Err(Failure::Connection(status)) => status,
+        };
+        if sender.sent_rows.load(Relaxed) > before {
+            deadline = Instant::now() + RESUME_WITHIN;
         }
-        match rows.next_chunk().await {
-            Ok(Some(chunk)) => {
-                let RowChunk { rows: bytes, crc, last, row_count } = chunk;
-                links.snapshots.take(bytes.len()).await;
-                let chunk = SnapshotChunk { head: None, rows: bytes, crc, last, row_count };
-                Some((chunk, (None, rows, failed, links)))
-            }
-            Ok(None) => None,
-            Err(error) => {
-                // The stream just ends: the receiver misses the last chunk and installs nothing.
-                failed.take().map(|failed| failed.send(error));
-                None
-            }
+        if !sender.can_resume || Instant::now() >= deadline {
+            return Err(StreamingError::Network(NetworkError::new(&status)));
         }
-    });
-    let mut client = PeerClient::new(channel).max_encoding_message_size(limits::PEER_MESSAGE_BYTES);
-    let sent = client.snapshot(Box::pin(chunks)).await;
-    if let Ok(error) = {
-        let mut failure = read_failure;
-        failure.try_recv()
-    } {
-        return Err(StreamingError::Unreachable(Unreachable::new(&error)));
-    }
-    let answer = sent.map_err(|status| StreamingError::Network(NetworkError::new(&status)))?.into_inner();
+        tokio::time::sleep(RETRY_DELAY).await;
+    };
     match (answer.vote, answer.error) {
         (Some(vote), None) => Ok(SnapshotResponse::new(wire::vote_from_proto(&vote))),
         (_, error) => {
@@ -84,62 +92,195 @@ pub(crate) async fn send(
     }
 }
 
-/// What the first chunk says.
+struct Sender {
+    links: Arc<Links>,
+    head: SnapshotHead,
+    rows: SnapshotRows,
+    /// The furthest that any attempt has come.
+    sent_rows: Arc<AtomicU64>,
+    /// A receiver of 0.2.0 cannot.
+    can_resume: bool,
+}
+
+enum Failure {
+    Read(ReadError),
+    Connection(Status),
+}
+
+impl Sender {
+    /// Asks what the receiver has, and sends the rest.
+    async fn attempt(&mut self, channel: Channel) -> Result<SnapshotAnswer, Failure> {
+        let mut client = PeerClient::new(channel).max_encoding_message_size(limits::PEER_MESSAGE_BYTES);
+        let resume = match client.resume_snapshot(self.head.clone()).await {
+            Ok(response) => Some(response.into_inner()),
+            Err(status) if status.code() == Code::Unimplemented => None,
+            Err(status) => return Err(Failure::Connection(status)),
+        };
+        self.can_resume = resume.is_some();
+        let ResumeSnapshotResponse { row_count, last_key, applied, error } = resume.unwrap_or_default();
+        if error.is_some() {
+            return Ok(SnapshotAnswer { vote: None, error });
+        }
+        let point = (!applied).then(|| ResumePoint { row_count, last_key: last_key.into() });
+        let rows = point.map(|point| self.rows.rows_after(point)).transpose().map_err(Failure::Read)?;
+        let (failed, mut read_failure) = oneshot::channel();
+        let head = SnapshotHead { skipped_rows: row_count, ..self.head.clone() };
+        let sent = client.snapshot(chunks(head, rows, failed, self.links.clone(), self.sent_rows.clone())).await;
+        match read_failure.try_recv() {
+            Ok(error) => Err(Failure::Read(error)),
+            Err(_) => sent.map(tonic::Response::into_inner).map_err(Failure::Connection),
+        }
+    }
+}
+
+/// The head, and then the rows at the pace that all snapshots share.
+fn chunks(
+    head: SnapshotHead,
+    rows: Option<RowStream>,
+    failed: oneshot::Sender<ReadError>,
+    links: Arc<Links>,
+    sent_rows: Arc<AtomicU64>,
+) -> impl Stream<Item = SnapshotChunk> + Send + 'static {
+    let start = (rows, failed, links, sent_rows);
+    let rest = stream::unfold(start, async |(mut rows, failed, links, sent_rows)| {
+        match rows.as_mut()?.recv().await? {
+            Ok(RowChunk { rows: bytes, crc, last, row_count }) => {
+                links.snapshots.take(bytes.len()).await;
+                sent_rows.fetch_max(row_count, Relaxed);
+                let chunk = SnapshotChunk { head: None, rows: bytes, crc, last, row_count };
+                Some((chunk, (rows, failed, links, sent_rows)))
+            }
+            Err(error) => {
+                // The stream just ends: the receiver misses the last chunk and installs nothing.
+                let _ = failed.send(error);
+                None
+            }
+        }
+    });
+    stream::iter([SnapshotChunk { head: Some(head), ..Default::default() }]).chain(rest)
+}
+
+/// What the head of a snapshot says.
 pub(crate) struct Announced {
     pub(crate) shard: ShardId,
     pub(crate) from: ReplicaId,
     pub(crate) to: ReplicaId,
     vote: Vote,
-    applied: stentor_proto::internal::AppliedRow,
+    applied: AppliedRow,
+    transfer: Transfer,
+    skipped_rows: u64,
 }
 
-/// Reads the first chunk of an incoming snapshot.
-pub(crate) async fn announced(inbound: &mut Streaming<SnapshotChunk>) -> Result<Announced, Status> {
-    let missing = || Status::invalid_argument("a snapshot without its head");
-    let head = inbound.message().await?.and_then(|chunk| chunk.head).ok_or_else(missing)?;
-    let vote = head.vote.as_ref().map(wire::vote_from_proto).ok_or_else(missing)?;
-    let applied = head.applied.ok_or_else(missing)?;
-    let (from, to) = (ReplicaId::from_u64(head.from), ReplicaId::from_u64(head.to));
-    Ok(Announced { shard: ShardId(head.shard), from, to, vote, applied })
+impl Announced {
+    pub(crate) fn new(head: Option<SnapshotHead>) -> Result<Self, Status> {
+        let missing = || Status::invalid_argument("a snapshot without its head");
+        let head = head.ok_or_else(missing)?;
+        Ok(Self {
+            shard: ShardId(head.shard),
+            from: ReplicaId::from_u64(head.from),
+            to: ReplicaId::from_u64(head.to),
+            vote: head.vote.as_ref().map(wire::vote_from_proto).ok_or_else(missing)?,
+            applied: head.applied.ok_or_else(missing)?,
+            transfer: Transfer { sender: head.from, id: head.transfer, bytes: head.bytes },
+            skipped_rows: head.skipped_rows,
+        })
+    }
+
+    fn meta(&self) -> Result<SnapshotMeta, PeerError> {
+        wire::snapshot_meta(&self.applied).map_err(|error| refusal("META", &error))
+    }
 }
 
-/// Stages the rest, then lets openraft install it.
-pub(crate) async fn receive(
-    store: &Store,
-    raft: &Raft,
-    announced: Announced,
-    mut inbound: Streaming<SnapshotChunk>,
-) -> Result<SnapshotAnswer, Status> {
-    let mut receiver = match store.receive_snapshot(announced.shard, &announced.applied).await {
-        Ok(receiver) => receiver,
-        Err(error) => return Ok(refused("STORE", &error)),
-    };
-    let mut whole = false;
-    while let Some(chunk) = inbound.message().await? {
-        whole = chunk.last;
-        let chunk = RowChunk { rows: chunk.rows, crc: chunk.crc, last: chunk.last, row_count: chunk.row_count };
-        if let Err(error) = receiver.push(chunk).await {
-            return Ok(refused("CHUNK", &error));
+/// What receives snapshots for one replica.
+pub(crate) struct Receiver<'a> {
+    pub(crate) store: &'a Store,
+    pub(crate) raft: &'a Raft,
+    pub(crate) metrics: &'a Metrics,
+    pub(crate) stop: &'a CancellationToken,
+}
+
+impl Receiver<'_> {
+    /// Where the transfer must begin or continue.
+    pub(crate) async fn resume_point(&self, announced: &Announced) -> ResumeSnapshotResponse {
+        match self.begin(announced).await {
+            Ok(Some(staging)) => {
+                let ResumePoint { row_count, last_key } = staging.resume_point().clone();
+                ResumeSnapshotResponse { row_count, last_key: last_key.into(), ..Default::default() }
+            }
+            Ok(None) => ResumeSnapshotResponse { applied: true, ..Default::default() },
+            Err(error) => ResumeSnapshotResponse { error: Some(error), ..Default::default() },
         }
     }
-    if !whole {
-        return Err(Status::aborted("the snapshot ended before its last chunk"));
+
+    /// Stages the rest of the stream, then lets openraft install it.
+    pub(crate) async fn receive(
+        &self,
+        announced: Announced,
+        inbound: Streaming<SnapshotChunk>,
+    ) -> Result<SnapshotAnswer, Status> {
+        let staged = match self.begin(&announced).await {
+            Ok(Some(staging)) => self.stage(staging, announced.skipped_rows, inbound).await?,
+            Ok(None) => Ok(SnapshotRows::already_applied(announced.applied.clone())),
+            Err(error) => Err(error),
+        };
+        let installed = async {
+            let snapshot = Snapshot { meta: announced.meta()?, snapshot: staged? };
+            self.raft.install_full_snapshot(announced.vote, snapshot).await.map_err(|error| refusal("RAFT", &error))
+        };
+        Ok(match installed.await {
+            Ok(response) => SnapshotAnswer { vote: Some(wire::vote_to_proto(&response.vote)), error: None },
+            Err(error) => SnapshotAnswer { vote: None, error: Some(error) },
+        })
     }
-    let rows = match receiver.finish().await {
-        Ok(rows) => rows,
-        Err(error) => return Ok(refused("STORE", &error)),
-    };
-    let meta = match wire::snapshot_meta(&announced.applied) {
-        Ok(meta) => meta,
-        Err(error) => return Ok(refused("META", &error)),
-    };
-    match raft.install_full_snapshot(announced.vote, Snapshot { meta, snapshot: rows }).await {
-        Ok(response) => Ok(SnapshotAnswer { vote: Some(wire::vote_to_proto(&response.vote)), error: None }),
-        Err(error) => Ok(refused("RAFT", &error)),
+
+    /// `None` if the replica needs no rows: it has installed the snapshot, and the sender has missed the response.
+    async fn begin(&self, announced: &Announced) -> Result<Option<SnapshotReceiver>, PeerError> {
+        let Announced { shard, applied, transfer, .. } = announced;
+        let position = announced.meta()?.last_log_id;
+        let has_applied = || transfer.id != 0 && self.raft.metrics().borrow_watched().last_applied >= position;
+        if has_applied() {
+            return Ok(None);
+        }
+        let staging = self.store.receive_transfer(*shard, applied, *transfer).await;
+        staging.map(Some).map_err(|error| self.refused("STORE", &error))
+    }
+
+    /// The outer error is an interruption, after which the sender may resume.
+    async fn stage(
+        &self,
+        mut staging: SnapshotReceiver,
+        skipped_rows: u64,
+        mut inbound: Streaming<SnapshotChunk>,
+    ) -> Result<Result<SnapshotRows, PeerError>, Status> {
+        if staging.resume_point().row_count != skipped_rows {
+            return Err(Status::aborted("the staged rows have changed"));
+        }
+        self.metrics.snapshots_resumed.inc_by(u64::from(skipped_rows > 0));
+        while let Some(Ok(Some(chunk))) = self.stop.run_until_cancelled(inbound.message()).await {
+            let SnapshotChunk { rows, crc, last, row_count, .. } = chunk;
+            if let Err(error) = staging.push(RowChunk { rows, crc, last, row_count }).await {
+                return Ok(Err(self.refused("CHUNK", &error)));
+            }
+            if last {
+                // Unread, the end of the stream would be answered with a reset.
+                let _ = self.stop.run_until_cancelled(inbound.message()).await;
+                return Ok(staging.finish().await.map_err(|error| self.refused("STORE", &error)));
+            }
+        }
+        // After an error, the store has stopped the broker.
+        let _ = staging.suspend().await;
+        Err(Status::aborted("the snapshot ended before its last chunk"))
+    }
+
+    fn refused(&self, reason: &str, error: &StoreError) -> PeerError {
+        if let StoreError::NoSpace { .. } = error {
+            self.metrics.snapshots_refused.inc();
+            return refusal("DISK_FULL", error);
+        }
+        refusal(reason, error)
     }
 }
 
-fn refused(reason: &str, error: &dyn std::error::Error) -> SnapshotAnswer {
-    let error = PeerError { reason: reason.into(), message: error.to_string() };
-    SnapshotAnswer { vote: None, error: Some(error) }
+fn refusal(reason: &str, error: &dyn std::error::Error) -> PeerError {
+    PeerError { reason: reason.into(), message: error.to_string() }
 }

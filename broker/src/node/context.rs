@@ -17,7 +17,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{meta_view::Meta, move_state::Moves};
+use super::{meta_view::Meta, move_state::Moves, space::LowBrokers};
 use crate::{
     base::{
         clocks::Clocks, config::BrokerConfig, environment::Environment, levels::Levels, metrics::Metrics, raft::LEASE,
@@ -41,6 +41,7 @@ pub(crate) struct Node {
     pub(crate) tls: Outgoing,
     pub(crate) meta: Meta,
     pub(crate) moves: Moves,
+    pub(crate) low_brokers: LowBrokers,
     /// Held while a replica is removed: nobody opens one meanwhile.
     pub(crate) removing: RwLock<()>,
     pub(crate) gossip: Gossip,
@@ -113,6 +114,7 @@ impl Node {
             tls,
             meta: Meta::default(),
             moves: Moves::default(),
+            low_brokers: LowBrokers::default(),
             removing: RwLock::default(),
             gossip,
             receipts: Receipts::default(),

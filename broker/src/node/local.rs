@@ -14,7 +14,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::Node;
+use super::{Node, space};
 use crate::{
     query::{dispatch, reader::NotRead},
     replica::{batcher::not_leader, replicas::Replicas, shard::HostedShard},
@@ -26,7 +26,7 @@ pub(crate) enum Unfit {
     NotHere,
     /// The cluster does not follow its rules yet, as far as this broker has heard.
     Early,
-    /// Nobody may propose it.
+    /// It is invalid, or there is no disk space for it.
     Refused(Reason),
 }
 
@@ -53,6 +53,10 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     };
     if !fits {
         return Err(Unfit::NotHere);
+    }
+    if space::refuses(node, &hosted, &decoded, command.len()) {
+        node.metrics.disk_full_refusals.inc();
+        return Err(Unfit::Refused(Reason::DiskFull));
     }
     let outcomes = command::outcomes(&decoded);
     let open = matches!(decoded.op, Some(Op::OpenSession(_))).then_some(decoded);

@@ -6,5 +6,6 @@ pub(crate) mod meta_view;
 pub(crate) mod move_state;
 pub(crate) mod refusals;
 pub(crate) mod router;
+pub(crate) mod space;
 
 pub(crate) use context::Node;

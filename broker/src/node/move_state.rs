@@ -5,7 +5,7 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
-use stentor_proto::ids::BrokerId;
+use stentor_proto::ids::{BrokerId, ShardId};
 use tokio::{sync::Notify, time::Instant};
 
 /// What an operator asks of the planner.
@@ -15,6 +15,7 @@ pub(crate) struct Moves {
     /// Leaders are to be spread evenly.
     pub(crate) leaders: AtomicBool,
     pub(crate) silence: parking_lot::Mutex<Silence>,
+    pub(crate) usage: parking_lot::Mutex<UsageReports>,
     /// It was looked whether the configuration lacks brokers.
     pub(crate) warned: AtomicBool,
     /// Held by an operator's change until it shows, so that the next one counts on it.
@@ -27,6 +28,21 @@ impl Moves {
         self.leaders.store(true, Ordering::Relaxed);
         self.look.notify_one();
     }
+}
+
+/// What the brokers have reported about their disks (`cluster/usage.rs`).
+#[derive(Default)]
+pub(crate) struct UsageReports {
+    pub(crate) collected: Option<Instant>,
+    pub(crate) brokers: BTreeMap<BrokerId, BrokerUsage>,
+}
+
+#[derive(Default)]
+pub(crate) struct BrokerUsage {
+    /// Bytes of each replica that has data.
+    pub(crate) sizes: BTreeMap<ShardId, u64>,
+    /// Recent values of the bytes of replicas that it can hold.
+    pub(crate) capacities: Vec<(Instant, u64)>,
 }
 
 /// Which brokers do not answer, and since when.

@@ -10,13 +10,15 @@ use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use openraft::{errors::RaftError, raft::VoteResponse};
 use stentor_engine::{limits, parking::PARKS_AT_ONCE};
 use stentor_proto::{
-    ids::{Incarnation, ReplicaId, ShardId},
+    Bytes,
+    ids::{BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{
-        AnnounceRequest, EnrolRequest, EnrolResponse, HoldUpgradeRequest, HoldUpgradeResponse, IdentifyRequest,
-        IdentifyResponse, JoinRequest, JoinResponse, PeerBatch, PeerError, PeerFrame, ReleaseRequest, ReleaseResponse,
-        RescueDone, RescueOrder, ResignRequest, ResignResponse, SettledRequest, SettledResponse, SnapshotAnswer,
-        SnapshotChunk, SpareRequest, SpareResponse, SurveyRequest, SurveyResponse, join_response, peer_frame::Message,
-        peer_server::Peer,
+        AnnounceRequest, DiskUsageRequest, DiskUsageResponse, EnrolRequest, EnrolResponse, HoldUpgradeRequest,
+        HoldUpgradeResponse, IdentifyRequest, IdentifyResponse, JoinRequest, JoinResponse, PeerBatch, PeerError,
+        PeerFrame, ReleaseRequest, ReleaseResponse, ReportSpaceRequest, ReportSpaceResponse, RescueDone, RescueOrder,
+        ResignRequest, ResignResponse, ResumeSnapshotResponse, SettledRequest, SettledResponse, SnapshotAnswer,
+        SnapshotChunk, SnapshotHead, SpareRequest, SpareResponse, SurveyRequest, SurveyResponse, join_response,
+        peer_frame::Message, peer_server::Peer,
     },
     v1::Refusal,
 };
@@ -30,12 +32,12 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
     base::queue::{FrameQueue, next_batch},
-    cluster::{enrol, join, moves, parking, remove_replicas, replication, rescue, upgrade},
+    cluster::{enrol, join, moves, parking, remove_replicas, replication, rescue, upgrade, usage},
     network::{
         codec,
         link::{Lane, batches},
         replaced::{FENCED, REPLACED},
-        snapshot,
+        snapshot::{Announced, Receiver},
     },
     node::{Node, meta_view::Meta},
     replica::shard::HostedShard,
@@ -49,28 +51,67 @@ pub(crate) struct PeerService {
     pub(crate) node: Arc<Node>,
 }
 
+impl PeerService {
+    /// The replica that a snapshot is for, or why its sender is refused.
+    fn snapshot_target(&self, announced: &Announced) -> Result<Result<Arc<HostedShard>, PeerError>, Status> {
+        if self.node.links.is_fenced(announced.from) {
+            return Err(Status::failed_precondition(GIVEN_UP));
+        }
+        let hosted = self.node.replicas.get(announced.shard);
+        if hosted.as_ref().is_some_and(|hosted| is_replaced(&self.node.meta, hosted, announced.from)) {
+            return Ok(Err(PeerError { reason: REPLACED.into(), message: TAKEN.into() }));
+        }
+        let hosted = hosted
+            .filter(|hosted| hosted.own == announced.to)
+            .ok_or_else(|| Status::not_found("this broker has no such replica"))?;
+        hosted.idle.wake();
+        Ok(Ok(hosted))
+    }
+
+    fn receiver<'a>(&'a self, hosted: &'a HostedShard) -> Receiver<'a> {
+        Receiver { store: &self.node.store, raft: &hosted.raft, metrics: &self.node.metrics, stop: &self.node.stop }
+    }
+}
+
 #[tonic::async_trait]
 impl Peer for PeerService {
     async fn snapshot(&self, request: Request<Streaming<SnapshotChunk>>) -> Result<Response<SnapshotAnswer>, Status> {
         let mut inbound = request.into_inner();
-        let announced = snapshot::announced(&mut inbound).await?;
-        if self.node.links.is_fenced(announced.from) {
-            return Err(Status::failed_precondition(GIVEN_UP));
-        }
-        let shard = self.node.replicas.get(announced.shard);
-        if shard.as_ref().is_some_and(|shard| is_replaced(&self.node.meta, shard, announced.from)) {
-            let error = PeerError { reason: REPLACED.into(), message: TAKEN.into() };
-            return Ok(Response::new(SnapshotAnswer { vote: None, error: Some(error) }));
-        }
-        let shard = shard
-            .filter(|shard| shard.own == announced.to)
-            .ok_or_else(|| Status::not_found("this broker has no such replica"))?;
-        shard.idle.wake();
-        let answer = snapshot::receive(&self.node.store, &shard.raft, announced, inbound).await?;
+        let announced = Announced::new(inbound.message().await?.and_then(|chunk| chunk.head))?;
+        let answer = match self.snapshot_target(&announced)? {
+            Ok(hosted) => self.receiver(&hosted).receive(announced, inbound).await?,
+            Err(error) => SnapshotAnswer { vote: None, error: Some(error) },
+        };
         if answer.error.is_none() {
             self.node.metrics.snapshots_received.inc();
         }
         Ok(Response::new(answer))
+    }
+
+    async fn resume_snapshot(
+        &self,
+        request: Request<SnapshotHead>,
+    ) -> Result<Response<ResumeSnapshotResponse>, Status> {
+        let announced = Announced::new(Some(request.into_inner()))?;
+        Ok(Response::new(match self.snapshot_target(&announced)? {
+            Ok(hosted) => self.receiver(&hosted).resume_point(&announced).await,
+            Err(error) => ResumeSnapshotResponse { error: Some(error), ..Default::default() },
+        }))
+    }
+
+    async fn report_space(
+        &self,
+        request: Request<ReportSpaceRequest>,
+    ) -> Result<Response<ReportSpaceResponse>, Status> {
+        let ReportSpaceRequest { broker, low } = request.into_inner();
+        if self.node.links.peer(BrokerId(broker)).is_some() {
+            self.node.low_brokers.report(BrokerId(broker), low);
+        }
+        Ok(Response::new(ReportSpaceResponse {}))
+    }
+
+    async fn disk_usage(&self, _: Request<DiskUsageRequest>) -> Result<Response<DiskUsageResponse>, Status> {
+        Ok(Response::new(usage::local(&self.node).await))
     }
 
     async fn identify(&self, request: Request<IdentifyRequest>) -> Result<Response<IdentifyResponse>, Status> {
@@ -215,6 +256,11 @@ fn is_replaced(meta: &Meta, hosted: &HostedShard, sender: ReplicaId) -> bool {
     meta.view().is_some_and(|view| view.is_replaced(sender)) && hosted.has_replaced(sender)
 }
 
+/// A follower with a full disk falls behind instead of stopping, for example when it catches up after a restart.
+fn fits(node: &Node, shard: ShardId, entries: &[Bytes]) -> bool {
+    entries.is_empty() || shard == META_SHARD || node.store.has_space_for_entries(entries.iter().map(Bytes::len).sum())
+}
+
 fn error(reason: &str, message: impl Into<String>) -> Message {
     Message::Error(PeerError { reason: reason.into(), message: message.into() })
 }
@@ -234,6 +280,9 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
             hosted.idle.wake();
             let _ = message;
             return Err(error("PARKED", PARKED));
+        }
+        Message::Append(request) if !fits(node, hosted.shard, &request.entries) => {
+            return Err(error("DISK_FULL", "this broker has no space for the entries"));
         }
         Message::Append(request) => {
             let request = codec::decode_append(hosted.shard, request).map_err(bad)?;

@@ -22,6 +22,7 @@ fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let stats = node.store.stats();
     store(&stats, out)?;
     queues(node, &stats, out)?;
+    disk(node, out)?;
     tasks(node, out)?;
     erasure(node, out)?;
     if let Some(view) = node.meta.view() {
@@ -70,6 +71,13 @@ fn store(stats: &Stats, out: &mut Figures<'_>) -> fmt::Result {
         out.gauge(name, &format!("Deprecated: {instead}."), count)?;
     }
     Ok(())
+}
+
+fn disk(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
+    let Some(disk) = node.store.disk_space() else { return Ok(()) };
+    let help = "How much the data may grow; negative while new data is refused.";
+    out.gauge("stentor_store_disk_spare_bytes", help, disk.spare as f64)?;
+    out.gauge("stentor_store_disk_reserve_bytes", "Disk space that the broker holds in reserve.", disk.reserve)
 }
 
 fn tasks(node: &Node, out: &mut Figures<'_>) -> fmt::Result {

@@ -33,7 +33,7 @@ const ROWS: usize = 64;
 pub(crate) async fn run(node: Arc<Node>) {
     let every_ms = node.config.store.expire_every_ms.max(100);
     loop {
-        tokio::time::sleep(Duration::from_millis(every_ms - node.wall_ms() % every_ms)).await;
+        crate::node::space::sleep_unless_low(&node, Duration::from_millis(every_ms - node.wall_ms() % every_ms)).await;
         for hosted in node.replicas.all().iter().filter(|hosted| hosted.ready()) {
             shard(&node, hosted).await;
         }

@@ -8,6 +8,7 @@ use std::sync::{
 
 use stentor_broker::PeerConfig;
 use stentor_engine::apply::LEVEL;
+use stentor_proto::internal;
 use stentor_proto::v1::{TransferLeaderRequest, admin_client::AdminClient};
 use stentor_proto::{
     ids::{BrokerId, Incarnation, ReplicaId},
@@ -53,6 +54,27 @@ fn nothing<T>() -> Result<Response<T>, Status> {
 #[tonic::async_trait]
 impl Peer for Phantom {
     async fn snapshot(&self, _: Request<Streaming<SnapshotChunk>>) -> Result<Response<SnapshotAnswer>, Status> {
+        nothing()
+    }
+
+    async fn resume_snapshot(
+        &self,
+        _: Request<SnapshotHead>,
+    ) -> Result<Response<internal::ResumeSnapshotResponse>, Status> {
+        nothing()
+    }
+
+    async fn report_space(
+        &self,
+        _: Request<internal::ReportSpaceRequest>,
+    ) -> Result<Response<internal::ReportSpaceResponse>, Status> {
+        nothing()
+    }
+
+    async fn disk_usage(
+        &self,
+        _: Request<internal::DiskUsageRequest>,
+    ) -> Result<Response<internal::DiskUsageResponse>, Status> {
         nothing()
     }
 
@@ -259,7 +281,8 @@ fn reason(message: &Message) -> &str {
 
 async fn snapshot(cluster: &Cluster, shard: u32, from: u64) -> String {
     let vote = Some(RaftVote { term: 1, node: from, committed: true });
-    let head = SnapshotHead { shard, from, to: id(1, 1), vote, applied: Some(AppliedRow::default()) };
+    let head =
+        SnapshotHead { shard, from, to: id(1, 1), vote, applied: Some(AppliedRow::default()), ..Default::default() };
     let chunk = SnapshotChunk { head: Some(head), ..Default::default() };
     match PeerClient::new(cluster.peer(0)).snapshot(futures_util::stream::iter([chunk])).await {
         Ok(answer) => answer.into_inner().error.unwrap_or_default().reason,

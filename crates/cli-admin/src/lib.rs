@@ -25,7 +25,10 @@ use stentor_engine::health::in_short;
 use stentor_proto::{
     ids::ShardId,
     method::admin,
-    v1::{NodeStatus, RotateGossipKeyRequest, ShardStatus, StatusRequest, StatusResponse, TransferLeaderRequest},
+    v1::{
+        DiskStatus, NodeStatus, RotateGossipKeyRequest, ShardStatus, StatusRequest, StatusResponse,
+        TransferLeaderRequest,
+    },
 };
 
 pub use self::{
@@ -85,7 +88,8 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
     if output.json() {
         let node = |n: &NodeStatus| {
             json!({ "name": n.name, "role": n.role, "state": n.state, "leaders": n.leaders, "lag": n.lag, "api": n.api,
-            "zone": n.zone, "version": n.version, "connections": n.connections, "draining": n.draining })
+            "zone": n.zone, "version": n.version, "connections": n.connections, "draining": n.draining,
+            "disk": n.disk.map(disk_value) })
         };
         let shard = |s: &ShardStatus| json!({ "shard": s.shard, "leader": s.leader, "quorum": s.quorum });
         output.value(&json!({
@@ -107,12 +111,36 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
         named.into_iter().chain(numbers).chain([n.api.clone()]).collect::<Vec<_>>()
     });
     output.table(&["node", "role", "state", "zone", "leaders", "lag", "devices", "api"], rows)?;
+    for (node, missing) in full_disks(cluster) {
+        output.verdict(
+            false,
+            &format!("{node} refuses new data until {} MiB more are free", missing.div_ceil(1 << 20)),
+        )?;
+    }
     let without = without_quorum(cluster);
     match without.is_empty() {
         true => output.verdict(true, &format!("all {} shards have a quorum", cluster.shards.len()))?,
         false => output.verdict(false, &format!("without a quorum: {}", in_short(&without)))?,
     }
     quorum(cluster)
+}
+
+fn disk_value(disk: DiskStatus) -> Value {
+    json!({
+        "size_bytes": disk.size_bytes, "free_bytes": disk.free_bytes, "spare_bytes": disk.spare_bytes,
+        "full": disk.spare_bytes < 0,
+    })
+}
+
+/// The brokers whose shards refuse new data, and how many bytes each lacks.
+pub fn full_disks(cluster: &StatusResponse) -> impl Iterator<Item = (&str, u64)> {
+    let spare = cluster.nodes.iter().filter_map(|node| Some((node.name.as_str(), node.disk?.spare_bytes)));
+    spare.filter(|(_, bytes)| *bytes < 0).map(|(name, bytes)| (name, bytes.unsigned_abs()))
+}
+
+/// The size of each replica that responded, by broker.
+fn replica_bytes(shard: &ShardStatus) -> Value {
+    shard.replicas.iter().map(|replica| (replica.broker.clone(), replica.bytes)).collect()
 }
 
 fn without_quorum(cluster: &StatusResponse) -> BTreeSet<ShardId> {
@@ -138,6 +166,7 @@ fn shard_value(s: &ShardStatus) -> Value {
         "shard": s.shard, "leader": s.leader, "term": s.term, "last_log_index": s.last_log_index,
         "applied_index": s.applied_index, "durable_checkpoint": s.durable_checkpoint, "quorum": s.quorum,
         "voters": s.voters, "learners": s.learners, "initialized": s.initialized,
+        "bytes": s.bytes, "replica_bytes": replica_bytes(s),
     })
 }
 
@@ -158,7 +187,10 @@ fn shards(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
 
 fn members(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
     if output.json() {
-        let shard = |s: &ShardStatus| json!({ "shard": s.shard, "voters": s.voters, "learners": s.learners });
+        let shard = |s: &ShardStatus| {
+            json!({ "shard": s.shard, "voters": s.voters, "learners": s.learners, "bytes": s.bytes,
+            "replica_bytes": replica_bytes(s) })
+        };
         return output.value(&json!({
             "placement_version": cluster.placement_version,
             "shards": cluster.shards.iter().map(shard).collect::<Vec<_>>(),

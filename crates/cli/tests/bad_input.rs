@@ -10,13 +10,13 @@ use std::{
     io::{BufRead, BufReader, Write},
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 use serde_json::Value;
 use stentor_proto::ids::{AppId, DeviceId, UserId};
 use stentor_transport::token::{self, Claims};
-use support::{Cluster, DEADLINE, Ended, processes::Processes, run, stentor};
+use support::{Cluster, Ended, brokers::eventually, processes::Processes, run, stentor};
 
 /// Starts one node from a changed copy of its configuration; it must end by itself, and say why.
 fn start(config: &Path, change: impl Fn(&str) -> String) -> Ended {
@@ -242,16 +242,22 @@ impl Drop for SmallDisk {
     }
 }
 
-/// The last words of a broker that ended; not asserted, since its log lies on the full disk too.
-fn last_words(cluster: &Processes, name: &str) -> String {
-    let log = fs::read_to_string(cluster.dir.join("logs").join(format!("{name}.log"))).unwrap();
-    assert!(!log.contains("panicked"), "{name}: {log}");
-    log.lines().last().unwrap_or_default().to_owned()
+/// What an operator does about a full disk must work on one.
+fn look_after(cluster: &Processes, group: &str, seq: u64) {
+    let status = cluster.run(&["admin", "status", "--json"], b"").well().rows().remove(0);
+    assert!(status["nodes"].as_array().unwrap().iter().any(|node| node["disk"]["full"] == true), "{status}");
+    let doctor = cluster.run(&["doctor", "--json"], b"");
+    assert!(doctor.code == 1 && doctor.stdout.contains("new data is refused"), "{}", doctor.stdout);
+    assert_eq!(cluster.run(&["history", group, "--kind", "message", "--limit", "1", "--json"], b"").code, 0);
+    cluster.run(&["message", "delete", group, &seq.to_string()], b"").well();
+    cluster.run(&["admin", "retention", "30d"], b"").well();
+    let backups = tempfile::tempdir().unwrap();
+    cluster.run(&["admin", "backup", "create", backups.path().to_str().unwrap()], b"").well();
 }
 
 #[test]
 #[ignore = "needs root"]
-fn a_full_disk_stops_the_brokers_and_loses_nothing_as_root() {
+fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
     let folder = tempfile::tempdir().unwrap();
     let dir = folder.path().join("disk");
     fs::create_dir(&dir).unwrap();
@@ -269,10 +275,11 @@ fn a_full_disk_stops_the_brokers_and_loses_nothing_as_root() {
         fs::write(cluster.config(name), text).unwrap();
     }
     cluster.run(&["cluster", "up"], b"").well();
-    disk.leave(28 << 20);
+    let doomed = cluster.run(&["send", &group, "0 is deleted", "--json"], b"").well().rows().remove(0);
+    disk.leave(60 << 20);
     let line = |n: u32| format!("{n} {}\n", "x".repeat(50_000));
     let lines: String = (1..=2_000).map(line).collect();
-    let sent = cluster.run(&["send", &group, "--stdin", "--json", "--timeout", "15"], lines.as_bytes());
+    let sent = cluster.run(&["send", &group, "--stdin", "--json", "--timeout", "5"], lines.as_bytes());
     assert_eq!(sent.code, 1, "some stay without an answer: {}", sent.stderr);
     let acknowledged: Vec<(u64, u64)> = sent
         .rows()
@@ -280,40 +287,25 @@ fn a_full_disk_stops_the_brokers_and_loses_nothing_as_root() {
         .map(|row| (row["line"].as_u64().unwrap(), row["seq"].as_u64().unwrap_or_else(|| panic!("refused: {row}"))))
         .collect();
     assert!(!acknowledged.is_empty());
-    let deadline = Instant::now() + DEADLINE;
-    let failed = loop {
-        let nodes = cluster.nodes();
-        let failed: Vec<String> =
-            nodes.iter().filter(|n| n["state"] == "failed").map(|n| n["name"].as_str().unwrap().to_owned()).collect();
-        if failed.len() >= 2 {
-            break failed;
-        }
-        assert!(Instant::now() < deadline, "the brokers go on: {nodes:?}");
-        std::thread::sleep(Duration::from_millis(50));
-    };
+    // Another program takes nearly all of the rest.
+    disk.leave(2 << 20);
+    eventually("a broker reports its full disk", || {
+        (cluster.metrics("broker-1")["stentor_store_disk_spare_bytes"] < 0.0).then_some(())
+    });
+    look_after(&cluster, &group, doomed["seq"].as_u64().unwrap());
+    assert!(cluster.nodes().iter().all(|node| node["state"] != "failed"), "{:?}", cluster.nodes());
+    cluster.run(&["cluster", "down"], b"").well();
+    // Just enough for the files of `cluster up` itself.
+    disk.leave(64 << 10);
+    cluster.run(&["cluster", "up"], b"").well();
+    cluster.run(&["history", &group, "--limit", "1"], b"").well();
     disk.resize("3g");
-    for name in &failed {
-        println!("{name}: {}", last_words(&cluster, name));
-    }
-    // The third broker may only now find out that its last write failed, and end while the others start or after that.
-    loop {
-        let up = cluster.run(&["cluster", "up"], b"");
-        let verified = cluster.run(&["admin", "verify", "--json"], b"");
-        let report = verified.rows().into_iter().next().unwrap_or_default();
-        if (up.code, verified.code) == (0, 0) {
-            assert_eq!(report["ok"], true, "{report}");
-            break;
-        }
-        let problems = report["problems"].as_array().cloned().unwrap_or_default();
-        assert!(problems.iter().all(|problem| problem["kind"] == "unreachable"), "{report}");
-        for n in cluster.nodes().iter().filter(|n| n["state"] == "failed") {
-            println!("late: {}", last_words(&cluster, n["name"].as_str().unwrap()));
-        }
-        assert!(Instant::now() < deadline, "the brokers do not start again: {:?}, {report}", cluster.nodes());
-    }
+    cluster.run(&["send", &group, "is accepted again", "--action"], b"").well();
+    assert_eq!(cluster.run(&["admin", "verify", "--json"], b"").well().rows()[0]["ok"], true);
     let rows = cluster.run(&["history", &group, "--kind", "message", "--linearizable", "--json"], b"").well().rows();
     let number = |row: &Value| row["body"].as_str().unwrap().split(' ').next().unwrap().parse::<u64>().unwrap();
-    let there: Vec<(u64, u64)> = rows.iter().map(|row| (number(row), row["seq"].as_u64().unwrap())).collect();
+    let kept = rows.iter().filter(|row| row["seq"] != doomed["seq"]);
+    let there: Vec<(u64, u64)> = kept.map(|row| (number(row), row["seq"].as_u64().unwrap())).collect();
     assert_eq!(there[..acknowledged.len()], acknowledged, "each acknowledged line, once, in order, under its seq");
     assert!(there.iter().enumerate().all(|(n, &(line, _))| line == n as u64 + 1), "{there:?}");
     drop(cluster);

@@ -43,10 +43,12 @@ cfg_if::cfg_if! {
         pub mod rules;
         pub mod scrub;
         pub mod seq_floor;
+        pub mod space;
         pub mod stamp;
         mod state;
         pub mod task;
         pub mod upgrade;
+        pub mod usage;
         pub mod user;
     }
 }

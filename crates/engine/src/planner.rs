@@ -1,12 +1,18 @@
 //! Plans replica moves: off lost or leaving brokers, into separate zones, and from full brokers to empty ones. A plan
-//! never puts two replicas of a shard on one broker, and no move undoes another.
+//! never puts two replicas of a shard on one broker or a replica where it does not fit, and it always ends.
 
-use std::{cmp::Reverse, collections::BTreeMap, fmt};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::ShardPlacement,
 };
+
+use crate::usage::{FILL_PERCENT, REPLICA_WEIGHT, SHED_PERCENT, Usage};
 
 /// Replicas of the meta shard in a cluster that has brokers for them.
 pub(crate) const META_REPLICAS: usize = 5;
@@ -48,6 +54,8 @@ pub enum Why {
     TooFew,
     /// Another replica stands in its zone.
     Zone,
+    /// Its broker's disk is nearly full.
+    Space,
     /// Its broker has more than others.
     Balance,
     /// An operator wants it.
@@ -61,7 +69,8 @@ impl fmt::Display for Why {
             Self::Leaves => "its broker leaves",
             Self::TooFew => "the shard has too few replicas",
             Self::Zone => "another replica is in the same zone",
-            Self::Balance => "its broker has more replicas than others",
+            Self::Space => "its broker is short of disk space",
+            Self::Balance => "its broker has more replicas or bytes than others",
             Self::Asked => "an operator moves it",
         })
     }
@@ -93,12 +102,12 @@ pub fn carry_out(shards: &mut [ShardPlacement], step: &Move) {
 }
 
 /// All moves that are to come, in their order.
-pub fn plan(shards: &[ShardPlacement], brokers: &[Broker], replicas: usize) -> Vec<Move> {
+pub fn plan(shards: &[ShardPlacement], brokers: &[Broker], usage: &Usage, replicas: usize) -> Vec<Move> {
     let (mut shards, mut moves) = (shards.to_vec(), Vec::new());
     // Each replica moves a few times at most; the bound is for a fault of this file.
     let most = shards.len() * (replicas + 1) * 4;
     while moves.len() < most
-        && let Some(step) = next_move(&shards, brokers, replicas, |_| false)
+        && let Some(step) = next_move(&shards, brokers, usage, replicas, |_| false)
     {
         carry_out(&mut shards, &step);
         moves.push(step);
@@ -110,17 +119,25 @@ pub fn plan(shards: &[ShardPlacement], brokers: &[Broker], replicas: usize) -> V
 pub fn next_move(
     shards: &[ShardPlacement],
     brokers: &[Broker],
+    usage: &Usage,
     replicas: usize,
     busy: impl Fn(ShardId) -> bool,
 ) -> Option<Move> {
-    let picture = Picture::new(shards, brokers, replicas);
+    let picture = Picture::new(shards, brokers, usage, replicas);
     let free = || picture.shards.iter().filter(|placed| !busy(placed.shard));
     let leaving = |duty, why| free().find_map(|placed| picture.away_from(placed, duty, why));
     leaving(Duty::Lost, Why::Lost)
         .or_else(|| leaving(Duty::Leaves, Why::Leaves))
         .or_else(|| free().find_map(|placed| picture.one_more(placed)))
         .or_else(|| free().find_map(|placed| picture.apart(placed)))
-        .or_else(|| picture.even(busy))
+        .or_else(|| picture.shed(free()))
+        .or_else(|| picture.even(free()))
+}
+
+/// The brokers that cannot hold all the replicas that are placed on them.
+pub fn overfull(shards: &[ShardPlacement], usage: &Usage) -> BTreeSet<BrokerId> {
+    let loads = loads(shards, usage).into_iter();
+    loads.filter(|(broker, load)| !usage.fits(*broker, load.bytes, 100)).map(|(broker, _)| broker).collect()
 }
 
 /// A shard whose leader should be another one, so that brokers lead equally many: the shard, and who leads then. `led`: who
@@ -168,29 +185,56 @@ struct Placed {
     replicas: Vec<ReplicaId>,
 }
 
+/// What is placed on a broker.
+#[derive(Clone, Copy, Default)]
+struct Load {
+    bytes: u64,
+    /// The bytes, and [`REPLICA_WEIGHT`] for each replica.
+    weight: u64,
+}
+
+fn loads(shards: &[ShardPlacement], usage: &Usage) -> BTreeMap<BrokerId, Load> {
+    let mut loads: BTreeMap<BrokerId, Load> = BTreeMap::new();
+    // The meta shard has little to do: its replicas only stand in zones of their own.
+    for placed in shards.iter().filter(|placed| ShardId(placed.shard) != META_SHARD) {
+        let size = usage.size(ShardId(placed.shard));
+        for replica in &placed.replicas {
+            let load = loads.entry(ReplicaId::from_u64(*replica).broker).or_default();
+            load.bytes += size;
+            load.weight += size + REPLICA_WEIGHT;
+        }
+    }
+    loads
+}
+
 struct Picture<'a> {
     shards: Vec<Placed>,
     brokers: BTreeMap<BrokerId, &'a Broker>,
-    held: BTreeMap<BrokerId, usize>,
+    loads: BTreeMap<BrokerId, Load>,
+    usage: &'a Usage,
     replicas: usize,
 }
 
 impl<'a> Picture<'a> {
-    fn new(shards: &[ShardPlacement], brokers: &'a [Broker], replicas: usize) -> Self {
+    fn new(shards: &[ShardPlacement], brokers: &'a [Broker], usage: &'a Usage, replicas: usize) -> Self {
         // A shard that has never committed keeps its first members: another set of them could begin it a second time.
         let begun = shards.iter().filter(|placed| placed.initialized || ShardId(placed.shard) == META_SHARD);
         let placed = |placed: &ShardPlacement| Placed {
             shard: ShardId(placed.shard),
             replicas: placed.replicas.iter().map(|&id| ReplicaId::from_u64(id)).collect(),
         };
-        let mut held: BTreeMap<BrokerId, usize> = brokers.iter().map(|broker| (broker.id.broker, 0)).collect();
-        // The meta shard has little to do: its replicas only stand in zones of their own.
-        let data = shards.iter().filter(|placed| ShardId(placed.shard) != META_SHARD);
-        for replica in data.flat_map(|placed| &placed.replicas) {
-            *held.entry(ReplicaId::from_u64(*replica).broker).or_default() += 1;
-        }
         let brokers = brokers.iter().map(|broker| (broker.id.broker, broker)).collect();
-        Self { shards: begun.map(placed).collect(), brokers, held, replicas }
+        Self { shards: begun.map(placed).collect(), brokers, loads: loads(shards, usage), usage, replicas }
+    }
+
+    fn load(&self, broker: BrokerId) -> Load {
+        self.loads.get(&broker).copied().unwrap_or_default()
+    }
+
+    /// Whether a broker that gets a replica stays within a percentage of its capacity. Every broker has a copy of the
+    /// meta shard already.
+    fn has_room(&self, broker: BrokerId, shard: ShardId, percent: u64) -> bool {
+        shard == META_SHARD || self.usage.fits(broker, self.load(broker).bytes + self.usage.size(shard), percent)
     }
 
     fn duty(&self, broker: BrokerId) -> Duty {
@@ -207,15 +251,17 @@ impl<'a> Picture<'a> {
         if zone.is_empty() { 0 } else { replicas.filter(|replica| self.zone(replica.broker) == zone).count() }
     }
 
-    /// Who should get a replica of a shard, `without` one that it gives up.
-    fn candidate(&self, placed: &Placed, without: Option<ReplicaId>) -> Option<&'a Broker> {
+    /// Who should get a replica of a shard, `without` one that it gives up, and is then at most `percent` full.
+    fn candidate(&self, placed: &Placed, without: Option<ReplicaId>, percent: u64) -> Option<&'a Broker> {
         let stay = || placed.replicas.iter().filter(|id| Some(**id) != without);
         let free = self.brokers.values().filter(|broker| {
-            broker.duty == Duty::Serves && placed.replicas.iter().all(|id| id.broker != broker.id.broker)
+            broker.duty == Duty::Serves
+                && placed.replicas.iter().all(|id| id.broker != broker.id.broker)
+                && self.has_room(broker.id.broker, placed.shard, percent)
         });
         let rank = |broker: &&&Broker| {
-            let held = self.held.get(&broker.id.broker).copied().unwrap_or(0);
-            (self.in_zone(&broker.zone, stay()), held, broker.id)
+            let is_tight = !self.has_room(broker.id.broker, placed.shard, FILL_PERCENT);
+            (self.in_zone(&broker.zone, stay()), is_tight, self.load(broker.id.broker).weight, broker.id)
         };
         free.min_by_key(rank).copied()
     }
@@ -223,7 +269,7 @@ impl<'a> Picture<'a> {
     /// A replica leaves a broker of this kind.
     fn away_from(&self, placed: &Placed, duty: Duty, why: Why) -> Option<Move> {
         let from = *placed.replicas.iter().find(|id| self.duty(id.broker) == duty)?;
-        let to = self.candidate(placed, Some(from)).map(|broker| broker.id);
+        let to = self.candidate(placed, Some(from), 100).map(|broker| broker.id);
         // The meta shard may have more replicas than the brokers that stay can hold.
         let spare = duty == Duty::Leaves && placed.shard == META_SHARD && placed.replicas.len() > META_LEAST;
         (to.is_some() || spare).then_some(Move { shard: placed.shard, from: Some(from), to, why })
@@ -238,7 +284,7 @@ impl<'a> Picture<'a> {
         if placed.replicas.len() >= wanted {
             return None;
         }
-        let to = self.candidate(placed, None)?.id;
+        let to = self.candidate(placed, None, 100)?.id;
         Some(Move { shard: placed.shard, from: None, to: Some(to), why: Why::TooFew })
     }
 
@@ -248,8 +294,8 @@ impl<'a> Picture<'a> {
             let zone = self.zone(id.broker);
             self.in_zone(zone, placed.replicas.iter()) > 1
         });
-        let from = *crowded.max_by_key(|id| self.held.get(&id.broker))?;
-        let to = self.candidate(placed, Some(from))?;
+        let from = *crowded.max_by_key(|id| self.load(id.broker).weight)?;
+        let to = self.candidate(placed, Some(from), SHED_PERCENT)?;
         let alone = self.in_zone(&to.zone, placed.replicas.iter().filter(|id| **id != from)) == 0;
         (alone && !to.zone.is_empty()).then_some(Move {
             shard: placed.shard,
@@ -259,27 +305,49 @@ impl<'a> Picture<'a> {
         })
     }
 
-    /// From the fullest broker to the emptiest one that may have what it gives.
-    fn even(&self, busy: impl Fn(ShardId) -> bool) -> Option<Move> {
-        let mut serving: Vec<(usize, &Broker)> = self
-            .brokers
-            .values()
-            .filter(|broker| broker.duty == Duty::Serves)
-            .map(|broker| (self.held.get(&broker.id.broker).copied().unwrap_or(0), *broker))
-            .collect();
-        serving.sort_by_key(|(held, broker)| (*held, broker.id));
+    /// The serving brokers, the lightest first.
+    fn serving(&self) -> Vec<(Load, &'a Broker)> {
+        let serving = self.brokers.values().filter(|broker| broker.duty == Duty::Serves);
+        let mut serving: Vec<_> = serving.map(|broker| (self.load(broker.id.broker), *broker)).collect();
+        serving.sort_by_key(|(load, broker)| (load.weight, broker.id));
+        serving
+    }
+
+    /// A move that is not urgent, if it is possible: it leaves `to` some room, and crowds no zone more.
+    fn optional(&self, placed: &Placed, from: &Broker, to: &Broker, why: Why) -> Option<Move> {
+        let replica = |broker: &Broker| placed.replicas.iter().find(|id| id.broker == broker.id.broker).copied();
+        let leaving = replica(from).filter(|_| placed.shard != META_SHARD && replica(to).is_none())?;
+        let stay = || placed.replicas.iter().filter(|id| **id != leaving);
+        let fits = self.has_room(to.id.broker, placed.shard, FILL_PERCENT)
+            && self.in_zone(&to.zone, stay()) <= self.in_zone(&from.zone, stay());
+        fits.then_some(Move { shard: placed.shard, from: Some(leaving), to: Some(to.id), why })
+    }
+
+    /// The largest replica that another broker can take leaves a broker that is nearly full.
+    fn shed<'p>(&self, free: impl Iterator<Item = &'p Placed> + Clone) -> Option<Move> {
+        let serving = self.serving();
+        let mut full =
+            serving.iter().rev().filter(|(load, broker)| !self.usage.fits(broker.id.broker, load.bytes, SHED_PERCENT));
+        full.find_map(|(_, from)| {
+            let target = |placed| serving.iter().find_map(|(_, to)| self.optional(placed, from, to, Why::Space));
+            free.clone().filter_map(target).min_by_key(|step| Reverse(self.usage.size(step.shard)))
+        })
+    }
+
+    /// From the heaviest broker to the lightest one that may have what it gives. A move must narrow the gap between them
+    /// by more than sizes fluctuate. Each one lowers the sum of the squared weights, so balancing ends.
+    fn even<'p>(&self, free: impl Iterator<Item = &'p Placed> + Clone) -> Option<Move> {
+        let serving = self.serving();
+        let weight = |shard| self.usage.size(shard) + REPLICA_WEIGHT;
         for (most, from) in serving.iter().rev() {
-            for (least, to) in serving.iter().take_while(|(least, _)| least + 2 <= *most) {
-                debug_assert!(least < most);
-                let mut free = self.shards.iter().filter(|placed| placed.shard != META_SHARD && !busy(placed.shard));
-                let found = free.find(|placed| {
-                    let has = |broker: &Broker| placed.replicas.iter().any(|id| id.broker == broker.id.broker);
-                    let stay = || placed.replicas.iter().filter(|id| id.broker != from.id.broker);
-                    has(from) && !has(to) && self.in_zone(&to.zone, stay()) <= self.in_zone(&from.zone, stay())
-                });
-                if let Some(placed) = found {
-                    let from = placed.replicas.iter().find(|id| id.broker == from.id.broker).copied();
-                    return Some(Move { shard: placed.shard, from, to: Some(to.id), why: Why::Balance });
+            let least_gap = |weight: u64| weight + (weight / 2).max(most.bytes / 10);
+            let lighter = |(least, _): &&(Load, &Broker)| least.weight + least_gap(REPLICA_WEIGHT) <= most.weight;
+            for (least, to) in serving.iter().take_while(lighter) {
+                let gap = most.weight - least.weight;
+                let moves = free.clone().filter_map(|placed| self.optional(placed, from, to, Why::Balance));
+                let useful = moves.filter(|step| least_gap(weight(step.shard)) <= gap);
+                if let Some(step) = useful.min_by_key(|step| weight(step.shard).abs_diff(gap / 2)) {
+                    return Some(step);
                 }
             }
         }

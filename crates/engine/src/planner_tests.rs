@@ -22,6 +22,11 @@ fn founded(count: u32, shards: u32) -> Vec<ShardPlacement> {
     plan
 }
 
+/// Without sizes, replicas are counted.
+fn plan(shards: &[ShardPlacement], brokers: &[Broker], replicas: usize) -> Vec<Move> {
+    super::plan(shards, brokers, &Usage::default(), replicas)
+}
+
 fn carried(shards: &[ShardPlacement], moves: &[Move]) -> Vec<ShardPlacement> {
     let mut shards = shards.to_vec();
     moves.iter().for_each(|step| carry_out(&mut shards, step));
@@ -94,7 +99,7 @@ fn what_is_lost_comes_first_and_waits_where_nobody_can_take_it() {
 fn shards_that_change_are_left_alone_and_those_that_never_began_too() {
     let shards = founded(3, 4);
     let six = brokers(&["", "", "", "", "", ""]);
-    assert_eq!(next_move(&shards, &six, 3, |_| true), None);
+    assert_eq!(next_move(&shards, &six, &Usage::default(), 3, |_| true), None);
     let new: Vec<_> = shards.iter().map(|placed| ShardPlacement { initialized: false, ..placed.clone() }).collect();
     assert!(plan(&new, &six, 3).iter().all(|step| step.shard == META_SHARD));
 }
@@ -111,6 +116,96 @@ fn leaders_are_spread_evenly() {
     }
     let count = |broker| led.values().filter(|leader| **leader == BrokerId(broker)).count();
     assert_eq!([count(1), count(2), count(3)], [3, 3, 3]);
+}
+
+const GIB: u64 = 1 << 30;
+
+/// Of shards 1, 2, … and brokers 1, 2, …, in GiB.
+fn usage(sizes: &[u64], capacities: &[u64]) -> Usage {
+    Usage {
+        sizes: (1..).map(ShardId).zip(sizes.iter().map(|size| size * GIB)).collect(),
+        capacities: (1..).map(BrokerId).zip(capacities.iter().map(|capacity| capacity * GIB)).collect(),
+    }
+}
+
+fn gib(shards: &[ShardPlacement], usage: &Usage, broker: u32) -> u64 {
+    loads(shards, usage).get(&BrokerId(broker)).map_or(0, |load| load.bytes / GIB)
+}
+
+#[test]
+fn brokers_with_equally_many_replicas_are_balanced_by_bytes() {
+    let (mut shards, two) = (founded(1, 8), brokers(&["", ""]));
+    shards[5..].iter_mut().for_each(|placed| placed.replicas = vec![id(2).to_u64()]);
+    assert_eq!(plan(&shards, &two, 1), []);
+    let usage = usage(&[20, 20, 20, 20, 1, 1, 1, 1], &[]);
+    let after = carried(&shards, &super::plan(&shards, &two, &usage, 1));
+    assert_eq!([1, 2].map(|broker| gib(&after, &usage, broker)), [40, 44]);
+}
+
+#[test]
+fn a_full_broker_sheds_replicas_and_a_small_one_takes_only_what_fits() {
+    let (shards, four) = (founded(3, 10), brokers(&["", "", "", ""]));
+    let usage = usage(&[10; 10], &[500, 95, 500, 40]);
+    let moves = super::plan(&shards, &four, &usage, 3);
+    assert_eq!((moves[0].from, moves[0].why), (Some(id(2)), Why::Space));
+    let after = carried(&shards, &moves);
+    assert_eq!([2, 4].map(|broker| gib(&after, &usage, broker)), [80, 30]);
+    assert_eq!((overfull(&shards, &usage), overfull(&after, &usage)), ([BrokerId(2)].into(), [].into()));
+}
+
+#[test]
+fn a_lost_replica_waits_for_a_broker_with_room() {
+    let (shards, mut four) = (founded(3, 1), brokers(&["", "", "", ""]));
+    four[0].duty = Duty::Lost;
+    let moves = |capacity| {
+        let moves = super::plan(&shards, &four, &usage(&[10], &[99, 99, 99, capacity]), 3);
+        moves.iter().filter(|step| step.shard != META_SHARD).count()
+    };
+    assert_eq!([moves(9), moves(10)], [0, 1]);
+}
+
+fn sized_cluster() -> impl Strategy<Value = (Vec<ShardPlacement>, Vec<Broker>, Usage)> {
+    let sizes = prop::collection::vec(prop_oneof![Just(0u64), 0..5u64, 0..100u64], 1..30);
+    let cluster = prop::collection::vec((0..4usize, duty(), prop_oneof![0..300u64, 300..3_000u64]), 1..9);
+    (1..=5u32, sizes, cluster).prop_map(|(count, sizes, cluster)| {
+        let of = |(n, &(zone, duty, _)): (u32, &(usize, Duty, u64))| Broker {
+            id: id(n),
+            zone: ["", "a", "b", "c"][zone].into(),
+            duty,
+        };
+        let capacities: Vec<_> = cluster.iter().map(|broker| broker.2).collect();
+        (founded(count, sizes.len() as u32), (1..).zip(&cluster).map(of).collect(), usage(&sizes, &capacities))
+    })
+}
+
+proptest! {
+    #[test]
+    fn plans_with_sizes_end_and_overfill_no_broker((mut shards, brokers, usage) in sized_cluster()) {
+        for step in super::plan(&shards, &brokers, &usage, 3) {
+            carry_out(&mut shards, &step);
+            if let Some(to) = step.to.filter(|_| step.shard != META_SHARD) {
+                prop_assert!(!overfull(&shards, &usage).contains(&to.broker), "{step:?}");
+            }
+        }
+        prop_assert_eq!(next_move(&shards, &brokers, &usage, 3, |_| false), None);
+    }
+
+    #[test]
+    fn sizes_that_fluctuate_do_not_keep_replicas_moving(
+        (mut shards, brokers, usage) in sized_cluster(),
+        noise in prop::collection::vec(0..=4u64, 30),
+    ) {
+        let mut larger = usage.clone();
+        larger.sizes.values_mut().zip(noise).for_each(|(size, percent)| *size += *size * percent / 100);
+        let mut round = || {
+            [&usage, &larger].map(|usage| {
+                let moves = super::plan(&shards, &brokers, usage, 3);
+                shards = carried(&shards, &moves);
+                moves.len()
+            })
+        };
+        prop_assert!((0..8).any(|_| round() == [0, 0]));
+    }
 }
 
 fn duty() -> impl Strategy<Value = Duty> {
@@ -132,7 +227,7 @@ proptest! {
         let moves = plan(&before, &brokers, 3);
         prop_assert!(moves.len() < before.len() * 16, "it goes round");
         let after = carried(&before, &moves);
-        prop_assert_eq!(next_move(&after, &brokers, 3, |_| false), None);
+        prop_assert_eq!(next_move(&after, &brokers, &Usage::default(), 3, |_| false), None);
         for (old, new) in before.iter().zip(&after) {
             // Never fewer than before, but for the meta shard.
             prop_assert!(new.replicas.len() >= old.replicas.len().min(3));

@@ -202,6 +202,12 @@ pub(crate) struct MemoryView {
 }
 
 impl MemoryView {
+    /// The bytes of the rows in `[from, end)`.
+    pub(crate) fn size_of(&self, from: &[u8], end: &[u8]) -> u64 {
+        let rows = self.rows.range::<[u8], _>((Bound::Included(from), Bound::Excluded(end)));
+        rows.map(|(key, value)| (key.len() + value.len()) as u64).sum()
+    }
+
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, DbError> {
         self.life.read_row(self.rows.get(key).cloned())
     }

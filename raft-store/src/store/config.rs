@@ -9,6 +9,10 @@ pub struct StoreConfig {
     pub dir: PathBuf,
     /// Bytes of rows in memory, dirty and clean, of all shards.
     pub cache_bytes: usize,
+    /// Disk space that stays free in addition to what the store needs for its own work, in bytes.
+    pub min_free_bytes: u64,
+    /// Bytes of rows in one table of a received snapshot. After a crash, a transfer repeats the last one.
+    pub snapshot_table_bytes: usize,
     /// A shard is checkpointed after this much log, in bytes, or up to four times as much where it lies in many rows.
     pub checkpoint_log_bytes: u64,
     /// A shard with changes is checkpointed at the latest after this time.
@@ -23,6 +27,9 @@ pub struct StoreConfig {
 }
 
 impl StoreConfig {
+    /// The size of the tables that RocksDB writes itself.
+    pub const SNAPSHOT_TABLE_BYTES: usize = 64 << 20;
+
     /// The part of the cache that is for dirty rows: from there on they are checkpointed early.
     pub(crate) fn dirty_bytes(&self) -> usize {
         self.cache_bytes / 4
@@ -44,6 +51,8 @@ impl StoreConfig {
         Self {
             dir: dir.into(),
             cache_bytes: 512 << 20,
+            min_free_bytes: 0,
+            snapshot_table_bytes: Self::SNAPSHOT_TABLE_BYTES,
             checkpoint_log_bytes: 4 << 20,
             checkpoint_interval: Duration::from_secs(30),
             undurable_log_bytes: 256 << 20,

@@ -76,6 +76,16 @@ pub enum StoreError {
         /// What does not fit.
         what: String,
     },
+    /// A snapshot does not fit on the disk; the replica is unchanged.
+    #[error("a snapshot of shard {shard} needs {needed} more bytes, and the disk has room for {room}")]
+    NoSpace {
+        /// The shard.
+        shard: ShardId,
+        /// What is still to be received.
+        needed: u64,
+        /// What it may use.
+        room: u64,
+    },
     /// The shard is not open here; nothing changed.
     #[error("shard {0} is not open")]
     UnknownShard(ShardId),

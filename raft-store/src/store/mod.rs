@@ -19,10 +19,7 @@ use std::{
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use stentor_engine::{effect::Applied, key::META_AREA, limits};
-use stentor_proto::{
-    ids::{BrokerId, Incarnation, ShardId},
-    internal::AppliedRow,
-};
+use stentor_proto::ids::{BrokerId, Incarnation, ShardId};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::Instant,
@@ -38,7 +35,8 @@ use crate::{
     db::{Db, DbError, KeyRange},
     disk::{Disk, Lock},
     exec::Worker,
-    giveup, hold, identity, install,
+    giveup, hold, identity,
+    install::staging::StagingArea,
     loader::Loader,
     log::{LogCore, ShardLog},
     logkey::{self, LogKind},
@@ -47,7 +45,7 @@ use crate::{
     reader::ShardReader,
     scrub::{Scrubber, Scrubs},
     shard::{ShardCore, ShardState, Undurable},
-    snapshot::SnapshotReceiver,
+    space::Space,
     types::RaftLogId,
     wal::{Op, Wal},
 };
@@ -148,6 +146,8 @@ pub(crate) struct Parts {
     pub(crate) failed: watch::Sender<Option<Failure>>,
     pub(crate) quarantine: Arc<Quarantine>,
     pub(crate) install_dir: PathBuf,
+    pub(crate) staging: Arc<StagingArea>,
+    pub(crate) space: Arc<Space>,
     /// Bytes of clean rows that one shard may keep.
     pub(crate) clean_budget: Arc<AtomicUsize>,
     pub(crate) epoch: Instant,
@@ -219,6 +219,7 @@ impl Store {
     pub(crate) fn new(opened: Opened) -> Self {
         let Opened { config, parts, log_db, wal, apply_stats, workers, lock } = opened;
         Self {
+            undurable: parts.space.undurable.clone(),
             config,
             parts,
             log_db,
@@ -226,7 +227,6 @@ impl Store {
             apply_stats,
             workers: Mutex::new(workers),
             shards: Mutex::default(),
-            undurable: Arc::default(),
             scrubber: Scrubber::default(),
             opening: tokio::sync::Mutex::default(),
             _lock: lock,
@@ -379,7 +379,7 @@ impl Store {
         self.workers.lock().iter().any(has_ended) && self.parts.check().is_ok()
     }
 
-    fn cores(&self) -> Vec<Arc<ShardCore>> {
+    pub(crate) fn cores(&self) -> Vec<Arc<ShardCore>> {
         self.shards.lock().values().cloned().collect()
     }
 
@@ -457,18 +457,6 @@ impl Store {
             }
             tokio::time::sleep(pause).await;
         }
-    }
-
-    /// Begins to receive a snapshot for a shard: chunks are verified and staged on disk. One at a time per shard: this
-    /// waits until the one before is installed or abandoned.
-    ///
-    /// # Errors
-    /// [`StoreError::UnknownShard`], and nothing changed; [`StoreError::Failed`] when the staging file cannot be made.
-    pub async fn receive_snapshot(&self, shard: ShardId, applied: &AppliedRow) -> Result<SnapshotReceiver, StoreError> {
-        let core = self.core(shard).ok_or(StoreError::UnknownShard(shard))?;
-        let path = install::rows_path(&self.parts.install_dir, shard);
-        let claim = core.staging.clone().lock_owned().await;
-        SnapshotReceiver::create(&core, &self.parts, &path, applied.clone(), claim)
     }
 
     /// Whether nothing that was handed out (logs, machines, readers) is held any more: after [`Self::close`], dropping

@@ -77,7 +77,7 @@ macro_rules! admin_table {
 
 admin_table! { |api, node, admin, metadata, request|
     status(Status) => Ok(api.cluster_status(&metadata).await?),
-    shards(Shards) => Ok(v1::ShardsResponse { shards: api.local_shards()?, time_ms: node.host.wall_ms() }),
+    shards(Shards) => Ok(api.local_report().await?),
     transfer_leader(TransferLeader) => Ok(api.transfer(metadata, request).await?),
     verify_local(VerifyLocal) => Ok(api.verify(request).await),
     scrub(Scrub) => Ok(scrub::all(api, &metadata, request).await?),

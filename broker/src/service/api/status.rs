@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, time::Duration};
 use futures_util::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
 use stentor_proto::{
-    ids::{BrokerId, ReplicaId},
+    ids::{BrokerId, ReplicaId, ShardId},
     internal::{BrokerInfo, BrokerState},
     reason::Reason,
-    v1::{NodeStatus, ReplicaStatus, ShardStatus, ShardsRequest, StatusResponse},
+    v1::{DiskStatus, NodeStatus, ReplicaStatus, ShardStatus, ShardsRequest, ShardsResponse, StatusResponse},
 };
 use tonic::{Request, Status, metadata::MetadataMap};
 
@@ -31,12 +31,23 @@ impl Api {
         let told = stream::iter(view.brokers.clone())
             .map(|peer| self.shards_of(peer, metadata.clone()))
             .buffered(ASKED_AT_ONCE);
-        let (told, ahead): (Vec<_>, Vec<Option<i64>>) = told.unzip().await;
+        let (told, machines): (Vec<_>, Vec<Machine>) = told.unzip().await;
         let mut status = merged(&view, &told);
-        status.nodes.iter_mut().zip(ahead).for_each(|(node, ahead_ms)| node.ahead_ms = ahead_ms);
+        status.nodes.iter_mut().zip(machines).for_each(|(node, machine)| (node.ahead_ms, node.disk) = machine);
         status.time_ms = self.node.host.wall_ms();
         gossip_key::add_nodes(&mut status.nodes, self.node.gossip.nodes());
         Ok(status)
+    }
+
+    /// This broker's replicas with their sizes, and its disk.
+    pub(super) async fn local_report(&self) -> Result<ShardsResponse, Status> {
+        let sizes = self.node.store.replica_sizes().await;
+        let mut shards = self.local_shards()?;
+        shards.iter_mut().for_each(|status| status.bytes = sizes.get(&ShardId(status.shard)).copied().unwrap_or(0));
+        let disk = self.node.store.disk_space();
+        let disk =
+            disk.map(|disk| DiskStatus { size_bytes: disk.total, free_bytes: disk.free, spare_bytes: disk.spare });
+        Ok(ShardsResponse { shards, time_ms: self.node.host.wall_ms(), disk })
     }
 
     pub(super) fn local_shards(&self) -> Result<Vec<ShardStatus>, Status> {
@@ -53,11 +64,11 @@ impl Api {
             .collect())
     }
 
-    /// What a broker tells of its replicas, `None` when it cannot be asked; and by how many ms its clock is ahead of this one's.
-    async fn shards_of(&self, peer: BrokerInfo, metadata: MetadataMap) -> (Told, Option<i64>) {
+    /// What a broker tells of its replicas, `None` when it cannot be asked, and of its machine.
+    async fn shards_of(&self, peer: BrokerInfo, metadata: MetadataMap) -> (Told, Machine) {
         if peer.broker == self.node.broker.0 {
-            let shards = self.local_shards().ok();
-            return ((peer, shards), Some(0));
+            let (shards, disk) = self.local_report().await.ok().map(|report| (report.shards, report.disk)).unzip();
+            return ((peer, shards), (Some(0), disk.flatten()));
         }
         let (asked_ms, asked) = (self.node.host.wall_ms(), tokio::time::Instant::now());
         let shards = async {
@@ -71,7 +82,8 @@ impl Api {
         let own_ms = asked_ms + asked.elapsed().as_millis() as u64 / 2;
         let its_ms = answer.as_ref().map(|answer| answer.time_ms).filter(|&time_ms| time_ms > 0);
         let ahead_ms = its_ms.map(|its_ms| its_ms as i64 - own_ms as i64);
-        ((peer, answer.map(|answer| answer.shards)), ahead_ms)
+        let disk = answer.as_ref().and_then(|answer| answer.disk);
+        ((peer, answer.map(|answer| answer.shards)), (ahead_ms, disk))
     }
 }
 
@@ -95,6 +107,7 @@ fn shard_status(parking: &Parking, view: &MetaView, hosted: &HostedShard, durabl
         voter_ids: voters.iter().map(|id| id.broker.0).collect(),
         learner_ids: learners.iter().map(|id| id.broker.0).collect(),
         durable_checkpoint,
+        bytes: 0,
         first_slot: hosted.slots.start.into(),
         end_slot: hosted.slots.end.into(),
         initialized: placement.is_some_and(|p| p.initialized),
@@ -103,6 +116,9 @@ fn shard_status(parking: &Parking, view: &MetaView, hosted: &HostedShard, durabl
         replicas: Vec::new(),
     }
 }
+
+/// By how many ms a broker's clock is ahead of this one's, and its disk.
+type Machine = (Option<i64>, Option<DiskStatus>);
 
 /// A broker, and its replicas if it could be asked.
 type Told = (BrokerInfo, Option<Vec<ShardStatus>>);
@@ -137,7 +153,8 @@ fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
     }
     for (peer, statuses) in told {
         for status in statuses.iter().flatten() {
-            let replica = ReplicaStatus { broker: peer.name.clone(), applied_index: status.applied_index };
+            let replica =
+                ReplicaStatus { broker: peer.name.clone(), applied_index: status.applied_index, bytes: status.bytes };
             shards.entry(status.shard).and_modify(|shard| shard.replicas.push(replica));
         }
     }

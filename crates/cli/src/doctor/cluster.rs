@@ -40,6 +40,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
         Err(failure) => return vec![no_answer(&api, failure)],
     };
     let mut findings = vec![silent(&cluster), majority(&cluster), settled(&cluster), lag(&cluster), versions(&cluster)];
+    findings.push(disks(&cluster));
     // It answered somewhere between the two moments.
     findings.push(clocks(&cluster, began + start.elapsed().as_millis() as i64 / 2, start.elapsed()));
     findings
@@ -114,6 +115,22 @@ fn lag(cluster: &StatusResponse) -> Finding {
     Finding::new("lag", State::of(false, entries > LAG), format!("at most {entries} entries{name}")).explained(
         "A replica that is behind cannot lead, and a slow broker slows its shards.",
         "look at its machine: stentor doctor --data-dir DIR there",
+    )
+}
+
+fn disks(cluster: &StatusResponse) -> Finding {
+    let lacks = |(name, bytes): (&str, u64)| format!("{name} lacks {} MiB", bytes.div_ceil(1 << 20));
+    let full: Vec<_> = stentor_cli_admin::full_disks(cluster).map(lacks).collect();
+    let known = || cluster.nodes.iter().filter_map(|node| Some((&node.name, node.disk?)));
+    let is_filling = known().any(|(_, disk)| disk.spare_bytes.unsigned_abs() < disk.size_bytes / 20);
+    let figure = match known().min_by_key(|(_, disk)| disk.spare_bytes) {
+        _ if !full.is_empty() => format!("new data is refused: {}", full.join(", ")),
+        Some((name, disk)) => format!("room for at least {} MiB more, {name}", disk.spare_bytes >> 20),
+        None => "brokers of this release do not report them".to_owned(),
+    };
+    Finding::new("disks", State::of(!full.is_empty(), is_filling), figure).explained(
+        "Shards with a replica on a nearly full disk refuse sends with DISK_FULL.",
+        "enlarge the disk, add a broker, or shorten the retention: stentor admin retention TIME",
     )
 }
 
@@ -198,6 +215,19 @@ mod tests {
         let mut rescued = cluster();
         rescued.shards[1].under_replicated = true;
         assert_eq!(settled(&rescued).state, State::Warning);
+    }
+
+    #[test]
+    fn a_disk_that_refuses_data_is_a_problem() {
+        let judged = |spare_mib: i64| {
+            let (mut cluster, spare_bytes) = (cluster(), spare_mib << 20);
+            cluster.nodes[1].disk =
+                Some(stentor_proto::v1::DiskStatus { size_bytes: 1 << 30, free_bytes: 0, spare_bytes });
+            disks(&cluster)
+        };
+        assert_eq!([500, 9, -9].map(|mib| judged(mib).state), [State::Ok, State::Warning, State::Problem]);
+        assert_eq!(judged(-9).figure, "new data is refused: b lacks 9 MiB");
+        assert_eq!(disks(&cluster()).state, State::Ok);
     }
 
     #[test]

@@ -66,8 +66,10 @@ fn free((free, all): (u64, u64)) -> Finding {
     // A broker reserves up to 256 MiB for its log, and writes as much again before it lets go of it.
     let is_full = free < 1 << 30;
     let figure = format!("{:.1} of {:.1} GiB", gib(free), gib(all));
-    Finding::new("free_disk", State::of(is_full, is_low), figure)
-        .explained("A broker stops when its disk is full.", "enlarge the disk, or add brokers: replicas move to them")
+    Finding::new("free_disk", State::of(is_full, is_low), figure).explained(
+        "A broker refuses new data when its disk is nearly full.",
+        "enlarge the disk, or add brokers: replicas move to them",
+    )
 }
 
 fn direct(dir: &Path) -> Finding {

@@ -120,7 +120,7 @@ fn code(reason: Reason) -> Code {
         Overloaded | RateLimited | TooManyParticipants | TooManyConversations | TooManyDevices | TooManyStays
         | TooManySubscriptions | TooManyOpenSends | TooManyRevocations | BodyTooLarge | FrameTooLarge | SlowMode
         | TooManyReactions | TooManyPins | TooManyScheduled | TooManyReplies | TooManyLinks | TooManyBlocks
-        | TooManySaved => Code::ResourceExhausted,
+        | TooManySaved | DiskFull => Code::ResourceExhausted,
         UnknownConversation | UnknownDevice | UnknownShard | UnknownBroker | UnknownLink | UnknownEvent => {
             Code::NotFound
         }

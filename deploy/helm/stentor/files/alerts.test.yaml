@@ -191,6 +191,15 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 10m, exp_samples: [{labels: '{alertname="StentorDiskNearlyFull"}', value: 1}]}
 
+  - name: a disk has little left for new data, and then nothing
+    interval: 30s
+    input_series:
+      - {series: 'stentor_store_disk_spare_bytes{namespace="chat",job="broker",instance="b1"}', values: "50x40 -5x40"}
+      - {series: 'stentor_store_disk_size_bytes{namespace="chat",job="broker",instance="b1"}', values: "1000x80"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 18m, exp_samples: [{labels: '{alertname="StentorDiskFilling"}', value: 1}]}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing",severity="critical"})', eval_time: 25m, exp_samples: [{labels: '{alertname="StentorDiskFull"}', value: 1}]}
+
   - name: a disk is slow
     interval: 30s
     input_series:
@@ -307,5 +316,5 @@ tests:
           - exp_labels: {severity: critical, namespace: chat, instance: b1}
             exp_annotations:
               summary: A broker's disk is nearly full
-              description: The disk of b1 has 4% free. The broker stops when it is full.
+              description: The disk of b1 has 4% free. The broker refuses new data before it is full.
               runbook_url: docs/operations/runbook.md#stentordisknearlyfull

@@ -121,6 +121,7 @@ groups:
       - alert: StentorDiskFilling
         expr: >
           stentor_store_disk_free_bytes / stentor_store_disk_size_bytes < 0.15
+          or stentor_store_disk_spare_bytes / stentor_store_disk_size_bytes < 0.1
           or (predict_linear(stentor_store_disk_free_bytes[6h], 86400) < 0
           and stentor_store_disk_free_bytes / stentor_store_disk_size_bytes < 0.5)
         for: 15m
@@ -128,7 +129,7 @@ groups:
           severity: warning
         annotations:
           summary: A broker's disk fills up
-          description: "The disk of {{ $labels.instance }} has less than 15 % free, or will be full within a day."
+          description: "The disk of {{ $labels.instance }} has less than 15 % free or 10 % left for new data, or will be full within a day."
           runbook_url: docs/operations/runbook.md#stentordiskfilling
 
       - alert: StentorDiskNearlyFull
@@ -138,8 +139,18 @@ groups:
           severity: critical
         annotations:
           summary: A broker's disk is nearly full
-          description: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free. The broker stops when it is full."
+          description: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free. The broker refuses new data before it is full."
           runbook_url: docs/operations/runbook.md#stentordisknearlyfull
+
+      - alert: StentorDiskFull
+        expr: stentor_store_disk_spare_bytes < 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker refuses new data for lack of disk space
+          description: "All shards with a replica on {{ $labels.instance }} refuse sends with DISK_FULL."
+          runbook_url: docs/operations/runbook.md#stentordiskfull
 
       - alert: StentorFsyncSlow
         expr: histogram_quantile(0.95, rate(stentor_store_fsync_seconds_bucket[5m])) > 0.1

@@ -323,6 +323,7 @@ impl<S> Outbox<S> {
                 Reason::OutOfOrder
                 | Reason::Unavailable
                 | Reason::Overloaded
+                | Reason::DiskFull
                 | Reason::RateLimited
                 | Reason::TooManyOpenSends,
             ) => {}

@@ -1,0 +1,97 @@
+//! Collects the sizes of all replicas and the spare disk space of all brokers for the planner.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use stentor_engine::usage::Usage;
+use stentor_proto::{
+    ids::{BrokerId, ShardId},
+    internal::{DiskUsageRequest, DiskUsageResponse, peer_client::PeerClient},
+};
+use tokio::time::Instant;
+
+use crate::node::{
+    Node,
+    move_state::{BrokerUsage, UsageReports},
+};
+
+/// How old the reports may be while nothing moves, and when a move is decided.
+pub(crate) const IDLE_AGE: Duration = Duration::from_secs(30);
+pub(crate) const FRESH_AGE: Duration = Duration::from_secs(1);
+/// A compaction or an incoming snapshot lowers a capacity for a while, so the highest of this period counts.
+const CAPACITY_WINDOW: Duration = Duration::from_secs(90);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// This broker's report.
+pub(crate) async fn local(node: &Node) -> DiskUsageResponse {
+    let sizes = node.store.replica_sizes().await;
+    DiskUsageResponse {
+        replica_bytes: sizes.into_iter().map(|(shard, bytes)| (shard.0, bytes)).collect(),
+        spare_bytes: node.store.disk_space().map(|disk| disk.spare),
+    }
+}
+
+/// The cluster's usage, from reports that are at most so old. A broker that does not answer keeps its last report; one
+/// of 0.2.0 has none.
+pub(crate) async fn collect(node: &Node, max_age: Duration) -> Usage {
+    if node.moves.usage.lock().collected.is_none_or(|at| at.elapsed() >= max_age) {
+        let peers = node.links.peers();
+        let answers = peers.iter().filter(|peer| node.links.reaches(**peer)).map(|&peer| async move {
+            let mut client = PeerClient::new(node.links.channel(peer)?);
+            let answer = tokio::time::timeout(REQUEST_TIMEOUT, client.disk_usage(DiskUsageRequest {})).await;
+            Some((peer, answer.ok()?.ok()?.into_inner()))
+        });
+        let answers = join_all(answers.collect::<Vec<_>>()).await;
+        let own = (node.broker, local(node).await);
+        let (mut reports, now) = (node.moves.usage.lock(), Instant::now());
+        reports.collected = Some(now);
+        reports.brokers.retain(|broker, _| *broker == node.broker || peers.contains(broker));
+        for (broker, report) in answers.into_iter().flatten().chain([own]) {
+            record(reports.brokers.entry(broker).or_default(), report, now);
+        }
+    }
+    merge(&node.moves.usage.lock())
+}
+
+/// Whether a broker has reported that it has no data of a shard.
+pub(crate) fn lacks(node: &Node, broker: BrokerId, shard: ShardId) -> bool {
+    node.moves.usage.lock().brokers.get(&broker).is_some_and(|usage| !usage.sizes.contains_key(&shard))
+}
+
+fn record(usage: &mut BrokerUsage, report: DiskUsageResponse, now: Instant) {
+    usage.sizes = report.replica_bytes.into_iter().map(|(shard, bytes)| (ShardId(shard), bytes)).collect();
+    let held = usage.sizes.values().fold(0u64, |sum, bytes| sum.saturating_add(*bytes));
+    // A broker that refuses data now must not be judged by better times.
+    let is_low = report.spare_bytes.is_some_and(|spare| spare < 0);
+    usage.capacities.retain(|(at, _)| !is_low && now - *at < CAPACITY_WINDOW);
+    usage.capacities.extend(report.spare_bytes.map(|spare| (now, held.saturating_add_signed(spare))));
+}
+
+/// Replicas of a shard differ by what their compactions have left; the largest counts.
+fn merge(reports: &UsageReports) -> Usage {
+    let mut usage = Usage::default();
+    for (broker, report) in &reports.brokers {
+        for (shard, bytes) in &report.sizes {
+            let size = usage.sizes.entry(*shard).or_default();
+            *size = (*size).max(*bytes);
+        }
+        usage.capacities.extend(report.capacities.iter().map(|(_, bytes)| (*broker, *bytes)).max());
+    }
+    usage
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_dip_keeps_the_capacity_but_a_full_disk_counts_at_once() {
+        let (mut reports, start) = (UsageReports::default(), Instant::now());
+        let mut capacity = |after_s, spare| {
+            let report = DiskUsageResponse { replica_bytes: [(1, 60), (2, 40)].into(), spare_bytes: Some(spare) };
+            record(reports.brokers.entry(BrokerId(1)).or_default(), report, start + Duration::from_secs(after_s));
+            merge(&reports).capacities[&BrokerId(1)]
+        };
+        assert_eq!([capacity(0, 50), capacity(30, 5), capacity(100, 5), capacity(101, -30)], [150, 150, 105, 70]);
+    }
+}
