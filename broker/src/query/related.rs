@@ -101,7 +101,7 @@ async fn within(
                 edited_seq: row.edited_seq,
                 edit: Bytes::new(),
                 replies: row.replies.len() as u32,
-                unread_replies: related::unread_replies(&row, user).len() as u32,
+                unread_replies: related::unread_reply_count(&row, user) as u32,
                 replied_seq: row.replies.last().copied().unwrap_or_default(),
                 pinned: row.pinned_seq > 0,
                 poll: related::poll(&row, user),

@@ -2,13 +2,24 @@
 
 use std::path::PathBuf;
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use stentor_cli_core::args::{ContextArgs, InArgs, retention};
 
 use crate::{
     backup::args::{BackupVerb, RestoreArgs},
     rescue::RescueArgs,
+    transfer::ImportArgs,
 };
+
+/// An admin command.
+#[derive(Debug, Args)]
+pub struct AdminArgs {
+    /// Act on this app with the credential of the app `operator`; default: the app of the key or token
+    #[arg(long, global = true, value_name = "APP", env = "STENTOR_FOR_APP")]
+    pub(crate) for_app: Option<String>,
+    #[command(subcommand)]
+    pub(crate) verb: AdminVerb,
+}
 
 /// What to do with an upgrade.
 #[derive(Debug, Subcommand)]
@@ -62,14 +73,20 @@ pub enum AdminVerb {
         /// Revoke this token, and no other
         #[arg(long, value_name = "TOKEN", conflicts_with_all = ["user", "device"])]
         revoked_token: Option<String>,
+        /// Only show what would be revoked
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Show or set the age at which all events of the app are removed
     Retention {
         #[command(flatten)]
         context: ContextArgs,
-        /// The age, such as 90d; 0s: events stay
+        /// The age, such as 90d (m is minutes); 0s: events stay
         #[arg(value_parser = retention)]
         time: Option<std::time::Duration>,
+        /// Only show what would be removed
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Permanently remove a user and everything they wrote, and report what was removed
     EraseUser {
@@ -78,6 +95,9 @@ pub enum AdminVerb {
         /// The user
         #[arg(value_name = "USER")]
         erased: String,
+        /// Only show what would be removed
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Keep what is deleted in a conversation from now on
     Hold {
@@ -86,6 +106,9 @@ pub enum AdminVerb {
         /// End the hold: what was deleted since leaves all disks
         #[arg(long)]
         release: bool,
+        /// Only show what would change
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Print a held conversation as it was written, with what is deleted
     Held(InArgs),
@@ -151,6 +174,9 @@ pub enum AdminVerb {
         /// The part of their names before the number
         #[arg(long, requires = "ordinals_from")]
         prefix: Option<String>,
+        /// Only show which brokers would leave
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Recover shards that have lost their majority for good; without confirmation it only says what may be lost
     Rescue(RescueArgs),
@@ -170,11 +196,6 @@ pub enum AdminVerb {
         /// Where they go; default: the standard output
         file: Option<PathBuf>,
     },
-    /// Bring in conversations of an export or of chat logs, with their times and ids
-    Import {
-        #[command(flatten)]
-        context: ContextArgs,
-        /// A file, a folder of files, or - for the standard input
-        path: PathBuf,
-    },
+    /// Import an export of Stentor, Slack, Telegram or WhatsApp, or chat logs, with their times and ids
+    Import(ImportArgs),
 }

@@ -1,31 +1,38 @@
-//! `stentor admin retention` and `erase-user`. An erasure fails while a legal hold keeps any of the user's data.
+//! `stentor admin erase-user`. An erasure fails while a legal hold keeps any of the user's data.
 
-use std::time::Duration;
+mod preview;
 
 use serde_json::json;
-use stentor_cli_core::{args::ContextArgs, event_line::span, failure::Failure, output::Output, text::one_line};
+use stentor_cli_core::{args::ContextArgs, failure::Failure, output::Output, text::one_line};
 use stentor_proto::{
     ids::UserId,
     method::admin,
     reason::Reason,
-    v1::{EraseUserRequest, EraseUserResponse, RetentionRequest},
+    v1::{EraseUserRequest, EraseUserResponse},
 };
 
-/// Sets the app's retention if one is given, and prints it.
-pub(super) async fn retention(context: &ContextArgs, time: Option<Duration>, output: Output) -> Result<(), Failure> {
-    let (api, request) =
-        (super::api(context)?, RetentionRequest { retention_ms: time.map(|time| time.as_millis() as u64) });
-    match api.call::<admin::Retention>(request).await?.retention_ms {
-        ms if output.json() => output.value(&json!({ "retention_ms": ms })),
-        0 => output.text("events are kept for good"),
-        ms => output.text(&format!("events are kept for {}", span(ms))),
-    }
+use crate::scope::Scope;
+
+/// The warning for a user who is probably misspelled, or in another app.
+pub(crate) fn unknown_user(scope: &Scope, user: &str) -> String {
+    format!("warning: the app `{}` knows no user `{user}`; check the id, or choose the app with --for-app", scope.app)
 }
 
 /// Erases a user, and prints the report.
-pub(super) async fn user(context: &ContextArgs, user: String, output: Output) -> Result<(), Failure> {
+pub(super) async fn user(
+    context: &ContextArgs,
+    for_app: Option<&str>,
+    user: String,
+    dry_run: bool,
+    output: Output,
+) -> Result<(), Failure> {
     UserId::new(&user)?;
-    let (api, mut report) = (super::api(context)?, EraseUserResponse::default());
+    let scope = Scope::open(context, for_app, output).await?;
+    if dry_run {
+        return Box::pin(preview::run(&scope, &user, output)).await;
+    }
+    output.news(&format!("erasing `{user}`: their messages, reactions, devices, profile and tokens"));
+    let (api, mut report) = (&scope.api, EraseUserResponse::default());
     let mut request = EraseUserRequest { user, ..EraseUserRequest::default() };
     loop {
         let part = api.call::<admin::EraseUser>(request.clone()).await?;
@@ -35,7 +42,7 @@ pub(super) async fn user(context: &ContextArgs, user: String, output: Output) ->
             break;
         }
     }
-    print(&request.user, &report, output)?;
+    print(&scope, &request.user, &report, output)?;
     output.flush()?;
     match report.held.is_empty() {
         true => Ok(()),
@@ -43,12 +50,16 @@ pub(super) async fn user(context: &ContextArgs, user: String, output: Output) ->
     }
 }
 
-fn print(user: &str, report: &EraseUserResponse, output: Output) -> Result<(), Failure> {
+fn print(scope: &Scope, user: &str, report: &EraseUserResponse, output: Output) -> Result<(), Failure> {
     let EraseUserResponse { conversations, messages, events, rows, held, direct, .. } = report;
+    let known = conversations + messages + events + rows > 0 || !held.is_empty();
+    if !known {
+        output.news(&unknown_user(scope, user));
+    }
     if output.json() {
         return output.value(&json!({
             "user": user, "conversations": conversations, "messages": messages, "events": events, "rows": rows,
-            "held": held, "direct": direct,
+            "held": held, "direct": direct, "app": scope.app.as_str(), "known": known,
         }));
     }
     output

@@ -20,25 +20,25 @@ use stentor_proto::{
     v1::{NodeStatus, ShardStatus, ShardsRequest, ShowRequest},
 };
 
-use super::ask;
+use super::{ask, scope::Scope};
 
 /// Prints one shard, with the conversation that was asked for if there is one.
-pub(super) async fn run(args: &ContextArgs, subject: &str, output: Output) -> Result<(), Failure> {
+pub(super) async fn run(
+    args: &ContextArgs,
+    for_app: Option<&str>,
+    subject: &str,
+    output: Output,
+) -> Result<(), Failure> {
     let context = context::admin(args)?;
-    let api = Api::new(&context)?;
-    let cluster = ask(&api).await?;
-    let is_id = subject.parse::<u32>().is_err();
-    let (mut head, is_known) = if is_id { head(&api, subject).await } else { (None, true) };
-    // Neither a shard nor a conversation: a user, or a message. Who cannot look for it gets the rest all the same.
-    let message = if is_known { None } else { message::find(args, subject).await.unwrap_or_default() };
-    let (asked, subject) = (subject, message.as_ref().map_or(subject, |message| &message.conversation));
-    if message.is_some() {
-        head = self::head(&api, subject).await.0;
-    }
-    let slot = match subject.parse::<u32>() {
-        Ok(_) => None,
-        Err(_) => Some(Slot::of(&context::app(args)?, subject).0),
+    let cluster = ask(&Api::new(&context)?).await?;
+    let scope = if subject.parse::<u32>().is_err() { Some(Scope::open(args, for_app, output).await?) } else { None };
+    let (head, message) = match &scope {
+        Some(scope) => identify(scope, args, subject).await?,
+        None => (None, None),
     };
+    let (asked, subject) = (subject, message.as_ref().map_or(subject, |message| &message.conversation));
+    let app = scope.as_ref().map(|scope| scope.app.as_str());
+    let slot = app.map(|app| Slot::of(app, subject).0);
     let is_it = |shard: &&ShardStatus| match slot {
         Some(slot) => (shard.first_slot..shard.end_slot).contains(&u32::from(slot)) && shard.shard > 0,
         None => shard.shard.to_string() == subject,
@@ -51,7 +51,7 @@ pub(super) async fn run(args: &ContextArgs, subject: &str, output: Output) -> Re
         let replica = |name: &String| json!({ "broker": name, "zone": zone(name), "applied_index": applied.get(name) });
         return output.value(&json!({
             "shard": shard.shard, "slot": slot, "leader": shard.leader, "term": shard.term, "quorum": shard.quorum,
-            "last_log_index": shard.last_log_index, "head": head, "settled": shard.settled,
+            "last_log_index": shard.last_log_index, "head": head, "settled": shard.settled, "app": app,
             "message": message.as_ref().map(message::Found::json),
             "replicas": shard.voters.iter().chain(&shard.learners).map(replica).collect::<Vec<_>>(),
         }));
@@ -75,6 +75,25 @@ pub(super) async fn run(args: &ContextArgs, subject: &str, output: Output) -> Re
     }
     output.table(&["replica", "zone", "kind", "applied"], rows)?;
     if shard.settled { Ok(()) } else { output.text("its members are changing") }
+}
+
+/// What an id stands for: the last event of its conversation, and the message if it is a client id.
+async fn identify(
+    scope: &Scope,
+    args: &ContextArgs,
+    id: &str,
+) -> Result<(Option<u64>, Option<message::Found>), Failure> {
+    let api = scope.reader().await?;
+    let (last, is_known) = head(&api, id).await;
+    if is_known {
+        return Ok((last, None));
+    }
+    // A user, or a message. A caller who cannot search for a message still gets the rest.
+    let Ok(user) = scope.as_user(args).await else { return Ok((None, None)) };
+    Ok(match message::find(&user, id).await.unwrap_or_default() {
+        Some(message) => (head(&api, &message.conversation).await.0, Some(message)),
+        None => (None, None),
+    })
 }
 
 /// The last event of a conversation, if it can be asked; and false if there is no such conversation.

@@ -1,41 +1,61 @@
 //! `stentor admin hold` and `held`: legal holds, which keep a conversation's deleted content readable for admins.
 
-use stentor_cli_core::{args::InArgs, context, event_line, failure::Failure, output::Output};
+use stentor_cli_core::{args::InArgs, event_line, failure::Failure, output::Output};
 use stentor_client::Event;
 use stentor_proto::{
     ids::{ConversationId, key_crc},
-    method::admin,
+    method::{admin, conversations},
     record,
-    v1::{HoldRequest, item},
+    v1::{HoldRequest, ShowRequest, item},
 };
 
-use super::pages::Pages;
+use super::{pages::Pages, scope::Scope};
 
 /// Begins a hold, or ends it.
 pub(super) async fn hold(
     InArgs { context, conversation }: InArgs,
+    for_app: Option<&str>,
     release: bool,
+    dry_run: bool,
     output: Output,
 ) -> Result<(), Failure> {
     ConversationId::new(&conversation)?;
-    let api = super::api(&context)?;
-    let request = HoldRequest { conversation, release };
-    api.call::<admin::Hold>(request.clone()).await?;
-    let value = serde_json::json!({ "conversation": request.conversation, "held": !release });
+    let scope = Scope::open(&context, for_app, output).await?;
+    let mut value = serde_json::json!({ "app": scope.app.as_str(), "conversation": conversation, "held": !release });
+    let kept = format!("what was deleted or has expired in `{conversation}` under the hold");
+    if dry_run {
+        let show = ShowRequest { conversation: conversation.clone(), linearizable: false };
+        scope.reader().await?.call::<conversations::Show>(show).await?;
+        value["dry_run"] = true.into();
+        let text = match release {
+            true => format!("would end the hold, and remove {kept}"),
+            false => format!("would keep what is deleted in `{conversation}` from now on"),
+        };
+        return output.result(&value, &text);
+    }
+    scope.api.call::<admin::Hold>(HoldRequest { conversation, release }).await?;
+    if release {
+        output.news(&format!("removing {kept}"));
+    }
     output.result(&value, if release { "released" } else { "held" })
 }
 
 /// Prints a conversation as it was written, with what a hold keeps.
-pub(super) async fn held(InArgs { context, conversation }: InArgs, output: Output) -> Result<(), Failure> {
+pub(super) async fn held(
+    InArgs { context, conversation }: InArgs,
+    for_app: Option<&str>,
+    output: Output,
+) -> Result<(), Failure> {
     ConversationId::new(&conversation)?;
-    let (api, app) = (super::api(&context)?, context::app(&context)?);
+    let scope = Scope::open(&context, for_app, output).await?;
+    let (api, app) = (scope.reader().await?, scope.app.as_str());
     let crc = key_crc(app.as_bytes(), conversation.as_bytes());
     let mut pages = Pages::held(&api, &conversation);
     while let Some(page) = pages.next().await? {
         for item in &page.items {
             if let Some(item::Item::Record(event)) = &item.item {
                 let event = Event::from(record::decode(event, crc).map_err(Failure::failed)?);
-                event_line::print(output, &conversation, &event)?;
+                event_line::print_of_app(output, Some(app), &conversation, &event)?;
             }
         }
     }

@@ -10,12 +10,15 @@ pub mod kubernetes;
 mod pages;
 mod placement;
 mod rescue;
+mod retention;
 mod revoke;
+mod scope;
 mod scrub;
 mod top;
 mod transfer;
 mod upgrade;
 mod verify;
+mod words;
 
 use std::collections::BTreeSet;
 
@@ -32,17 +35,19 @@ use stentor_proto::{
 };
 
 pub use self::{
-    args::AdminVerb,
+    args::{AdminArgs, AdminVerb},
     backup::{Drill, RunDrill},
     placement::remove_from_folder,
 };
 
 /// Calls the verb.
-pub fn run(verb: AdminVerb, drill: RunDrill, output: Output) -> VerbFuture<'static> {
-    Box::pin(execute(verb, drill, output))
+pub fn run(args: AdminArgs, drill: RunDrill, output: Output) -> VerbFuture<'static> {
+    Box::pin(execute(args, drill, output))
 }
 
-async fn execute(verb: AdminVerb, drill: RunDrill, output: Output) -> Result<(), Failure> {
+async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output: Output) -> Result<(), Failure> {
+    // A template may set the variable without a value.
+    let for_app = for_app.as_deref().filter(|app| !app.is_empty());
     match verb {
         AdminVerb::Status(args) => status(&ask(&api(&args)?).await?, output),
         AdminVerb::Shards(args) => shards(&ask(&api(&args)?).await?, output),
@@ -51,13 +56,19 @@ async fn execute(verb: AdminVerb, drill: RunDrill, output: Output) -> Result<(),
         AdminVerb::Verify(args) => verify::run(&args, output).await,
         AdminVerb::Scrub { context, wait, dry_run } => scrub::run(&context, wait, dry_run, output).await,
         AdminVerb::RotateGossipKey(args) => rotate(&args, output).await,
-        AdminVerb::Revoke { context, revoked_token } => revoke::run(context, revoked_token, output).await,
+        AdminVerb::Revoke { context, revoked_token, dry_run } => {
+            revoke::run(context, for_app, revoked_token, dry_run, output).await
+        }
         AdminVerb::Upgrade(verb) => upgrade::run(&verb, output).await,
         AdminVerb::Top { context, count } => top::run(&context, count, output).await,
-        AdminVerb::Explain { context, subject } => explain::run(&context, &subject, output).await,
+        AdminVerb::Explain { context, subject } => Box::pin(explain::run(&context, for_app, &subject, output)).await,
         AdminVerb::Rebalance { context, dry_run } => placement::rebalance(&context, dry_run, output).await,
         AdminVerb::Move { context, shard, from, to } => placement::move_one(&context, shard, from, to, output).await,
         AdminVerb::Drain { context, broker, undo } => placement::drain(&context, broker, undo, output).await,
+        AdminVerb::RemoveBroker { context, broker, ordinals_from, prefix, dry_run: true } => {
+            let numbered = (prefix.as_deref().unwrap_or_default(), ordinals_from.unwrap_or_default());
+            placement::preview::removal(&context, broker, numbered, output).await
+        }
         AdminVerb::RemoveBroker { context, broker: Some(broker), .. } => {
             placement::remove(&context, broker, output).await
         }
@@ -66,16 +77,23 @@ async fn execute(verb: AdminVerb, drill: RunDrill, output: Output) -> Result<(),
             placement::remove_from(&context, &prefix, least, output).await
         }
         AdminVerb::Rescue(args) => rescue::run(args, output).await,
-        AdminVerb::Hold { at, release } => hold::hold(at, release, output).await,
-        AdminVerb::Retention { context, time } => erase::retention(&context, time, output).await,
-        AdminVerb::EraseUser { context, erased } => erase::user(&context, erased, output).await,
-        AdminVerb::Held(at) => hold::held(at, output).await,
-        AdminVerb::Backup(verb) => Box::pin(backup::run(verb, drill, output)).await,
-        AdminVerb::Restore(args) => Box::pin(backup::restore(args, output)).await,
-        AdminVerb::Export { context, conversations, file } => {
-            Box::pin(transfer::export(context, conversations, file.as_deref(), output)).await
+        AdminVerb::Hold { at, release, dry_run } => hold::hold(at, for_app, release, dry_run, output).await,
+        AdminVerb::Retention { context, time, dry_run } => {
+            retention::run(&scope::Scope::open(&context, for_app, output).await?, time, dry_run, output).await
         }
-        AdminVerb::Import { context, path } => Box::pin(transfer::import(&context, &path, output)).await,
+        AdminVerb::EraseUser { context, erased, dry_run } => {
+            erase::user(&context, for_app, erased, dry_run, output).await
+        }
+        AdminVerb::Held(at) => hold::held(at, for_app, output).await,
+        AdminVerb::Backup(verb) => Box::pin(backup::run(verb, drill, output)).await,
+        AdminVerb::Restore(mut args) => {
+            args.conversation_app = args.conversation_app.or(for_app.map(str::to_owned));
+            Box::pin(backup::restore(args, output)).await
+        }
+        AdminVerb::Export { context, conversations, file } => {
+            Box::pin(transfer::export(context, for_app, conversations, file.as_deref(), output)).await
+        }
+        AdminVerb::Import(args) => Box::pin(transfer::import(args, for_app, output)).await,
     }
 }
 

@@ -1,6 +1,8 @@
 //! `stentor admin rebalance`, `move`, `drain` and `remove-broker`. Each waits until the cluster has moved the replicas;
 //! interrupting the command does not cancel the moves.
 
+pub(super) mod preview;
+
 use std::{path::Path, time::Duration};
 
 use serde_json::json;

@@ -1,30 +1,27 @@
 //! `stentor admin export` and `import`: conversations as JSON lines (docs/cli.md, "Export and import"). Import uses the
 //! restore path of backups, so each conversation appears completely or not at all.
 
+mod archive;
+mod args;
+mod completeness;
 mod conversation;
+mod convert;
+mod event_line;
 mod existing;
 mod export;
 mod import;
 mod input;
 mod line;
 mod listing;
-mod logs;
-mod moment;
 mod parts;
+mod plausibility;
+mod read_cursors;
 mod related;
+mod report;
 mod source;
 mod survey;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
-use stentor_cli_core::{args::ContextArgs, context, failure::Failure};
-
-pub(crate) use self::{export::run as export, import::run as import};
-
-/// The app whose conversations are meant.
-fn app(args: &ContextArgs) -> Result<String, Failure> {
-    if args.app.is_none() && args.dir.is_none() {
-        return Err(Failure::misuse("say whose conversations: --app A, or STENTOR_APP"));
-    }
-    context::app(args)
-}
+pub(crate) use self::{args::ImportArgs, export::run as export, import::run as import};

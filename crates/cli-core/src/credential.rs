@@ -2,8 +2,14 @@
 
 use std::{fmt, path::Path, sync::Arc, time::Duration};
 
-use stentor_proto::ids::{AppId, DeviceId, UserId};
-use stentor_transport::token::{self, Claims};
+use stentor_proto::{
+    ids::{AppId, DeviceId, UserId},
+    reason::Reason,
+};
+use stentor_transport::{
+    for_app::{ForApp, claimed_app},
+    token::{self, Claims},
+};
 
 use crate::{cluster_file::SigningKey, failure::Failure, unix_time};
 
@@ -39,6 +45,26 @@ impl Credential {
         }
     }
 
+    /// The app that it belongs to.
+    pub fn app(&self) -> Result<AppId, Failure> {
+        match self {
+            Self::Token(token) if token.contains('/') => {
+                Err(Failure::misuse("a token has no slash; --for-app chooses the app to act on"))
+            }
+            Self::Token(token) => claimed_app(token).ok_or_else(|| Failure::Refused(Reason::Unauthenticated.refusal())),
+            Self::Key(signer) => Ok(signer.claims.app.clone()),
+        }
+    }
+
+    /// The same credential, for calls that act on another app.
+    #[must_use]
+    pub fn for_app(&self, target: ForApp) -> Self {
+        match self {
+            Self::Token(token) => Self::Token(target.bearer(token)),
+            Self::Key(signer) => Self::Key(Arc::new(Signer { target: Some(target), ..Signer::clone(signer) })),
+        }
+    }
+
     /// Whether another token follows one that has expired.
     pub(crate) fn renews(&self) -> bool {
         matches!(self, Self::Key(_))
@@ -46,11 +72,13 @@ impl Credential {
 }
 
 /// A private key, and what the tokens say that it signs.
+#[derive(Clone)]
 pub struct Signer {
     pem: String,
     kid: String,
     claims: Claims,
     lifetime: Duration,
+    target: Option<ForApp>,
 }
 
 impl Signer {
@@ -66,7 +94,7 @@ impl Signer {
             Failure::failed(format_args!("cannot read the signing key {}: {error}", path.display()))
         })?;
         let claims = Claims { app: AppId::new(app)?, user: user.clone(), device, admin, expires_s: 0 };
-        let signer = Self { pem, kid: key.kid.clone(), claims, lifetime };
+        let signer = Self { pem, kid: key.kid.clone(), claims, lifetime, target: None };
         // What is no key is told now, and not in the middle of the work.
         signer.sign().map_err(|failure| match failure {
             Failure::Failed(why) => Failure::failed(format_args!("{}: {why}", path.display())),
@@ -84,7 +112,11 @@ impl Signer {
     pub(crate) fn sign(&self) -> Result<String, Failure> {
         let now = unix_time();
         let claims = Claims { expires_s: (now + self.lifetime).as_secs(), ..self.claims.clone() };
-        token::mint(&self.pem, &self.kid, &claims).map_err(Failure::failed)
+        let token = token::mint(&self.pem, &self.kid, &claims).map_err(Failure::failed)?;
+        Ok(match &self.target {
+            Some(target) => target.bearer(&token),
+            None => token,
+        })
     }
 }
 

@@ -27,6 +27,8 @@ const SENDER: usize = 16;
 #[derive(Debug, Serialize)]
 struct Line<'a> {
     seq: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    app: Option<&'a str>,
     conversation: &'a str,
     kind: &'a str,
     sender: &'a str,
@@ -161,6 +163,11 @@ pub fn print_item(output: Output, conversation: &str, item: &Item) -> Result<(),
 
 /// Prints one event.
 pub fn print(output: Output, conversation: &str, event: &Event) -> Result<(), Failure> {
+    print_of_app(output, None, conversation, event)
+}
+
+/// Prints one event; its JSON names the app, if one is given.
+pub fn print_of_app(output: Output, app: Option<&str>, conversation: &str, event: &Event) -> Result<(), Failure> {
     if !output.json() {
         return output.text(&human(event));
     }
@@ -169,6 +176,7 @@ pub fn print(output: Output, conversation: &str, event: &Event) -> Result<(), Fa
     let some = |text| Some(text).filter(|text: &&str| !text.is_empty());
     output.value(&Line {
         seq: event.seq.0,
+        app,
         conversation,
         kind: &kind_name(event.kind),
         sender: &event.sender,

@@ -4,7 +4,7 @@
 use std::ffi::OsString;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
-use stentor_cli_admin::{AdminVerb, kubernetes::KubernetesVerb};
+use stentor_cli_admin::{AdminArgs, kubernetes::KubernetesVerb};
 use stentor_cli_core::args::TokenArgs;
 use stentor_cli_user::{UserVerb, canary::CanaryArgs};
 use stentor_tui::ChatArgs;
@@ -36,8 +36,7 @@ pub(crate) enum Verb {
     #[command(flatten)]
     User(UserVerb),
     /// Administer a cluster
-    #[command(subcommand)]
-    Admin(AdminVerb),
+    Admin(AdminArgs),
     /// Run a cluster of real processes in a folder
     #[command(subcommand)]
     Cluster(ClusterVerb),

@@ -68,7 +68,8 @@ fn shell(script: &str, folder: &Path) -> Command {
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap());
     let mut command = Command::new("bash");
     command.args(["-euc", script]).current_dir(folder).env("PATH", path);
-    for name in ["STENTOR_DIR", "STENTOR_TOKEN", "STENTOR_CA", "STENTOR_SIGNING_KEY", "STENTOR_APP"] {
+    for name in ["STENTOR_DIR", "STENTOR_TOKEN", "STENTOR_CA", "STENTOR_SIGNING_KEY", "STENTOR_APP", "STENTOR_FOR_APP"]
+    {
         command.env_remove(name);
     }
     command

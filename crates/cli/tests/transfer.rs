@@ -1,5 +1,7 @@
 //! Tests that conversations exported from one cluster and imported into another are identical.
 
+mod checks;
+
 use std::{
     collections::BTreeMap,
     fs,
@@ -199,7 +201,7 @@ fn whatever_is_rare_survives_and_a_user_gets_what_he_may_read() {
     // No program takes one line for two.
     assert!(!all.contains(['\u{85}', '\u{2028}', '\u{2029}']));
     let one = export(&cluster, &["--conversation", "silent"]).rows();
-    assert_eq!((one.len(), &one[1]["id"], &one[1]["history_full"]), (3, &json!("silent"), &json!(true)), "{one:?}");
+    assert_eq!((one.len(), &one[1]["id"], &one[1]["history_full"]), (4, &json!("silent"), &json!(true)), "{one:?}");
     let missing = cluster.run(&["admin", "export", "--conversation", "milk", "--json"], b"");
     assert_eq!((missing.code, &missing.error()["reason"]), (3, &json!("UNKNOWN_CONVERSATION")), "{}", missing.stderr);
 
@@ -220,6 +222,9 @@ fn whatever_is_rare_survives_and_a_user_gets_what_he_may_read() {
     fs::write(&file, &all).unwrap();
     assert_eq!(told(&import(&other, &file).well()), [4, 0, 0]);
     assert_eq!(export(&other, &[]).stdout, all);
+    // The one difference: cleo had not read the reply, and imported history is read.
+    assert!(seen[1].contains(",\"unread_replies\":1"));
+    let seen = seen.map(|history| history.replace(",\"unread_replies\":1", ""));
     assert_eq!(["bob", "cleo"].map(|user| read(&other, user)), seen, "with counts and edits");
     other.run(&["admin", "verify", "--json"], b"").well();
     let again = other.run(&["admin", "import", "-", "--json"], all.as_bytes()).well();
@@ -277,6 +282,8 @@ fn an_import_that_broke_off_is_repeated_to_its_end() {
     assert_eq!(partial.error()["reason"], "UNKNOWN_CONVERSATION");
     assert_eq!(told(&import(&cluster, &file).well()), [1, 0, 0]);
     assert_eq!(told(&import(&cluster, &file).well()), [0, 1, 0]);
+    until_listed(&cluster, "ann", "long");
+    assert_eq!(cluster.run(&["conversation", "list", "--json"], b"").well().rows()[0]["unread"], 0);
     let bodies = messages(&export(&cluster, &[])).remove("long").unwrap();
     assert_eq!(bodies.len(), 60_001);
     assert!(bodies[1..].iter().enumerate().all(|(n, said)| said.body.starts_with(format!("{n} ").as_bytes())));

@@ -2,7 +2,7 @@
 //! text` or a tab after the name. Message bytes are sliced from the file, never re-encoded.
 
 use serde::Serialize;
-use stentor_api::clean_user;
+pub use stentor_api::clean_user;
 use stentor_proto::{Bytes, ids::UserId};
 
 use super::time::{after_one, after_time};
@@ -83,18 +83,25 @@ impl Transcript {
 }
 
 /// What a line is.
-enum Found<'l> {
+#[derive(Debug)]
+pub enum Found<'l> {
+    /// A message or an action.
     Said(Said<'l>),
+    /// A line of the program.
     System,
 }
 
 /// Something that somebody said, whose text ends with the line.
-struct Said<'l> {
-    name: &'l [u8],
-    action: bool,
-    text: &'l [u8],
+#[derive(Debug)]
+pub struct Said<'l> {
+    /// The speaker.
+    pub name: &'l [u8],
+    /// An action rather than a message.
+    pub action: bool,
+    /// The rest of the line.
+    pub text: &'l [u8],
     /// In a chat's export a message may go on in the lines that follow, which have no time.
-    goes_on: bool,
+    pub goes_on: bool,
 }
 
 /// Cuts a file into lines; each text shares the file's memory.
@@ -116,11 +123,7 @@ pub fn parse(file: &Bytes) -> Transcript {
             continue;
         }
         open = None;
-        let found = match timed {
-            Some((rest, dated)) => found(rest, dated),
-            None => is_system(line).then_some(Found::System),
-        };
-        match found {
+        match classify(line) {
             None => transcript.unreadable(at + 1, "in no form that is known, such as `[HH:MM] <name> text`".into()),
             Some(Found::System) => transcript.skipped.system += 1,
             Some(Found::Said(Said { text: [], .. })) => transcript.skipped.empty += 1,
@@ -135,6 +138,14 @@ pub fn parse(file: &Bytes) -> Transcript {
         }
     }
     transcript
+}
+
+/// Parses one line without its end. `None`: it has no known form.
+pub fn classify(line: &[u8]) -> Option<Found<'_>> {
+    match after_time(line) {
+        Some((rest, dated)) => found(rest, dated),
+        None => is_system(line).then_some(Found::System),
+    }
 }
 
 fn is_system(text: &[u8]) -> bool {
@@ -196,7 +207,7 @@ fn without_rank(name: &[u8]) -> &[u8] {
 }
 
 /// User ids are UTF-8; a name in an older encoding is read byte by byte, so that it stays one name.
-fn latin(name: &[u8]) -> String {
+pub fn latin(name: &[u8]) -> String {
     match std::str::from_utf8(name) {
         Ok(text) => text.to_owned(),
         Err(_) => name.iter().copied().map(char::from).collect(),

@@ -14,7 +14,7 @@ const BEHIND_TIME: [&[u8]; 8] = [b"am", b"pm", b"a.m.", b"p.m.", b"utc", b"gmt",
 
 /// What follows a line's time and the one separator behind it, and whether there was a date: `[12:34] `, `12:34:56 `,
 /// `(1:34 PM) `, `[2006-01-02 12:34] `, `2006-01-02T12:34:56Z `, `Jan 02 12:34:56 `, `02/01/06, 12:34 - `.
-pub(super) fn after_time(line: &[u8]) -> Option<(&[u8], bool)> {
+pub fn after_time(line: &[u8]) -> Option<(&[u8], bool)> {
     cut(line).map(|(_, rest, dated)| (rest, dated))
 }
 

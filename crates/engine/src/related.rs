@@ -35,6 +35,14 @@ pub fn poll(related: &RelatedRow, reader: &str) -> Option<PollResult> {
     (ended || result.voters > 0).then_some(result)
 }
 
+/// The thread reader that stands for all users: an import marks its replies as read with it. No user id has a slash.
+pub const EVERYBODY: &str = "/";
+
+/// How many replies a reader is shown as unread. `apply` must not use it: released levels ignore [`EVERYBODY`].
+pub fn unread_reply_count(related: &RelatedRow, reader: &str) -> usize {
+    unread_replies(related, reader).len().min(unread_replies(related, EVERYBODY).len())
+}
+
 /// The replies to an event that a reader has not read.
 pub fn unread_replies<'r>(related: &'r RelatedRow, reader: &str) -> &'r [u64] {
     let read = related.readers.iter().find(|known| known.user == reader.as_bytes()).map_or(0, |known| known.seq);

@@ -9,7 +9,10 @@ use stentor_proto::{
     text::quoted,
     v1::{App, Refusal, SigningKey},
 };
-use stentor_transport::token::{self, Claims};
+use stentor_transport::{
+    for_app::OPERATOR_APP,
+    token::{self, Claims},
+};
 
 use crate::{
     node::{Node, router},
@@ -56,8 +59,10 @@ pub(super) async fn put(node: &Node, claims: &Claims, app: App) -> Result<(), Re
         }
         return Err(Reason::WrongApp.with("only an admin of the app itself may change its keys"));
     }
-    // A new one may be part of a backup that is restored.
-    if !is_new && node.config.apps.iter().any(|configured| configured.app == name.as_str()) {
+    // A new one may be part of a backup that is restored. No call may choose the operator's keys: they open every app.
+    if (!is_new || name.as_str() == OPERATOR_APP)
+        && node.config.apps.iter().any(|configured| configured.app == name.as_str())
+    {
         return Err(Reason::PermissionDenied.with("the brokers' configuration says which keys this app has"));
     }
     router::propose(node, META_SHARD, command::encode(&command::put_app(&name, keys))).await?.into_result().map(drop)

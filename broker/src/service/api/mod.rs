@@ -5,6 +5,7 @@ mod apps;
 mod backup;
 mod erase;
 mod inspect;
+mod operator;
 mod placement;
 mod remove_app;
 mod revoke;
@@ -25,6 +26,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     Host,
+    for_app::ForApp,
     token::{Caller, Claims},
 };
 use tokio::time::Instant;
@@ -79,9 +81,14 @@ impl Cluster for Api {
         &self.node.receipts
     }
 
-    fn caller(&self, token: &str) -> Result<Caller, Refusal> {
+    fn caller(&self, bearer: &str) -> Result<Caller, Refusal> {
         let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-        Ok(view.keys.verify(token, self.node.host.wall_ms() / 1_000)?)
+        let (token, target) = ForApp::split(bearer)?;
+        let mut caller = view.keys.verify(token, self.node.host.wall_ms() / 1_000)?;
+        if let Some(target) = target {
+            caller.claims = operator::act_for(&self.node.config.apps, &view.apps, caller.claims, target)?;
+        }
+        Ok(caller)
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {

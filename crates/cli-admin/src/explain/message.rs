@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde_json::{Value, json};
-use stentor_cli_core::{api::Api, args::ContextArgs, context, failure::Failure, text::one_line};
+use stentor_cli_core::{api::Api, failure::Failure, text::one_line};
 use stentor_proto::{
     method::{conversations, messages},
     v1::{Event, HistoryRequest, ListRequest},
@@ -35,8 +35,7 @@ impl fmt::Display for Found {
 }
 
 /// Looks for it in the conversations of the user who acts.
-pub(super) async fn find(args: &ContextArgs, client_id: &str) -> Result<Option<Found>, Failure> {
-    let api = Api::new(&context::api(args)?)?;
+pub(super) async fn find(api: &Api, client_id: &str) -> Result<Option<Found>, Failure> {
     let (mut after, mut looked) = (String::new(), 0);
     while looked < MOST_CONVERSATIONS {
         let page = api.call::<conversations::List>(ListRequest { after, ..ListRequest::default() }).await?;

@@ -26,7 +26,11 @@ use stentor_proto::{
     v1::{AccessChange, ConversationKind, Details, EventHeader, EventKind, Relation, Role},
 };
 
-use super::line::{About, EventLine, Given, Hidden, Member, conversation_kind, role};
+use super::{
+    event_line::EventLine,
+    line::{About, Given, Hidden, Member, conversation_kind, role},
+    related::Totals,
+};
 
 /// No count gets there, and JSON holds all numbers below it exactly.
 const MOST: u64 = 1 << 53;
@@ -35,8 +39,8 @@ const MOST: u64 = 1 << 53;
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant, reason = "nearly all are events; a box would cost each of them an allocation")]
 pub(super) enum Taken {
-    /// An event, its record, and whether what it says of an earlier one still counts.
-    Event { header: EventHeader, body: Bytes, record: Bytes, counts: bool },
+    /// An event, its record, whether what it says of an earlier one still counts, and the totals of its line.
+    Event { header: EventHeader, body: Bytes, record: Bytes, counts: bool, totals: Totals },
     /// Participants.
     Members(Vec<(UserId, ParticipantRow)>),
     /// Where there are no events.
@@ -133,6 +137,7 @@ impl Conversation {
             return Err(format!("no event has the number {}", line.seq));
         }
         (self.head.next_seq, self.is_lost) = (line.seq + 1, false);
+        let totals = line.totals();
         let Event { mut header, body } = line.event()?;
         self.complete(&mut header)?;
         let counts = self.leaving.counts(&header, Seq(self.head.first_seq));
@@ -149,7 +154,7 @@ impl Conversation {
         (self.head.version, self.head.epoch) = (header.version, header.epoch);
         self.head.event_bytes += record.len() as u64;
         self.events += 1;
-        Ok(Taken::Event { header, body, record: record.into(), counts })
+        Ok(Taken::Event { header, body, record: record.into(), counts, totals })
     }
 
     /// Adds what a line may leave out, and checks its numbers.

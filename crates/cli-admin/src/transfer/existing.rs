@@ -9,7 +9,7 @@ use stentor_proto::{
     v1::item,
 };
 
-use super::{super::pages::Pages, conversation::Taken, line::EventLine, survey::Survey};
+use super::{super::pages::Pages, conversation::Taken, event_line::EventLine, survey::Survey};
 
 /// The first event of the file that the conversation there does not have, or has otherwise. It may have further ones.
 pub(super) async fn differs(api: &Api, survey: &Survey) -> Result<Option<u64>, Failure> {

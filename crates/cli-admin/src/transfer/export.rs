@@ -17,7 +17,6 @@ use stentor_backup::{BackupError, Source};
 use stentor_cli_core::{
     api::Api,
     args::ContextArgs,
-    context,
     event_line::short,
     failure::Failure,
     listing::{all_conversations, all_participants},
@@ -33,10 +32,11 @@ use stentor_raft_store::snapshot::rows_of;
 use tempfile::{NamedTempFile, TempPath};
 
 use super::{
-    line::{About, EventLine, Gap, Head, Hidden, MEMBERS, Member, Members, Span, VERSION},
+    event_line::EventLine,
+    line::{About, End, Gap, Head, Hidden, MEMBERS, Member, Members, Span, VERSION},
     listing::{Listing, Next},
 };
-use crate::{ask, backup::cluster::Cluster, pages::Pages};
+use crate::{ask, backup::cluster::Cluster, pages::Pages, scope::Scope};
 
 /// How often a shard is tried: its leader may change.
 const ATTEMPTS: u32 = 5;
@@ -48,27 +48,30 @@ type Rows = <Cluster as Source>::Rows;
 
 /// Writes the conversations of the context's user, or of the app; of these only those that are named, if any are.
 pub(crate) async fn run(
-    mut args: ContextArgs,
+    args: ContextArgs,
+    for_app: Option<&str>,
     conversations: Vec<String>,
     file: Option<&Path>,
     output: Output,
 ) -> Result<(), Failure> {
-    let (app, wanted) = (super::app(&args)?, BTreeSet::from_iter(conversations));
+    let (scope, wanted) = (Scope::open(&args, for_app, output).await?, BTreeSet::from_iter(conversations));
     let wanted = (!wanted.is_empty()).then_some(wanted);
-    let user = args.user.clone();
-    let mut export = Export { app: app.clone(), out: Out::open(file)?, conversations: 0, events: 0 };
-    export.out.line(&Head { stentor_export: VERSION, app, user })?;
+    let reader = if args.user.is_some() { scope.as_user(&args).await? } else { scope.reader().await? };
+    let app = scope.app.to_string();
+    let head = || Head { stentor_export: VERSION, app: app.clone(), user: args.user.clone(), ..Head::default() };
+    let mut export = Export { app: app.clone(), reader, out: Out::open(file)?, conversations: 0, events: 0 };
+    export.out.line(&Head { has_end: true, ..head() })?;
     if args.user.is_some() {
-        export.of_user(&Api::new(&context::api(&args)?)?, wanted).await?;
+        export.of_user(wanted).await?;
     } else {
-        args.device = None;
-        export.of_app(&Cluster::connect(&context::admin(&args)?).await?, wanted).await?;
+        export.of_app(&Cluster::connect(&scope.own).await?, wanted).await?;
     }
-    let Export { out, conversations, events, .. } = export;
+    let Export { mut out, conversations, events, .. } = export;
+    out.line(&Head { end: Some(End { lines: out.lines - 1 }), ..head() })?;
     out.close()?;
     let told = format!("{conversations} conversations, {events} events");
     match file {
-        Some(_) => output.result(&json!({ "conversations": conversations, "events": events }), &told),
+        Some(_) => output.result(&json!({ "app": app, "conversations": conversations, "events": events }), &told),
         // The lines are the result.
         None => {
             output.news(&told);
@@ -79,6 +82,8 @@ pub(crate) async fn run(
 
 struct Export {
     app: String,
+    /// Reads the events, in the app and for the user of the export.
+    reader: Api,
     out: Out,
     conversations: u64,
     events: u64,
@@ -90,7 +95,8 @@ fn unknown(missing: &str) -> Failure {
 
 impl Export {
     /// What the user may read now, as he would get it.
-    async fn of_user(&mut self, api: &Api, wanted: Option<BTreeSet<String>>) -> Result<(), Failure> {
+    async fn of_user(&mut self, wanted: Option<BTreeSet<String>>) -> Result<(), Failure> {
+        let api = &self.reader.clone();
         let listed = all_conversations(api, None).await?;
         let is_listed = |wanted: &&String| listed.iter().any(|listed| listed.conversation == **wanted);
         if let Some(missing) = wanted.iter().flatten().find(|wanted| !is_listed(wanted)) {
@@ -155,11 +161,11 @@ impl Export {
             let broken = match opened {
                 Ok(mut rows) => loop {
                     match rows.next().await {
-                        Some(Ok(rows)) => self.rows(cluster, &rows, listing).await?,
+                        Some(Ok(rows)) => self.rows(&rows, listing).await?,
                         Some(Err(error)) => break error,
                         None => {
                             let last = listing.end();
-                            return self.all(cluster, last).await;
+                            return self.all(last).await;
                         }
                     }
                     if listing.is_done() {
@@ -177,20 +183,20 @@ impl Export {
         }
     }
 
-    async fn rows(&mut self, cluster: &Cluster, rows: &[u8], listing: &mut Listing) -> Result<(), Failure> {
+    async fn rows(&mut self, rows: &[u8], listing: &mut Listing) -> Result<(), Failure> {
         for row in rows_of(rows) {
             let next = row.and_then(|(key, value)| listing.row(key, value)).map_err(Failure::failed)?;
-            self.all(cluster, next).await?;
+            self.all(next).await?;
         }
         Ok(())
     }
 
-    async fn all(&mut self, cluster: &Cluster, next: Vec<Next>) -> Result<(), Failure> {
+    async fn all(&mut self, next: Vec<Next>) -> Result<(), Failure> {
         for next in next {
             match next {
                 Next::Conversation(about) => self.out.line(&about)?,
                 Next::Members(members) => self.out.line(&members)?,
-                Next::Events(id, upto) => self.events(cluster.api(), &id, upto).await?,
+                Next::Events(id, upto) => self.events(&self.reader.clone(), &id, upto).await?,
             }
         }
         Ok(())
@@ -248,28 +254,30 @@ struct Out {
     to: BufWriter<File>,
     /// What becomes the file in the end.
     whole: Option<(TempPath, PathBuf)>,
+    lines: u64,
 }
 
 impl Out {
     fn open(path: Option<&Path>) -> Result<Self, Failure> {
         let Some(path) = path else {
             let stdout = io::stdout().as_fd().try_clone_to_owned().map_err(output::gone)?;
-            return Ok(Self { to: BufWriter::new(stdout.into()), whole: None });
+            return Ok(Self { to: BufWriter::new(stdout.into()), whole: None, lines: 0 });
         };
         let failed = |error: io::Error| Failure::misuse(format_args!("cannot write {}: {error}", path.display()));
         // A pipe, or /dev/null.
         if fs::metadata(path).is_ok_and(|there| !there.is_file()) {
             let file = File::options().write(true).open(path).map_err(failed)?;
-            return Ok(Self { to: BufWriter::new(file), whole: None });
+            return Ok(Self { to: BufWriter::new(file), whole: None, lines: 0 });
         }
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let (file, whole) = NamedTempFile::new_in(folder).map_err(failed)?.into_parts();
-        Ok(Self { to: BufWriter::new(file), whole: Some((whole, path)) })
+        Ok(Self { to: BufWriter::new(file), whole: Some((whole, path)), lines: 0 })
     }
 
     fn line(&mut self, line: &impl Serialize) -> Result<(), Failure> {
         let line = json_line(line)?;
+        self.lines += 1;
         self.to.write_all(line.as_bytes()).and_then(|()| self.to.write_all(b"\n")).map_err(output::gone)
     }
 

@@ -1,75 +1,65 @@
 //! `stentor admin import`: imports each conversation of a file atomically. Existing conversations are never changed.
 
-use std::{io, path::Path, sync::Arc};
+use std::{collections::HashMap, io, sync::Arc};
 
-use indicatif::ProgressBar;
-use serde_json::json;
 use stentor_backup::Part;
-use stentor_cli_core::{
-    args::ContextArgs,
-    context,
-    failure::Failure,
-    output::{Output, error_value},
+use stentor_cli_core::{api::Api, failure::Failure, output::Output};
+use stentor_proto::{
+    ids::AppId,
+    method::{admin, conversations},
+    reason::Reason,
+    v1::{Refusal, RetentionRequest, ShowRequest},
 };
-use stentor_proto::{ids::AppId, reason::Reason, v1::Refusal};
 
 use super::{
-    existing, input,
+    args::ImportArgs,
+    completeness,
+    convert::UserMap,
+    existing,
+    input::{self, Input, Opened},
     line::{Given, Head, VERSION},
+    plausibility::Plausibility,
+    read_cursors,
+    report::Report,
     source::{Lines, Mark, Source},
     survey::{Parts, Survey, given, is_blank, survey},
+    warnings::{Caveat, Warnings},
 };
-use crate::backup::cluster::Cluster;
+use crate::{backup::cluster::Cluster, retention, scope::Scope, words};
 
-/// Bytes of the conversations that go together…
-const BATCH_BYTES: usize = 1024 * 1024;
-/// …and how many go.
+/// Bytes of the conversations that go together. With one more, they stay below the 1 MiB that a gateway forwards.
+const BATCH_BYTES: usize = 512 * 1024;
+/// Conversations that go together.
 const BATCH: usize = 256;
 
 /// What a line needs that stands before any conversation.
 const EXPECTED: &str = "a line with the `id`, `kind` and `participants` of a conversation comes before its events";
 
-/// Imports a file, or all files of a folder.
-pub(crate) async fn run(args: &ContextArgs, path: &Path, output: Output) -> Result<(), Failure> {
-    let app = AppId::new(super::app(args)?)?;
-    let files = input::files(path)?;
-    let cluster = Cluster::connect(&context::admin(args)?).await?;
-    let line = output.spinner();
-    let mut import = Import { cluster, app, output, line, waiting: Vec::new(), bytes: 0, done: Done::default() };
-    let imported = import.files(files).await;
-    import.line.finish_and_clear();
-    imported?;
-    import.done.tell(output)
-}
-
-/// What has become of the conversations.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Done {
-    conversations: u64,
-    events: u64,
-    /// They were there already, with the same events.
-    unchanged: u64,
-    refused: u64,
-}
-
-impl Done {
-    fn tell(&self, output: Output) -> Result<(), Failure> {
-        let Self { conversations, events, unchanged, refused } = self;
-        if output.json() {
-            output.value(&json!({
-                "conversations": conversations, "events": events, "unchanged": unchanged, "refused": refused,
-            }))?;
-        } else {
-            output.text(&format!("{conversations} conversations imported, {events} events"))?;
-            if *unchanged > 0 {
-                output.text(&format!("{unchanged} conversations were there already and have not changed"))?;
-            }
-        }
-        match refused {
-            0 => Ok(()),
-            refused => Err(Failure::failed(format_args!("{refused} conversations were not imported"))),
-        }
-    }
+/// Imports a file, an archive, or all files of a folder.
+pub(crate) async fn run(args: ImportArgs, for_app: Option<&str>, output: Output) -> Result<(), Failure> {
+    let users = args.user_map.as_deref().map(UserMap::read).transpose()?.unwrap_or_default();
+    let mut warnings = Warnings::default();
+    let inputs = input::find(&args.path, &mut warnings)?;
+    let scope = Scope::open(&args.context, for_app, output).await?;
+    let retention_ms = match scope.api.call::<admin::Retention>(RetentionRequest::default()).await {
+        // The cluster is held at a level without retention.
+        Err(Failure::Refused(refusal)) if refusal.reason == Reason::NotBuilt.code() => 0,
+        response => response?.retention_ms,
+    };
+    let mut import = Import {
+        args: &args,
+        cluster: Cluster::connect(&scope.own).await?,
+        reader: scope.reader().await?,
+        app: scope.app,
+        retention_ms,
+        report: Report::new(output, args.dry_run),
+        waiting: Vec::new(),
+        bytes: 0,
+        previewed: HashMap::new(),
+    };
+    import.report.warn(&args.path.display().to_string(), warnings);
+    let outcome = Box::pin(import.inputs(&inputs, &users)).await;
+    import.report.finish(&import.app, outcome)
 }
 
 /// A short conversation that waits for others.
@@ -79,36 +69,65 @@ struct Short {
     end: Part,
 }
 
-struct Import {
+struct Import<'a> {
+    args: &'a ImportArgs,
     cluster: Cluster,
+    /// Reads the app's existing conversations.
+    reader: Api,
     app: AppId,
-    output: Output,
-    line: ProgressBar,
+    retention_ms: u64,
+    report: Report,
     waiting: Vec<Short>,
     /// Of all that wait.
     bytes: usize,
-    done: Done,
+    /// The content hashes of the conversations that a dry run would have created.
+    previewed: HashMap<String, u64>,
 }
 
 fn unreadable(file: &Source, error: &io::Error) -> Failure {
     Failure::failed(format_args!("cannot read {}: {error}", file.name))
 }
 
-impl Import {
-    async fn files(&mut self, files: Vec<input::Named>) -> Result<(), Failure> {
-        let is_alone = files.len() == 1;
+impl Import<'_> {
+    async fn inputs(&mut self, inputs: &[Input], users: &UserMap) -> Result<(), Failure> {
         let mut found = false;
-        for named in files {
-            if let Some(file) = input::open(&named, is_alone, self.output)? {
-                found = true;
-                self.file(&file).await?;
+        for input in inputs {
+            self.report.working_on(&input.path.display().to_string());
+            let Opened { name, files, warnings, errors } = input::open(input, self.args, users)?;
+            found |= !files.is_empty() || !errors.is_empty();
+            self.report.warn(&name, warnings);
+            self.report.refused += errors.len() as u64;
+            errors.iter().try_for_each(|why| self.report.wrong(&name, None, why))?;
+            for file in &files {
+                self.file(file).await?;
             }
         }
         self.flush().await?;
-        if found { Ok(()) } else { Err(input::nothing()) }
+        let nothing = || Failure::misuse(format_args!("{} has no {}", self.args.path.display(), input::EXPECTED));
+        if found { Ok(()) } else { Err(nothing()) }
     }
 
     async fn file(&mut self, file: &Arc<Source>) -> Result<(), Failure> {
+        let found = completeness::check(file).map_err(|error| unreadable(file, &error))?;
+        let mut checks = Plausibility::new(found.is_export);
+        if let Some(defect) = found.defect {
+            if !self.args.allow_incomplete {
+                self.report.refused += 1;
+                let why = format!("{defect}; nothing of it is imported without --allow-incomplete");
+                return self.report.wrong(&file.name, None, &why);
+            }
+            checks.warnings.add(Caveat::Incomplete, &defect);
+        }
+        if found.is_unverified {
+            let warning = "an export of release 0.2.0 has no last line, so a cut between two lines cannot be detected";
+            checks.warnings.add(Caveat::Incomplete, warning);
+        }
+        let outcome = self.conversations(file, &mut checks).await;
+        self.report.warn(&file.name, checks.warnings);
+        outcome
+    }
+
+    async fn conversations(&mut self, file: &Arc<Source>, checks: &mut Plausibility) -> Result<(), Failure> {
         let failed = |error: io::Error| unreadable(file, &error);
         let mut lines = Lines::new(file, Mark::default());
         let mut has_strays = false;
@@ -125,8 +144,8 @@ impl Import {
                 _ if has_strays => continue,
                 told => {
                     has_strays = true;
-                    self.wrong(file, line.number, told.err().as_deref().unwrap_or(EXPECTED))?;
-                    self.done.refused += 1;
+                    self.report.wrong(&file.name, Some(line.number), told.err().as_deref().unwrap_or(EXPECTED))?;
+                    self.report.refused += 1;
                     continue;
                 }
             };
@@ -134,28 +153,37 @@ impl Import {
             let mut told = Ok(());
             let wrong = |number, why: String| {
                 if told.is_ok() {
-                    told = self.wrong(file, number, &why);
+                    told = self.report.wrong(&file.name, Some(number), &why);
                 }
             };
-            let (rest, found) = survey(file, lines, &self.app, (&line, about), wrong).map_err(failed)?;
+            let (rest, found) = survey(file, lines, &self.app, (&line, about), checks, wrong).map_err(failed)?;
             lines = rest;
             told?;
             match found {
-                Some(found) => self.conversation(found).await?,
-                None => self.done.refused += 1,
+                Some(found) => self.conversation(found, &mut checks.warnings).await?,
+                None => self.report.refused += 1,
             }
         }
         Ok(())
     }
 
-    async fn conversation(&mut self, survey: Survey) -> Result<(), Failure> {
-        self.line.set_message(format!("{} events, now `{}`", self.done.events, survey.name()));
-        let mut parts = survey.parts().map_err(changed)?;
-        let mut next = || parts.next().map_err(changed);
-        let (Some(content), Some(end)) = (next()?, next()?) else { return Ok(()) };
-        if let Some(third) = next()? {
-            return Box::pin(self.long(&survey, vec![content, end, third], parts)).await;
+    async fn conversation(&mut self, survey: Survey, warnings: &mut Warnings) -> Result<(), Failure> {
+        self.report.working_on(survey.name());
+        let has_expired = |(first_ms, _)| first_ms < retention::cutoff_ms(self.retention_ms);
+        if self.retention_ms > 0 && survey.times.is_some_and(has_expired) {
+            let age = words::duration(self.retention_ms);
+            let warning = format!("a conversation has events older than {age}, which the app's retention will remove");
+            warnings.add_general(Caveat::Retention, &warning);
         }
+        if self.args.dry_run {
+            return self.preview(&survey).await;
+        }
+        let mut parts = survey.parts().map_err(changed)?;
+        let first = std::iter::from_fn(|| parts.next().transpose()).take(3).collect::<io::Result<Vec<Part>>>();
+        let [content, end] = match <[Part; 2]>::try_from(first.map_err(changed)?) {
+            Ok(both) => both,
+            Err(first) => return Box::pin(self.long(&survey, first, parts)).await,
+        };
         let is_waiting = self.waiting.iter().any(|short| short.content.id == content.id);
         if is_waiting || self.waiting.len() >= BATCH || self.bytes >= BATCH_BYTES {
             self.flush().await?;
@@ -166,19 +194,42 @@ impl Import {
         Ok(())
     }
 
+    /// Finds out what the cluster would answer, by reading only.
+    async fn preview(&mut self, survey: &Survey) -> Result<(), Failure> {
+        let show = ShowRequest { conversation: survey.name().to_owned(), linearizable: true };
+        match self.reader.call::<conversations::Show>(show).await {
+            Ok(_) => return self.goes_on(survey, Ok(false)).await.map(drop),
+            Err(Failure::Refused(refusal)) if refusal.reason == Reason::UnknownConversation.code() => {}
+            Err(failure) => return Err(failure),
+        }
+        match self.previewed.get(survey.name()) {
+            None => {
+                self.previewed.insert(survey.name().to_owned(), survey.source);
+                self.report.imported(survey)
+            }
+            Some(&source) if source == survey.source => {
+                self.report.unchanged += 1;
+                Ok(())
+            }
+            Some(_) => self.report.refuse(survey.name(), &Reason::AlreadyExists.with("the input has its id twice")),
+        }
+    }
+
     /// Restores a conversation part by part.
     async fn long(&mut self, survey: &Survey, first: Vec<Part>, mut parts: Parts<'_>) -> Result<(), Failure> {
         // It may wait there too.
         self.flush().await?;
-        let mut first = first.into_iter();
+        let (mut first, mut is_begun) = (first.into_iter(), false);
         while let Some(part) = first.next().map_or_else(|| parts.next().map_err(changed), |part| Ok(Some(part)))? {
             let Some(told) = self.put(vec![part]).await?.pop() else { return Ok(()) };
             if !self.goes_on(survey, told).await? {
                 return Ok(());
             }
+            if !std::mem::replace(&mut is_begun, true) {
+                read_cursors::write(&self.cluster, &self.app, &[survey]).await.map_err(broken_off)?;
+            }
         }
-        self.is_there(survey);
-        Ok(())
+        self.report.imported(survey)
     }
 
     /// Sends what waits. Who has the content already has the conversation, so that its end is kept back until that is known.
@@ -192,27 +243,24 @@ impl Import {
                 ends.push(short);
             }
         }
+        let surveys: Vec<&Survey> = ends.iter().map(|short| &short.survey).collect();
+        read_cursors::write(&self.cluster, &self.app, &surveys).await.map_err(broken_off)?;
         let ended = self.put(ends.iter().map(|short| short.end.clone()).collect()).await?;
         for (short, ended) in ends.iter().zip(ended) {
             if self.goes_on(&short.survey, ended).await? {
-                self.is_there(&short.survey);
+                self.report.imported(&short.survey)?;
             }
         }
         Ok(())
-    }
-
-    fn is_there(&mut self, survey: &Survey) {
-        self.done.conversations += 1;
-        self.done.events += survey.conversation.events;
     }
 
     /// Whether a part was taken. If not, it is told why the conversation is not imported, unless it is there as it should be.
     async fn goes_on(&mut self, survey: &Survey, told: Result<bool, Refusal>) -> Result<bool, Failure> {
         let refusal = match told {
             Ok(true) => return Ok(true),
-            Ok(false) => match existing::differs(self.cluster.api(), survey).await? {
+            Ok(false) => match existing::differs(&self.reader, survey).await? {
                 None => {
-                    self.done.unchanged += 1;
+                    self.report.unchanged += 1;
                     return Ok(false);
                 }
                 Some(seq) => {
@@ -224,13 +272,7 @@ impl Import {
             }
             Err(refusal) => refusal,
         };
-        self.done.refused += 1;
-        if self.output.json() {
-            self.output.value(&json!({ "conversation": survey.name(), "error": error_value(&refusal) }))?;
-        } else {
-            self.say(&format!("`{}` is not imported: {} ({})", survey.name(), refusal.message, refusal.reason));
-        }
-        Ok(false)
+        self.report.refuse(survey.name(), &refusal).map(|()| false)
     }
 
     /// Restores parts of different conversations. For each: whether it was taken, or why it can never be.
@@ -253,19 +295,6 @@ impl Import {
             });
         }
         Ok(told)
-    }
-
-    fn wrong(&self, file: &Source, number: u64, why: &str) -> Result<(), Failure> {
-        if self.output.json() {
-            let error = error_value(&Reason::Malformed.with(why));
-            return self.output.value(&json!({ "file": file.name, "line": number, "error": error }));
-        }
-        self.say(&format!("{}:{number}: {why}", file.name));
-        Ok(())
-    }
-
-    fn say(&self, what: &str) {
-        self.line.suspend(|| self.output.notice(what));
     }
 }
 

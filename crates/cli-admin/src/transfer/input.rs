@@ -1,55 +1,201 @@
-//! Opens the input of an import: an export, a chat log, a folder of either, or standard input.
+//! Finds the inputs of an import, recognises their formats, and turns each into the lines of an export.
 
 use std::{
-    fs, io,
+    fs,
+    io::{self, Read},
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use chrono::{DateTime, Local};
-use stentor_cli_core::{failure::Failure, output::Output};
+use chrono::{DateTime, Local, NaiveDate};
+use stentor_cli_core::failure::Failure;
 use stentor_demo as demo;
 
-use super::{logs, source::Source};
+use super::{
+    archive::{self, Archive},
+    args::ImportArgs,
+    convert::{UserMap, Writer, logs, slack, telegram},
+    line::Given,
+    source::{self, Lines, Mark, Source, invalid},
+    survey::{given, is_blank},
+    warnings::{Caveat, Warnings},
+};
 
-const EXPECTED: &str = "lines of an export, nor any of the form `[HH:MM] <name> text` or another one that is known";
+/// What no input has, if nothing is found.
+pub(super) const EXPECTED: &str =
+    "export of Stentor, Slack, Telegram or WhatsApp, nor lines of a chat log such as `[HH:MM] <name> text`";
+/// The extensions of attachments that lie beside an unpacked chat.
+const MEDIA: &str = "jpg jpeg png gif webp mp4 mov 3gp opus ogg m4a mp3 aac pdf vcf";
+/// How much of a file is searched for the keys of a Telegram export.
+const PROBE_BYTES: u64 = 64 * 1024;
 
-/// A file, and the id of its conversation if it is a chat log; empty: nothing names it.
-pub(super) type Named = (String, PathBuf);
-
-/// All files of a path.
-pub(super) fn files(path: &Path) -> Result<Vec<Named>, Failure> {
-    let is_stream = path.as_os_str() == "-" || fs::metadata(path).is_ok_and(|it| !it.is_dir() && !it.is_file());
-    if is_stream { Ok(vec![(String::new(), path.to_owned())]) } else { demo::files(path) }
+/// A file, or a folder that is one export.
+#[derive(Debug)]
+pub(super) struct Input {
+    /// The id of its conversation, if it is a chat log. Empty for a stream.
+    id: String,
+    pub(super) path: PathBuf,
 }
 
-/// A file as the lines of an export. `None`: it has nothing to import, and there are others.
-pub(super) fn open((id, path): &Named, is_alone: bool, output: Output) -> Result<Option<Arc<Source>>, Failure> {
+/// An input as the lines of an export.
+#[derive(Debug, Default)]
+pub(super) struct Opened {
+    pub(super) name: String,
+    pub(super) files: Vec<Arc<Source>>,
+    pub(super) warnings: Warnings,
+    /// Each stands for at least one conversation that is not in the files.
+    pub(super) errors: Vec<String>,
+}
+
+/// The inputs at a path.
+pub(super) fn find(path: &Path, warnings: &mut Warnings) -> Result<Vec<Input>, Failure> {
+    let is_stream = path.as_os_str() == "-" || fs::metadata(path).is_ok_and(|it| !it.is_dir() && !it.is_file());
+    let is_list =
+        |name: &&str| Source::open(&path.join(name)).and_then(|list| list.first_byte()).ok() == Some(Some(b'['));
+    if is_stream || path.is_dir() && slack::LISTS.iter().any(is_list) {
+        return Ok(vec![Input { id: String::new(), path: path.to_owned() }]);
+    }
+    for entry in fs::read_dir(path).into_iter().flatten().flatten().filter(|entry| entry.path().is_dir()) {
+        warnings.add(Caveat::LeftOut, &format!("the subfolder {} is left out", entry.file_name().display()));
+    }
+    let mut inputs: Vec<_> = demo::files(path)?.into_iter().map(|(id, path)| Input { id, path }).collect();
+    let is_media =
+        |file: &Path| file.extension().is_some_and(|it| MEDIA.split(' ').any(|known| it.eq_ignore_ascii_case(known)));
+    for _ in inputs.extract_if(.., |input| path.is_dir() && is_media(&input.path)) {
+        warnings.add(Caveat::Attachment, "a picture, a recording or a document is left out");
+    }
+    Ok(inputs)
+}
+
+/// Whether this is the file with the messages in an archive of Telegram or WhatsApp. The others are attachments.
+fn is_chat(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    matches!(name, "result.json" | "_chat.txt") || name.contains("WhatsApp") && name.ends_with(".txt")
+}
+
+/// Opens an input, and converts it if it is of another product.
+pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<Opened, Failure> {
+    let path = &input.path;
     let unreadable = |error: io::Error| Failure::misuse(format_args!("cannot read {}: {error}", path.display()));
-    let file = Source::open(path).map_err(unreadable)?;
-    if file.is_export().map_err(unreadable)? {
-        return Ok(Some(file));
-    }
-    if id.is_empty() {
-        return Err(Failure::misuse(format_args!(
-            "{} has no {EXPECTED}; the conversation of a chat log has its file's name, so give the file itself",
-            file.name
-        )));
-    }
-    let changed: DateTime<Local> = fs::metadata(path).and_then(|file| file.modified()).map_err(unreadable)?.into();
-    let converted = logs::convert(&file, id, changed.date_naive(), output)?;
-    match converted {
-        Some(converted) => Source::of(file.name.clone(), converted).map(Some).map_err(unreadable),
-        None if is_alone => Err(Failure::misuse(format_args!("{} has no {EXPECTED}", file.name))),
-        // A folder may have a README or a licence beside its conversations.
-        None => {
-            output.notice(&format!("{}: left out, no line of it is a message", file.name));
-            Ok(None)
+    let file = if path.is_dir() { None } else { Some(source::open_file(path).map_err(unreadable)?) };
+    let name = source::name_of(path);
+    let modified = fs::metadata(path).and_then(|file| file.modified()).map_or_else(|_| Local::now(), DateTime::from);
+    let writer = Writer::new(users, &args.id_prefix).map_err(Failure::failed)?;
+    let mut reader = Reader { input, args, modified: modified.date_naive(), writer, exports: Vec::new() };
+    let read = match file {
+        None => Archive::of_folder(path).and_then(|folder| reader.archive(&folder)),
+        Some(file) if archive::is_zip(&file).map_err(unreadable)? => {
+            Archive::of_zip(file).and_then(|zip| reader.archive(&zip))
+        }
+        Some(file) => {
+            let file = Source::of(name.clone(), file).map_err(unreadable)?;
+            if input.id.is_empty() && format(&file).map_err(unreadable)? == Format::Text {
+                return Err(Failure::misuse(format_args!(
+                    "{name} is no export; the conversation of a chat log has its file's name, so give the file itself"
+                )));
+            }
+            reader.file(file, &input.id)
+        }
+    };
+    let Reader { writer, exports: mut files, .. } = reader;
+    match read.and_then(|()| writer.close()) {
+        Ok((converted, warnings, errors)) => {
+            let converted = converted.map(|file| Source::of(format!("{name} (converted)"), file));
+            files.extend(converted.transpose().map_err(Failure::failed)?);
+            Ok(Opened { name, files, warnings, errors })
+        }
+        Err(error) => {
+            Ok(Opened { name, errors: vec![format!("{error}; nothing of it is imported")], ..Opened::default() })
         }
     }
 }
 
-/// None of several files has anything.
-pub(super) fn nothing() -> Failure {
-    Failure::misuse(format_args!("no file there has {EXPECTED}"))
+#[derive(Debug, PartialEq, Eq)]
+enum Format {
+    Lines,
+    Telegram,
+    Text,
+}
+
+fn format(file: &Arc<Source>) -> io::Result<Format> {
+    if file.first_byte()? != Some(b'{') {
+        return Ok(Format::Text);
+    }
+    let mut lines = Lines::new(file, Mark::default());
+    while let Some(line) = lines.next()? {
+        if matches!(given(&line), Ok(Given::Head(_) | Given::Conversation(Ok(_)))) {
+            return Ok(Format::Lines);
+        } else if !is_blank(&line) {
+            break;
+        }
+    }
+    let mut start = Vec::new();
+    file.reader()?.take(PROBE_BYTES).read_to_end(&mut start)?;
+    start.retain(|byte| !byte.is_ascii_whitespace());
+    let start = String::from_utf8_lossy(&start);
+    Ok(if telegram::MARKS.iter().any(|mark| start.contains(mark)) { Format::Telegram } else { Format::Lines })
+}
+
+struct Reader<'a> {
+    input: &'a Input,
+    args: &'a ImportArgs,
+    modified: NaiveDate,
+    writer: Writer<'a>,
+    /// Files that need no conversion.
+    exports: Vec<Arc<Source>>,
+}
+
+impl Reader<'_> {
+    fn archive(&mut self, archive: &Archive) -> io::Result<()> {
+        if slack::is_export(archive) {
+            slack::convert(archive, &mut self.writer)?;
+        } else {
+            let has_chat = archive.names("").any(is_chat);
+            for name in archive.names("") {
+                name.clone_into(&mut self.writer.warnings.part);
+                if has_chat && !is_chat(name) {
+                    self.writer.warnings.add_general(Caveat::Attachment, "an attached file is left out");
+                    continue;
+                }
+                let id = Path::new(name).file_stem().unwrap_or_default().to_string_lossy();
+                let read = archive.open(name).and_then(|file| self.file(file, &id));
+                read.map_err(|error| invalid(format!("{name}: {error}")))?;
+            }
+        }
+        self.writer.warnings.part.clear();
+        if archive.other_files > 0 {
+            let message = format!("files that are neither JSON nor text are left out: {}", archive.other_files);
+            self.writer.warnings.add_general(Caveat::Attachment, &message);
+        }
+        Ok(())
+    }
+
+    fn file(&mut self, file: Arc<Source>, id: &str) -> io::Result<()> {
+        match format(&file)? {
+            Format::Telegram => telegram::convert(&file, &mut self.writer),
+            Format::Text => {
+                let id = if id == "_chat" { self.container_name()? } else { id.to_owned() };
+                logs::convert(&file, (&id, self.modified), self.args.date_order, &mut self.writer)
+            }
+            Format::Lines => {
+                if self.args.user_map.is_some() || !self.args.id_prefix.is_empty() {
+                    return Err(invalid("--user-map and --id-prefix do not apply to Stentor's own format"));
+                }
+                self.exports.push(file);
+                Ok(())
+            }
+        }
+    }
+
+    /// WhatsApp on iOS calls every chat `_chat.txt`. The archive, or the folder that it was unpacked to, has the name.
+    fn container_name(&self) -> io::Result<String> {
+        match self.input.id.as_str() {
+            "" => Err(invalid("the conversation has its archive's name, so give the file itself")),
+            "_chat" => {
+                let path = fs::canonicalize(&self.input.path)?;
+                Ok(path.parent().and_then(Path::file_name).map_or("_chat".into(), |name| name.to_string_lossy().into()))
+            }
+            archive => Ok(archive.to_owned()),
+        }
+    }
 }

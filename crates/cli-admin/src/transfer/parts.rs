@@ -2,10 +2,12 @@
 
 use bytes::Bytes;
 use stentor_backup::{PART_BYTES, Part};
-use stentor_engine::{key::Kind, rows::Row};
+use stentor_engine::{key::Kind, related::EVERYBODY, rows::Row};
 use stentor_proto::{
     ids::{AppId, UserId},
-    internal::{ConversationRow, DetailsRow, GapsRow, OutboxRow, ParticipantRow, RelatedRow, Stay},
+    internal::{
+        ConversationRow, CursorRow, DetailsRow, GapsRow, OutboxRow, ParticipantRow, RelatedRow, Stay, ThreadReader,
+    },
 };
 
 use super::conversation::Taken;
@@ -25,7 +27,9 @@ pub(super) fn participant(user: &UserId, row: ParticipantRow) -> Told {
     told(Kind::Participant, id(user), row)
 }
 
-pub(super) fn related(seq: u64, row: RelatedRow) -> Told {
+/// The imported replies are read by everybody.
+pub(super) fn related(seq: u64, mut row: RelatedRow) -> Told {
+    row.readers.extend(row.replies.last().map(|&seq| ThreadReader { user: EVERYBODY.into(), seq }));
     told(Kind::Related, Bytes::copy_from_slice(&seq.to_be_bytes()), row)
 }
 
@@ -41,6 +45,11 @@ pub(super) fn details(row: &DetailsRow) -> Option<Told> {
 pub(super) fn outbox(user: &UserId, last_seq: u64) -> Told {
     let key = [&last_seq.to_be_bytes()[..], user.as_str().as_bytes()].concat();
     told(Kind::Outbox, key.into(), OutboxRow { user: id(user), seq: last_seq, removed: false })
+}
+
+/// A user's row: the conversation is read up to this event.
+pub(super) fn read_cursor(conversation: &str, seq: u64) -> Told {
+    told(Kind::Read, Bytes::copy_from_slice(conversation.as_bytes()), CursorRow { seq })
 }
 
 /// The last row. With it the conversation is there.
@@ -118,7 +127,13 @@ mod tests {
 
     fn event(seq: u64, bytes: usize) -> Taken {
         let header = EventHeader { seq, ..EventHeader::default() };
-        Taken::Event { counts: true, header, body: Bytes::new(), record: vec![0; bytes].into() }
+        Taken::Event {
+            totals: Default::default(),
+            counts: true,
+            header,
+            body: Bytes::new(),
+            record: vec![0; bytes].into(),
+        }
     }
 
     #[test]

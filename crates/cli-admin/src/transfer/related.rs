@@ -16,6 +16,23 @@ const MOST_BYTES: usize = 64 * 1024 * 1024;
 /// What a row takes besides its content.
 const EACH_BYTES: usize = 128;
 
+/// What the line of an event says that later events have done. Only those events are imported.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Totals {
+    pub(super) reactions: u32,
+    pub(super) replies: u32,
+    pub(super) is_edited: bool,
+    pub(super) is_pinned: bool,
+    pub(super) has_poll_result: bool,
+}
+
+#[derive(Debug, Default)]
+struct Counted {
+    row: RelatedRow,
+    claimed: Totals,
+    bytes: usize,
+}
+
 /// Rows of the events of a stretch.
 #[derive(Debug)]
 pub(super) struct Related {
@@ -23,7 +40,7 @@ pub(super) struct Related {
     after: u64,
     /// …and ends with this one.
     upto: u64,
-    rows: BTreeMap<u64, (RelatedRow, usize)>,
+    rows: BTreeMap<u64, Counted>,
     bytes: usize,
     most: usize,
 }
@@ -41,29 +58,55 @@ impl Related {
 
     /// Counts what an event says.
     pub(super) fn count(&mut self, event: &EventHeader, body: &Bytes) -> Result<(), String> {
-        let about = event.about_seq;
-        if event.relation() == Relation::Unspecified || about <= self.after || about > self.upto {
+        if event.relation() == Relation::Unspecified {
             return Ok(());
         }
-        let (row, bytes) = self.rows.entry(about).or_default();
-        recount(row, event, body);
-        let now = EACH_BYTES + row.encoded_len();
-        self.bytes = self.bytes + now - std::mem::replace(bytes, now);
+        self.change(event.about_seq, |counted| recount(&mut counted.row, event, body))
+    }
+
+    /// Remembers the totals of an event's line.
+    pub(super) fn claim(&mut self, seq: u64, totals: Totals) -> Result<(), String> {
+        if totals == Totals::default() { Ok(()) } else { self.change(seq, |counted| counted.claimed = totals) }
+    }
+
+    fn change(&mut self, seq: u64, change: impl FnOnce(&mut Counted)) -> Result<(), String> {
+        if seq <= self.after || seq > self.upto {
+            return Ok(());
+        }
+        let counted = self.rows.entry(seq).or_default();
+        change(counted);
+        let now = EACH_BYTES + counted.row.encoded_len();
+        self.bytes = self.bytes + now - std::mem::replace(&mut counted.bytes, now);
         if now > PART_BYTES {
-            return Err(format!("event {about} has more reactions than an event can have"));
+            return Err(format!("event {seq} has more reactions than an event can have"));
         }
         while self.bytes > self.most && self.rows.len() > 1 {
-            let Some((last, (_, bytes))) = self.rows.pop_last() else { break };
-            self.bytes -= bytes;
+            let Some((last, counted)) = self.rows.pop_last() else { break };
+            self.bytes -= counted.bytes;
             self.upto = last - 1;
         }
         Ok(())
     }
 
+    /// The keys of the totals that no events account for, once per event.
+    pub(super) fn unfounded(&self) -> impl Iterator<Item = &'static str> {
+        self.rows.values().flat_map(|Counted { row, claimed, .. }| {
+            let reactions: usize = row.reactions.iter().map(|reaction| reaction.users.len()).sum();
+            let checks = [
+                ("reactions", claimed.reactions as usize > reactions),
+                ("replies", claimed.replies as usize > row.replies.len()),
+                ("edited", claimed.is_edited && row.edited_seq == 0),
+                ("pinned", claimed.is_pinned && row.pinned_seq == 0),
+                ("poll", claimed.has_poll_result && row.votes.is_empty() && row.poll_ended_seq == 0),
+            ];
+            checks.into_iter().filter_map(|(key, is_unfounded)| is_unfounded.then_some(key))
+        })
+    }
+
     /// The rows, and what is to be counted next, if something is left.
     pub(super) fn take(self) -> (impl Iterator<Item = (u64, RelatedRow)>, Option<Self>) {
         let rest = (self.upto < u64::MAX).then(|| Self::behind(self.upto, self.most));
-        let rows = self.rows.into_iter().map(|(seq, (row, _))| (seq, row));
+        let rows = self.rows.into_iter().map(|(seq, counted)| (seq, counted.row));
         (rows.filter(|(_, row)| !is_empty(row)), rest)
     }
 }

@@ -1,7 +1,7 @@
 //! A file that can be read line by line several times. Only one line is in memory, however long it is.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write},
     os::unix::fs::FileExt,
     path::Path,
@@ -10,6 +10,7 @@ use std::{
 
 /// No line of an export is longer: the longest body, with every character written by its number.
 const LINE_BYTES: u64 = 8 * 1024 * 1024;
+const BUFFER_BYTES: usize = 64 * 1024;
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// A file, and what people call it.
@@ -19,18 +20,31 @@ pub(super) struct Source {
     file: File,
 }
 
+/// An error in the content of an input.
+pub(super) fn invalid(why: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why.into())
+}
+
+/// What messages call a path.
+pub(super) fn name_of(path: &Path) -> String {
+    if path.as_os_str() == "-" { "the standard input".into() } else { path.display().to_string() }
+}
+
+/// Opens a file. What can be read only once is copied to a temporary file.
+pub(super) fn open_file(path: &Path) -> io::Result<File> {
+    if path.as_os_str() == "-" {
+        return spooled(io::stdin().lock());
+    }
+    let file = File::open(path)?;
+    if file.metadata()?.is_file() { Ok(file) } else { spooled(file) }
+}
+
 impl Source {
-    /// Opens a file. What can be read only once, and what is in UTF-16, becomes a temporary file.
     pub(super) fn open(path: &Path) -> io::Result<Arc<Self>> {
-        if path.as_os_str() == "-" {
-            return Self::of("the standard input".into(), spooled(io::stdin().lock())?);
-        }
-        let (name, file) = (path.display().to_string(), File::open(path)?);
-        let is_file = fs::metadata(path)?.is_file();
-        Self::of(name, if is_file { file } else { spooled(file)? })
+        Self::of(name_of(path), open_file(path)?)
     }
 
-    /// A file that was written just now.
+    /// A file in UTF-16, or with carriage returns as line ends, is rewritten to a temporary one.
     pub(super) fn of(name: String, file: File) -> io::Result<Arc<Self>> {
         let mut begin = [0; 2];
         let read = file.read_at(&mut begin, 0)?;
@@ -39,22 +53,49 @@ impl Source {
             (2, [0xfe, 0xff]) => utf_8(file, u16::from_be_bytes)?,
             _ => file,
         };
+        let file = if ends_lines_with_cr(&file)? { with_line_feeds(file)? } else { file };
         Ok(Arc::new(Self { name, file }))
     }
 
-    /// Whether it is an export, whose lines are JSON.
-    pub(super) fn is_export(self: &Arc<Self>) -> io::Result<bool> {
-        let mut lines = Lines::new(self, Mark::default());
-        while let Some(line) = lines.next()? {
-            if let Some(first) = line.text.trim_ascii_start().first() {
-                return Ok(*first == b'{');
-            }
+    /// Reads it from the start, without a byte order mark.
+    pub(super) fn reader(self: &Arc<Self>) -> io::Result<Reader> {
+        let mut reader = BufReader::with_capacity(BUFFER_BYTES, At { source: self.clone(), at: 0 });
+        if reader.fill_buf()?.starts_with(BYTE_ORDER_MARK) {
+            reader.consume(BYTE_ORDER_MARK.len());
         }
-        Ok(false)
+        Ok(reader)
+    }
+
+    /// The first byte that is not white space.
+    pub(super) fn first_byte(self: &Arc<Self>) -> io::Result<Option<u8>> {
+        self.reader()?.bytes().find(|byte| !byte.as_ref().is_ok_and(u8::is_ascii_whitespace)).transpose()
     }
 }
 
-fn spooled(mut from: impl Read) -> io::Result<File> {
+/// Whether the beginning of a file has more lone carriage returns than line feeds.
+fn ends_lines_with_cr(file: &File) -> io::Result<bool> {
+    let mut start = vec![0; BUFFER_BYTES];
+    let read = file.read_at(&mut start, 0)?;
+    let start = &start[..read];
+    let lone = start.windows(2).filter(|pair| pair[0] == b'\r' && !matches!(pair[1], b'\r' | b'\n')).count();
+    Ok(lone > start.iter().filter(|&&byte| byte == b'\n').count())
+}
+
+fn with_line_feeds(mut file: File) -> io::Result<File> {
+    file.rewind()?;
+    let (mut to, mut previous) = (BufWriter::new(tempfile::tempfile()?), 0);
+    for byte in BufReader::new(file).bytes() {
+        let byte = byte?;
+        match (std::mem::replace(&mut previous, byte), byte) {
+            (b'\r', b'\n') => {}
+            (_, b'\r') => to.write_all(b"\n")?,
+            _ => to.write_all(&[byte])?,
+        }
+    }
+    to.into_inner().map_err(io::IntoInnerError::into_error)
+}
+
+pub(super) fn spooled(mut from: impl Read) -> io::Result<File> {
     let mut file = tempfile::tempfile()?;
     io::copy(&mut from, &mut file)?;
     Ok(file)
@@ -101,9 +142,11 @@ pub(super) struct Line {
     pub(super) from: Mark,
 }
 
+pub(super) type Reader = BufReader<At>;
+
 /// A reader that several can have of one file.
 #[derive(Debug)]
-struct At {
+pub(super) struct At {
     source: Arc<Source>,
     at: u64,
 }
@@ -119,7 +162,7 @@ impl Read for At {
 /// The lines of a file from some place on.
 #[derive(Debug)]
 pub(super) struct Lines {
-    from: BufReader<At>,
+    from: Reader,
     next: Mark,
     ahead: Option<Line>,
 }
@@ -127,7 +170,7 @@ pub(super) struct Lines {
 impl Lines {
     pub(super) fn new(source: &Arc<Source>, from: Mark) -> Self {
         let at = At { source: source.clone(), at: from.at };
-        Self { from: BufReader::with_capacity(64 * 1024, at), next: from, ahead: None }
+        Self { from: BufReader::with_capacity(BUFFER_BYTES, at), next: from, ahead: None }
     }
 
     /// The next one.
@@ -203,9 +246,16 @@ mod tests {
         let big: Vec<u8> = words().flat_map(u16::to_be_bytes).collect();
         for bytes in [&little, &big] {
             let source = source(bytes);
-            assert!(source.is_export().unwrap());
+            assert_eq!(source.first_byte().unwrap(), Some(b'{'));
             assert_eq!(texts(&source, Mark::default()), [text.trim_end_matches('\n').as_bytes()]);
         }
-        assert!(!source(b"\n[12:00] <ann> hi\n").is_export().unwrap() && !source(b"").is_export().unwrap());
+        assert_eq!(source(b"\n[12:00] <ann> hi\n").first_byte().unwrap(), Some(b'['));
+        assert_eq!(source(b"").first_byte().unwrap(), None);
+    }
+
+    #[test]
+    fn carriage_returns_end_lines_where_they_outnumber_line_feeds() {
+        assert_eq!(texts(&source(b"a\rb\r\rc\r\n"), Mark::default()), [&b"a"[..], b"b", b"", b"c"]);
+        assert_eq!(texts(&source(b"a\rb\nc\n"), Mark::default()), [&b"a\rb"[..], b"c"]);
     }
 }

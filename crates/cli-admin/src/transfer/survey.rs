@@ -14,8 +14,10 @@ use super::{
     conversation::{Conversation, Taken},
     line::{About, Given},
     parts::{self, Cutter},
+    plausibility::Plausibility,
     related::Related,
     source::{Line, Lines, Mark, Source},
+    warnings::Caveat,
 };
 
 /// A line as it is meant.
@@ -73,7 +75,9 @@ pub(super) struct Survey {
     app: AppId,
     pub(super) conversation: Conversation,
     /// A hash of all that is imported.
-    source: u64,
+    pub(super) source: u64,
+    /// Of its first and its last event.
+    pub(super) times: Option<(u64, u64)>,
 }
 
 /// Reads a conversation from its own line up to the next one. `None`: it cannot be imported, and `wrong` was told why, by the
@@ -83,6 +87,7 @@ pub(super) fn survey(
     lines: Lines,
     app: &AppId,
     (line, about): (&Line, Result<About, String>),
+    checks: &mut Plausibility,
     mut wrong: impl FnMut(u64, String),
 ) -> io::Result<(Lines, Option<Survey>)> {
     let mut is_good = true;
@@ -95,9 +100,16 @@ pub(super) fn survey(
         tell(line.number, why);
     }
     let (mut source, mut related) = (0, Related::default());
+    let (mut times, mut has_wrong_unit) = (None::<(u64, u64)>, false);
     while let Some((number, taken)) = reading.next()? {
         let counted = taken.and_then(|taken| {
             source = hash(source, &taken);
+            // One error says it for all lines of the conversation.
+            if let (Taken::Event { header, .. }, false) = (&taken, has_wrong_unit) {
+                times = Some((times.map_or(header.shown_ms(), |(first, _)| first), header.shown_ms()));
+                checks.warnings.line = number;
+                checks.check_times(header).inspect_err(|_| has_wrong_unit = true)?;
+            }
             count(&mut related, &taken)
         });
         if let Err(why) = counted {
@@ -110,10 +122,16 @@ pub(super) fn survey(
     }
     let (_, _, head) = parts::head(conversation.head);
     let source = XxHash3_64::oneshot_with_seed(source, &head);
-    let survey = Survey { file: file.clone(), from: line.from, app: app.clone(), conversation, source };
-    let (_, mut rest) = related.take();
-    while let Some(related) = rest.filter(|_| is_good) {
-        (_, rest) = survey.count(related)?.take();
+    let survey = Survey { file: file.clone(), from: line.from, app: app.clone(), conversation, source, times };
+    let mut counted = Some(related).filter(|_| is_good);
+    checks.warnings.line = line.number;
+    while let Some(related) = counted {
+        for key in related.unfounded() {
+            let warning =
+                format!("`{key}` of an event is left out: it is a total, and needs the events that it counts");
+            checks.warnings.add(Caveat::LeftOut, &warning);
+        }
+        counted = related.take().1.map(|rest| survey.count(rest)).transpose()?;
     }
     Ok((lines, is_good.then_some(survey)))
 }
@@ -233,6 +251,7 @@ impl Parts<'_> {
 }
 
 fn count(related: &mut Related, taken: &Taken) -> Result<(), String> {
-    let Taken::Event { header, body, counts: true, .. } = taken else { return Ok(()) };
-    related.count(header, body)
+    let Taken::Event { header, body, counts, totals, .. } = taken else { return Ok(()) };
+    related.claim(header.seq, *totals)?;
+    if *counts { related.count(header, body) } else { Ok(()) }
 }

@@ -10,6 +10,7 @@ use stentor_engine::{
     conversation::relate::relate,
     effect::{Applied, Outcome},
     key::Kind,
+    related::{EVERYBODY, unread_replies, unread_reply_count},
     rows::{MemoryRows, Row},
 };
 use stentor_proto::{
@@ -21,8 +22,10 @@ use stentor_proto::{
 };
 
 use super::{
-    line::{EventLine, Given},
+    event_line::EventLine,
+    line::Given,
     listing::{Listing, Next},
+    plausibility::Plausibility,
     source::{Lines, Mark, Source},
     survey::{Survey, given, survey},
 };
@@ -165,7 +168,7 @@ impl Place {
     }
 }
 
-fn source(text: &[u8]) -> std::sync::Arc<Source> {
+pub(super) fn source(text: &[u8]) -> std::sync::Arc<Source> {
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(text).unwrap();
     file.rewind().unwrap();
@@ -174,11 +177,15 @@ fn source(text: &[u8]) -> std::sync::Arc<Source> {
 
 /// The first conversation, if it can be imported, and the wrong lines.
 fn read(text: &[u8]) -> (Option<Survey>, Vec<(u64, String)>) {
+    read_with(text, &mut Plausibility::new(false))
+}
+
+fn read_with(text: &[u8], checks: &mut Plausibility) -> (Option<Survey>, Vec<(u64, String)>) {
     let (file, mut wrong) = (source(text), Vec::new());
     let mut lines = Lines::new(&file, Mark::default());
     let line = lines.next().unwrap().unwrap();
     let Ok(Given::Conversation(about)) = given(&line) else { panic!("{line:?}") };
-    let (_, found) = survey(&file, lines, &app(), (&line, about), |line, why| wrong.push((line, why))).unwrap();
+    let (_, found) = survey(&file, lines, &app(), (&line, about), checks, |line, why| wrong.push((line, why))).unwrap();
     (found, wrong)
 }
 
@@ -189,6 +196,12 @@ fn everything_comes_back_as_it_was() {
     let (found, wrong) = read(text.as_bytes());
     assert_eq!(wrong, []);
     assert_eq!(after.import(&found.unwrap()), 2);
+    // The one difference: everybody has read the imported reply.
+    for row in after.rows.rows.values_mut() {
+        let Row::Related(row) = row else { continue };
+        assert_eq!((unread_replies(row, "cleo").len(), unread_reply_count(row, "cleo")), (1, 0));
+        assert_eq!(row.readers.pop().unwrap().user, EVERYBODY);
+    }
     let ((events, rows), (events_after, rows_after)) = (before.content(), after.content());
     assert_eq!(events.len(), events_after.len());
     for (before, after) in events.iter().zip(&events_after) {
@@ -237,6 +250,9 @@ fn every_wrong_line_is_named_and_says_what_is_expected() {
         (r#"{"sender":"ann","time_ms":1,"body_base64":"x"}"#, 2, "no base64"),
         (r#"{"sender":"ann","time_ms":1,"body":"x","conversation":"milk"}"#, 2, "of `milk`"),
         (r#"{"sender":"ann","time_ms":9007199254740993,"body":"x"}"#, 2, "too large"),
+        (r#"{"sender":"ann","time_ms":1764073980,"body":"x"}"#, 2, "looks like seconds"),
+        (r#"{"sender":"ann","time_ms":1764073980000000,"body":"x"}"#, 2, "looks like microseconds"),
+        (r#"{"sender":"ann","time_ms":1,"relation":"details","details":{"title":"t"},"body":"x"}"#, 2, "no `body`"),
         (r#"{"participants":[{"user":"ann"}]}"#, 2, "`ann` is there twice"),
         (r#"{"participants":[{"user":"bob","role":"king"}]}"#, 2, "no role \"king\""),
         (r#"{"participants":[{"user":"bob","stays":[{"from":9,"to":3}]}]}"#, 2, "in order"),
@@ -259,6 +275,19 @@ fn every_wrong_line_is_named_and_says_what_is_expected() {
         assert!(found.is_none() && why.contains(words), "{line}: {why}");
     }
     assert!(read(good.as_bytes()).1[0].1.contains("no events"));
+}
+
+#[test]
+fn totals_without_events_and_odd_times_of_an_export_are_warnings() {
+    let text = r#"{"id":"tea","kind":"group","participants":[{"user":"ann"}]}
+        {"sender":"ann","time_ms":1764073980000,"body":"a","reactions":{"👍":1},"pinned":true}
+        {"sender":"ann","time_ms":1764073980000,"body":"b","reactions":{"👍":1}}
+        {"sender":"ann","time_ms":1764073980,"relation":"reaction_added","about_seq":2,"reaction":"👍"}"#;
+    let mut checks = Plausibility::new(true);
+    assert_eq!(read_with(text.as_bytes(), &mut checks).1, []);
+    let warnings = checks.warnings.finish();
+    let found: Vec<_> = warnings.iter().map(|it| (&it.message[..11], it.count, &it.first[..])).collect();
+    assert_eq!(found, [("an event's ", 1, "line 4"), ("`reactions`", 1, "line 1"), ("`pinned` of", 1, "line 1")]);
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 use chrono::{Datelike, Days, FixedOffset, Local, Month, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone};
 
+use crate::transfer::args::DateOrder;
+
 /// What stands before a date on a line of its own.
 const DAYS: [&[u8]; 5] =
     [b"--- Log opened ", b"--- Day changed ", b"**** BEGIN LOGGING AT ", b"Session Start: ", b"Session Time: "];
@@ -23,8 +25,6 @@ pub(super) struct Written {
     numbers: Option<[u32; 3]>,
     /// Points between them, as only those write who begin with the day.
     has_points: bool,
-    /// The hours are counted to 12.
-    is_halved: bool,
 }
 
 /// Reads a time, with or without a date.
@@ -43,6 +43,11 @@ pub(super) fn read(text: &[u8]) -> Written {
 }
 
 impl Written {
+    /// A date in three numbers and a local time, which the caller has parsed.
+    pub(super) fn of(numbers: [u32; 3], has_points: bool, clock: Option<NaiveTime>) -> Self {
+        Self { numbers: Some(numbers), has_points, clock, ..Self::default() }
+    }
+
     fn word(&mut self, word: &str) {
         if word.contains(':') {
             self.clock(word);
@@ -89,41 +94,41 @@ impl Written {
     /// Noon is 12 pm, and midnight 12 am.
     fn half(&mut self, is_second: bool) {
         let half = if is_second { HALF_A_DAY } else { TimeDelta::zero() };
-        self.is_halved = true;
         self.clock = self.clock.map(|clock| {
             let first = if clock >= NOON { clock - HALF_A_DAY } else { clock };
             first + half
         });
     }
 
-    /// Whether the first number of its date is the day, if that is certain.
-    pub(super) fn is_day_first(&self) -> Option<bool> {
-        match self.numbers? {
-            [(32..), ..] => None,
-            [(13..), ..] => Some(true),
-            [_, (13..), _] => Some(false),
-            _ => self.has_points.then_some(true),
-        }
+    /// Whether its date has three numbers of which the first may be a day or a month.
+    pub(super) fn needs_order(&self) -> bool {
+        matches!(self.numbers, Some([..32, _, _]))
     }
 
-    pub(super) fn has_clock(&self) -> bool {
-        self.clock.is_some()
+    pub(super) fn has_points(&self) -> bool {
+        self.has_points
     }
 
-    /// Whether whoever writes so begins a date with the month, as far as one can guess.
-    pub(super) fn is_halved(&self) -> bool {
-        self.is_halved
+    pub(super) fn has_zone(&self) -> bool {
+        self.zone.is_some()
     }
 
-    fn date(&self, is_day_first: bool) -> Option<NaiveDate> {
-        let (year, month, day) = match self.numbers {
-            None => (self.year?, self.month?, self.day?),
-            Some([year @ (32..), month, day]) => (i32::try_from(year).ok()?, month, day),
-            Some([a, b, year]) => {
-                let (day, month) = if is_day_first { (a, b) } else { (b, a) };
-                let year = i32::try_from(year).ok()?;
-                (if year < 100 { 2_000 + year } else { year }, month, day)
-            }
+    pub(super) fn has_whole_date(&self) -> bool {
+        self.numbers.is_some() || self.year.is_some()
+    }
+
+    pub(super) fn date(&self, order: DateOrder) -> Option<NaiveDate> {
+        let (year, month, day) = match (self.numbers, order) {
+            (None, _) => (self.year?, self.month?, self.day?),
+            (Some([year @ (32..), month, day]), _)
+            | (Some([year, month, day]), DateOrder::Ymd)
+            | (Some([day, month, year]), DateOrder::Dmy)
+            | (Some([month, day, year]), DateOrder::Mdy) => (i32::try_from(year).ok()?, month, day),
+        };
+        let year = match year {
+            ..70 => 2_000 + year,
+            70..100 => 1_900 + year,
+            _ => year,
         };
         NaiveDate::from_ymd_opt(year, month, day).filter(|date| date.year() <= LAST_YEAR)
     }
@@ -137,7 +142,7 @@ const NOON: NaiveTime = match NaiveTime::from_hms_opt(12, 0, 0) {
 /// The day that a line without a time names, as some programs write it when one begins.
 pub(super) fn day(line: &[u8]) -> Option<NaiveDate> {
     let rest = DAYS.iter().find_map(|known| line.strip_prefix(*known))?;
-    read(rest.trim_ascii_end()).date(true)
+    read(rest.trim_ascii_end()).date(DateOrder::Dmy)
 }
 
 /// The day that a file's name has: `2006-01-02`, `chat_20060102`.
@@ -159,7 +164,7 @@ pub(super) fn day_in(name: &str) -> Option<NaiveDate> {
 #[derive(Debug, Clone)]
 pub(super) struct Calendar {
     day: NaiveDate,
-    is_day_first: bool,
+    order: DateOrder,
     last: Option<NaiveTime>,
     /// Midnights that only the clock has told of.
     pub(super) nights: u64,
@@ -167,8 +172,8 @@ pub(super) struct Calendar {
 
 impl Calendar {
     /// A log that begins on this day unless it says otherwise.
-    pub(super) fn new(day: NaiveDate, is_day_first: bool) -> Self {
-        Self { day, is_day_first, last: None, nights: 0 }
+    pub(super) fn new(day: NaiveDate, order: DateOrder) -> Self {
+        Self { day, order, last: None, nights: 0 }
     }
 
     /// A day begins.
@@ -180,7 +185,7 @@ impl Calendar {
     pub(super) fn at(&mut self, written: &Written) -> Option<u64> {
         let clock = written.clock?;
         let in_year = |year| NaiveDate::from_ymd_opt(year, written.month?, written.day?);
-        if let Some(day) = written.date(self.is_day_first) {
+        if let Some(day) = written.date(self.order) {
             self.day = day;
         } else if let Some(this_year) = in_year(self.day.year()) {
             let is_next = this_year + Days::new(180) < self.day;
@@ -200,7 +205,7 @@ impl Calendar {
 }
 
 /// An hour that the clocks leave out in spring is the next one.
-fn local(at: NaiveDateTime) -> i64 {
+pub(super) fn local(at: NaiveDateTime) -> i64 {
     let on = |at: NaiveDateTime| Local.from_local_datetime(&at).earliest();
     on(at)
         .or_else(|| on(at + TimeDelta::hours(1)))
@@ -237,13 +242,17 @@ mod tests {
             ("Mar 04 12:34:56", "2006-03-04 12:34:56.000"),
             ("Sun 4 Mar 2007 12:34", "2007-03-04 12:34:00.000"),
             ("04/03/07, 12:34", "2007-03-04 12:34:00.000"),
+            ("04/03/98, 12:34", "1998-03-04 12:34:00.000"),
             ("04.03.07, 12:34:56", "2007-03-04 12:34:56.000"),
             ("4/3/07, 1:34\u{202f}PM", "2007-03-04 13:34:00.000"),
         ] {
-            assert_eq!(at(&mut Calendar::new(date(2006, 1, 2), true), text), expected, "{text}");
+            assert_eq!(at(&mut Calendar::new(date(2006, 1, 2), DateOrder::Dmy), text), expected, "{text}");
         }
-        assert_eq!(at(&mut Calendar::new(date(2006, 1, 2), false), "3/4/07, 1:34 PM"), "2007-03-04 13:34:00.000");
-        assert_eq!(Calendar::new(date(2006, 1, 2), true).at(&read(b"25:00")), None);
+        assert_eq!(
+            at(&mut Calendar::new(date(2006, 1, 2), DateOrder::Mdy), "3/4/07, 1:34 PM"),
+            "2007-03-04 13:34:00.000"
+        );
+        assert_eq!(Calendar::new(date(2006, 1, 2), DateOrder::Dmy).at(&read(b"25:00")), None);
     }
 
     #[test]
@@ -255,7 +264,7 @@ mod tests {
             ("12:34-0130", "2006-01-02 14:04:00.000"),
             ("12:34+01", "2006-01-02 11:34:00.000"),
         ] {
-            let mut calendar = Calendar::new(date(2006, 1, 2), true);
+            let mut calendar = Calendar::new(date(2006, 1, 2), DateOrder::Dmy);
             assert_eq!(at(&mut calendar, text), expected, "{text}");
             assert!(at(&mut calendar, "00:01").ends_with("00:01:00.000"));
         }
@@ -263,7 +272,7 @@ mod tests {
 
     #[test]
     fn a_clock_that_begins_anew_begins_a_day() {
-        let mut calendar = Calendar::new(date(2006, 12, 30), true);
+        let mut calendar = Calendar::new(date(2006, 12, 30), DateOrder::Dmy);
         let mut day = |text: &str| at(&mut calendar, text)[..10].to_owned();
         let days = ["23:59", "00:01", "23:30", "22:59", "00:00", "Jan 03 10:00", "11:00"].map(&mut day);
         let expected = ["12-30", "12-31", "12-31", "12-31", "01-01", "01-03", "01-03"];
@@ -288,12 +297,5 @@ mod tests {
             assert_eq!(day_in(name), Some(date(2006, 1, 2)), "{name}");
         }
         assert_eq!([day_in("talk"), day_in("2006-13-02"), day_in("room-12345678")], [None; 3]);
-    }
-
-    #[test]
-    fn dates_say_themselves_with_what_they_begin() {
-        let first = ["13/01/06", "01/13/06", "01/02/06", "01.02.06", "2006-01-02"]
-            .map(|text| read(text.as_bytes()).is_day_first());
-        assert_eq!(first, [Some(true), Some(false), None, Some(true), None]);
     }
 }

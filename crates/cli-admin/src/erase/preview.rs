@@ -1,0 +1,72 @@
+//! `stentor admin erase-user --dry-run`: counts what the user has in the conversations of their list.
+
+use serde_json::json;
+use stentor_cli_core::{api::Api, failure::Failure, output::Output};
+use stentor_proto::{
+    method::admin,
+    record,
+    v1::{EventKind, InspectUserRequest, item},
+};
+
+use crate::{pages::Pages, scope::Scope, words::count};
+
+#[derive(Default)]
+struct Found {
+    conversations: u64,
+    messages: u64,
+    events: u64,
+    devices: u64,
+}
+
+pub(super) async fn run(scope: &Scope, user: &str, output: Output) -> Result<(), Failure> {
+    let (reader, mut found) = (scope.reader().await?, Found::default());
+    let mut request = InspectUserRequest { user: user.to_owned(), ..InspectUserRequest::default() };
+    loop {
+        let page = scope.api.call::<admin::InspectUser>(request.clone()).await?;
+        found.devices = page.devices.len() as u64;
+        for conversation in &page.conversations {
+            found.add(&reader, conversation, user).await?;
+        }
+        if page.next.is_empty() {
+            break;
+        }
+        request.after = page.next;
+    }
+    let Found { conversations, messages, events, devices } = found;
+    let (app, known) = (scope.app.as_str(), conversations + devices > 0);
+    if !known {
+        output.news(&super::unknown_user(scope, user));
+    }
+    let value = json!({
+        "app": app, "user": user, "dry_run": true, "known": known, "conversations": conversations,
+        "messages": messages, "events": events, "devices": devices,
+    });
+    let text = format!(
+        "would erase `{user}` from the app `{app}`: {} and {} in {}, {}, their profile, drafts and tokens\n\
+         conversations that the user has left are erased too, and not counted here; those under a legal hold are kept",
+        count(messages, "message"),
+        count(events, "other event"),
+        count(conversations, "conversation"),
+        count(devices, "device"),
+    );
+    output.result(&value, &text)
+}
+
+impl Found {
+    async fn add(&mut self, reader: &Api, conversation: &str, user: &str) -> Result<(), Failure> {
+        self.conversations += 1;
+        let mut pages = Pages::new(reader, conversation, 0);
+        while let Some(page) = pages.next().await? {
+            for item in page.items {
+                let Some(item::Item::Record(event)) = item.item else { continue };
+                let header = record::header(&event).map_err(Failure::failed)?;
+                let is_named = u64::from(header.sender == user || header.subject == user);
+                match header.kind() {
+                    EventKind::Message | EventKind::Action => self.messages += is_named,
+                    _ => self.events += is_named,
+                }
+            }
+        }
+        Ok(())
+    }
+}

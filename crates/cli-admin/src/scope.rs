@@ -1,0 +1,87 @@
+//! The app that an admin command acts on: that of its credential, or the one of `--for-app`.
+
+use stentor_cli_core::{
+    api::Api,
+    args::ContextArgs,
+    context::{self, ApiContext},
+    failure::Failure,
+    output::Output,
+};
+use stentor_proto::{
+    ids::{AppId, UserId},
+    method::admin,
+    reason::Reason,
+    v1::ShardsRequest,
+};
+use stentor_transport::for_app::ForApp;
+
+/// An app, and the means to call the cluster for it.
+pub(crate) struct Scope {
+    pub(crate) app: AppId,
+    /// Calls `Admin` for the app.
+    pub(crate) api: Api,
+    /// The caller's own credential, for calls that concern the whole cluster.
+    pub(crate) own: ApiContext,
+    /// The app is not that of the credential.
+    is_foreign: bool,
+}
+
+impl Scope {
+    /// Resolves the app, checks that the caller may act on it, and names it on stderr.
+    pub(crate) async fn open(args: &ContextArgs, for_app: Option<&str>, output: Output) -> Result<Self, Failure> {
+        let own = context::admin(args)?;
+        let own_app = own.credential.app()?;
+        let app = for_app.map(AppId::new).transpose()?.unwrap_or_else(|| own_app.clone());
+        if let Some(named) = args.app.as_deref().filter(|named| for_app.is_none() && *named != own_app.as_str()) {
+            return Err(Failure::misuse(format_args!(
+                "the token belongs to the app `{own_app}`, and --app names `{named}`; --for-app chooses the app to act on"
+            )));
+        }
+        let is_foreign = app != own_app;
+        let mut context = own.clone();
+        if is_foreign {
+            context.credential = own.credential.for_app(ForApp { app: app.clone(), user: None });
+        }
+        let api = Api::new(&context)?;
+        if is_foreign {
+            check_access(&api, &own).await?;
+        }
+        output.news(&format!("app: {app}"));
+        Ok(Self { app, api, own, is_foreign })
+    }
+
+    /// Calls the services other than `Admin`, as an admin of the app.
+    pub(crate) async fn reader(&self) -> Result<Api, Failure> {
+        if self.is_foreign { self.at_brokers(None).await } else { Ok(self.api.clone()) }
+    }
+
+    /// Calls the services other than `Admin`, as the user of `--user`.
+    pub(crate) async fn as_user(&self, args: &ContextArgs) -> Result<Api, Failure> {
+        if !self.is_foreign {
+            return Api::new(&context::api(args)?);
+        }
+        let user = args.user.as_deref().ok_or_else(|| Failure::misuse("say who acts: --user U"))?;
+        self.at_brokers(Some(UserId::new(user)?)).await
+    }
+
+    /// Only brokers accept a call for another app, and a gateway forwards nothing but `Admin` to them.
+    async fn at_brokers(&self, user: Option<UserId>) -> Result<Api, Failure> {
+        let nodes = crate::ask(&Api::new(&self.own)?).await?.nodes;
+        let brokers = nodes.iter().filter(|node| node.role == "broker" && node.state == "up");
+        let apis = brokers.filter_map(|node| node.api.parse().ok()).collect();
+        let credential = self.own.credential.for_app(ForApp { app: self.app.clone(), user });
+        Api::new(&ApiContext { apis, credential, ..self.own.clone() })
+    }
+}
+
+/// Fails before the command starts if the cluster does not let the caller act on the other app.
+async fn check_access(api: &Api, own: &ApiContext) -> Result<(), Failure> {
+    match api.call::<admin::Shards>(ShardsRequest {}).await {
+        Err(Failure::Refused(refusal)) if refusal.reason == Reason::Unauthenticated.code() => {
+            // If the same credential is accepted for its own app, the broker predates the form.
+            Api::new(own)?.call::<admin::Shards>(ShardsRequest {}).await?;
+            Err(Failure::Refused(Reason::NotBuilt.with("--for-app needs brokers of release 0.3.0 or later")))
+        }
+        checked => checked.map(drop),
+    }
+}

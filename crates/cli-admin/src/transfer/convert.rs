@@ -1,0 +1,17 @@
+//! Converts the exports of other products into the lines of Stentor's own. The output depends on the input and the
+//! options alone, so that an interrupted import can continue. Whatever is assumed or left out becomes a warning.
+
+mod dates;
+mod index;
+mod json;
+pub(super) mod logs;
+mod moment;
+pub(super) mod slack;
+pub(super) mod telegram;
+#[cfg(test)]
+mod tests;
+mod text;
+mod users;
+mod writer;
+
+pub(super) use self::{users::UserMap, writer::Writer};

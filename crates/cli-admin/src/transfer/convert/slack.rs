@@ -1,0 +1,187 @@
+//! Converts Slack's export: lists of users and conversations, and a folder per conversation with a file per day.
+
+mod markup;
+mod message;
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    io,
+};
+
+use chrono::NaiveDate;
+use serde::Deserialize;
+use serde_json::Value;
+use stentor_proto::{ids::UserId, v1::ConversationKind};
+
+use self::message::Channel;
+use super::{
+    json::{self, Json},
+    text::{field, first_field, items},
+    writer::{Chat, Writer},
+};
+use crate::transfer::{archive::Archive, source::invalid, warnings::Caveat};
+
+/// The lists of public channels, private channels, direct messages and group messages.
+pub(in crate::transfer) const LISTS: [&str; 4] = ["channels.json", "groups.json", "dms.json", "mpims.json"];
+const USER_LISTS: [&str; 2] = ["users.json", "org_users.json"];
+/// A day's messages are sorted by time in runs of this size.
+const SORTED_BYTES: usize = 32 * 1024 * 1024;
+
+fn file_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}
+
+pub(in crate::transfer) fn is_export(archive: &Archive) -> bool {
+    archive.names("").any(|name| LISTS.contains(&file_name(name)))
+}
+
+/// Lists may be in any folder: an archive may have been packed again, and Enterprise Grid has one per workspace.
+pub(in crate::transfer) fn convert(archive: &Archive, writer: &mut Writer<'_>) -> io::Result<()> {
+    let mut export = Export { archive, writer, unread: archive.names("").collect(), names: HashMap::new() };
+    let lists = |names: &'static [&str]| archive.names("").filter(move |name| names.contains(&file_name(name)));
+    for list in lists(&USER_LISTS) {
+        export.each(list, |export, user| export.writer.user(Some(field(user, "id")), field(user, "name")).map(drop))?;
+    }
+    for list in lists(&LISTS) {
+        export.each(list, |export, channel| {
+            export.names.insert(field(channel, "id").to_owned(), field(channel, "name").to_owned());
+            Ok(())
+        })?;
+    }
+    for list in lists(&LISTS) {
+        export.each(list, |export, channel| export.conversation(list, channel))?;
+    }
+    for name in export.unread {
+        name.clone_into(&mut export.writer.warnings.part);
+        let what =
+            if is_day(file_name(name)) { "messages of a conversation that no list names" } else { "no messages" };
+        export.writer.warnings.add_general(Caveat::LeftOut, &format!("a file with {what} is left out"));
+    }
+    Ok(())
+}
+
+fn is_day(file: &str) -> bool {
+    NaiveDate::parse_from_str(file, "%Y-%m-%d.json").is_ok()
+}
+
+/// The user with this id of Slack. Guests of other workspaces are not in the list of users.
+fn user(writer: &mut Writer<'_>, id: &str) -> io::Result<UserId> {
+    if let Some(known) = writer.known_user(id) {
+        return Ok(known);
+    }
+    if id == "USLACKBOT" {
+        return writer.user(Some(id), "slackbot");
+    }
+    writer.warn(Caveat::Users, "a user is not in users.json, and has their Slack id as user id");
+    writer.user(Some(id), id)
+}
+
+/// A time such as `1700000000.000200` in microseconds, which is also a message's id.
+fn micros(ts: &Value) -> Option<i64> {
+    let text = ts.as_str().map_or_else(|| ts.to_string(), str::to_owned);
+    let (seconds, fraction) = text.split_once('.').unwrap_or((&text, ""));
+    let (seconds, fraction) = (seconds.parse::<u32>().ok()?, format!("{fraction:0<6.6}").parse::<u32>().ok()?);
+    Some(i64::from(seconds) * 1_000_000 + i64::from(fraction)).filter(|&micros| micros > 0)
+}
+
+#[derive(Deserialize)]
+struct Timed {
+    #[serde(default)]
+    ts: Value,
+}
+
+struct Export<'a, 'w> {
+    archive: &'a Archive,
+    writer: &'a mut Writer<'w>,
+    unread: BTreeSet<&'a str>,
+    /// The names of channels, by id.
+    names: HashMap<String, String>,
+}
+
+impl Export<'_, '_> {
+    /// Visits the objects of a list.
+    fn each(&mut self, list: &str, mut visit: impl FnMut(&mut Self, &Value) -> io::Result<()>) -> io::Result<()> {
+        self.unread.remove(list);
+        let mut read = || {
+            let mut json = Json::new(&self.archive.open(list)?)?;
+            json.expect(b'[')?;
+            while json.has_next(b']')? {
+                (self.writer.warnings.part, self.writer.warnings.line) = (list.to_owned(), json.line);
+                visit(self, &json.value()?)?;
+            }
+            json.end()
+        };
+        read().map_err(|error: io::Error| invalid(format!("{list}: {error}")))
+    }
+
+    /// A damaged day file fails its conversation only.
+    fn conversation(&mut self, list: &str, about: &Value) -> io::Result<()> {
+        let (root, is_direct) = (&list[..list.len() - file_name(list).len()], file_name(list) == "dms.json");
+        let (id, name) = (field(about, "id"), first_field(about, &["name", "id"]).unwrap_or_default());
+        let archive = self.archive;
+        let days_in = |folder: &str| -> Vec<&str> {
+            archive.names(&format!("{root}{folder}/")).filter(|path| is_day(file_name(path))).collect()
+        };
+        let days = Some(days_in(name)).filter(|days| !days.is_empty()).unwrap_or_else(|| days_in(id));
+        days.iter().for_each(|day| _ = self.unread.remove(day));
+        let members = items(&about["members"]).iter().filter_map(Value::as_str).map(|id| user(self.writer, id));
+        let members = members.collect::<io::Result<Vec<_>>>()?;
+        let creator = first_field(about, &["creator"]).map(|id| user(self.writer, id)).transpose()?;
+        if about["is_archived"] == true {
+            self.writer.warn(Caveat::Changed, "an archived channel becomes an ordinary group");
+        }
+        if days.is_empty() && !is_direct {
+            self.writer.warn(Caveat::Incomplete, &format!("the export has no messages of `{name}`"));
+        }
+        self.writer.begin()?;
+        let mut channel = Channel::new(about, &self.names);
+        for day in days {
+            day.clone_into(&mut self.writer.warnings.part);
+            if let Err(error) = read_day(archive, day, &mut channel, self.writer) {
+                self.writer.errors.push(format!("{day}: {error}; `{name}` is not imported"));
+                return Ok(());
+            }
+        }
+        list.clone_into(&mut self.writer.warnings.part);
+        channel.report_missing_pins(self.writer);
+        let about_texts = [field(&about["purpose"], "value"), field(&about["topic"], "value")];
+        let description: Vec<_> =
+            about_texts.into_iter().filter(|text| !text.is_empty()).map(markup::unescaped).collect();
+        let created_ms = micros(&about["created"]).map(|micros| micros as u64 / 1_000);
+        self.writer.finish(Chat {
+            name: name.to_owned(),
+            source_id: id.to_owned(),
+            kind: if is_direct { ConversationKind::Direct } else { ConversationKind::Group },
+            members,
+            created: creator.zip(created_ms),
+            title: if file_name(list) == "mpims.json" { String::new() } else { name.to_owned() },
+            description: description.join("\n"),
+        })
+    }
+}
+
+fn read_day(archive: &Archive, day: &str, channel: &mut Channel<'_>, writer: &mut Writer<'_>) -> io::Result<()> {
+    let mut json = Json::new(&archive.open(day)?)?;
+    json.expect(b'[')?;
+    let (mut run, mut bytes) = (Vec::new(), 0);
+    loop {
+        let has_next = json.has_next(b']')?;
+        if has_next {
+            let (line, raw) = (json.line, json.raw()?);
+            bytes += raw.len() + 64;
+            run.push((micros(&json::parse::<Timed>(&raw, line)?.ts), line, raw));
+        }
+        if !has_next || bytes >= SORTED_BYTES {
+            run.sort_by_key(|(ts, ..)| *ts);
+            for (ts, line, raw) in run.drain(..) {
+                writer.warnings.line = line;
+                let ts = ts.ok_or_else(|| invalid(format!("the message at line {line} has no `ts` in seconds")))?;
+                channel.message(writer, ts, &json::parse(&raw, line)?)?;
+            }
+            bytes = 0;
+        }
+        if !has_next {
+            return json.end();
+        }
+    }
+}

@@ -1,0 +1,338 @@
+//! Writes converted conversations as export lines, within the limits of live ones. Events go to a file of their own
+//! first, since the participants stand before them and are known only at the end.
+
+use std::{
+    collections::{HashMap, HashSet, VecDeque},
+    fs::File,
+    io::{self, BufWriter, Seek, Write},
+};
+
+use serde::Serialize;
+use stentor_cli_core::event_line::short;
+use stentor_engine::{apply::LEVEL, entities, rules::Rules};
+use stentor_proto::{
+    Bytes, Message as _,
+    ids::{ConversationId, DIRECT_PREFIX, MAX_CONVERSATION_BYTES, UserId},
+    record::{Event, MAX_BODY_BYTES},
+    v1::{ConversationKind, Details, EventHeader, EventKind, Relation, Role, TextEntity},
+};
+
+use super::users::{UserMap, Users, shortened};
+use crate::transfer::{
+    event_line::EventLine,
+    line::{About, MEMBERS, Member, Members},
+    source::invalid,
+    warnings::{Caveat, Warnings},
+};
+
+/// Limits of the engine (docs/limits.md).
+const MAX_PINS: usize = 100;
+const MAX_REPLIES: u32 = 10_000;
+const MAX_REACTIONS: usize = 1_000;
+const MAX_REACTION_KINDS: usize = 50;
+const MAX_REACTION_BYTES: usize = 64;
+const MAX_ENTITIES: usize = 100;
+const MAX_TITLE_BYTES: usize = 256;
+const MAX_DESCRIPTION_BYTES: usize = 4 * 1024;
+/// Threads whose replies are counted; beyond it, short ones are forgotten.
+const COUNTED_THREADS: usize = 100_000;
+
+/// A message, and what has happened to it.
+#[derive(Debug, Default)]
+pub(super) struct Message {
+    pub(super) time_ms: u64,
+    pub(super) body: Bytes,
+    pub(super) entities: Vec<TextEntity>,
+    pub(super) is_action: bool,
+    pub(super) is_edited: bool,
+    /// Only its place in a thread is left.
+    pub(super) is_deleted: bool,
+    pub(super) reply_to: Option<u64>,
+    pub(super) reactions: Vec<(String, UserId)>,
+}
+
+/// What is known of a conversation after its last message.
+#[derive(Debug, Default)]
+pub(super) struct Chat {
+    /// Its id, unless it is direct.
+    pub(super) name: String,
+    /// Its id in the other product, which tells two of the same name apart.
+    pub(super) source_id: String,
+    pub(super) kind: ConversationKind,
+    pub(super) members: Vec<UserId>,
+    /// Default: the first speaker and the time of the first message.
+    pub(super) created: Option<(UserId, u64)>,
+    pub(super) title: String,
+    pub(super) description: String,
+}
+
+/// The conversation that is being written.
+#[derive(Debug, Default)]
+struct Current {
+    /// After the event that creates it, which is written last.
+    events: u64,
+    first_ms: u64,
+    last_ms: u64,
+    speakers: Vec<UserId>,
+    has_spoken: HashSet<UserId>,
+    pins: VecDeque<u64>,
+    replies: HashMap<u64, u32>,
+}
+
+pub(in crate::transfer) struct Writer<'a> {
+    out: BufWriter<File>,
+    events: BufWriter<File>,
+    current: Current,
+    id_prefix: &'a str,
+    ids: HashSet<String>,
+    users: Users<'a>,
+    pub(in crate::transfer) warnings: Warnings,
+    /// Why conversations are missing from the output.
+    pub(super) errors: Vec<String>,
+}
+
+impl<'a> Writer<'a> {
+    pub(in crate::transfer) fn new(map: &'a UserMap, id_prefix: &'a str) -> io::Result<Self> {
+        Ok(Self {
+            out: BufWriter::new(tempfile::tempfile()?),
+            events: BufWriter::new(tempfile::tempfile()?),
+            current: Current::default(),
+            id_prefix,
+            ids: HashSet::new(),
+            users: Users::new(map),
+            warnings: Warnings::default(),
+            errors: Vec::new(),
+        })
+    }
+
+    /// The lines, if there are any conversations; the warnings; the errors.
+    pub(in crate::transfer) fn close(self) -> io::Result<(Option<File>, Warnings, Vec<String>)> {
+        let file = self.out.into_inner().map_err(io::IntoInnerError::into_error)?;
+        Ok(((!self.ids.is_empty()).then_some(file), self.warnings, self.errors))
+    }
+
+    pub(super) fn warn(&mut self, reason: Caveat, message: &str) {
+        self.warnings.add(reason, message);
+    }
+
+    /// See [`Users::resolve`].
+    pub(super) fn user(&mut self, id: Option<&str>, name: &str) -> io::Result<UserId> {
+        self.users.resolve(id, name, &mut self.warnings)
+    }
+
+    pub(super) fn known_user(&self, id: &str) -> Option<UserId> {
+        self.users.known(id)
+    }
+
+    /// The senders of the current conversation, in the order of their first messages.
+    pub(super) fn speakers(&self) -> &[UserId] {
+        &self.current.speakers
+    }
+
+    /// Begins a conversation, and discards an unfinished one.
+    pub(super) fn begin(&mut self) -> io::Result<()> {
+        self.current = Current::default();
+        self.events.rewind()?;
+        self.events.get_ref().set_len(0)
+    }
+
+    /// Writes a message, and returns its seq unless it is left out. Its edit and its reactions follow at once and have
+    /// its time: retention stops at the first event that is young enough.
+    pub(super) fn message(&mut self, sender: &UserId, mut message: Message) -> io::Result<Option<u64>> {
+        if message.body.is_empty() && !message.is_deleted {
+            self.warn(Caveat::LeftOut, "a message without text is left out");
+            return Ok(None);
+        }
+        if message.body.len() > MAX_BODY_BYTES {
+            self.warn(Caveat::LeftOut, "a message that is longer than 1 MiB is left out");
+            return Ok(None);
+        }
+        if self.current.has_spoken.insert(sender.clone()) {
+            self.current.speakers.push(sender.clone());
+        }
+        self.current.last_ms = message.time_ms.max(1);
+        if self.current.events == 0 {
+            self.current.first_ms = self.current.last_ms;
+        }
+        self.fit_entities(&mut message);
+        let Message { body, entities, is_action, is_edited, is_deleted, reply_to, reactions, .. } = message;
+        let kind = if is_action { EventKind::Action } else { EventKind::Message };
+        let header = match reply_to.filter(|&parent| self.takes_reply(parent)) {
+            Some(parent) => self.about(sender, Relation::Reply, parent),
+            None => self.header(sender),
+        };
+        let header = EventHeader { kind: kind.into(), entities: entities.clone(), erased: is_deleted, ..header };
+        let seq = self.event(header, body.clone())?;
+        if is_edited && !is_deleted {
+            self.warn(Caveat::Changed, "an edited message has only its last text");
+            self.event(EventHeader { entities, ..self.about(sender, Relation::Edit, seq) }, body)?;
+        }
+        self.react(seq, reactions)?;
+        Ok(Some(seq))
+    }
+
+    fn fit_entities(&mut self, Message { entities, body, .. }: &mut Message) {
+        let count = entities.len();
+        entities.sort_by_key(|entity| entity.start);
+        entities.retain(|entity| entities::check(std::slice::from_ref(entity), body).is_ok());
+        entities.truncate(MAX_ENTITIES);
+        while entities::check(entities, body).is_err() {
+            entities.pop();
+        }
+        if entities.len() < count {
+            self.warn(Caveat::LeftOut, "links or formatting beyond the limits of a message are left out");
+        }
+    }
+
+    fn takes_reply(&mut self, parent: u64) -> bool {
+        let replies = &mut self.current.replies;
+        // Each round doubles the length that a thread needs to stay.
+        let mut shortest = 2;
+        while replies.len() >= COUNTED_THREADS {
+            replies.retain(|_, count| *count >= shortest);
+            shortest *= 2;
+        }
+        let count = replies.entry(parent).or_default();
+        *count = count.saturating_add(1);
+        let fits = *count <= MAX_REPLIES;
+        if !fits {
+            self.warn(Caveat::Changed, "a reply beyond the 10,000 of a thread becomes an ordinary message");
+        }
+        fits
+    }
+
+    fn react(&mut self, seq: u64, reactions: Vec<(String, UserId)>) -> io::Result<()> {
+        let mut kinds = HashSet::new();
+        for (place, (reaction, user)) in reactions.into_iter().enumerate() {
+            let is_valid = (1..=MAX_REACTION_BYTES).contains(&reaction.len()) && !reaction.contains(char::is_control);
+            if !is_valid || place >= MAX_REACTIONS || kinds.len() == MAX_REACTION_KINDS && !kinds.contains(&reaction) {
+                self.warn(Caveat::LeftOut, "a reaction beyond the limits of a message is left out");
+                continue;
+            }
+            kinds.insert(reaction.clone());
+            let header = EventHeader { reaction: reaction.into(), ..self.about(&user, Relation::ReactionAdded, seq) };
+            self.event(header, Bytes::new())?;
+        }
+        Ok(())
+    }
+
+    /// Pins a message; the oldest pin gives way at the limit.
+    pub(super) fn pin(&mut self, user: &UserId, seq: u64) -> io::Result<()> {
+        if self.current.pins.contains(&seq) {
+            return Ok(());
+        }
+        if self.current.pins.len() == MAX_PINS
+            && let Some(oldest) = self.current.pins.pop_front()
+        {
+            self.warn(Caveat::LeftOut, "a pin that is older than the newest 100 is left out");
+            self.event(self.about(user, Relation::Unpinned, oldest), Bytes::new())?;
+        }
+        self.current.pins.push_back(seq);
+        self.event(self.about(user, Relation::Pinned, seq), Bytes::new()).map(drop)
+    }
+
+    fn header(&self, sender: &UserId) -> EventHeader {
+        let (sender, stamp_ms) = (sender.to_string().into(), self.current.last_ms);
+        EventHeader { sender, stamp_ms, version: 1, ..EventHeader::default() }
+    }
+
+    fn about(&self, sender: &UserId, relation: Relation, about_seq: u64) -> EventHeader {
+        EventHeader { relation: relation.into(), about_seq, ..self.header(sender) }
+    }
+
+    fn event(&mut self, header: EventHeader, body: Bytes) -> io::Result<u64> {
+        self.current.events += 1;
+        let seq = self.current.events + 1;
+        write_event(&mut self.events, EventHeader { seq, ..header }, body).map(|()| seq)
+    }
+
+    /// Ends the conversation. All members see all of it.
+    pub(super) fn finish(&mut self, mut chat: Chat) -> io::Result<()> {
+        let first = self.current.speakers.first().map(|user| (user.clone(), self.current.first_ms));
+        let Some((creator, created_ms)) = chat.created.take().or(first) else {
+            self.warnings.add_general(Caveat::LeftOut, "a conversation without messages is left out");
+            return Ok(());
+        };
+        let mut listed = HashSet::new();
+        chat.members.retain(|user| listed.insert(user.clone()));
+        let (id, kind) = self.identity(&chat)?;
+        if chat.members.is_empty() {
+            self.warnings.add_general(Caveat::Users, &format!("`{id}` has no participants"));
+        }
+        let is_direct = kind == ConversationKind::Direct;
+        let owner = chat.members.iter().find(|user| **user == creator).or(chat.members.first()).filter(|_| !is_direct);
+        let member = |user: &UserId| {
+            let role = if Some(user) == owner { "owner" } else { "writer" };
+            Member { user: user.to_string(), role: role.into(), stays: Vec::new() }
+        };
+        let mut groups = chat.members.chunks(MEMBERS).map(|users| users.iter().map(member).collect());
+        let (participants, kind_name) = (groups.next().unwrap_or_default(), kind.as_str_name());
+        let about = About { id, kind: short(kind_name, "CONVERSATION_KIND_"), participants, ..About::default() };
+        write_line(&mut self.out, &About { history_full: Some(true), ..about })?;
+        groups.try_for_each(|participants| write_line(&mut self.out, &Members { participants }))?;
+        let created = EventHeader {
+            seq: 1,
+            kind: EventKind::Created.into(),
+            role: if is_direct { Role::Writer } else { Role::Owner }.into(),
+            conversation_kind: kind.into(),
+            stamp_ms: created_ms.max(1),
+            ..self.header(&creator)
+        };
+        self.current.last_ms = self.current.last_ms.max(created.stamp_ms);
+        write_event(&mut self.out, created, Bytes::new())?;
+        let details = Details {
+            title: self.detail(&chat.title.replace(char::is_control, " "), MAX_TITLE_BYTES),
+            description: self.detail(&chat.description, MAX_DESCRIPTION_BYTES),
+            ..Details::default()
+        };
+        if !is_direct && details != Details::default() {
+            let header = EventHeader { version: 2, ..self.about(&creator, Relation::Details, 0) };
+            self.event(header, details.encode_to_vec().into())?;
+        }
+        self.events.rewind()?;
+        io::copy(self.events.get_mut(), &mut self.out).map(drop)
+    }
+
+    fn identity(&mut self, chat: &Chat) -> io::Result<(String, ConversationKind)> {
+        if let (ConversationKind::Direct, [a, b] | [a @ b]) = (chat.kind, &chat.members[..]) {
+            let id = ConversationId::direct(a, b).to_string();
+            self.ids.insert(id.clone());
+            return Ok((id, ConversationKind::Direct));
+        }
+        let wanted = format!("{}{}", self.id_prefix, chat.name);
+        let is_free =
+            |id: &str| ConversationId::new(id).is_ok() && !id.starts_with(DIRECT_PREFIX) && !self.ids.contains(id);
+        let mut id = wanted.clone();
+        if !is_free(&id) {
+            let name = format!("{}{}", self.id_prefix, chat.name.replace(|c: char| c.is_control() || c == '/', "-"));
+            let source_id = if chat.source_id.is_empty() { self.ids.len().to_string() } else { chat.source_id.clone() };
+            id = format!("{} ({source_id})", shortened(&name, MAX_CONVERSATION_BYTES / 2));
+            if !is_free(&id) {
+                return Err(invalid(format!("{wanted:?} is taken or no valid id of a conversation")));
+            }
+            self.warnings
+                .add_general(Caveat::Changed, &format!("{wanted:?} is taken or no valid id, and becomes `{id}`"));
+        }
+        self.ids.insert(id.clone());
+        let is_large = chat.members.len() > Rules::at(LEVEL).group_participants as usize;
+        let is_channel = is_large || chat.kind == ConversationKind::Channel;
+        Ok((id, if is_channel { ConversationKind::Channel } else { ConversationKind::Group }))
+    }
+
+    fn detail(&mut self, text: &str, max_bytes: usize) -> Option<String> {
+        let text = text.replace(|c: char| c.is_control() && c != '\n', " ");
+        if text.len() > max_bytes {
+            self.warnings.add_general(Caveat::Changed, "a title or description is shortened to its limit");
+        }
+        (!text.is_empty()).then(|| shortened(&text, max_bytes).to_owned())
+    }
+}
+
+fn write_event(to: &mut impl Write, header: EventHeader, body: Bytes) -> io::Result<()> {
+    write_line(to, &EventLine::of("", &Event { header, body }, None))
+}
+
+fn write_line(to: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
+    serde_json::to_writer(&mut *to, line)?;
+    to.write_all(b"\n")
+}

@@ -1,0 +1,65 @@
+//! The bearer credential with which the operator acts on another app: `TOKEN/APP`, or `TOKEN/APP/USER`.
+//!
+//! The app is part of the credential instead of a header of its own. A node that does not know this form then refuses
+//! the call, where it would ignore a header and act on the token's own app.
+
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use stentor_proto::ids::{AppId, UserId};
+
+use crate::token::BadToken;
+
+/// The app whose admins may act on every app, where the brokers' configuration names it.
+pub const OPERATOR_APP: &str = "operator";
+
+/// Whom a call is made for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ForApp {
+    /// The app that the call acts on.
+    pub app: AppId,
+    /// A user of that app, whose rights replace those of an admin.
+    pub user: Option<UserId>,
+}
+
+impl ForApp {
+    /// The bearer credential of `token` for this app.
+    pub fn bearer(&self, token: &str) -> String {
+        let names = [self.app.as_str()].into_iter().chain(self.user.as_ref().map(UserId::as_str));
+        names.fold(token.to_owned(), |bearer, name| format!("{bearer}/{}", utf8_percent_encode(name, NON_ALPHANUMERIC)))
+    }
+
+    /// Splits a bearer credential into its token and the app that it asks for.
+    pub fn split(bearer: &str) -> Result<(&str, Option<Self>), BadToken> {
+        let Some((token, names)) = bearer.split_once('/') else { return Ok((bearer, None)) };
+        let (app, user) = names.split_once('/').map_or((names, None), |(app, user)| (app, Some(user)));
+        let decoded = |name: &str| percent_decode_str(name).collect::<Vec<u8>>();
+        let app = AppId::new(decoded(app)).map_err(|_| BadToken::Unverified)?;
+        let user = user.map(|user| UserId::new(decoded(user))).transpose().map_err(|_| BadToken::Unverified)?;
+        Ok((token, Some(Self { app, user })))
+    }
+}
+
+/// The app that a token claims. The signature is not checked: a client uses this to name the app in its output.
+pub fn claimed_app(token: &str) -> Option<AppId> {
+    let payload = BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
+    AppId::new(serde_json::from_slice::<serde_json::Value>(&payload).ok()?.get("app")?.as_str()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_app_and_user_survive_a_header() {
+        for user in [None, Some(UserId::new("三 %2F").unwrap())] {
+            let target = ForApp { app: AppId::new("caf\u{e9} 100%").unwrap(), user };
+            let bearer = target.bearer("a.b.c");
+            assert!(bearer.bytes().all(|byte| byte.is_ascii_graphic()), "{bearer}");
+            assert_eq!(ForApp::split(&bearer), Ok(("a.b.c", Some(target))));
+        }
+        assert_eq!(ForApp::split("a.b.c"), Ok(("a.b.c", None)));
+        for bad in ["a.b.c/", "a.b.c/app/", "a.b.c/app/ann/more", "a.b.c/a%2Fb", "a.b.c/%ff"] {
+            assert_eq!(ForApp::split(bad), Err(BadToken::Unverified), "{bad}");
+        }
+    }
+}
