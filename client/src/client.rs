@@ -185,6 +185,12 @@ impl Client {
         self.shared.connection.lock().at(tokio::time::Instant::now())
     }
 
+    /// Why sends are being retried, for example `DISK_FULL`: the latest retryable refusal in any conversation. It is
+    /// `None` again once a send has a result.
+    pub fn retry_reason(&self) -> Option<Refusal> {
+        self.shared.retry_reason.lock().clone()
+    }
+
     /// The refusal that ended the session permanently, if there was one.
     pub fn ended(&self) -> Option<&Refusal> {
         self.shared.ended.get()

@@ -109,6 +109,7 @@ pub(crate) struct Shared {
     pub(crate) host: Host,
     pub(crate) identity: OnceLock<Identity>,
     pub(crate) ended: OnceLock<Refusal>,
+    pub(crate) retry_reason: Mutex<Option<Refusal>>,
     /// The task is woken when this much credit has been consumed.
     credit_step: u64,
 }
@@ -132,6 +133,7 @@ impl Shared {
             host,
             identity: OnceLock::new(),
             ended: OnceLock::new(),
+            retry_reason: Mutex::default(),
             credit_step: (credit_bytes / 4).max(1),
         }
     }

@@ -74,12 +74,12 @@ impl Store {
         let before = noted(&self.log_db, shard).map_err(|error| self.parts.refused(shard, "giving up", error))?;
         core.log.send_and_wait(|done| Op::GiveUp { had: had.max(before), done }).await?;
         let (db, slots) = (self.parts.state_db.clone(), core.slots.clone());
-        let scrubs = self.parts.scrubs.clone();
+        let parts = self.parts.clone();
         let wiped = self.parts.disk.exec().run(move || {
             let _closed = closed;
             wipe(&db, shard, &slots)?;
-            scrubs.removed(&db, shard, &slots)?;
-            db.flush_now()
+            parts.scrubs.removed(&db, shard, &slots)?;
+            db.flush_now().map(|()| parts.space.note_removed(&db, shard, &slots))
         });
         let wiped = wiped.await.map_err(|_| StoreError::Closed)?;
         wiped.map_err(|error| self.parts.refused(shard, "giving up", error))?;

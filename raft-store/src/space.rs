@@ -1,6 +1,7 @@
 //! Measures the data directory's disk, and keeps the databases, the reserve and incoming snapshots within the budget
 //! that `stentor_engine::space` derives from it.
 
+mod reclaim;
 mod reserve;
 
 use std::{
@@ -18,7 +19,7 @@ use rocksdb::Options;
 use stentor_engine::space::{Budget, Measured};
 use stentor_proto::ids::ShardId;
 
-use self::reserve::Reserve;
+use self::{reclaim::Remains, reserve::Reserve};
 use crate::{
     db::Db,
     disk::Disk,
@@ -92,6 +93,10 @@ pub(crate) struct Space {
     last: Mutex<Option<DiskSpace>>,
     /// What incoming snapshots have still to write.
     claims: Mutex<BTreeMap<ShardId, u64>>,
+    /// What they have written.
+    staged: Mutex<BTreeMap<ShardId, u64>>,
+    /// Removed replicas whose tables wait for a compaction.
+    remains: Mutex<BTreeMap<ShardId, Remains>>,
     /// Locked during I/O.
     settings: Mutex<Settings>,
 }
@@ -127,6 +132,8 @@ impl Space {
             exhausted_at: AtomicU64::new(u64::MAX),
             last: Mutex::default(),
             claims: Mutex::default(),
+            staged: Mutex::default(),
+            remains: Mutex::default(),
             settings: Mutex::new(Settings { reserve, log_memtable, is_paused: has_plenty.then_some(false) }),
         };
         space.measure(state_db, false);
@@ -188,14 +195,28 @@ impl Space {
         let room = if replaces { budget.writable } else { budget.spare.max(0).unsigned_abs() };
         let room = claims.values().fold(room, |room, claimed| room.saturating_sub(*claimed));
         if needed >= room {
+            if replaces {
+                tracing::warn!(
+                    event = "snapshot_refused",
+                    %shard,
+                    "a replica cannot catch up: its snapshot does not fit on the disk beside the old data; \
+                     free disk space, or see StentorDiskFull in the runbook"
+                );
+            }
             return Err(StoreError::NoSpace { shard, needed, room });
         }
         claims.insert(shard, needed);
         Ok(())
     }
 
+    /// Records how much an incoming snapshot has written, until it is released.
+    pub(crate) fn note_staged(&self, shard: ShardId, bytes: u64) {
+        self.staged.lock().insert(shard, bytes);
+    }
+
     pub(crate) fn release(&self, shard: ShardId) {
         self.claims.lock().remove(&shard);
+        self.staged.lock().remove(&shard);
     }
 }
 
@@ -235,6 +256,11 @@ impl Store {
             parts.staging.expire(&parts, budget.is_some_and(|budget| !budget.may_compact))
         };
         self.parts.disk.exec().run(work).await.map_err(|_| StoreError::Closed)?
+    }
+
+    /// The bytes on disk of the snapshots that are being received.
+    pub fn staged_bytes(&self) -> u64 {
+        self.parts.space.staged.lock().values().sum()
     }
 
     /// The estimated size on disk of each replica that has applied anything.

@@ -114,7 +114,9 @@ async fn the_received_tables_become_the_replica_and_the_old_ones_go() {
         let (staging, _) = attempt(&store, &rows, Transfer::default(), usize::MAX).await;
         let (meta, received) = (staging.meta().unwrap(), staging.finish().await.unwrap());
         let staged = files(&dir.path().join("install"), "rows");
+        assert!((1..=staged.values().sum::<u64>()).contains(&store.staged_bytes()));
         follower.shard.machine.install_snapshot(&meta, received).await.unwrap();
+        assert_eq!(store.staged_bytes(), 0);
 
         let tables = files(&dir.path().join("state"), "sst");
         assert!(staged.len() > 1 && staged.iter().all(|(inode, bytes)| tables.get(inode) == Some(bytes)));
@@ -142,6 +144,28 @@ async fn what_only_the_old_replica_had_leaves_its_tables() {
     store.force_scrub(0);
     crate::scrub::finish(&store, crate::scrub::POLICY, 1).await;
     assert_eq!(only_in_the_old(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_tables_of_a_removed_replica_are_freed_when_no_snapshot_reads_them() {
+    let place = Place::real();
+    let Place::Real(dir) = &place else { unreachable!() };
+    let store = place.open();
+    let (replica, rows) = leader(&store, ENTRIES).await;
+    store.give_up(SHARD).await.unwrap();
+    store.reclaim_space().await.unwrap();
+    let kept = store.reclaimable_bytes().await;
+    assert!(kept > rows.bytes() / 2, "{kept} of {} bytes", rows.bytes());
+    drop((replica, rows));
+    store.reclaim_space().await.unwrap();
+    assert_eq!(store.reclaimable_bytes().await, 0);
+    // RocksDB deletes the compacted files in the background.
+    let freed = async {
+        while files(&dir.path().join("state"), "sst").values().sum::<u64>() > kept / 2 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), freed).await.expect("the tables are freed");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -145,8 +145,8 @@ class Cluster:
         """Sets a key; it counts from the next start on."""
         path = self.folder / "config" / f"{node}.toml"
         before, head, after = path.read_text().partition(f"\n[{section}]\n")
-        after = re.sub(rf"^{key} = .*$", f"{key} = {value}", after, count=1, flags=re.MULTILINE)
-        path.write_text(before + head + after)
+        after, found = re.subn(rf"^{key} = .*$", f"{key} = {value}", after, count=1, flags=re.MULTILINE)
+        path.write_text(before + head + ("" if found else f"{key} = {value}\n") + after)
 
     def metric(self, node: str, name: str) -> float:
         """One figure of a node."""
@@ -296,6 +296,16 @@ def full_disk(cluster: Cluster) -> Iterator[None]:
 
 
 @contextmanager
+def no_spare_space(cluster: Cluster) -> Iterator[None]:
+    """A broker must keep its whole disk free. With 3 % free, as in `full_disk`, it still takes new data."""
+    cluster.configure("broker-3", "store", "min_free_bytes", DISK_BYTES)
+    cluster.restart("broker-3")
+    yield
+    cluster.configure("broker-3", "store", "min_free_bytes", 0)
+    cluster.restart("broker-3")
+
+
+@contextmanager
 def few_connections(cluster: Cluster) -> Iterator[None]:
     """A gateway may have no more connections than it has."""
     usual = int(cluster.metric("gateway-1", "stentor_gateway_connections_limit"))
@@ -373,6 +383,7 @@ FAULTS: dict[str, tuple[Fault, set[str]]] = {
     ),
     "majority": (lambda cluster: killed(cluster, *BROKERS[:2]), {"StentorShardsWithoutLeader", "StentorCanaryFailing"}),
     "disk": (full_disk, {"StentorDiskFilling", "StentorDiskNearlyFull"}),
+    "spare": (no_spare_space, {"StentorDiskFull"}),
     "certificate": (old_certificate, {"StentorCertificateExpiring", "StentorCertificateExpiresToday"}),
     "fsync": (slow_disks, {"StentorFsyncSlow", "StentorSendsSlow", "StentorCanarySlow"}),
     "clock": (wrong_clock, {"StentorClockOff"}),

@@ -1,4 +1,4 @@
-//! Measures this broker's disk, and reports to the other brokers while it is low on space.
+//! Measures this broker's disk, reports to the other brokers while it is low on space, and frees removed replicas.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,10 +10,26 @@ use crate::node::Node;
 
 /// Between reports, and between measurements of an idle broker. A busy one measures after each heartbeat.
 const INTERVAL: Duration = Duration::from_secs(1);
+const RECLAIM_INTERVAL: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
+    tokio::select! {
+        biased;
+        () = measure(node.clone()) => {}
+        () = reclaim(&node) => {}
+    }
+}
+
+/// Runs beside the measurements, since a compaction can take long. An error stops the broker, as it does there.
+async fn reclaim(node: &Node) {
+    while node.store.reclaim_space().await.is_ok() {
+        tokio::time::sleep(RECLAIM_INTERVAL).await;
+    }
+}
+
+async fn measure(node: Arc<Node>) {
     let (mut was_low, mut written, mut due) = (false, 0, Instant::now());
     loop {
         node.heartbeats.notified().await;

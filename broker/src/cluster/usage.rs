@@ -18,16 +18,19 @@ use crate::node::{
 /// How old the reports may be while nothing moves, and when a move is decided.
 pub(crate) const IDLE_AGE: Duration = Duration::from_secs(30);
 pub(crate) const FRESH_AGE: Duration = Duration::from_secs(1);
-/// A compaction or an incoming snapshot lowers a capacity for a while, so the highest of this period counts.
+/// A compaction or an interrupted snapshot lowers a capacity for a while, so the highest of this period counts.
 const CAPACITY_WINDOW: Duration = Duration::from_secs(90);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// This broker's report.
 pub(crate) async fn local(node: &Node) -> DiskUsageResponse {
     let sizes = node.store.replica_sizes().await;
+    let reclaimable_bytes = node.store.reclaimable_bytes().await;
     DiskUsageResponse {
         replica_bytes: sizes.into_iter().map(|(shard, bytes)| (shard.0, bytes)).collect(),
         spare_bytes: node.store.disk_space().map(|disk| disk.spare),
+        staged_bytes: node.store.staged_bytes(),
+        reclaimable_bytes,
     }
 }
 
@@ -60,7 +63,9 @@ pub(crate) fn lacks(node: &Node, broker: BrokerId, shard: ShardId) -> bool {
 
 fn record(usage: &mut BrokerUsage, report: DiskUsageResponse, now: Instant) {
     usage.sizes = report.replica_bytes.into_iter().map(|(shard, bytes)| (ShardId(shard), bytes)).collect();
-    let held = usage.sizes.values().fold(0u64, |sum, bytes| sum.saturating_add(*bytes));
+    // Both lower the spare space, but are available to the replicas that the planner charges.
+    let transient = report.staged_bytes.saturating_add(report.reclaimable_bytes);
+    let held = usage.sizes.values().fold(transient, |sum, bytes| sum.saturating_add(*bytes));
     // A broker that refuses data now must not be judged by better times.
     let is_low = report.spare_bytes.is_some_and(|spare| spare < 0);
     usage.capacities.retain(|(at, _)| !is_low && now - *at < CAPACITY_WINDOW);
@@ -88,10 +93,23 @@ mod tests {
     fn a_short_dip_keeps_the_capacity_but_a_full_disk_counts_at_once() {
         let (mut reports, start) = (UsageReports::default(), Instant::now());
         let mut capacity = |after_s, spare| {
-            let report = DiskUsageResponse { replica_bytes: [(1, 60), (2, 40)].into(), spare_bytes: Some(spare) };
+            let replica_bytes = [(1, 60), (2, 40)].into();
+            let report = DiskUsageResponse { replica_bytes, spare_bytes: Some(spare), ..Default::default() };
             record(reports.brokers.entry(BrokerId(1)).or_default(), report, start + Duration::from_secs(after_s));
             merge(&reports).capacities[&BrokerId(1)]
         };
         assert_eq!([capacity(0, 50), capacity(30, 5), capacity(100, 5), capacity(101, -30)], [150, 150, 105, 70]);
+    }
+
+    #[test]
+    fn incoming_and_removed_replicas_do_not_lower_the_capacity() {
+        let capacity = |spare, staged_bytes, reclaimable_bytes| {
+            let replica_bytes = [(1, 100)].into();
+            let report = DiskUsageResponse { replica_bytes, spare_bytes: Some(spare), staged_bytes, reclaimable_bytes };
+            let mut reports = UsageReports::default();
+            record(reports.brokers.entry(BrokerId(1)).or_default(), report, Instant::now());
+            merge(&reports).capacities[&BrokerId(1)]
+        };
+        assert_eq!([capacity(50, 0, 0), capacity(10, 40, 0), capacity(-20, 0, 70)], [150, 150, 150]);
     }
 }

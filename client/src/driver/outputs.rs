@@ -26,6 +26,7 @@ impl Driver {
                 }
                 Output::Answered { ticket, answer } => {
                     self.answered = true;
+                    *self.shared.retry_reason.lock() = None;
                     if self.store.sync_interval().is_some() && !self.counted.contains(&ticket.conversation) {
                         self.counted.insert(ticket.conversation.clone());
                     }
@@ -63,6 +64,9 @@ impl Driver {
                     self.notify(Incoming::Signal { conversation, signal: signaled.into() });
                 }
             }
+        }
+        if let Some(refusal) = self.session.take_retry_reason() {
+            *self.shared.retry_reason.lock() = Some(refusal.into());
         }
         if self.first.is_none() {
             self.shared.deliver(&mut self.batch);

@@ -46,6 +46,7 @@ async fn sends_go_back_to_the_first_that_was_refused_for_now() {
         let send = peer.send().await;
         assert_eq!((send.send_no, &send.body), (expected.send_no, &expected.body));
         assert_eq!(send.sent_at_ms, expected.sent_at_ms, "a retry is the same send");
+        assert_eq!(client.retry_reason().is_some_and(|refusal| refusal.reason == "OVERLOADED"), index == 0);
         peer.accept(&send, 101 + index as u64).await;
     }
     let mut got = Vec::new();

@@ -106,8 +106,10 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
     output.flush()?;
     if tally.unknown {
         // The outbox is lost with this process, so these lines may or may not have been applied.
+        let last =
+            retry_reason(&session.client).map(|reason| format!("; the last refusal: {reason}")).unwrap_or_default();
         return Err(Failure::failed(format_args!(
-            "no answer for {timeout:?}; what became of the lines without one is unknown"
+            "no answer for {timeout:?}; what became of the lines without one is unknown{last}"
         )));
     }
     session.client.close().await;
@@ -240,9 +242,14 @@ async fn print_answers(
 
 fn waits_for(client: &Client) -> String {
     match client.connection() {
-        Connection::Online { gateway, .. } => format!("{gateway} has the message, and no answer from a leader yet"),
+        Connection::Online { gateway, .. } => retry_reason(client)
+            .unwrap_or_else(|| format!("{gateway} has the message, and no answer from a leader yet")),
         Connection::Offline { reason, .. } => format!("no connection: {}", reason.unwrap_or_default()),
     }
+}
+
+fn retry_reason(client: &Client) -> Option<String> {
+    client.retry_reason().map(|refusal| format!("{} ({})", refusal.message, refusal.reason))
 }
 
 fn unknown() -> ClientError {

@@ -246,6 +246,7 @@ impl Staging {
     fn claim_space(&self, at_least: u64) -> Result<(), StoreError> {
         let written = self.manifest.bytes + self.table.as_ref().map_or(0, |(table, _)| table.bytes());
         let (parts, rest) = (&self.claim.parts, self.expected_bytes.saturating_sub(written).max(at_least));
+        parts.space.note_staged(self.claim.shard, written);
         parts.space.claim(&parts.state_db, self.claim.shard, rest, self.replaces)
     }
 

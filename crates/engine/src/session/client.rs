@@ -156,6 +156,8 @@ pub struct DeviceSession<S, R> {
     credit: Credit,
     times: Times,
     presence: Presence,
+    /// See [`DeviceSession::take_retry_reason`].
+    retry_reason: Option<Box<v1::Refusal>>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -216,12 +218,18 @@ impl<S, R> DeviceSession<S, R> {
             credit: Credit::default(),
             times: Times::default(),
             presence: Presence::default(),
+            retry_reason: None,
         }
     }
 
     /// What happened next.
     pub fn poll(&mut self) -> Option<Output<S, R>> {
         self.outputs.pop_front()
+    }
+
+    /// Takes the latest refusal after which a send is retried, unless a send has had its result since.
+    pub fn take_retry_reason(&mut self) -> Option<v1::Refusal> {
+        self.retry_reason.take().map(|refusal| *refusal)
     }
 
     /// Queues a message; it goes when its turn and the window come. Its numbers and conversation are filled in here.

@@ -229,6 +229,7 @@ impl<S, R> DeviceSession<S, R> {
                 outputs.push_back(Output::Answered { ticket, answer });
             }
         }
+        self.retry_reason = None;
         self.landed(now, &sent.conversation, before);
         self.settle(now, &sent.conversation);
     }
@@ -240,10 +241,16 @@ impl<S, R> DeviceSession<S, R> {
         let Some(outbox) = found.and_then(|c: &mut Conversation<S>| c.outbox.as_deref_mut()) else { return };
         let before = outbox.in_flight();
         let refusal = refused.refusal.unwrap_or_default();
+        // `OUT_OF_ORDER` only follows from the refusal of an earlier send.
+        let is_cause = refusal.retryable && refusal.reason != stentor_proto::reason::Reason::OutOfOrder.code();
+        let cause = is_cause.then(|| Box::new(refusal.clone()));
         let answer = outbox.refused(refusal, refused.send_no, now, &config.retry, draws);
         self.landed(now, &refused.conversation, before);
         if let Some((ticket, answer)) = answer {
+            self.retry_reason = None;
             self.outputs.push_back(Output::Answered { ticket, answer });
+        } else if cause.is_some() {
+            self.retry_reason = cause;
         }
         self.settle(now, &refused.conversation);
     }
