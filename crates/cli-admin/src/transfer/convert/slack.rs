@@ -120,7 +120,13 @@ impl Export<'_, '_> {
         let (id, name) = (field(about, "id"), first_field(about, &["name", "id"]).unwrap_or_default());
         let archive = self.archive;
         let days_in = |folder: &str| -> Vec<&str> {
-            archive.names(&format!("{root}{folder}/")).filter(|path| is_day(file_name(path))).collect()
+            let prefix = format!("{root}{folder}/");
+            // Nested folders belong to other conversations, as in `teams/WORKSPACE/CHANNEL/`.
+            let depth = prefix.matches('/').count();
+            archive
+                .names(&prefix)
+                .filter(|path| path.matches('/').count() == depth && is_day(file_name(path)))
+                .collect()
         };
         let days = Some(days_in(name)).filter(|days| !days.is_empty()).unwrap_or_else(|| days_in(id));
         days.iter().for_each(|day| _ = self.unread.remove(day));

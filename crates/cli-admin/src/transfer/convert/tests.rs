@@ -166,6 +166,24 @@ fn slack_keeps_threads_reactions_pins_edits_and_mentions() {
 }
 
 #[test]
+fn a_slack_channel_takes_in_no_nested_folders() {
+    let files = [
+        ("users.json", r#"[{"id": "U1", "name": "ann"}]"#),
+        ("channels.json", r#"[{"id": "C1", "name": "teams", "members": ["U1"]}]"#),
+        ("teams/2023-12-25.json", r#"[{"type": "message", "user": "U1", "ts": "1703500000.000100", "text": "own"}]"#),
+        (
+            "teams/w/c/2023-12-25.json",
+            r#"[{"type": "message", "user": "U1", "ts": "1703500001.000100", "text": "nested"}]"#,
+        ),
+    ];
+    let files = files.map(|(name, content)| (name.to_owned(), content.as_bytes().to_vec()));
+    let converted = convert_bytes("export.zip", zip(&files), &ImportArgs::default());
+    let has = |text: &str| converted.lines.iter().any(|line| line.ends_with(text));
+    assert!(has("message: own") && !has("message: nested"), "{converted:?}");
+    converted.assert_warnings(&["no list names"]);
+}
+
+#[test]
 fn slack_markup_is_converted_only_where_slack_shows_it() {
     for (source, expected) in [
         ("snake_case_name 2*3*4 * a * 12:30:45 :nope:", "snake_case_name 2*3*4 * a * 12:30:45 :nope:"),

@@ -44,11 +44,13 @@ pub(super) struct Users<'a> {
     /// By the product's id, or by name where it has no ids.
     known: HashMap<String, UserId>,
     taken: HashSet<UserId>,
+    /// For each name that the map was used for, the product's id of that person.
+    mapped_names: HashMap<String, String>,
 }
 
 impl<'a> Users<'a> {
     pub(super) fn new(map: &'a UserMap) -> Self {
-        Self { map, known: HashMap::new(), taken: map.0.values().cloned().collect() }
+        Self { map, known: HashMap::new(), taken: map.0.values().cloned().collect(), mapped_names: HashMap::new() }
     }
 
     pub(super) fn known(&self, id: &str) -> Option<UserId> {
@@ -62,12 +64,29 @@ impl<'a> Users<'a> {
             return Ok(user.clone());
         }
         let name = clean_user(name);
-        let user = match self.map.0.get(key).or_else(|| self.map.0.get(&name)) {
-            Some(mapped) => mapped.clone(),
+        let user = match self.mapped(id, key, &name)? {
+            Some(mapped) => mapped,
             None => self.derive(id, &name, warnings)?,
         };
         self.taken.insert(user.clone());
         self.known.insert(key.to_owned(), user.clone());
+        Ok(user)
+    }
+
+    /// The map's entry for a person. An entry by name must not merge people whom the product distinguishes.
+    fn mapped(&mut self, id: Option<&str>, key: &str, name: &str) -> io::Result<Option<UserId>> {
+        if let Some(user) = self.map.0.get(key) {
+            return Ok(Some(user.clone()));
+        }
+        let user = self.map.0.get(name).cloned();
+        if let Some(id) = id.filter(|_| user.is_some()) {
+            let first = self.mapped_names.entry(name.to_owned()).or_insert_with(|| id.to_owned());
+            if first.as_str() != id {
+                return Err(invalid(format!(
+                    "the user map names {name:?}, and both {first:?} and {id:?} have this name; map them by these ids"
+                )));
+            }
+        }
         Ok(user)
     }
 
@@ -97,4 +116,20 @@ fn valid(name: &str, max_bytes: usize) -> String {
 pub(super) fn shortened(text: &str, max_bytes: usize) -> &str {
     let end = (0..=max_bytes.min(text.len())).rev().find(|&end| text.is_char_boundary(end));
     &text[..end.unwrap_or_default()]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mapped_name_stands_for_one_person() {
+        let user = |id: &str| UserId::new(id).unwrap();
+        let map = UserMap(HashMap::from([("Ann".to_owned(), user("u-1")), ("user3".to_owned(), user("u-3"))]));
+        let (mut users, mut warnings) = (Users::new(&map), Warnings::default());
+        assert_eq!(users.resolve(Some("user1"), "Ann", &mut warnings).unwrap(), user("u-1"));
+        assert_eq!(users.resolve(Some("user3"), "Ann", &mut warnings).unwrap(), user("u-3"));
+        let error = users.resolve(Some("user2"), "Ann", &mut warnings).unwrap_err().to_string();
+        assert!(error.contains("user1") && error.contains("user2"), "{error}");
+    }
 }
