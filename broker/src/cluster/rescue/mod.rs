@@ -48,6 +48,8 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     let alive: Vec<ReplicaId> = before.survivors().collect();
     let brokers = before.brokers.iter().map(|it| Broker { answers: it.answers.filter(|id| alive.contains(id)), ..*it });
     let fenced = survey(node, &view, brokers.collect(), &plan.finish.fences).await?;
+    // This call's own fences are no sign of an interruption.
+    let fenced = Survey { is_resumed: before.is_resumed, ..fenced };
     let (fences, plan) = (plan.lost, fenced.plan());
     if plan.lost != fences {
         return Err(Reason::Unavailable.with("the cluster has changed during the rescue; run it again"));
@@ -83,16 +85,20 @@ async fn survey(node: &Node, view: &MetaView, brokers: Vec<Broker>, fences: &[Fe
             true => survivor::survey(node, request).await?,
             false => step(view, broker, client(node, broker)?.survey(request)).await?,
         };
-        check_view(view, broker, &report).map(|()| report)
+        check_view(view, broker, &report).map(|()| (broker, report))
     });
-    let reports = try_join_all(reports).await?;
+    let reports: Vec<(BrokerId, SurveyResponse)> = try_join_all(reports).await?;
     let completed = view.fences();
+    let enforced = reports.iter().fold(completed.clone(), |all, (_, report)| all.with(&report.fences));
     Ok(Survey {
         brokers,
         placement: view.placement.shards.clone(),
-        enforced: reports.iter().fold(completed.clone(), |all, report| all.with(&report.fences)),
+        rescues: view.rescues,
+        is_resumed: enforced != completed,
+        without_meta: reports.iter().filter(|(_, report)| report.position == 0).map(|(broker, _)| *broker).collect(),
+        enforced,
         completed,
-        replicas: reports.into_iter().flat_map(|report| report.replicas).collect(),
+        replicas: reports.into_iter().flat_map(|(_, report)| report.replicas).collect(),
         now_ms: node.wall_ms(),
     })
 }

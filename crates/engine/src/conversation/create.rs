@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use stentor_proto::{
-    ids::{AppId, ConversationId, DIRECT_PREFIX, Seq, StampMs, UserId, Version},
+    ids::{AppId, ApplyLevel, ConversationId, DIRECT_PREFIX, Seq, StampMs, UserId, Version},
     internal::{
         Actor, ChangeParticipant, Command, ConversationRow, Create, ParticipantRow, Stay, change_participant::Change,
         command::Op,
@@ -26,6 +26,7 @@ use crate::{
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
+    rescue,
     rows::Rows,
     rules::Rules,
 };
@@ -79,7 +80,7 @@ impl Operation for Create {
             if head.kind() == ConversationKind::Direct && head.participants < 2 {
                 come_back(txn, &entity, &head, actor)?;
             }
-            return Ok(existing(self, &head, &key));
+            return Ok(existing(self, &head, &key, txn.ctx.level));
         }
         if txn.rows.get(&head_key)?.is_some() {
             // It is just being restored.
@@ -144,14 +145,24 @@ fn come_back<R: Rows>(
 }
 
 /// A direct conversation is there or it is made: both users may ask. Any other belongs to who made it with this key.
-fn existing(create: &Create, head: &ConversationRow, key: &keys::Lookup) -> Outcome {
+fn existing(create: &Create, head: &ConversationRow, key: &keys::Lookup, level: ApplyLevel) -> Outcome {
     let first = |seq, stamp| Outcome::Accepted { seq, stamp, repeat: true, version: Version(head.version) };
     match key.known {
         Known::First { seq, stamp } => first(seq, stamp),
         Known::Reused => Outcome::refused(Reason::ClientIdReused),
-        _ if create.kind() == ConversationKind::Direct => first(Seq(1), StampMs(head.created_ms)),
+        _ if create.kind() == ConversationKind::Direct => first(creation_seq(head, level), StampMs(head.created_ms)),
         _ => Outcome::refused(Reason::AlreadyExists),
     }
+}
+
+/// A conversation begins at seq 1 or at a seq floor, which starts an era. Once retention has removed that whole era, this is
+/// the start of the oldest era that is left.
+fn creation_seq(head: &ConversationRow, level: ApplyLevel) -> Seq {
+    if level < rescue::SINCE {
+        return Seq(1);
+    }
+    let era = Seq(0).next_era().0;
+    Seq((head.first_seq - head.first_seq % era).max(1))
 }
 
 /// Lets the first participants in, each by an event of its own.

@@ -14,6 +14,8 @@ use super::{Fences, floor};
 const SKIPPED_INCARNATIONS: u32 = 100;
 /// Lost replicas may have reached later terms than the survivors.
 const SKIPPED_TERMS: u64 = 1_000;
+/// The time in which the clock's seq floor advances by one era.
+const ERA_MS: u64 = 256_000;
 
 /// A broker of the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +41,12 @@ pub struct Survey {
     pub enforced: Fences,
     /// The fences of completed rescues.
     pub completed: Fences,
+    /// The number of completed rescues.
+    pub rescues: u32,
+    /// Whether a rescue was interrupted before this one began.
+    pub is_resumed: bool,
+    /// The brokers that answer without a copy of the meta shard. They cannot open a new replica.
+    pub without_meta: BTreeSet<BrokerId>,
     /// The wall clock.
     pub now_ms: u64,
 }
@@ -156,16 +164,31 @@ impl Survey {
         survivors: &[ReplicaId],
     ) -> Option<Rescued> {
         let best = replicas.iter().max_by_key(|it| (last(it), placed.replicas.contains(&it.replica), it.replica));
-        let spread = || survivors.get(placed.shard as usize % survivors.len().max(1)).copied();
+        let spread = || {
+            let able: Vec<ReplicaId> =
+                survivors.iter().copied().filter(|it| !self.without_meta.contains(&it.broker)).collect();
+            able.get(placed.shard as usize % able.len().max(1)).copied()
+        };
         let highest_seq = replicas.iter().map(|replica| replica.highest_seq).max().unwrap_or(0);
         let takeover = Takeover {
             shard: placed.shard,
             last: best.and_then(|best| best.last),
             term: replicas.iter().map(|replica| replica.term).max().unwrap_or(0).saturating_add(SKIPPED_TERMS),
-            floor: if ShardId(placed.shard) == META_SHARD { 0 } else { floor::choose(self.now_ms, highest_seq) },
+            floor: if ShardId(placed.shard) == META_SHARD {
+                0
+            } else {
+                floor::choose(self.floor_time_ms(), highest_seq)
+            },
         };
         let holder = best.map(|best| id(best)).or_else(spread)?;
         Some(Rescued { holder, takeover, complete_until_ms: best.map_or(0, |best| best.stamp_ms) })
+    }
+
+    /// The time from which floors are derived. An earlier rescue may have used the clock's present era on a replica that is
+    /// now lost. So each completed rescue skips two eras: that of its first attempt, and that of a resumed one.
+    fn floor_time_ms(&self) -> u64 {
+        let eras = 2 * u64::from(self.rescues) + u64::from(self.is_resumed);
+        self.now_ms.saturating_add(eras * ERA_MS)
     }
 
     /// Checks a plan against what the operator has confirmed: the lost brokers, and whether shards may start empty.

@@ -147,6 +147,24 @@ fn the_floor_is_above_the_clock_and_the_shard_and_leaves_numbers() {
     assert!(floor::choose(u64::MAX, u64::MAX) < MOST);
 }
 
+#[test]
+fn a_later_rescue_at_the_same_time_has_a_higher_floor_without_a_replica() {
+    let floors = [(0, false), (0, true), (1, false), (1, true), (2, false)].map(|(rescues, is_resumed)| {
+        let later = Survey { rescues, is_resumed, ..survey(&[1, 2], &[3, 4, 5], Vec::new()) };
+        later.plan().shards[1].takeover.floor
+    });
+    assert_eq!(floors[0], floor::choose(NOW_MS, 0));
+    assert!(floors.windows(2).all(|pair| pair[0] < pair[1]), "{floors:?}");
+}
+
+#[test]
+fn an_empty_shard_goes_to_a_survivor_with_a_copy_of_the_meta_shard() {
+    let mut survey = survey(&[1, 2], &[3, 4, 5], Vec::new());
+    assert_eq!(holders(&survey.plan())[1], (1, 2));
+    survey.without_meta = named(&[2]);
+    assert_eq!(holders(&survey.plan())[1], (1, 1));
+}
+
 fn apply_at(level: ApplyLevel, rows: &mut MemoryRows, command: &Command) -> Outcome {
     let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(5), level, time_ms: 0 });
     apply_command(rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
@@ -191,6 +209,25 @@ fn conversations_continue_and_begin_at_the_floor() {
     assert_eq!(seq(&mut rows, &send), 2 * FLOOR);
     let Some(Row::Gaps(row)) = rows.rows.get(&Entity::conversation("app", "old").gaps()) else { panic!("no gaps") };
     assert_eq!(row.gaps, [Stay { from: 3, to: FLOOR - 1 }, Stay { from: FLOOR + 2, to: 2 * FLOOR - 1 }]);
+}
+
+#[test]
+fn a_repeated_create_of_a_direct_conversation_reports_its_first_seq() {
+    let mut rows = MemoryRows::default();
+    let create = |rows: &mut MemoryRows, other: &'static str| {
+        let id = ConversationId::direct(&ann(), &UserId::new(other).unwrap());
+        let (actor, kind) = (Some(command::actor(&ann(), None, false)), ConversationKind::Direct as i32);
+        let direct = Create { actor, kind, participants: vec![other.into()], ..Create::default() };
+        match apply(rows, &command::create(&app(), &id, direct)) {
+            Outcome::Accepted { seq, repeat, .. } => (seq.0, repeat),
+            outcome => panic!("{outcome:?}"),
+        }
+    };
+    assert_eq!(create(&mut rows, "bob"), (1, false));
+    apply(&mut rows, &command::raise_seq_floor(FLOOR));
+    assert_eq!(create(&mut rows, "cleo"), (FLOOR, false));
+    apply(&mut rows, &command::raise_seq_floor(2 * FLOOR));
+    assert_eq!([create(&mut rows, "bob"), create(&mut rows, "cleo")], [(1, true), (FLOOR, true)]);
 }
 
 #[test]
