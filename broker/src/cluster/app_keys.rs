@@ -1,4 +1,5 @@
 //! Reloads apps' signing keys from their configured sources into the meta shard. If a source fails, the old keys stay.
+//! Every broker also reads the operator's source for itself, since the meta shard can hold keys that a call has added.
 
 use std::{
     collections::BTreeMap,
@@ -15,6 +16,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     fetch::{self, FetchError},
+    for_app::OPERATOR_APP,
     jwks,
 };
 use thiserror::Error;
@@ -57,20 +59,26 @@ enum NoKeys {
 struct Source<'a> {
     of: &'a AppKeys,
     due: Instant,
+    /// Whether this broker led the meta shard at the last read.
+    led: bool,
     complaint: Option<String>,
 }
 
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
-    let source = |of| Source { of, due: Instant::now(), complaint: None };
+    let source = |of| Source { of, due: Instant::now(), led: false, complaint: None };
     let mut sources: Vec<Source<'_>> = node.config.apps.iter().map(source).collect();
     while !sources.is_empty() {
-        node.heartbeats.notified().await;
         let leads = node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready()) && node.meta.view().is_some();
         let now = Instant::now();
-        for source in sources.iter_mut().filter(|source| leads && source.due <= now) {
+        for source in &mut sources {
+            let is_due = source.due <= now || (leads && !source.led);
+            let is_needed = leads || source.of.app == OPERATOR_APP;
+            if !(is_due && is_needed) {
+                continue;
+            }
             let every = if matches!(source.of.keys, KeySource::Url(_)) { URLS_EVERY } else { FILES_EVERY };
-            let told = bring(&node, source.of).await.err().map(|error| error.to_string());
+            let told = bring(&node, source.of, leads).await.err().map(|error| error.to_string());
             if let Some(error) = told.as_ref().filter(|_| told != source.complaint) {
                 tracing::warn!(
                     event = "keys_unusable",
@@ -80,13 +88,14 @@ pub(crate) async fn run(node: Arc<Node>) {
                     "the app keeps the keys that it has"
                 );
             }
-            (source.complaint, source.due) = (told, Instant::now() + every);
+            (source.complaint, source.due, source.led) = (told, Instant::now() + every, leads);
         }
+        node.heartbeats.notified().await;
     }
 }
 
-/// Reads a source, and gives the app its keys if they are others.
-async fn bring(node: &Node, of: &AppKeys) -> Result<(), NoKeys> {
+/// Reads a source, and as the leader of the meta shard stores its keys if they have changed.
+async fn bring(node: &Node, of: &AppKeys, leads: bool) -> Result<(), NoKeys> {
     let keys = read(of).await?;
     let most = Rules::at(LEVEL).signing_keys;
     match keys.len() {
@@ -94,9 +103,12 @@ async fn bring(node: &Node, of: &AppKeys) -> Result<(), NoKeys> {
         count if count > most => return Err(NoKeys::TooMany(most)),
         _ => {}
     }
+    if of.app == OPERATOR_APP {
+        node.operator_keys.lock().clone_from(&keys);
+    }
     let view = node.meta.view();
     let known = view.as_ref().and_then(|view| view.apps.iter().find(|app| app.app == of.app));
-    if known.is_some_and(|known| known.keys == keys) {
+    if !leads || known.is_some_and(|known| known.keys == keys) {
         return Ok(());
     }
     let app = AppId::new(&of.app).map_err(|bad| NoKeys::Refused(bad.to_string()))?;

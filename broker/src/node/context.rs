@@ -7,7 +7,10 @@ use parking_lot::Mutex;
 use stentor_api::Receipts;
 use stentor_engine::health::{Health, NEWS};
 use stentor_gossip::Gossip;
-use stentor_proto::ids::{BrokerId, ShardId};
+use stentor_proto::{
+    ids::{BrokerId, ShardId},
+    internal::SigningKey,
+};
 use stentor_raft_store::Store;
 use stentor_transport::{Host, tls::ClientTls};
 use tokio::{
@@ -40,6 +43,8 @@ pub(crate) struct Node {
     pub(crate) links: Arc<Links>,
     pub(crate) tls: Outgoing,
     pub(crate) meta: Meta,
+    /// The keys that this broker last read from the configured source of the operator's app.
+    pub(crate) operator_keys: Mutex<Vec<SigningKey>>,
     pub(crate) moves: Moves,
     pub(crate) low_brokers: LowBrokers,
     /// Held while a replica is removed: nobody opens one meanwhile.
@@ -113,6 +118,7 @@ impl Node {
             links,
             tls,
             meta: Meta::default(),
+            operator_keys: Mutex::default(),
             moves: Moves::default(),
             low_brokers: LowBrokers::default(),
             removing: RwLock::default(),

@@ -33,9 +33,9 @@ impl Scope {
         let own_app = own.credential.app()?;
         let app = for_app.map(AppId::new).transpose()?.unwrap_or_else(|| own_app.clone());
         if let Some(named) = args.app.as_deref().filter(|named| for_app.is_none() && *named != own_app.as_str()) {
-            return Err(Failure::misuse(format_args!(
-                "the token belongs to the app `{own_app}`, and --app names `{named}`; --for-app chooses the app to act on"
-            )));
+            output.notice(&format!(
+                "warning: --app `{named}` is ignored: the token belongs to the app `{own_app}`; --for-app chooses another"
+            ));
         }
         let is_foreign = app != own_app;
         let mut context = own.clone();

@@ -75,7 +75,8 @@ fn the_operator_chooses_the_app_and_nobody_else_can() {
     let refused = run(&cluster, &format!("admin retention --for-app demo --json --token {of_user}"));
     assert_eq!(refused.error()["reason"], "ADMIN_ONLY");
     let of_admin = signed_token(&cluster, "--admin");
-    assert_eq!(run(&cluster, &format!("admin erase-user bob --app demo --token {of_admin}")).code, 2);
+    let ignored = run(&cluster, &format!("admin erase-user bob --app demo --token {of_admin}")).well();
+    assert!(ignored.stderr.contains("is ignored") && ignored.stderr.contains("app: operator\n"), "{}", ignored.stderr);
 
     let operator = |command: &str| {
         let row =
@@ -96,6 +97,11 @@ fn the_operator_chooses_the_app_and_nobody_else_can() {
     eventually("the token is refused", || (!is_accepted()).then_some(()));
     assert_eq!(operator("erase-user bob")["messages"], 1);
     assert!(!has_message());
+
+    // The meta shard keeps the key, but the broker has not read it from the configured source.
+    fs::remove_file(cluster.dir().join("operator.pub")).unwrap();
+    configure_apps(&cluster, &["operator"]);
+    assert_eq!(signed(&cluster, "operator", "admin retention --for-app demo --json").error()["reason"], "WRONG_APP");
 
     // The name alone gives no right: any admin can create an app.
     configure_apps(&cluster, &[]);

@@ -86,7 +86,8 @@ impl Cluster for Api {
         let (token, target) = ForApp::split(bearer)?;
         let mut caller = view.keys.verify(token, self.node.host.wall_ms() / 1_000)?;
         if let Some(target) = target {
-            caller.claims = operator::act_for(&self.node.config.apps, &view.apps, caller.claims, target)?;
+            let has_operator_key = self.node.operator_keys.lock().iter().any(|key| caller.is_signed_by(key));
+            caller.claims = operator::act_for(has_operator_key, &view.apps, caller.claims, target)?;
         }
         Ok(caller)
     }

@@ -1,5 +1,5 @@
-//! Lets the operator's admin token act on another app. The right comes from the brokers' configuration, never from the
-//! app's name alone: any admin can create an app of any free name.
+//! Lets the operator's admin token act on another app. The right comes from a key in the configured source, never
+//! from the app's name alone: any admin can create an app of any free name.
 
 use stentor_proto::{internal::AppInfo, reason::Reason, text::quoted, v1::Refusal};
 use stentor_transport::{
@@ -7,11 +7,10 @@ use stentor_transport::{
     token::Claims,
 };
 
-use crate::base::config::AppKeys;
-
-/// The claims with which a verified caller acts on `target`.
+/// The claims with which a verified caller acts on `target`. `has_operator_key`: a key that this broker has read from
+/// the configured source has signed the token.
 pub(super) fn act_for(
-    configured: &[AppKeys],
+    has_operator_key: bool,
     apps: &[AppInfo],
     claims: Claims,
     target: ForApp,
@@ -19,10 +18,10 @@ pub(super) fn act_for(
     if !claims.admin {
         return Err(Reason::AdminOnly.refusal());
     }
-    if claims.app.as_str() != OPERATOR_APP || !configured.iter().any(|keys| keys.app == OPERATOR_APP) {
+    if claims.app.as_str() != OPERATOR_APP || !has_operator_key {
         return Err(Reason::WrongApp.with(format!(
-            "only an admin of the app `{OPERATOR_APP}` may act on another app, and only where `[[apps]]` of the brokers' \
-             configuration names it"
+            "only an admin of the app `{OPERATOR_APP}` may act on another app, and only with a key that the broker has \
+             read from the source in `[[apps]]` of its configuration"
         )));
     }
     if !apps.iter().any(|known| known.app == target.app.as_str()) {

@@ -132,6 +132,11 @@ impl Caller {
     pub fn token_digest(&self) -> &[u8; 32] {
         &self.mark.token
     }
+
+    /// Whether this key has signed the token.
+    pub fn is_signed_by(&self, key: &SigningKey) -> bool {
+        public_key(key).is_some_and(|key| key.bytes == self.mark.key)
+    }
 }
 
 /// What of a token's header counts.
