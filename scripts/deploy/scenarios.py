@@ -1,10 +1,11 @@
-"""What operators do to a release without load: changes of ports, autoscaling, GitOps, and the loss of all volumes."""
+"""What operators do to a release without load: ports, autoscaling, GitOps, lost volumes, erasure and benchmarks."""
 
+import json
 import subprocess
 from collections.abc import Callable, Iterator
 from functools import partial
 
-from kube import NAME, Failed, Release, Step, Values, eventually, expect
+from kube import CHART, NAME, RELEASE, Client, Failed, Release, Step, Values, eventually, expect, run
 
 GATEWAY = f"{NAME}-gateway"
 BROKERS = "--selector=app.kubernetes.io/component=broker"
@@ -185,10 +186,74 @@ def git_ops(release: Release) -> Iterator[Step]:
     yield "the brokers lose all volumes, and wait", lose
 
 
+def admin(release: Release, *args: str) -> str:
+    """The manual's shell function."""
+    command = ("/usr/local/bin/stentor", "admin", *args, "--server", f"{GATEWAY}:443")
+    return release.kubectl("exec", f"deployment/{NAME}-canary", "--", *command)
+
+
+def erase(release: Release, app: Client, user: str, *flags: str) -> None:
+    """Erases a user who wrote to bob. A dry run must change nothing."""
+    app.call("conversation", "create", "--id", user, "--kind", "group", "--user", "bob", "--participant", user)
+    app.call("send", user, "forget this", "--user", user)
+    app.call("send", user, "keep this", "--user", "bob")
+
+    def texts() -> list[str]:
+        lines = app.call("history", user, "--user", "bob", "--kind", "message", "--linearizable", "--json")
+        return [event["body"] for event in map(json.loads, lines.splitlines()) if event.get("body")]
+
+    admin(release, "erase-user", user, *flags, "--dry-run")
+    expect("texts after a dry run", texts(), ["forget this", "keep this"])
+    report = json.loads(admin(release, "erase-user", user, *flags, "--json").splitlines()[-1])
+    expect("the app in the report", report["app"], app.app)
+    expect("texts after the erasure", texts(), ["keep this"])
+
+
+def bench(release: Release) -> str:
+    """Runs a benchmark as the manual says, and checks its report."""
+    args = ["send", "--conversations", 8, "--rate", 40, "--seconds", 5, "--warm-up", 1, "--repeats", 1]
+    job = json.dumps({"enabled": True, "workers": 2, "json": True, "args": args})
+    place = ("--namespace", release.space)
+    values = run("helm", "get", "values", RELEASE, *place, "--output", "yaml")
+    only = ("--values", "-", "--show-only", "templates/bench.yaml", f"--set-json=bench={job}")
+    release.kubectl(
+        "create", "--filename", "-", text=run("helm", "template", RELEASE, CHART, *place, *only, text=values)
+    )
+    for name in (f"{NAME}-bench", f"{NAME}-bench-worker"):
+        release.kubectl("wait", f"job/{name}", "--for=jsonpath={.status.conditions[0].type}", "--timeout=600s")
+        if release.get("job", name)["status"].get("failed"):
+            raise Failed(release.kubectl("logs", f"job/{name}"))
+    log = release.kubectl("logs", f"job/{NAME}-bench").splitlines()
+    (report,) = (json.loads(line) for line in log if line.startswith('{"format"'))
+    outcome = report["phases"][0]["median"]
+    expect("workers and errors", (len(report["workers"]), outcome["errors"]), (2, 0))
+    if not (outcome["count"] and outcome["server_cpu_us"]):
+        raise Failed(f"the report has no messages, or no CPU time of the servers: {outcome}")
+    selector = f"--selector=app.kubernetes.io/instance={RELEASE},app.kubernetes.io/component=bench"
+    release.kubectl("delete", "job,service,networkpolicy", "--cascade=foreground", selector)
+    return f"2 workers, {outcome['count']} messages, processes {', '.join(outcome['processes'])}"
+
+
+def operate(release: Release) -> Iterator[Step]:
+    """The manual's commands, on a cluster whose users live in an app with its own key."""
+    key = release.folder / "backend.key"
+    run("openssl", "genpkey", "-algorithm", "ed25519", "-out", key)
+    apps = [{"name": "my-app", "keys": {key.stem: run("openssl", "pkey", "-in", key, "-pubout")}}]
+    yield "install", lambda: release.install(SMALL | {"broker.replicas": 3, "apps": apps})
+    operator = release.client()
+    app = Client(operator.stentor, operator.server, operator.ca, key, "my-app")
+    yield "the app's users write", app.exchange
+    yield "erase a user with --for-app", partial(erase, release, app, "cat", "--for-app", "my-app")
+    yield "set canary.adminApp", lambda: release.upgrade({"canary.adminApp": "my-app"})
+    yield "erase a user without --for-app", partial(erase, release, app, "dan")
+    yield "a bench Job", partial(bench, release)
+
+
 ALL: dict[str, Callable[[Release], Iterator[Step]]] = {
     "ports": ports,
     "host-port": host_port,
     "autoscaling": autoscaling,
     "lost": lost,
     "gitops": git_ops,
+    "operate": operate,
 }
