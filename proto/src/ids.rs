@@ -232,12 +232,19 @@ impl Seq {
         Self((self.0 / ERA + 1) * ERA)
     }
 
-    /// Whether this seq is valid where `next` is expected: it equals `next`, or starts a later era.
+    /// Whether this seq is valid where `next` is expected: it equals `next`, or is a later one that can be a seq floor.
     pub fn follows(self, next: Self) -> bool {
-        self == next || self > next && self.0.is_multiple_of(ERA)
+        self == next || self > next && self.0.is_multiple_of(FLOOR_STEP)
+    }
+
+    /// As [`Self::follows`] below apply level 5, where seqs skip only to the start of an era.
+    pub fn follows_by_era(self, next: Self) -> bool {
+        self.follows(next) && (self == next || self.0.is_multiple_of(ERA))
     }
 }
 
+/// Every seq floor is a multiple of this, and so is the start of an era.
+const FLOOR_STEP: u64 = 1 << 24;
 /// Seqs of one era: a day at 50,000 events a second. A `double` holds two million eras.
 const ERA: u64 = 1 << 32;
 

@@ -26,7 +26,7 @@ use tokio::{
 
 use crate::{
     cache::{Drained, Layer},
-    conversation_index,
+    changes, conversation_index,
     db::{Batch, Db, DbError},
     erased::Erasing,
     exec::{Exec, Worker},
@@ -182,6 +182,7 @@ impl Writer {
             }
         }
         let tasks = task_index::update(&self.db, (job.core.shard, &job.row), &job.layer, &mut batch)?;
+        changes::record(&self.db, (job.core.shard, &job.core.slots), &job.row, &job.layer, &mut batch)?;
         conversation_index::update(&self.db, (job.core.shard, &job.row), &job.layer, &mut batch)?;
         let erasing = Erasing::of(&self.db, &job.layer)?;
         // Before the new blocks: the conversation may have been created again.

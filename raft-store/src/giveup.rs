@@ -9,7 +9,7 @@ use stentor_engine::key::RowKey;
 use stentor_proto::{ids::ShardId, internal};
 
 use crate::{
-    conversation_index,
+    changes, conversation_index,
     db::{Db, DbError},
     install,
     logkey::{self, LogKind},
@@ -41,6 +41,7 @@ pub(crate) fn wipe(db: &Db, shard: ShardId, slots: &Range<u16>) -> Result<(), Db
     db.drop_tables(&from, &end, sequence)?;
     rows.delete_range(from, end);
     task_index::remove(shard, &mut rows);
+    changes::remove(shard, &mut rows);
     conversation_index::remove(shard, &mut rows);
     db.write(rows)
 }

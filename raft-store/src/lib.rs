@@ -5,7 +5,9 @@
 
 mod apply;
 pub mod baseline;
+pub mod blocks;
 mod cache;
+pub mod changes;
 mod checkpoint;
 mod conversation_index;
 mod db;

@@ -101,6 +101,8 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         founded_level: cluster.founded_level,
         gossip_keys: cluster.gossip_keys,
         backup_ms: cluster.backup_ms,
+        lineage: cluster.lineage,
+        restoring: cluster.restoring,
         slots,
         placement,
         brokers,
@@ -214,6 +216,14 @@ fn warn_of_bootstrap(node: &Node, view: &MetaView) {
     // Once, with what is there when it starts: brokers that come later may be in its file already.
     if node.moves.warned.swap(true, Ordering::Relaxed) || node.config.bootstrap.is_none() {
         return;
+    }
+    if !node.config.development {
+        tracing::warn!(
+            target: NEWS,
+            event = "bootstrap_present",
+            "the cluster exists: remove `[bootstrap]` from the configuration of all brokers, or they create an empty \
+             cluster when all their data is lost"
+        );
     }
     let configured = |broker: &&BrokerInfo| node.config.peers.iter().any(|peer| peer.broker.0 == broker.broker);
     if let Some(missing) = view.brokers.iter().find(|broker| !configured(broker)) {

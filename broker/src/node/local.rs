@@ -49,7 +49,7 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     let hosted = node.replicas.get(shard).ok_or(Unfit::NotHere)?;
     let fits = match command::target_shard_slot(&decoded) {
         Some(slot) => hosted.slots.contains(&slot.0),
-        None => shard == META_SHARD,
+        None => shard == META_SHARD || matches!(decoded.op, Some(Op::RaiseSeqFloor(_))),
     };
     if !fits {
         return Err(Unfit::NotHere);

@@ -9,7 +9,9 @@ use stentor_engine::{membership::Goal, meta::numbers, placement::SlotMap, rescue
 use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
-    internal::{AppInfo, BrokerInfo, BrokerRow, BrokerState, LeaderHint, PlacementRow, PlacementView, Revoke, Revoked},
+    internal::{
+        AppInfo, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, PlacementRow, PlacementView, Revoke, Revoked,
+    },
     reason::Reason,
     v1::Refusal,
 };
@@ -56,6 +58,10 @@ pub(crate) struct MetaView {
     pub(crate) gossip_keys: Vec<Bytes>,
     /// When the newest complete backup was begun; 0: there is none.
     pub(crate) backup_ms: u64,
+    /// Which backups are this cluster's.
+    pub(crate) lineage: Option<Lineage>,
+    /// The source of an unfinished restore; 0: none.
+    pub(crate) restoring: u64,
     /// Of this shard's log, that the picture shows at least.
     pub(crate) position: u64,
     /// The number of completed rescues.
@@ -164,6 +170,11 @@ pub(crate) struct Meta(watch::Sender<Option<Arc<MetaView>>>);
 impl Meta {
     pub(crate) fn view(&self) -> Option<Arc<MetaView>> {
         self.0.borrow().clone()
+    }
+
+    /// Whether a restore is unfinished. Background work waits meanwhile, so that the rows can be compared with the backup.
+    pub(crate) fn is_restoring(&self) -> bool {
+        self.0.borrow().as_ref().is_some_and(|view| view.restoring != 0)
     }
 
     pub(crate) fn watch(&self) -> watch::Receiver<Option<Arc<MetaView>>> {

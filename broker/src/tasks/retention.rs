@@ -34,7 +34,7 @@ pub(crate) async fn run(node: Arc<Node>) {
     let every_ms = node.config.store.expire_every_ms.max(100);
     loop {
         crate::node::space::sleep_unless_low(&node, Duration::from_millis(every_ms - node.wall_ms() % every_ms)).await;
-        for hosted in node.replicas.all().iter().filter(|hosted| hosted.ready()) {
+        for hosted in node.replicas.all().iter().filter(|hosted| hosted.ready() && !node.meta.is_restoring()) {
             shard(&node, hosted).await;
         }
     }

@@ -56,7 +56,11 @@ async fn lead(node: &Node, hosted: &HostedShard) {
         let now_ms = node.wall_ms();
         for (kind, window) in TaskKind::ALL.into_iter().zip(&mut windows) {
             // A read fails only if the replica or the broker is stopping.
-            let pending = candidates(&hosted.reader, kind, window, now_ms).await.unwrap_or_default();
+            let mut pending = candidates(&hosted.reader, kind, window, now_ms).await.unwrap_or_default();
+            // Checked after the read: a restore begins before its first row is written. `poll` wakes the runner later.
+            if node.meta.is_restoring() {
+                pending.clear();
+            }
             let started = window.start(&pending, now_ms);
             hosted.effects.oldest_task_ms.lock()[kind as usize] = window.oldest_ms();
             let batches = started.chunk_by(|a, b| owner(a) == owner(b)).map(<[Task]>::to_vec);

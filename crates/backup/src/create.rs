@@ -3,44 +3,74 @@
 //! stored.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     sync::atomic::{AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 
-use bytes::Bytes;
-use futures_util::{Stream, StreamExt, TryStreamExt, stream};
-use stentor_engine::{
-    key::{Kind, Parts},
-    kinds::Backup,
-    rows::Row,
+use futures_util::{
+    StreamExt, TryStreamExt,
+    stream::{self, BoxStream},
 };
-use stentor_proto::record;
+use stentor_engine::{key::Kind, kinds::Backup, rows::Row};
+use stentor_proto::{
+    record,
+    v1::{ReadShardRequest, ReadShardResponse},
+};
 use stentor_raft_store::snapshot::{events_of, rows_of};
 
 use crate::{
-    chunk,
-    cutter::{Cutter, Rows},
-    manifest::{App, Manifest, Piece, Shard, Totals, What},
+    incremental,
+    lineage::Lineage,
+    manifest::{App, Cursor, Hex, Manifest, Piece, Shard, Totals, What},
     place::{BackupError, Place},
+    run::{Store, Writer, entity_of, parts_of},
 };
 
 /// Shards that are read at a time.
 const SHARDS_AT_ONCE: usize = 4;
 /// How often a shard is tried: its leader may change.
 const ATTEMPTS: u32 = 5;
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-/// Events of a period that is over lie in chunks of their own, which never change.
+/// A full read puts the events of each finished period into a run of their own, so that the next one finds it unchanged.
 const PERIOD_MS: u64 = 32 * DAY_MS;
+/// The most unfinished conversations that a cursor lists, which is the most that a broker accepts.
+const MAX_UNFINISHED: usize = 1_024;
 
-/// A cluster that is backed up.
-pub trait Source: Sync {
-    /// Rows in the order of their keys, as snapshots have them.
-    type Rows: Stream<Item = Result<Bytes, BackupError>> + Send + Unpin;
+/// The responses to one read of a shard; at least one.
+pub type Pages<'a> = BoxStream<'a, Result<ReadShardResponse, BackupError>>;
 
-    /// All rows of a shard's conversations, or of its users, with everything that was acknowledged before the call.
-    fn rows(&self, shard: u32, users: bool) -> impl Future<Output = Result<Self::Rows, BackupError>> + Send;
+/// The shard leaders of a cluster that is backed up.
+pub trait Leaders: Sync {
+    /// Reads a shard, with everything that was acknowledged before the call.
+    fn read(&self, request: ReadShardRequest) -> impl Future<Output = Result<Pages<'static>, BackupError>> + Send;
+}
+
+/// What a manifest says about the cluster.
+#[derive(Debug, Clone, Default)]
+pub struct About {
+    /// Its configured id.
+    pub cluster_id: String,
+    /// Its lineage, if it has recorded one.
+    pub lineage: Option<Lineage>,
+    /// When its last complete backup began; 0: it has none.
+    pub backup_ms: u64,
+    /// Its apps.
+    pub apps: Vec<App>,
+    /// Its data shards.
+    pub shards: Vec<Shard>,
+    /// The shards without a leader, which may include the meta shard.
+    pub leaderless: Vec<u32>,
+}
+
+/// How to back up.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Options {
+    /// Read everything, not only the changes.
+    pub full: bool,
+    /// Leave out the shards that cannot be read.
+    pub partial: bool,
 }
 
 /// A new backup.
@@ -50,35 +80,80 @@ pub struct Created {
     pub manifest: Manifest,
     /// Bytes that were stored for it; the rest was there.
     pub stored_bytes: u64,
+    /// Bytes of rows that were read from the brokers.
+    pub read_bytes: u64,
 }
 
-/// Backs up a cluster, whose id, apps and shards are given, now.
+/// A cluster's lineage. One that has recorded none continues the last backup that it has noted, or else is new.
 ///
 /// # Errors
-/// See [`BackupError`]. Chunks may be left over, which the next backup uses or [`crate::prune`] removes.
-pub async fn create<S: Source>(
+/// See [`BackupError`].
+pub async fn lineage(place: &Place, about: &About) -> Result<Lineage, BackupError> {
+    if let Some(lineage) = about.lineage {
+        return Ok(lineage);
+    }
+    let id = Manifest::new(String::new(), about.backup_ms).id;
+    let last = match place.manifests().await?.into_iter().rfind(|(known, _)| *known == id) {
+        Some((_, at)) if about.backup_ms > 0 => readable(place.manifest_at(&at).await)?,
+        _ => None,
+    };
+    let last = last.filter(|last| last.cluster_id == about.cluster_id);
+    last.as_ref().and_then(|last| last.lineage).map_or_else(|| Lineage::new(last.as_ref()), Ok)
+}
+
+/// Damage to an old backup must not prevent a new one. A missing or wrong key must.
+fn readable(manifest: Result<Manifest, BackupError>) -> Result<Option<Manifest>, BackupError> {
+    if matches!(manifest, Err(BackupError::Damaged { .. })) { Ok(None) } else { manifest.map(Some) }
+}
+
+/// The backup to build on, and a backup with conversations that is another cluster's if there is none.
+async fn previous(place: &Place, lineage: Lineage) -> Result<(Option<Manifest>, Option<String>), BackupError> {
+    let (mut partial, mut foreign) = (None, None);
+    for (_, at) in place.manifests().await?.iter().rev() {
+        let Some(manifest) = readable(place.manifest_at(at).await)? else { continue };
+        if !lineage.owns(&manifest) {
+            foreign = foreign.or((manifest.totals.conversations > 0).then_some(manifest.id));
+        } else if manifest.is_partial() {
+            partial.get_or_insert(manifest);
+        } else {
+            return Ok((Some(manifest), None));
+        }
+    }
+    Ok((partial, foreign))
+}
+
+/// Backs up a cluster.
+///
+/// # Errors
+/// See [`BackupError`]. Chunks may be left over, which [`crate::prune`] removes.
+pub async fn create<S: Leaders>(
     place: &Place,
     source: &S,
-    (cluster_id, apps, shards): (String, Vec<App>, Vec<Shard>),
-    now_ms: u64,
+    about: About,
+    (options, now_ms): (Options, u64),
 ) -> Result<Created, BackupError> {
-    let known = match place.manifests().await?.pop() {
-        Some((_, newest)) => place.manifest_at(&newest).await.map(|newest| newest.pieces).unwrap_or_default(),
-        None => Vec::new(),
-    };
+    let lineage = lineage(place, &about).await?;
+    let (base, foreign) = previous(place, lineage).await?;
+    let mut base = base.filter(|base| base.encrypted == place.key.is_some()).unwrap_or_default();
+    if options.full || !lineage.made(&base) || base.shards != about.shards {
+        base.cursors.clear();
+    }
     let there = place.chunks().await?;
-    let known = known.into_iter().map(|piece| piece.chunk).filter(|chunk| there.contains_key(chunk)).collect();
-    let storing = Storing { place, known, stored: AtomicU64::new(0), now_ms };
-    let mut manifest = Manifest::new(cluster_id, now_ms);
-    (manifest.apps, manifest.shards) = (apps, shards);
-    for users in [false, true] {
-        let shards: Vec<u32> = manifest.shards.iter().map(|shard| shard.shard).collect();
-        let read = stream::iter(shards).map(|shard| storing.shard(source, shard, users)).buffered(SHARDS_AT_ONCE);
-        let read: Vec<(Vec<Piece>, Totals)> = read.try_collect().await?;
-        for (pieces, totals) in read {
-            manifest.pieces.extend(pieces);
-            manifest.totals.add(&totals);
-        }
+    let known = base.pieces.iter().map(|piece| piece.chunk.clone()).filter(|chunk| there.contains_key(chunk)).collect();
+    let (stored_bytes, read_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
+    let store = Store { place, known: &known, stored_bytes: &stored_bytes };
+    let reading = Reading { source, store, base: &base, read_bytes: &read_bytes, now_ms };
+
+    let mut manifest = Manifest::new(about.cluster_id, now_ms);
+    (manifest.apps, manifest.shards, manifest.lineage) = (about.apps, about.shards, Some(lineage));
+    manifest.encrypted = place.key.is_some();
+    reading.shards(&mut manifest, options.partial.then_some(about.leaderless)).await?;
+    manifest.totals = Totals::of(&manifest.pieces);
+    if let Some(foreign) = foreign.filter(|_| manifest.totals.conversations == 0 && !manifest.is_partial()) {
+        return Err(BackupError::Cluster(format!(
+            "this cluster has no conversations, and backup {foreign} is another cluster's: if this one replaces a lost \
+             one, run `stentor admin restore`; otherwise back it up to another place"
+        )));
     }
     let taken = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     manifest.done_ms = u64::try_from(taken.as_millis()).unwrap_or_default().max(now_ms);
@@ -89,150 +164,165 @@ pub async fn create<S: Source>(
         return Err(BackupError::Damaged { object: place.chunk(&gone.chunk).to_string(), what });
     }
     place.put_manifest(&manifest).await?;
-    Ok(Created { manifest, stored_bytes: storing.stored.into_inner() })
+    Ok(Created { manifest, stored_bytes: stored_bytes.into_inner(), read_bytes: read_bytes.into_inner() })
 }
 
-impl Totals {
-    fn add(&mut self, more: &Self) {
-        self.conversations += more.conversations;
-        self.users += more.users;
-        self.events += more.events;
-        self.bytes += more.bytes;
-    }
+/// The chunks of a shard's conversations or users, and the conversations that were left out.
+pub(crate) type Read = (Vec<Piece>, Vec<Hex>);
+
+/// The error for rows from a broker that are not as expected.
+pub(crate) fn bad_rows(what: String) -> BackupError {
+    BackupError::Cluster(format!("a broker sent invalid rows: {what}"))
 }
 
-struct Storing<'a> {
-    place: &'a Place,
-    /// Chunks of the backup before.
-    known: HashSet<String>,
-    stored: AtomicU64,
+struct Reading<'a, S> {
+    source: &'a S,
+    store: Store<'a>,
+    base: &'a Manifest,
+    read_bytes: &'a AtomicU64,
     now_ms: u64,
 }
 
-impl Storing<'_> {
-    async fn shard<S: Source>(&self, source: &S, shard: u32, users: bool) -> Result<(Vec<Piece>, Totals), BackupError> {
-        let mut attempt = 1;
+impl<S: Leaders> Reading<'_, S> {
+    /// Fills a manifest. With `skipped`, those shards and all others that cannot be read are left out.
+    async fn shards(&self, manifest: &mut Manifest, skipped: Option<Vec<u32>>) -> Result<(), BackupError> {
+        let is_partial = skipped.is_some();
+        let mut missing: BTreeSet<u32> = skipped.into_iter().flatten().collect();
+        for users in [false, true] {
+            let shards = manifest.shards.iter().map(|shard| shard.shard);
+            let shards: Vec<u32> = shards.filter(|shard| !missing.contains(shard)).collect();
+            let read = stream::iter(shards).map(|shard| async move { (shard, self.shard(shard, users).await) });
+            let mut read = read.buffered(SHARDS_AT_ONCE);
+            while let Some((shard, result)) = read.next().await {
+                match result {
+                    Ok((pieces, cursor)) => {
+                        manifest.pieces.extend(pieces);
+                        manifest.cursors.extend(cursor);
+                    }
+                    Err(BackupError::Cluster(_)) if is_partial => missing.extend([shard]),
+                    Err(BackupError::Cluster(why)) => {
+                        return Err(BackupError::Cluster(format!("{why}; --partial backs up the other shards")));
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        if manifest.shards.iter().all(|shard| missing.contains(&shard.shard)) {
+            return Err(BackupError::Cluster("no shard has a leader: see `stentor doctor`".into()));
+        }
+        manifest.pieces.retain(|piece| !missing.contains(&piece.shard));
+        manifest.cursors.retain(|cursor| !missing.contains(&cursor.shard));
+        manifest.set_missing(missing.into_iter().collect());
+        Ok(())
+    }
+
+    async fn shard(&self, shard: u32, users: bool) -> Result<(Vec<Piece>, Option<Cursor>), BackupError> {
+        let is_its = |piece: &&Piece| piece.shard == shard && (piece.what == What::Users) == users;
+        let old: Vec<Piece> = self.base.pieces.iter().filter(is_its).cloned().collect();
+        let cursor = self.base.cursors.iter().find(|cursor| cursor.shard == shard && cursor.users == users);
+        let mut cursor = cursor.filter(|_| old.iter().all(|piece| self.store.known.contains(&piece.chunk)));
+        let (none, mut attempt) = (HashSet::new(), 1);
+        let mut store = self.store;
         loop {
-            match self.try_shard(source, shard, users).await {
+            match self.try_shard(store, (shard, users), cursor, &old).await {
                 Err(BackupError::Cluster(_)) if attempt < ATTEMPTS => {
                     attempt += 1;
-                    tokio::time::sleep(AGAIN).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
+                // The changes do not apply to the previous backup, so nothing of it is trusted.
+                Err(BackupError::Damaged { .. }) if cursor.is_some() => (cursor, store.known) = (None, &none),
                 done => return done,
             }
         }
     }
 
-    async fn try_shard<S: Source>(
+    async fn try_shard(
         &self,
-        source: &S,
-        shard: u32,
-        users: bool,
-    ) -> Result<(Vec<Piece>, Totals), BackupError> {
+        store: Store<'_>,
+        (shard, users): (u32, bool),
+        cursor: Option<&Cursor>,
+        old: &[Piece],
+    ) -> Result<(Vec<Piece>, Option<Cursor>), BackupError> {
+        let since = cursor.map(|cursor| cursor.position.0.clone().into()).unwrap_or_default();
+        let whole = cursor.iter().flat_map(|cursor| &cursor.unfinished).map(|prefix| prefix.0.clone().into()).collect();
+        let mut pages = self.source.read(ReadShardRequest { shard, users, since, whole }).await?;
+        let first = pages.try_next().await?.ok_or_else(|| bad_rows("the stream is empty".into()))?;
+        let (position, is_incremental) = (Hex(first.position.to_vec()), first.incremental);
+        let count = |page: &ReadShardResponse| {
+            self.read_bytes.fetch_add(page.rows.len() as u64, Relaxed);
+        };
+        let pages = stream::iter([Ok(first)]).chain(pages).inspect_ok(count).boxed();
         let what = if users { What::Users } else { What::Conversations };
-        let (mut rows, mut events) = (Cutter::default(), BTreeMap::<u64, (Cutter, Vec<Piece>)>::new());
-        let (mut pieces, mut totals) = (Vec::new(), Totals::default());
-        let (mut read, mut reading) = (source.rows(shard, users).await?, Reading::default());
-        while let Some(chunk) = read.next().await {
-            let chunk = chunk?;
-            for row in rows_of(&chunk) {
-                let damaged = |what| BackupError::Cluster(format!("shard {shard}: {what}"));
-                let (key, value) = row.map_err(damaged)?;
-                let kind = Parts::of(key).ok_or_else(|| damaged("a row is under no key".into()))?.kind;
-                reading.look(kind, key, value).map_err(damaged)?;
-                if reading.is_unfinished || !matches!(kind.policy().backup, Backup::Rows | Backup::Events) {
-                    continue;
-                }
-                match count(kind, key, value, &mut totals).map_err(damaged)? {
-                    None => {
-                        if let Some(rows) = rows.push(key, value) {
-                            pieces.push(self.store(what, shard, rows).await?);
-                        }
-                    }
-                    Some(stamp_ms) => {
-                        let (cutter, pieces) = events.entry(reading.period(stamp_ms, self.now_ms)).or_default();
-                        if let Some(rows) = cutter.push(key, value) {
-                            pieces.push(self.store(What::Events, shard, rows).await?);
-                        }
-                    }
-                }
-            }
-        }
-        // Events come back first, the oldest before the others.
-        let mut all = Vec::new();
-        for (cutter, pieces) in events.into_values() {
-            all.extend(pieces);
-            if let Some(rows) = cutter.finish() {
-                all.push(self.store(What::Events, shard, rows).await?);
-            }
-        }
-        all.append(&mut pieces);
-        if let Some(rows) = rows.finish() {
-            all.push(self.store(what, shard, rows).await?);
-        }
-        totals.bytes = all.iter().map(|piece| piece.bytes).sum();
-        Ok((all, totals))
-    }
-
-    async fn store(&self, what: What, shard: u32, rows: Rows) -> Result<Piece, BackupError> {
-        let bytes = rows.bytes.len() as u64;
-        let (name, rows) = blocking(move || Ok((chunk::name(&rows), rows))).await?;
-        if !self.known.contains(&name) {
-            let sealed = blocking(move || chunk::seal(&rows)).await?;
-            self.stored.fetch_add(sealed.len() as u64, Relaxed);
-            self.place.put(&self.place.chunk(&name), sealed).await?;
-        }
-        Ok(Piece { what, shard, chunk: name, bytes })
+        let (pieces, unfinished) = match is_incremental {
+            true => incremental::apply(store, (what, shard), old, pages).await?,
+            false => full(store, (what, shard), pages, self.now_ms).await?,
+        };
+        let can_continue = !position.0.is_empty() && unfinished.len() <= MAX_UNFINISHED;
+        Ok((pieces, can_continue.then_some(Cursor { shard, users, position, unfinished })))
     }
 }
 
-async fn blocking<R: Send + 'static>(
-    work: impl FnOnce() -> std::io::Result<R> + Send + 'static,
-) -> Result<R, BackupError> {
-    let failed = |error: &dyn std::fmt::Display| BackupError::Cluster(format!("cannot compress: {error}"));
-    tokio::task::spawn_blocking(work).await.map_err(|error| failed(&error))?.map_err(|error| failed(&error))
+/// Stores all rows of a shard's conversations or users.
+async fn full(
+    store: Store<'_>,
+    (what, shard): (What, u32),
+    mut pages: Pages<'_>,
+    now_ms: u64,
+) -> Result<Read, BackupError> {
+    let (mut rows, mut events) = (Writer::new(store, what, shard, 0), BTreeMap::new());
+    let (mut unfinished, mut periods) = (Vec::<Hex>::new(), Periods::default());
+    while let Some(page) = pages.try_next().await? {
+        for row in rows_of(&page.rows) {
+            let (key, value) = row.map_err(bad_rows)?;
+            let parts = parts_of(key).map_err(bad_rows)?;
+            match parts.kind.policy().backup {
+                _ if unfinished.last().is_some_and(|entity| key.starts_with(&entity.0)) => {}
+                Backup::Events => {
+                    let run = periods.next(first_stamp(key, value).map_err(bad_rows)?, now_ms);
+                    let run = events.entry(run).or_insert_with(|| Writer::new(store, What::Events, shard, run));
+                    run.push(key, value).await?;
+                }
+                Backup::Rows => {
+                    let row = Row::decode(key, value).map_err(|error| bad_rows(error.to_string()))?;
+                    if parts.kind == Kind::Conversation {
+                        periods = Periods::default();
+                    }
+                    match row {
+                        Row::Conversation(head) if head.kind == 0 => {
+                            unfinished.push(Hex(entity_of(key, &parts).into()))
+                        }
+                        _ => rows.push(key, value).await?,
+                    }
+                }
+                Backup::Manifest | Backup::Local => {}
+            }
+        }
+    }
+    // Events come back first, the oldest before the others.
+    let mut pieces = Vec::new();
+    for run in events.into_values().chain([rows]) {
+        pieces.extend(run.finish().await?);
+    }
+    Ok((pieces, unfinished))
 }
 
-/// The conversation whose rows are being read; its head comes first.
+fn first_stamp(key: &[u8], value: &[u8]) -> Result<u64, String> {
+    let (_, events) = events_of(key, value)?;
+    let first = events.first().ok_or("a block is empty")?;
+    record::header(first).map(|header| header.stamp_ms).map_err(|error| error.to_string())
+}
+
+/// The period of a conversation's last block.
 #[derive(Default)]
-struct Reading {
-    /// It is just being restored there: it has no kind yet.
-    is_unfinished: bool,
-    /// Of its last block.
-    period: u64,
-}
+struct Periods(u64);
 
-impl Reading {
-    fn look(&mut self, kind: Kind, key: &[u8], value: &[u8]) -> Result<(), String> {
-        if kind == Kind::Conversation {
-            let head = Row::decode(key, value).map_err(|error| error.to_string())?;
-            *self = Self { is_unfinished: matches!(head, Row::Conversation(head) if head.kind == 0), period: 0 };
-        }
-        Ok(())
-    }
-
+impl Periods {
     /// The period of its next block. Blocks are restored in the order of their periods, so none has an earlier one than the
     /// block before it, though stamps can fall where a conversation was restored.
-    fn period(&mut self, stamp_ms: u64, now_ms: u64) -> u64 {
-        self.period = self.period.max(period(stamp_ms, now_ms));
-        self.period
+    fn next(&mut self, stamp_ms: u64, now_ms: u64) -> u64 {
+        self.0 = self.0.max(period(stamp_ms, now_ms));
+        self.0
     }
-}
-
-/// Counts a row. The stamp of the first event of a block; `None` for any other row.
-fn count(kind: Kind, key: &[u8], value: &[u8], totals: &mut Totals) -> Result<Option<u64>, String> {
-    match kind {
-        _ if kind.policy().backup == Backup::Events => {
-            let (_, events) = events_of(key, value)?;
-            totals.events += events.len() as u64;
-            let first = events.first().ok_or("a block is empty")?;
-            return Ok(Some(record::header(first).map_err(|error| error.to_string())?.stamp_ms));
-        }
-        Kind::Conversation => totals.conversations += 1,
-        Kind::User => totals.users += 1,
-        _ => {}
-    }
-    Row::decode(key, value).map(|_| None).map_err(|error| error.to_string())
 }
 
 /// Where the period of an event begins: of days in the present one, which changes with every backup, and whole otherwise.
@@ -243,73 +333,12 @@ fn period(stamp_ms: u64, now_ms: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use stentor_engine::key::Entity;
-    use stentor_proto::internal::{ConversationRow, ParticipantRow};
-    use stentor_raft_store::snapshot::put_row;
-
     use super::*;
-    use crate::{prune, verify};
-
-    /// A shard with one conversation that is there, and one that is just being restored.
-    struct One(&'static str);
-
-    impl Source for One {
-        type Rows = stream::Iter<std::vec::IntoIter<Result<Bytes, BackupError>>>;
-
-        async fn rows(&self, _: u32, users: bool) -> Result<Self::Rows, BackupError> {
-            let mut rows = Vec::new();
-            for (id, kind) in [(self.0, 2), ("unfinished", 0)] {
-                let entity = Entity::conversation("app", id);
-                let head = Row::from(ConversationRow { kind, next_seq: 1, ..ConversationRow::default() });
-                for (key, row) in [(entity.head(), head), (entity.participant("ann"), ParticipantRow::default().into())]
-                {
-                    put_row(key.as_bytes(), &row.encode(&key), &mut rows);
-                }
-            }
-            Ok(stream::iter(if users { vec![] } else { vec![Ok(rows.into())] }))
-        }
-    }
-
-    #[tokio::test]
-    async fn old_backups_go_and_what_the_others_need_stays() {
-        let folder = tempfile::tempdir().unwrap();
-        let place = Place::open(folder.path().to_str().unwrap()).unwrap();
-        let about = || ("c".to_owned(), vec![], vec![Shard { shard: 1, first_slot: 0, end_slot: 16_384 }]);
-        for (id, now_ms) in [("old", 1_000), ("new", 2_000)] {
-            let made = create(&place, &One(id), about(), now_ms).await.unwrap();
-            assert_eq!(made.manifest.totals.conversations, 1, "the unfinished one is left out");
-        }
-        assert_eq!(prune(&place, 1).await.unwrap(), (1, 0), "a backup under way may count on young chunks");
-        let days_ago = std::time::SystemTime::now() - Duration::from_secs(3 * 24 * 3_600);
-        for (at, _) in place.chunks().await.unwrap().into_values() {
-            let file = std::fs::File::options().write(true).open(format!("/{at}")).unwrap();
-            file.set_modified(days_ago).unwrap();
-        }
-        assert_eq!(prune(&place, 1).await.unwrap(), (0, 1));
-        let left = verify(&place, &place.manifest(None).await.unwrap()).await.unwrap();
-        assert_eq!((left.chunks, left.findings), (1, vec![]));
-    }
-
-    #[tokio::test]
-    async fn a_chunk_that_was_lost_is_stored_again() {
-        let folder = tempfile::tempdir().unwrap();
-        let place = Place::open(folder.path().to_str().unwrap()).unwrap();
-        let about = || ("c".to_owned(), vec![], vec![Shard { shard: 1, first_slot: 0, end_slot: 16_384 }]);
-        let first = create(&place, &One("tea"), about(), 1_000).await.unwrap();
-        place.delete(&place.chunk(&first.manifest.pieces[0].chunk)).await.unwrap();
-        assert_eq!(verify(&place, &first.manifest).await.unwrap().findings.len(), 1);
-        let second = create(&place, &One("tea"), about(), 2_000).await.unwrap();
-        assert_eq!(
-            (second.stored_bytes > 0, create(&place, &One("tea"), about(), 3_000).await.unwrap().stored_bytes),
-            (true, 0)
-        );
-        assert!(verify(&place, &first.manifest).await.unwrap().findings.is_empty());
-    }
 
     #[test]
     fn blocks_stay_in_order_where_stamps_do_not() {
-        let (mut reading, now) = (Reading::default(), 5 * PERIOD_MS);
-        let periods = [3 * PERIOD_MS, PERIOD_MS, 4 * PERIOD_MS].map(|stamp| reading.period(stamp, now));
+        let (mut periods, now) = (Periods::default(), 5 * PERIOD_MS);
+        let periods = [3 * PERIOD_MS, PERIOD_MS, 4 * PERIOD_MS].map(|stamp| periods.next(stamp, now));
         assert_eq!(periods, [3 * PERIOD_MS, 3 * PERIOD_MS, 4 * PERIOD_MS]);
     }
 

@@ -10,6 +10,8 @@ const LEAST_BYTES: usize = 512 * 1024;
 const FURTHER_BYTES: u64 = 1024 * 1024;
 /// …and no chunk is larger, unless it is a single row.
 pub(crate) const MOST_BYTES: usize = 4 * 1024 * 1024;
+/// Rows other than events change often, and a change rewrites its chunk, so their chunks are smaller by this factor.
+const SMALLER: usize = 4;
 
 /// Rows in order, as a snapshot's chunk has them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,25 +20,38 @@ pub(crate) struct Rows {
     pub(crate) count: u64,
 }
 
+impl Rows {
+    pub(crate) fn push(&mut self, key: &[u8], value: &[u8]) {
+        put_row(key, value, &mut self.bytes);
+        self.count += 1;
+    }
+}
+
 /// Takes rows and gives chunks.
 #[derive(Debug, Default)]
-pub(crate) struct Cutter(Rows);
+pub(crate) struct Cutter {
+    rows: Rows,
+    is_small: bool,
+}
 
 impl Cutter {
+    pub(crate) fn new(is_small: bool) -> Self {
+        Self { rows: Rows::default(), is_small }
+    }
+
     /// Takes a row; gives the chunk before it, if one ends there.
     pub(crate) fn push(&mut self, key: &[u8], value: &[u8]) -> Option<Rows> {
-        let row = 8 + key.len() + value.len();
-        let full = self.0.bytes.len() + row > MOST_BYTES && self.0.count > 0;
-        let done = full || self.0.bytes.len() >= LEAST_BYTES && ends_before(key, row);
-        let chunk = done.then(|| std::mem::take(&mut self.0));
-        put_row(key, value, &mut self.0.bytes);
-        self.0.count += 1;
+        let (row, scale) = (8 + key.len() + value.len(), if self.is_small { SMALLER } else { 1 });
+        let full = self.rows.bytes.len() + row > MOST_BYTES && self.rows.count > 0;
+        let done = full || self.rows.bytes.len() * scale >= LEAST_BYTES && ends_before(key, row * scale);
+        let chunk = done.then(|| std::mem::take(&mut self.rows));
+        self.rows.push(key, value);
         chunk
     }
 
-    /// What is left.
-    pub(crate) fn finish(self) -> Option<Rows> {
-        Some(self.0).filter(|rows| rows.count > 0)
+    /// Takes what is left.
+    pub(crate) fn finish(&mut self) -> Option<Rows> {
+        Some(std::mem::take(&mut self.rows)).filter(|rows| rows.count > 0)
     }
 }
 

@@ -1,18 +1,32 @@
-//! Removes a conversation or a user from all backups by rewriting the chunks that contain its rows. A chunk is deleted
-//! only after no manifest names it.
+//! Removes a conversation or a user from all backups by rewriting the chunks that hold anything of it. Backups share most
+//! chunks, so each is scanned once. A chunk is deleted only after no manifest names it.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    sync::atomic::AtomicU64,
+};
 
-use stentor_engine::key::{Class, Parts};
-use stentor_proto::ids::Slot;
-use stentor_raft_store::snapshot::{put_row, rows_of};
+use stentor_engine::{
+    conversation::forget::note,
+    key::{Class, Entity, Kind, Parts, RowKey, prefix_end},
+    rows::{MemoryRows, Row},
+};
+use stentor_proto::{
+    ids::{AppId, ConversationId, Slot, UserId, key_crc},
+    internal::{ErasedRow, ForgetEvents},
+    record,
+};
+use stentor_raft_store::{
+    blocks,
+    snapshot::{events_of, rows_of},
+};
 
 use crate::{
-    chunk,
-    cutter::Rows,
-    manifest::{Piece, What},
+    forget,
+    manifest::{App, Hex, Manifest, Piece, Revocation, Totals, What},
     place::{BackupError, Place},
     restore::read,
+    run::{Patcher, Store, Writer, damaged, entity_of, parts_of, summary},
 };
 
 /// What is to be erased.
@@ -20,97 +34,264 @@ use crate::{
 pub struct Subject {
     /// The app.
     pub app: String,
-    /// The conversation, or the user: his devices, cursors and list. What he wrote belongs to the conversations.
+    /// The conversation or the user.
     pub id: String,
     /// Whether it is a user.
     pub is_user: bool,
+    /// Added to every changed backup, so that an erased user's tokens stay invalid after a restore.
+    pub revocation: Option<Revocation>,
 }
 
 /// What was erased.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Erased {
     /// Backups that had something of it.
     pub backups: u64,
-    /// Rows that are gone.
+    /// Rows that were removed or changed, in all backups together.
     pub rows: u64,
+    /// Events from which a user's name was removed, in all backups together.
+    pub events: u64,
+    /// Conversations that keep the user's data because of a legal hold.
+    pub held: BTreeSet<String>,
+    /// Direct conversations, whose ids still contain the user's id.
+    pub direct: BTreeSet<String>,
 }
 
-/// Erases it from every backup, and from chunks that no backup names: unfinished backups and attempts leave some.
+/// Erases it from every backup, and deletes the chunks that no backup names: unfinished and removed backups leave some.
 ///
 /// # Errors
-/// See [`BackupError`]. Whoever erases it again goes on.
+/// See [`BackupError`]. Running it again continues.
 pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupError> {
-    let (mut erased, mut written, mut needed) = (Erased::default(), HashMap::new(), HashSet::new());
-    let mut seen = HashSet::new();
+    let mut erasure = Erasure { subject, scans: HashMap::new(), rewritten: HashMap::new(), done: Erased::default() };
+    let (mut seen, mut needed, stored_bytes) = (HashSet::new(), HashSet::new(), AtomicU64::new(0));
     // A backup may be completed meanwhile.
     while let Some((_, at)) = place.manifests().await?.into_iter().find(|(_, at)| !seen.contains(at)) {
         let mut manifest = place.manifest_at(&at).await?;
-        let shard = manifest.shard_of(Slot::of(&subject.app, &subject.id).0);
-        let (before, mut changed) = (std::mem::take(&mut manifest.pieces), false);
-        for piece in before {
-            if Some(piece.shard) != shard || (piece.what == What::Users) != subject.is_user {
-                manifest.pieces.push(piece);
-                continue;
-            }
-            let name = piece.chunk.clone();
-            if !written.contains_key(&name) {
-                written.insert(name.clone(), without(place, piece, subject).await?);
-            }
-            let after = written.get(&name).cloned().flatten();
-            changed |= after.as_ref().is_none_or(|after| after.chunk != name);
-            manifest.pieces.extend(after);
-        }
-        needed.extend(manifest.pieces.iter().map(|piece| piece.chunk.clone()));
-        if changed {
+        let place = place.like(&manifest);
+        let store = Store { place: &place, known: &needed, stored_bytes: &stored_bytes };
+        if erasure.backup(store, &mut manifest).await? {
             seen.insert(place.put_manifest(&manifest).await?);
             place.delete(&at).await?;
-            erased.backups += 1;
+            erasure.done.backups += 1;
         }
+        needed.extend(manifest.pieces.into_iter().map(|piece| piece.chunk));
         seen.insert(at);
     }
-    for (name, (at, _)) in place.chunks().await?.into_iter().filter(|(name, _)| !needed.contains(name)) {
-        let rows = chunk::open(&name, &place.get(&at).await?).and_then(|rows| split(&rows, subject));
-        // Of a damaged one nobody can say what it has, and nobody needs it.
-        let rows = rows.map_or(1, |(_, rows)| rows);
-        if rows > 0 {
-            place.delete(&at).await?;
-            erased.rows += rows;
-        }
+    for (_, (at, _)) in place.chunks().await?.into_iter().filter(|(name, _)| !needed.contains(name)) {
+        place.delete(&at).await?;
     }
-    Ok(erased)
+    Ok(erasure.done)
 }
 
-/// The chunk without these rows; none if nothing else was in it.
-async fn without(place: &Place, piece: Piece, subject: &Subject) -> Result<Option<Piece>, BackupError> {
-    let damaged = |what| BackupError::Damaged { object: piece.chunk.clone(), what };
-    let (left, erased) = split(&read(place, &piece).await?, subject).map_err(damaged)?;
-    if erased == 0 {
-        return Ok(Some(piece));
-    }
-    if left.count == 0 {
-        return Ok(None);
-    }
-    let name = chunk::name(&left);
-    let sealed = chunk::seal(&left).map_err(|error| BackupError::Cluster(format!("cannot compress: {error}")))?;
-    place.put(&place.chunk(&name), sealed).await?;
-    Ok(Some(Piece { chunk: name, bytes: left.bytes.len() as u64, ..piece }))
+/// What a chunk has of the subject.
+#[derive(Default)]
+struct Scan {
+    first: Hex,
+    last: Vec<u8>,
+    count: u64,
+    /// The number of rows that are removed as a whole.
+    own: u64,
+    /// The conversations that name the user, by key prefix, with the events that do.
+    named: BTreeMap<Vec<u8>, ForgetEvents>,
 }
 
-/// The other rows, and how many are the subject's.
-fn split(rows: &[u8], subject: &Subject) -> Result<(Rows, u64), String> {
-    let (mut left, mut its) = (Rows::default(), 0);
-    for row in rows_of(rows) {
-        let (key, value) = row?;
-        let is_its = |parts: Parts<'_>| {
-            let is_same = parts.app == subject.app.as_bytes() && parts.id == subject.id.as_bytes();
-            is_same && (parts.kind.class() == Some(Class::User)) == subject.is_user
+/// The rows that say what is erased, by a conversation's key prefix.
+type Marks = BTreeMap<Vec<u8>, Vec<ErasedRow>>;
+
+struct Erasure<'a> {
+    subject: &'a Subject,
+    scans: HashMap<String, Scan>,
+    /// By chunk, the marks that it was last rewritten with, and the result.
+    rewritten: HashMap<String, (Marks, Option<Piece>)>,
+    done: Erased,
+}
+
+impl Subject {
+    /// Whether a row is the subject's own, or a user's row about the conversation.
+    fn owns(&self, parts: &Parts<'_>) -> bool {
+        let (id, of_user) = (self.id.as_bytes(), parts.kind.class() == Some(Class::User));
+        let is_about = match parts.kind {
+            _ if of_user == self.is_user => parts.id == id,
+            _ if self.is_user => false,
+            Kind::UserConversation | Kind::Read | Kind::Draft => parts.sub == id,
+            Kind::Delivered => {
+                parts.sub.split_first().and_then(|(&length, rest)| rest.get(length.into()..)) == Some(id)
+            }
+            _ => false,
         };
-        if Parts::of(key).is_some_and(is_its) {
-            its += 1;
-            continue;
-        }
-        put_row(key, value, &mut left.bytes);
-        left.count += 1;
+        is_about && parts.app == self.app.as_bytes()
     }
-    Ok((left, its))
+
+    fn scan(&self, rows: &[u8]) -> Result<Scan, String> {
+        let (first, count) = summary(rows)?;
+        let (mut scan, mut last) = (Scan { first, count, ..Scan::default() }, &[][..]);
+        for row in rows_of(rows) {
+            let (key, value) = row?;
+            let parts = parts_of(key)?;
+            scan.own += u64::from(self.owns(&parts));
+            last = key;
+            if !self.is_user || parts.app != self.app.as_bytes() || parts.kind.class() != Some(Class::Conversation) {
+                continue;
+            }
+            let mut events = ForgetEvents::default();
+            let is_named = if parts.kind == Kind::EventBlock {
+                for event in events_of(key, value)?.1 {
+                    let event = record::decode(&event, key_crc(parts.app, parts.id)).map_err(|bad| bad.to_string())?;
+                    note(&mut events, &event, &self.id);
+                }
+                events != ForgetEvents::default()
+            } else {
+                let row = Row::decode(key, value).map_err(|bad| bad.to_string())?;
+                forget::names(&RowKey::from_bytes(key), &row, &self.id)
+            };
+            if is_named {
+                append(scan.named.entry(entity_of(key, &parts).to_vec()).or_default(), &events);
+            }
+        }
+        Ok(Scan { last: last.to_vec(), ..scan })
+    }
+}
+
+fn append(all: &mut ForgetEvents, more: &ForgetEvents) {
+    all.contents.extend(&more.contents);
+    all.replies.extend(&more.replies);
+    all.senders.extend(&more.senders);
+    all.subjects.extend(&more.subjects);
+}
+
+impl Erasure<'_> {
+    /// Whether the backup has changed.
+    async fn backup(&mut self, store: Store<'_>, manifest: &mut Manifest) -> Result<bool, BackupError> {
+        let (subject, mut is_changed) = (self.subject, false);
+        let home = manifest.shard_of(Slot::of(&subject.app, &subject.id).0);
+        let is_concerned = |piece: &Piece| subject.is_user || piece.what == What::Users || Some(piece.shard) == home;
+        let (concerned, mut pieces): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut manifest.pieces).into_iter().partition(is_concerned);
+        let mut shards = BTreeMap::<u32, Vec<Piece>>::new();
+        concerned.into_iter().for_each(|piece| shards.entry(piece.shard).or_default().push(piece));
+        for (shard, mut old) in shards {
+            for piece in &mut old {
+                if !self.scans.contains_key(&piece.chunk) {
+                    let scan = subject.scan(&read(store.place, piece).await?).map_err(damaged)?;
+                    self.scans.insert(piece.chunk.clone(), scan);
+                }
+                // A backup of 0.2.0 has neither.
+                (piece.first, piece.count) = (self.scans[&piece.chunk].first.clone(), self.scans[&piece.chunk].count);
+            }
+            let new = self.shard(store, shard, &old).await?;
+            if new != old {
+                is_changed = true;
+                let (before, after, totals) = (Totals::of(&old), Totals::of(&new), &mut manifest.totals);
+                totals.conversations =
+                    (totals.conversations + after.conversations).saturating_sub(before.conversations);
+                totals.users = (totals.users + after.users).saturating_sub(before.users);
+                totals.events = (totals.events + after.events).saturating_sub(before.events);
+                totals.bytes = (totals.bytes + after.bytes).saturating_sub(before.bytes);
+                // The shard's rows are no longer those of a position in the cluster.
+                manifest.cursors.retain(|cursor| cursor.shard != shard);
+            }
+            pieces.extend(new);
+        }
+        manifest.pieces = pieces;
+        if let Some(revocation) = &subject.revocation {
+            if manifest.apps.iter().all(|known| known.app != subject.app) {
+                manifest.apps.push(App { app: subject.app.clone(), ..App::default() });
+            }
+            let app = manifest.apps.iter_mut().filter(|known| known.app == subject.app);
+            app.for_each(|app| app.revocations.push(revocation.clone()));
+        }
+        Ok(is_changed)
+    }
+
+    /// The new chunks of a shard. Both lists are in the order of a restore.
+    async fn shard(&mut self, store: Store<'_>, shard: u32, old: &[Piece]) -> Result<Vec<Piece>, BackupError> {
+        let of = |what| old.iter().filter(move |piece| piece.what == what);
+        let mut named = BTreeMap::<Vec<u8>, ForgetEvents>::new();
+        for (entity, events) in old.iter().flat_map(|piece| &self.scans[&piece.chunk].named) {
+            append(named.entry(entity.clone()).or_default(), events);
+        }
+        let mut rows =
+            Patcher::new(of(What::Conversations).cloned().collect(), Writer::new(store, What::Conversations, shard, 0));
+        let mut marks = Marks::new();
+        for (entity, events) in named {
+            if let Some(erased) = self.conversation(&mut rows, &entity, &events).await? {
+                marks.insert(entity, erased);
+            }
+        }
+        let (rows, mut new) = (rows.finish().await?, Vec::new());
+        for piece in of(What::Events).chain(&rows).chain(of(What::Users)) {
+            new.extend(self.piece(store, piece, &marks).await?);
+        }
+        Ok(new)
+    }
+
+    /// Takes the user out of a conversation's rows. Returns what its events lose; `None` under a legal hold.
+    async fn conversation(
+        &mut self,
+        patcher: &mut Patcher<'_>,
+        entity: &[u8],
+        events: &ForgetEvents,
+    ) -> Result<Option<Vec<ErasedRow>>, BackupError> {
+        let head = [entity, &[Kind::Conversation as u8]].concat();
+        let bad_id = |bad: stentor_proto::ids::BadId| damaged(bad.to_string());
+        let id = ConversationId::new(parts_of(&head).map_err(damaged)?.id).map_err(bad_id)?;
+        let (app, user) =
+            (AppId::new(&self.subject.app).map_err(bad_id)?, UserId::new(&self.subject.id).map_err(bad_id)?);
+        let (stored, mut rows) = (patcher.take(entity, &prefix_end(entity)).await?, MemoryRows::default());
+        for (key, value) in &stored {
+            rows.rows.insert(RowKey::from_bytes(key), Row::decode(key, value).map_err(|bad| damaged(bad.to_string()))?);
+        }
+        if rows.rows.contains_key(&Entity::conversation(app.as_str(), id.as_str()).hold()) {
+            self.done.held.insert(id.to_string());
+            for (key, value) in &stored {
+                patcher.push(key, value).await?;
+            }
+            return Ok(None);
+        }
+        let before = rows.rows.clone();
+        forget::user(&mut rows, (&app, &id, &user), events).map_err(damaged)?;
+        self.done.rows += before.iter().filter(|(key, row)| rows.rows.get(*key) != Some(*row)).count() as u64;
+        self.done.events += events.senders.iter().chain(&events.subjects).collect::<HashSet<_>>().len() as u64;
+        self.done
+            .direct
+            .extend(id.direct_users().filter(|(a, b)| [*a, *b].contains(&user.as_str())).map(|_| id.to_string()));
+        let mut marks = Vec::new();
+        for (key, row) in rows.rows {
+            patcher.push(key.as_bytes(), &row.encode(&key)).await?;
+            if let Row::Erased(row) = row {
+                marks.push(row);
+            }
+        }
+        Ok(Some(marks))
+    }
+
+    /// A chunk without the subject's own rows and without what is marked as erased.
+    async fn piece(&mut self, store: Store<'_>, piece: &Piece, marks: &Marks) -> Result<Option<Piece>, BackupError> {
+        // One without a scan has just been written.
+        let Some(scan) = self.scans.get(&piece.chunk) else { return Ok(Some(piece.clone())) };
+        let is_inside =
+            |entity: &[u8]| piece.what == What::Events && scan.first.0 < prefix_end(entity) && *entity <= scan.last[..];
+        let marks: Marks =
+            marks.iter().filter(|(entity, _)| is_inside(entity)).map(|(a, b)| (a.clone(), b.clone())).collect();
+        if scan.own == 0 && marks.is_empty() {
+            return Ok(Some(piece.clone()));
+        }
+        self.done.rows += scan.own;
+        if let Some((_, after)) = self.rewritten.get(&piece.chunk).filter(|(known, _)| *known == marks) {
+            return Ok(after.clone().map(|after| Piece { shard: piece.shard, run: piece.run, ..after }));
+        }
+        let subject = self.subject;
+        let after = store.rewrite(piece, |key, value, rows| {
+            let parts = parts_of(key)?;
+            let stripped =
+                marks.get(entity_of(key, &parts)).map(|marks| blocks::stripped(key, value, marks)).transpose()?;
+            if !subject.owns(&parts) {
+                rows.push(key, stripped.flatten().as_deref().unwrap_or(value));
+            }
+            Ok(())
+        });
+        let after = after.await?;
+        self.rewritten.insert(piece.chunk.clone(), (marks, after.clone()));
+        Ok(after)
+    }
 }

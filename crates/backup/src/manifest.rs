@@ -3,10 +3,12 @@
 use chrono::DateTime;
 use serde::{Deserialize, Serialize};
 
-use crate::chunk::hex;
+use crate::{chunk::hex, lineage::Lineage};
 
-/// The only format so far.
+/// A complete backup. Fields that 0.2.0 does not know are optional, so it restores these too.
 const FORMAT: u32 = 1;
+/// A partial backup, which 0.2.0 must not take for a complete one.
+const PARTIAL_FORMAT: u32 = 2;
 
 /// One backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,7 +22,7 @@ pub struct Manifest {
     pub begun_ms: u64,
     /// When it was complete.
     pub done_ms: u64,
-    /// The apps and their public keys.
+    /// The apps and their settings.
     pub apps: Vec<App>,
     /// The cluster's shards as they were.
     pub shards: Vec<Shard>,
@@ -28,15 +30,80 @@ pub struct Manifest {
     pub totals: Totals,
     /// The chunks, in the order in which they are restored.
     pub pieces: Vec<Piece>,
+    /// Which cluster made it; `None` in a backup of 0.2.0.
+    #[serde(default)]
+    pub lineage: Option<Lineage>,
+    /// The shards that could not be read. Empty in a complete backup.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<u32>,
+    /// Whether it is encrypted. Set by the reader from what it found.
+    #[serde(skip)]
+    pub encrypted: bool,
+    /// Where the next backup continues.
+    #[serde(default)]
+    pub(crate) cursors: Vec<Cursor>,
+}
+
+/// The state of a shard that its conversations, or its users, were read from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Cursor {
+    pub(crate) shard: u32,
+    pub(crate) users: bool,
+    /// As the broker reported it.
+    pub(crate) position: Hex,
+    /// Key prefixes of the conversations that were left out because they were being restored or imported.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unfinished: Vec<Hex>,
+}
+
+/// Bytes that JSON has as hexadecimal text.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct Hex(pub Vec<u8>);
+
+impl From<Hex> for String {
+    fn from(bytes: Hex) -> Self {
+        hex(&bytes.0)
+    }
+}
+
+impl TryFrom<String> for Hex {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let byte = |at: usize| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
+        (0..text.len()).step_by(2).map(byte).collect::<Option<_>>().map(Self).ok_or("expected hexadecimal digits")
+    }
 }
 
 /// An app.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct App {
     /// Its name.
     pub app: String,
     /// The keys that sign its tokens.
     pub keys: Vec<AppKey>,
+    /// The age at which its events are removed; 0: never.
+    #[serde(default)]
+    pub retention_ms: u64,
+    /// Its revoked tokens.
+    #[serde(default)]
+    pub revocations: Vec<Revocation>,
+}
+
+/// A revoked token, or the revoked tokens of a user or a device.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Revocation {
+    /// The SHA-256 of a single token; `user` is then empty.
+    pub token: Hex,
+    /// The user.
+    pub user: String,
+    /// Only the tokens of this device; empty: all of the user's.
+    pub device: String,
+    /// Tokens issued after this time stay valid.
+    pub issued_ms: u64,
+    /// When the revocation ends.
+    pub until_ms: u64,
 }
 
 /// A public key.
@@ -93,15 +160,49 @@ pub struct Piece {
     pub what: What,
     /// Of which shard.
     pub shard: u32,
-    /// The SHA-256 of its rows.
+    /// The SHA-256 of its rows, or their HMAC in an encrypted backup.
     pub chunk: String,
     /// Bytes of its rows.
     pub bytes: u64,
+    /// Chunks of events form runs, each in key order. A conversation's later events are in the same or a later run.
+    #[serde(default)]
+    pub(crate) run: u64,
+    /// The key of its first row; empty in a backup of 0.2.0.
+    #[serde(default)]
+    pub(crate) first: Hex,
+    /// How many events, conversations or users it has; 0 in a backup of 0.2.0.
+    #[serde(default)]
+    pub(crate) count: u64,
+}
+
+impl Totals {
+    pub(crate) fn of<'a>(pieces: impl IntoIterator<Item = &'a Piece>) -> Self {
+        let mut totals = Self::default();
+        for piece in pieces {
+            totals.bytes += piece.bytes;
+            match piece.what {
+                What::Events => totals.events += piece.count,
+                What::Conversations => totals.conversations += piece.count,
+                What::Users => totals.users += piece.count,
+            }
+        }
+        totals
+    }
 }
 
 impl Manifest {
     pub(crate) fn new(cluster_id: String, begun_ms: u64) -> Self {
         Self { format: FORMAT, id: id(begun_ms), cluster_id, begun_ms, ..Self::default() }
+    }
+
+    /// Whether some shards are missing.
+    pub fn is_partial(&self) -> bool {
+        !self.missing.is_empty()
+    }
+
+    pub(crate) fn set_missing(&mut self, missing: Vec<u32>) {
+        self.format = if missing.is_empty() { FORMAT } else { PARTIAL_FORMAT };
+        self.missing = missing;
     }
 
     pub(crate) fn to_json(&self) -> Vec<u8> {
@@ -111,7 +212,7 @@ impl Manifest {
 
     pub(crate) fn from_json(text: &[u8]) -> Result<Self, String> {
         let manifest: Self = serde_json::from_slice(text).map_err(|error| format!("it is no manifest: {error}"))?;
-        if manifest.format > FORMAT {
+        if manifest.format > PARTIAL_FORMAT {
             return Err(format!("it has the format {}, which a later release has written", manifest.format));
         }
         Ok(manifest)
@@ -150,7 +251,7 @@ mod tests {
     fn a_manifest_of_a_later_release_is_refused() {
         let manifest = Manifest::new("c".into(), 5);
         assert_eq!(Manifest::from_json(&manifest.to_json()), Ok(manifest.clone()));
-        let later = Manifest { format: 2, ..manifest };
+        let later = Manifest { format: 3, ..manifest };
         assert!(Manifest::from_json(&later.to_json()).unwrap_err().contains("later release"));
         assert!(Manifest::from_json(b"{}").is_err());
     }

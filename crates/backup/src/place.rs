@@ -3,19 +3,24 @@
 use std::{collections::HashMap, path::absolute, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::{
     ObjectStore, ObjectStoreExt, ObjectStoreScheme, local::LocalFileSystem, parse_url_opts, path::Path,
 };
 use thiserror::Error;
 use url::Url;
 
-use crate::manifest::Manifest;
+use crate::{
+    encryption::{self, Key},
+    manifest::Manifest,
+};
 
 /// Variables that say how to reach an object store, by how they begin.
 const OF_STORES: [&str; 3] = ["AWS_", "AZURE_", "GOOGLE_"];
 const BACKUPS: &str = "backups";
 const CHUNKS: &str = "chunks";
+/// Manifests that are read at a time.
+const MANIFESTS_AT_ONCE: usize = 8;
 
 /// Why a backup could not be made, read or restored.
 #[derive(Debug, Error)]
@@ -49,6 +54,8 @@ pub enum BackupError {
 pub struct Place {
     store: Arc<dyn ObjectStore>,
     prefix: Path,
+    pub(crate) key: Option<Arc<Key>>,
+    is_dry_run: bool,
 }
 
 impl Place {
@@ -72,7 +79,24 @@ impl Place {
             }
             _ => return Err(bad(&"backups lie in a folder, or at s3://, gs:// or az://")),
         };
-        Ok(Self { store, prefix })
+        Ok(Self { store, prefix, key: None, is_dry_run: false })
+    }
+
+    /// The same place with the key that encrypts new backups and decrypts existing ones.
+    #[must_use]
+    pub fn with_key(self, key: Option<Key>) -> Self {
+        Self { key: key.map(Arc::new), ..self }
+    }
+
+    /// The same place, in which nothing is written or deleted if `is_dry_run` is set.
+    #[must_use]
+    pub fn dry_run(self, is_dry_run: bool) -> Self {
+        Self { is_dry_run, ..self }
+    }
+
+    /// The place that rewrites a backup as it is: encrypted or not.
+    pub(crate) fn like(&self, manifest: &Manifest) -> Self {
+        Self { key: self.key.clone().filter(|_| manifest.encrypted), ..self.clone() }
     }
 
     fn path(&self, parts: &[&str]) -> Path {
@@ -85,6 +109,9 @@ impl Place {
     }
 
     pub(crate) async fn put(&self, at: &Path, bytes: Bytes) -> Result<(), BackupError> {
+        if self.is_dry_run {
+            return Ok(());
+        }
         self.store.put(at, bytes.into()).await.map(drop).map_err(|error| refused(at, &error))
     }
 
@@ -99,6 +126,9 @@ impl Place {
     }
 
     pub(crate) async fn delete(&self, at: &Path) -> Result<(), BackupError> {
+        if self.is_dry_run {
+            return Ok(());
+        }
         match self.store.delete(at).await {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(refused(at, &error)),
@@ -122,41 +152,86 @@ impl Place {
 
     /// Writes a manifest, whose name has a part of its hash.
     pub(crate) async fn put_manifest(&self, manifest: &Manifest) -> Result<Path, BackupError> {
-        let text = manifest.to_json();
+        let mut text = manifest.to_json();
+        if let Some(key) = &self.key {
+            let failed = |error| BackupError::Cluster(format!("cannot encrypt: {error}"));
+            text = key.encrypt(&manifest.id, &text).map_err(failed)?;
+        }
         let at = self.path(&[BACKUPS, &format!("{}-{}.json", manifest.id, Manifest::mark(&text))]);
         self.put(&at, text.into()).await?;
         Ok(at)
     }
 
-    /// Reads a manifest: a backup by its id, or the newest one.
+    /// Reads a manifest: a backup by its id, or else the newest complete one, or else the newest.
     ///
     /// # Errors
-    /// [`BackupError::Place`] when there is none, [`BackupError::Damaged`] when it is not what was written.
-    pub async fn manifest(&self, id: Option<&str>) -> Result<Manifest, BackupError> {
+    /// [`BackupError::Place`] when there is none or the key does not fit it, [`BackupError::Damaged`] when it is not what
+    /// was written.
+    pub async fn any_manifest(&self, id: Option<&str>) -> Result<Manifest, BackupError> {
         let mut all = self.manifests().await?;
-        let missing =
-            || BackupError::Place(id.map_or("there is no backup".into(), |id| format!("there is no backup {id}")));
         all.retain(|(known, _)| id.is_none_or(|id| id == known));
-        self.manifest_at(&all.pop().ok_or_else(missing)?.1).await
+        let mut chosen = None;
+        for (_, at) in all.iter().rev() {
+            let manifest = self.manifest_at(at).await?;
+            if !manifest.is_partial() {
+                chosen = Some(manifest);
+                break;
+            }
+            chosen.get_or_insert(manifest);
+        }
+        let missing = || id.map_or("there is no backup".into(), |id| format!("there is no backup {id}"));
+        chosen.ok_or_else(|| BackupError::Place(missing()))
+    }
+
+    /// As [`Self::any_manifest`], but with a key only an encrypted one: anybody who can write to the store can plant another.
+    ///
+    /// # Errors
+    /// The same, and [`BackupError::Place`] for a backup that is not encrypted.
+    pub async fn manifest(&self, id: Option<&str>) -> Result<Manifest, BackupError> {
+        let manifest = self.any_manifest(id).await?;
+        if self.key.is_some() && !manifest.encrypted {
+            let id = &manifest.id;
+            return Err(BackupError::Place(format!(
+                "backup {id} is not encrypted: to trust it, give no encryption key"
+            )));
+        }
+        Ok(manifest)
     }
 
     pub(crate) async fn manifest_at(&self, at: &Path) -> Result<Manifest, BackupError> {
         let damaged = |what: String| BackupError::Damaged { object: at.to_string(), what };
         let text = self.get(at).await?;
-        let mark = at.filename().and_then(|name| name.strip_suffix(".json")?.rsplit_once('-')).map(|(_, mark)| mark);
-        if mark != Some(&Manifest::mark(&text)) {
+        let (id, mark) =
+            at.filename().and_then(|name| name.strip_suffix(".json")?.rsplit_once('-')).unwrap_or_default();
+        if mark != Manifest::mark(&text) {
             return Err(damaged("its bytes are not those that were written".into()));
         }
-        Manifest::from_json(&text).map_err(damaged)
+        if !encryption::is_encrypted(&text) {
+            return Manifest::from_json(&text).map_err(damaged);
+        }
+        let Some(key) = &self.key else {
+            let hint = "name the key's file by --encryption-key or STENTOR_BACKUP_KEY_FILE";
+            return Err(BackupError::Place(format!("backup {id} is encrypted: {hint}")));
+        };
+        if !key.fits(&text) {
+            return Err(BackupError::Place(format!("backup {id} is encrypted with another key")));
+        }
+        let mut manifest = key.decrypt(id, &text).and_then(|text| Manifest::from_json(&text)).map_err(damaged)?;
+        manifest.encrypted = true;
+        Ok(manifest)
     }
 
-    /// All backups, the oldest first; one that cannot be read is an error of its own.
+    /// All backups without their lists of chunks, the oldest first; one that cannot be read is an error of its own.
     ///
     /// # Errors
     /// [`BackupError::Store`] when the place cannot be listed.
     pub async fn all(&self) -> Result<Vec<Result<Manifest, BackupError>>, BackupError> {
-        let manifests = self.manifests().await?;
-        Ok(futures_util::stream::iter(&manifests).then(|(_, at)| self.manifest_at(at)).collect().await)
+        let read = |(_, at): (String, Path)| async move {
+            let mut manifest = self.manifest_at(&at).await?;
+            manifest.pieces = Vec::new();
+            Ok(manifest)
+        };
+        Ok(stream::iter(self.manifests().await?).map(read).buffered(MANIFESTS_AT_ONCE).collect().await)
     }
 
     /// The paths and ages of all chunks, by name.

@@ -1,42 +1,87 @@
-//! Deletes old backups and unreferenced chunks. Recent chunks stay, because a backup in progress may rely on them.
+//! Deletes old backups and unreferenced chunks. A cluster prunes only its own backups, and a partial backup never takes
+//! the place of a complete one. Recent chunks stay, because a backup in progress may rely on them.
 
 use std::{
     collections::{BTreeSet, HashSet},
     time::Duration,
 };
 
-use crate::place::{BackupError, Place};
+use crate::{
+    lineage::Lineage,
+    place::{BackupError, Place},
+};
 
 /// A backup under way names its chunks when it is complete: what is younger may be one of them.
 const UNDER_WAY: Duration = Duration::from_secs(2 * 24 * 60 * 60);
 
-/// Keeps so many of the newest backups, at least one. Returns how many backups and chunks were removed.
+/// What was removed, and what was not.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Pruned {
+    /// The backups that were removed.
+    pub removed: Vec<String>,
+    /// The backups of other clusters, which stay.
+    pub foreign: Vec<String>,
+    /// Damaged manifests. They stay, and so do all chunks.
+    pub damaged: Vec<String>,
+    /// The number of chunks that were removed.
+    pub chunks: usize,
+}
+
+/// Removes a cluster's older backups so that `keep` are left with the `newest` one, which is given by its id and whether
+/// it is partial, and need not exist yet. A complete backup supersedes all partial ones before it.
 ///
 /// # Errors
-/// See [`BackupError`]. Nothing is removed as long as a manifest that stays cannot be read.
-pub async fn prune(place: &Place, keep: usize) -> Result<(usize, usize), BackupError> {
-    let manifests = place.manifests().await?;
-    // An interrupted erasure leaves two manifests of one backup.
-    let ids: BTreeSet<&String> = manifests.iter().map(|(id, _)| id).collect();
-    let first_kept = ids.iter().nth_back(keep.max(1) - 1);
-    let (old, kept) =
-        manifests.split_at(manifests.partition_point(|(id, _)| first_kept.is_some_and(|first| id < *first)));
-    let mut needed = HashSet::new();
-    for (_, at) in kept {
-        needed.extend(place.manifest_at(at).await?.pieces.into_iter().map(|piece| piece.chunk));
+/// See [`BackupError`].
+pub async fn prune(
+    place: &Place,
+    lineage: Lineage,
+    (newest, is_partial): (&str, bool),
+    keep: usize,
+) -> Result<Pruned, BackupError> {
+    let (mut pruned, mut needed, mut old) = (Pruned::default(), HashSet::new(), Vec::new());
+    // An interrupted erasure leaves two manifests of one backup, so ids are counted.
+    let mut kept = BTreeSet::from([newest.to_owned()]);
+    for (id, at) in place.manifests().await?.into_iter().rev() {
+        let manifest = match place.manifest_at(&at).await {
+            Err(BackupError::Damaged { .. }) => {
+                pruned.damaged.push(id);
+                continue;
+            }
+            other => other?,
+        };
+        if !lineage.owns(&manifest) {
+            pruned.foreign.push(id);
+        } else if manifest.is_partial() == is_partial && (kept.len() < keep || kept.contains(&id)) {
+            kept.insert(id);
+        } else if manifest.is_partial() || !is_partial {
+            old.push(at);
+            pruned.removed.push(id);
+        }
+        // Also those of a removed backup: one that has begun before may build on them. They go the next time.
+        needed.extend(manifest.pieces.into_iter().map(|piece| piece.chunk));
     }
-    for (_, at) in old {
-        // A backup that was begun before this one is gone may count on its chunks: they go the next time.
-        let gone = place.manifest_at(at).await.map(|manifest| manifest.pieces).unwrap_or_default();
-        needed.extend(gone.into_iter().map(|piece| piece.chunk));
+    for at in old.iter().rev() {
         place.delete(at).await?;
     }
-    let mut removed = 0;
+    pruned.removed.dedup();
     for (name, (at, age)) in place.chunks().await? {
-        if age > UNDER_WAY && !needed.contains(&name) {
+        if age > UNDER_WAY && !needed.contains(&name) && pruned.damaged.is_empty() {
             place.delete(&at).await?;
-            removed += 1;
+            pruned.chunks += 1;
         }
     }
-    Ok((old.len(), removed))
+    Ok(pruned)
+}
+
+/// Removes one backup, whoever made it. The next [`prune`] removes its chunks.
+///
+/// # Errors
+/// [`BackupError::Place`] when there is no such backup.
+pub async fn remove(place: &Place, id: &str) -> Result<(), BackupError> {
+    let mut all = place.manifests().await?;
+    all.retain(|(known, _)| known == id);
+    for (_, at) in &all {
+        place.delete(at).await?;
+    }
+    if all.is_empty() { Err(BackupError::Place(format!("there is no backup {id}"))) } else { Ok(()) }
 }

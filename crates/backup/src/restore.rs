@@ -54,6 +54,13 @@ pub(crate) fn source_of(what: &str) -> u64 {
     XxHash3_64::oneshot(what.as_bytes())
 }
 
+impl Manifest {
+    /// What identifies a restore of this backup in a cluster; never 0.
+    pub fn source(&self) -> u64 {
+        source_of(&self.id) | 1
+    }
+}
+
 impl Part {
     fn of(parts: &Parts<'_>, is_user: bool, source: u64) -> Self {
         let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
@@ -146,7 +153,8 @@ async fn shard_of<T: Target>(
 pub(crate) async fn read(place: &Place, piece: &Piece) -> Result<Vec<u8>, BackupError> {
     let at = place.chunk(&piece.chunk);
     let stored = place.get(&at).await?;
-    chunk::open(&piece.chunk, &stored).map_err(|what| BackupError::Damaged { object: at.to_string(), what })
+    chunk::open(place.key.as_deref(), &piece.chunk, &stored)
+        .map_err(|what| BackupError::Damaged { object: at.to_string(), what })
 }
 
 /// A conversation or a user whose rows are being read.

@@ -1,5 +1,7 @@
 //! Tests restoring a real cluster's backup into another: acknowledged events survive, and conversations continue.
 
+mod recovery;
+
 use std::{fs, path::Path};
 
 use serde_json::json;

@@ -68,7 +68,7 @@ fn assert_histories(cluster: &Processes, version: &str) {
                 rows.retain(|row| row["body"] != "next year");
             }
             // A restore skips the seqs that the lost cluster may have given out after the backup.
-            if rows.len() == events.len() + 1 && rows[events.len()]["hidden"]["to"] == u32::MAX {
+            if rows.len() == events.len() + 1 && rows[events.len()]["hidden"]["to"].as_u64() >= Some(u32::MAX.into()) {
                 rows.pop();
             }
             assert_eq!(rows.len(), events.len(), "{conversation} as {user}");

@@ -49,6 +49,7 @@ pub use crate::{
         raise_level::raise_level,
         remove_app::remove_app,
         revoke::revoke,
+        set_restore_state::{LINEAGES, set_restore_state},
     },
     rescue::floor::raise_seq_floor,
     user::{

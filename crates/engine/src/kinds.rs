@@ -108,8 +108,6 @@ pub enum Backup {
     Manifest,
     /// Nowhere: it describes this cluster or replica.
     Local,
-    /// Known gap: nowhere, so an operator has to set it again after a restore.
-    Lost,
 }
 
 /// How a full backup is restored. A copy of one conversation rebuilds its rows from the events instead, and drops every
@@ -300,9 +298,9 @@ row_kinds! {
     /// Which brokers hold which shard.
     0x44 Placement: Placement(PlacementRow),                       1 Empty     NoName    Never   Local    Refused;
     /// Revoked tokens of all apps.
-    0x45 Revoked: Revoked(RevokedRow),                             4 Empty     Stays     Never   Lost     Refused;
+    0x45 Revoked: Revoked(RevokedRow),                             4 Empty     Stays     Never   Manifest Refused;
     /// An app's retention. Sub key: app.
-    0x46 Retention: Retention(RetentionRow),                       4 Id        NoName    Never   Lost     Refused;
+    0x46 Retention: Retention(RetentionRow),                       4 Id        NoName    Never   Manifest Refused;
     /// How far a replica has applied its log.
     0x61 Applied: Applied(AppliedRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// Keys of erased data that a replica's files may still hold. Removed once they are rewritten.

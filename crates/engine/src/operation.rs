@@ -186,6 +186,7 @@ operations! {
     PutCluster PutApp PutBroker PutPlacement MarkInitialized JoinBroker RaiseLevel PutGossipKey ChangeBroker Revoke
     NoteBackup
     FenceBrokers RaiseSeqFloor
+    SetRestoreState
     Receive
     SetView UpdateProfile Block BlockTold Blocked
     SetPermissions Restrict ChangeLink Join

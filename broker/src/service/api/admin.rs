@@ -96,7 +96,11 @@ admin_table! { |api, node, admin, metadata, request|
     rescue(Rescue) => crate::cluster::rescue::run(node, &request).await,
     preview(Preview) => Ok(api.preview_at_leader(metadata, request).await?),
     restore(Restore) => backup::restore(node, request.parts).await.map(|taken| v1::RestoreResponse { taken }),
-    note_backup(NoteBackup) => backup::note(node, request.begun_ms).await.map(|()| v1::NoteBackupResponse {}),
+    note_backup(NoteBackup) => backup::note(node, request).await.map(|()| v1::NoteBackupResponse {}),
+    get_backup_state(GetBackupState) => backup::state::get(node),
+    set_restore_state(SetRestoreState) => backup::state::set_restore(api, &admin, request).await,
+    restore_settings(RestoreSettings) via other_meta_leader =>
+        backup::state::restore_settings(api, &admin, request.settings.unwrap_or_default()).await,
     hold(Hold) => api.handlers().hold(&admin, request).await,
     retention(Retention) => {
         api.handlers().check_level(LEVEL_4).map_err(refused)?;

@@ -80,7 +80,7 @@ pub(super) async fn retention(node: &Node, app: &AppId, wanted_ms: Option<u64>) 
 }
 
 /// Keys with which tokens can be verified: an app without one would have locked itself out.
-fn checked(keys: Vec<SigningKey>) -> Result<Vec<internal::SigningKey>, Refusal> {
+pub(super) fn checked(keys: Vec<SigningKey>) -> Result<Vec<internal::SigningKey>, Refusal> {
     let most = Rules::at(LEVEL).signing_keys;
     if keys.is_empty() || keys.len() > most {
         return Err(Reason::Malformed.with(format!("`keys` has {} entries; expected 1 to {most}", keys.len())));

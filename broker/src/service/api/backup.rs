@@ -1,5 +1,7 @@
 //! Exports a shard's rows and restores them. An export contains everything acknowledged before the request.
 
+pub(super) mod state;
+
 use std::time::Duration;
 
 use futures_util::{future::join_all, stream};
@@ -10,9 +12,12 @@ use stentor_proto::{
     ids::{AppId, ConversationId, META_SHARD, ShardId, UserId},
     internal::{self, Command, RestoredRow},
     reason::Reason,
-    v1::{BackupRow, ReadShardRequest, ReadShardResponse, Refusal, RestorePart},
+    v1::{BackupRow, KeyRange, NoteBackupRequest, ReadShardRequest, ReadShardResponse, Refusal, RestorePart},
 };
-use stentor_raft_store::{ReadError, SnapshotRows};
+use stentor_raft_store::{
+    ReadError, SnapshotRows,
+    changes::{Changes, Position},
+};
 use tokio::time::Instant;
 
 use super::refused;
@@ -28,6 +33,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Parts of one call.
 const MAX_PARTS: usize = 1_024;
+/// Key prefixes of one incremental read.
+const MAX_PREFIXES: usize = 1_024;
 
 /// Rows on their way to a caller.
 pub(super) type Rows = Answers<ReadShardResponse>;
@@ -35,6 +42,7 @@ pub(super) type Rows = Answers<ReadShardResponse>;
 /// Rows of a shard that this broker leads.
 pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, Refusal> {
     let shard = ShardId(asked.shard);
+    Reason::Malformed.at_most("whole", asked.whole.len(), MAX_PREFIXES, "entries")?;
     let hosted =
         node.replicas.get(shard).filter(|_| shard != META_SHARD).ok_or_else(|| Reason::UnknownShard.refusal())?;
     reader::may_answer(&hosted, true).await.map_err(|why| match why {
@@ -47,15 +55,42 @@ pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, 
     })?;
     let class = if asked.users { Class::User } else { Class::Conversation };
     let rows = as_of_now(&hosted, class).await?;
+    // A position that cannot be used is no error: the caller gets all rows.
+    if let Some(since) = Position::decode(&asked.since) {
+        let changes = hosted.reader.changes(class, since, asked.whole.clone()).await;
+        if let Some(changes) = changes.map_err(|error| Reason::Unavailable.with(error.to_string()))? {
+            return Ok(incremental(changes));
+        }
+    }
+    let position = Position::of(rows.applied());
     // Rows that end without a last chunk were cut short.
-    Ok(Box::pin(stream::unfold(Some(rows), |rows| async {
+    Ok(Box::pin(stream::unfold(Some(rows), move |rows| async move {
         let mut rows = rows?;
         let cut_short = || ReadError::Stopped;
         match rows.next_chunk().await.and_then(|chunk| chunk.ok_or_else(cut_short)) {
-            Ok(chunk) => Some((Ok(ReadShardResponse { rows: chunk.rows }), Some(rows).filter(|_| !chunk.last))),
+            Ok(chunk) => {
+                let page = ReadShardResponse { rows: chunk.rows, position: position.encode(), ..Default::default() };
+                Some((Ok(page), Some(rows).filter(|_| !chunk.last)))
+            }
             Err(error) => Some((Err(refused(Reason::Unavailable.with(error.to_string()))), None)),
         }
     })))
+}
+
+fn incremental(changes: Changes) -> Rows {
+    Box::pin(stream::unfold(Some(changes), |changes| async {
+        let mut changes = changes?;
+        match changes.next_page().await {
+            Ok(page) => {
+                let changed =
+                    page.ranges.into_iter().map(|(from, end)| KeyRange { from: from.into(), end: end.into() });
+                let (rows, position) = (page.rows.into(), changes.position().encode());
+                let response = ReadShardResponse { rows, position, incremental: true, changed: changed.collect() };
+                Some((Ok(response), Some(changes).filter(|_| !page.last)))
+            }
+            Err(error) => Some((Err(refused(Reason::Unavailable.with(error.to_string()))), None)),
+        }
+    }))
 }
 
 /// A checkpoint that has everything that is applied by now.
@@ -117,10 +152,12 @@ fn part(part: RestorePart) -> Result<Command, Refusal> {
 }
 
 /// The cluster knows of a complete backup from now on.
-pub(super) async fn note(node: &Node, begun_ms: u64) -> Result<(), Refusal> {
+pub(super) async fn note(node: &Node, request: NoteBackupRequest) -> Result<(), Refusal> {
     // A clock that is ahead must not make a backup look young for ever.
-    let begun_ms = begun_ms.min(node.wall_ms());
-    router::propose(node, META_SHARD, command::encode(&command::note_backup(begun_ms))).await?.into_result().map(drop)
+    let begun_ms = request.begun_ms.min(node.wall_ms());
+    let lineage = request.lineage.filter(|_| node.levels.active() >= command::LINEAGES).map(state::stored);
+    let command = command::note_backup(begun_ms, lineage);
+    router::propose(node, META_SHARD, command::encode(&command)).await?.into_result().map(drop)
 }
 
 const _: () = assert!(limits::SNAPSHOT_CHUNK_BYTES < limits::PEER_MESSAGE_BYTES);

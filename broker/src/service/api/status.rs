@@ -178,6 +178,7 @@ fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
     });
     StatusResponse {
         backup_ms: view.backup_ms,
+        restoring: view.restoring != 0,
         cluster_id: view.cluster_id.clone(),
         placement_version: view.version(),
         nodes: nodes.collect(),

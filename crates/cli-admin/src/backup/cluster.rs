@@ -1,10 +1,14 @@
 //! A running cluster as a backup source and target. Rows are read from shard leaders and restored through any broker.
 
-use std::{collections::BTreeMap, pin::Pin};
+use std::{
+    collections::BTreeMap,
+    pin::Pin,
+    sync::{Mutex, PoisonError},
+};
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt};
-use stentor_backup::{App, AppKey, BackupError, Part, Shard, Source, Target};
+use futures_util::{Stream, StreamExt, TryStreamExt};
+use stentor_backup::{BackupError, Leaders, Pages, Part, Source, Target};
 use stentor_cli_core::{
     api::{Api, refusal},
     context::ApiContext,
@@ -13,10 +17,7 @@ use stentor_cli_core::{
 use stentor_proto::{
     ids::META_SHARD,
     method::admin,
-    v1::{
-        self, BackupRow, ListAppsRequest, NoteBackupRequest, PutAppRequest, ReadShardRequest, RestorePart,
-        RestoreRequest, SigningKey, StatusResponse, admin_client::AdminClient,
-    },
+    v1::{self, BackupRow, ReadShardRequest, RestorePart, RestoreRequest, StatusResponse, admin_client::AdminClient},
 };
 use stentor_transport::{
     Address,
@@ -29,7 +30,9 @@ use crate::ask;
 /// A cluster and the way to each of its brokers.
 pub(crate) struct Cluster {
     api: Api,
-    brokers: BTreeMap<String, Channel>,
+    pub(super) brokers: BTreeMap<String, Channel>,
+    /// The last known leader of each shard.
+    leaders: Mutex<BTreeMap<u32, String>>,
 }
 
 impl Cluster {
@@ -42,7 +45,7 @@ impl Cluster {
                 brokers.insert(node.name, grpc::channel(at, &tls).map_err(Failure::failed)?);
             }
         }
-        Ok(Self { api, brokers })
+        Ok(Self { api, brokers, leaders: Mutex::default() })
     }
 
     /// The way to any of its brokers.
@@ -50,45 +53,20 @@ impl Cluster {
         &self.api
     }
 
-    /// What a manifest says of the cluster: its id, its apps, its shards.
-    pub(super) async fn about(&self) -> Result<(String, Vec<App>, Vec<Shard>), Failure> {
-        let status = ask(&self.api).await?;
-        // Their private halves lie on developers' machines.
-        let lasting = |key: &SigningKey| !key.development;
-        let key = |SigningKey { kid, algorithm, public_key_pem, .. }| AppKey { kid, algorithm, public_key_pem };
-        let apps = self.apps().await?.into_iter();
-        let apps = apps.map(|app| App { app: app.app, keys: app.keys.into_iter().filter(lasting).map(key).collect() });
-        let shard = |s: &v1::ShardStatus| Shard { shard: s.shard, first_slot: s.first_slot, end_slot: s.end_slot };
-        Ok((status.cluster_id.clone(), apps.collect(), data_shards(&status).map(shard).collect()))
-    }
-
     /// The numbers of its data shards.
     pub(super) async fn shards(&self) -> Result<Vec<u32>, Failure> {
         Ok(data_shards(&ask(&self.api).await?).map(|shard| shard.shard).collect())
     }
 
-    async fn apps(&self) -> Result<Vec<v1::App>, Failure> {
-        Ok(self.api.call::<admin::ListApps>(ListAppsRequest {}).await?.apps)
-    }
-
-    /// Creates the apps that the cluster lacks.
-    pub(super) async fn put_apps(&self, apps: &[App]) -> Result<(), Failure> {
-        let known = self.apps().await?;
-        for App { app, keys } in apps {
-            if keys.is_empty() || known.iter().any(|known| known.app == *app) {
-                continue;
-            }
-            let key = |AppKey { kid, algorithm, public_key_pem }: AppKey| SigningKey {
-                kid,
-                algorithm,
-                public_key_pem,
-                development: false,
-            };
-            let app = Some(v1::App { app: app.clone(), keys: keys.iter().cloned().map(key).collect() });
-            let request = PutAppRequest { app };
-            self.api.call::<admin::PutApp>(request).await?;
-        }
-        Ok(())
+    /// Reads a shard from its last known leader.
+    async fn read_known(&self, request: ReadShardRequest) -> Result<Pages<'static>, BackupError> {
+        let shard = request.shard;
+        let leader = self.leaders.lock().unwrap_or_else(PoisonError::into_inner).get(&shard).cloned();
+        let channel = leader.and_then(|leader| self.brokers.get(&leader));
+        let channel = channel.ok_or_else(|| broken(format!("shard {shard} has no leader")))?;
+        let pages = AdminClient::new(channel.clone()).read_shard(self.api.request(request)).await;
+        let failed = |status: tonic::Status| broken(refusal(&status).message);
+        Ok(pages.map_err(failed)?.into_inner().map_err(failed).boxed())
     }
 
     /// Brings parts back, none of them of the same conversation or user. For each, whether it was taken. Again, it changes
@@ -97,15 +75,9 @@ impl Cluster {
         let request = RestoreRequest { parts: parts.into_iter().map(told).collect() };
         Ok(self.api.call::<admin::Restore>(request).await?.taken)
     }
-
-    /// Tells the cluster of a complete backup.
-    pub(super) async fn note(&self, begun_ms: u64) -> Result<(), Failure> {
-        let request = NoteBackupRequest { begun_ms };
-        self.api.call::<admin::NoteBackup>(request).await.map(drop)
-    }
 }
 
-fn data_shards(status: &StatusResponse) -> impl Iterator<Item = &v1::ShardStatus> {
+pub(super) fn data_shards(status: &StatusResponse) -> impl Iterator<Item = &v1::ShardStatus> {
     status.shards.iter().filter(|shard| shard.shard != META_SHARD.0)
 }
 
@@ -117,14 +89,20 @@ impl Source for Cluster {
     type Rows = Pin<Box<dyn Stream<Item = Result<Bytes, BackupError>> + Send>>;
 
     async fn rows(&self, shard: u32, users: bool) -> Result<Self::Rows, BackupError> {
-        let told = |failure: Failure| broken(failure.message());
-        let status = ask(&self.api).await.map_err(told)?;
-        let leader = status.shards.iter().find(|known| known.shard == shard).map_or("", |known| &known.leader);
-        let channel = self.brokers.get(leader).ok_or_else(|| broken(format!("shard {shard} has no leader")))?;
-        let request = self.api.request(ReadShardRequest { shard, users });
-        let rows = AdminClient::new(channel.clone()).read_shard(request).await;
-        let rows = rows.map_err(|status| broken(refusal(&status).message))?.into_inner();
-        Ok(Box::pin(rows.map(|page| page.map(|page| page.rows).map_err(|status| broken(refusal(&status).message)))))
+        let pages = self.read(ReadShardRequest { shard, users, ..ReadShardRequest::default() }).await?;
+        Ok(Box::pin(pages.map_ok(|page| page.rows)))
+    }
+}
+
+impl Leaders for Cluster {
+    async fn read(&self, request: ReadShardRequest) -> Result<Pages<'static>, BackupError> {
+        if let Ok(pages) = self.read_known(request.clone()).await {
+            return Ok(pages);
+        }
+        let status = ask(&self.api).await.map_err(|failure| broken(failure.message()))?;
+        let leaders = status.shards.into_iter().map(|shard| (shard.shard, shard.leader)).collect();
+        *self.leaders.lock().unwrap_or_else(PoisonError::into_inner) = leaders;
+        self.read_known(request).await
     }
 }
 

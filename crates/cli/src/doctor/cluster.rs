@@ -41,9 +41,17 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
     };
     let mut findings = vec![silent(&cluster), majority(&cluster), settled(&cluster), lag(&cluster), versions(&cluster)];
     findings.push(disks(&cluster));
+    findings.extend(cluster.restoring.then(unfinished_restore));
     // It answered somewhere between the two moments.
     findings.push(clocks(&cluster, began + start.elapsed().as_millis() as i64 / 2, start.elapsed()));
     findings
+}
+
+fn unfinished_restore() -> Finding {
+    Finding::new("restore", State::Problem, "a restore is unfinished").explained(
+        "Scheduled and vanishing messages, list updates, blocks and retention wait for its end.",
+        "let it finish, or run it again: stentor admin restore URL",
+    )
 }
 
 fn now_ms() -> i64 {

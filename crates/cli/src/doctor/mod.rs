@@ -19,6 +19,8 @@ use crate::{config, node::Source};
 #[derive(Deserialize)]
 struct Data {
     data_dir: PathBuf,
+    #[serde(default)]
+    development: bool,
 }
 
 /// Options of `doctor`. A cluster is looked at when one is named.
@@ -45,6 +47,9 @@ pub(crate) async fn run(args: DoctorArgs, output: Output) -> Result<(), Failure>
         findings.extend(checked.certificates);
         if checked.role == Role::Broker {
             let own = source.written.part::<Data>().map(|data| source.folder.join(data.data_dir));
+            let has_data = own.as_deref().and_then(|dir| dir.read_dir().ok()?.next()).is_some();
+            let is_production = source.written.part::<Data>().is_some_and(|data| !data.development);
+            findings.extend((has_data && is_production && source.written.has("bootstrap")).then(bootstrap));
             data_dir = data_dir.or(own);
         }
     }
@@ -63,6 +68,14 @@ fn configuration(mistakes: &[String]) -> Finding {
     let figure = if mistakes.is_empty() { "complete".to_owned() } else { mistakes.join("; ") };
     Finding::new("configuration", state, figure)
         .explained("The node does not start.", "mend it; `stentor config print-default` lists all keys")
+}
+
+fn bootstrap() -> Finding {
+    Finding::new("bootstrap", State::Warning, "the broker has data, and its configuration still has [bootstrap]")
+        .explained(
+            "If all data directories are lost, the brokers create an empty cluster in place of this one.",
+            "remove [bootstrap] from the configuration of all brokers",
+        )
 }
 
 /// The folder itself, or the one in which it would be made.

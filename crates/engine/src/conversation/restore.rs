@@ -15,6 +15,7 @@ use crate::{
     effect::{Effect, Outcome},
     key::{Class, Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop},
+    rescue,
     rows::{MOST, Row, Rows, is_restorable},
     rules::Rules,
     state,
@@ -55,9 +56,12 @@ impl Operation for Restore {
         let decoded = |told| Row::restored(told).map(|(kind, row)| (entity.key(kind, &[&told.sub]), row));
         let rows = self.rows.iter().map(decoded).collect::<Option<Vec<_>>>().ok_or(Reason::Malformed)?;
         let end = rows.iter().find_map(|(_, row)| if let Row::Conversation(end) = row { Some(end) } else { None });
+        let floor = txn.rows.seq_floor();
+        let follows = if txn.ctx.level >= rescue::SINCE { Seq::follows } else { Seq::follows_by_era };
         if let Some(head) = known.as_ref().filter(|head| !is_under_way(head)) {
             // The last part may come twice, as each of the others.
-            let repeated = end.is_some_and(|end| next_seq(end, self.leap) == head.next_seq && is_as_before(end, head));
+            let repeated =
+                end.is_some_and(|end| next_seq(end, self.leap, floor) == head.next_seq && is_as_before(end, head));
             return if repeated { Ok(Outcome::Done) } else { Err(Reason::AlreadyExists.into()) };
         }
         let gaps = state::read::<GapsRow>(txn.rows, &entity.gaps())?.cloned().unwrap_or_default();
@@ -68,13 +72,13 @@ impl Operation for Restore {
         if head.version != self.source {
             return Err(Reason::WrongVersion.into());
         }
-        let new = new_records(self, &head).ok_or(Reason::WrongVersion)?;
+        let new = new_records(self, &head, follows).ok_or(Reason::WrongVersion)?;
         let crc = txn.command.key_crc;
         if new.iter().any(|(seq, event)| !is_event(event, *seq, crc)) {
             return Err(Reason::Damaged.into());
         }
         let next = new.last().map_or(Seq(head.next_seq), |(seq, _)| seq.next());
-        if end.is_some_and(|end| is_under_way(end) || !is_whole(end, Seq(head.first_seq), next)) {
+        if end.is_some_and(|end| is_under_way(end) || !is_whole(end, Seq(head.first_seq), next, follows)) {
             return Err(Reason::WrongVersion.into());
         }
         // From here on nothing is read.
@@ -87,17 +91,24 @@ impl Operation for Restore {
     }
 }
 
+/// [`Seq::follows`] at the level of an entry.
+type Follows = fn(Seq, Seq) -> bool;
+
 /// Whether all events of a conversation with this head are there, if those from `first` up to the one before `next` are.
-fn is_whole(head: &ConversationRow, first: Seq, next: Seq) -> bool {
+fn is_whole(head: &ConversationRow, first: Seq, next: Seq, follows: Follows) -> bool {
     let kept = Seq(head.first_seq.max(1));
-    let from_the_first = first <= kept || first.follows(kept);
+    let from_the_first = first <= kept || follows(first, kept);
     // Perhaps none is kept any more.
-    from_the_first && Seq(head.next_seq).follows(next) || head.first_seq == head.next_seq
+    from_the_first && follows(Seq(head.next_seq), next) || head.first_seq == head.next_seq
 }
 
-/// The seq with which a restored conversation goes on.
-fn next_seq(head: &ConversationRow, leap: bool) -> u64 {
-    if leap { Seq(head.next_seq).next_era().0 } else { head.next_seq }
+/// The seq with which a restored conversation goes on. The floor is preferred: it differs for each restore.
+fn next_seq(head: &ConversationRow, leap: bool, floor: u64) -> u64 {
+    match leap {
+        true if floor > head.next_seq => floor,
+        true => Seq(head.next_seq).next_era().0,
+        false => head.next_seq,
+    }
 }
 
 fn is_as_before(restored: &ConversationRow, head: &ConversationRow) -> bool {
@@ -105,9 +116,9 @@ fn is_as_before(restored: &ConversationRow, head: &ConversationRow) -> bool {
 }
 
 /// The records that are not there yet; `None`: some before them are missing.
-fn new_records<'a>(restore: &'a Restore, head: &ConversationRow) -> Option<Vec<(Seq, &'a Bytes)>> {
+fn new_records<'a>(restore: &'a Restore, head: &ConversationRow, follows: Follows) -> Option<Vec<(Seq, &'a Bytes)>> {
     let first = Seq(restore.first_seq);
-    let follows = first.0 <= head.next_seq || first.follows(Seq(head.next_seq));
+    let follows = first.0 <= head.next_seq || follows(first, Seq(head.next_seq));
     let numbered = restore.records.iter().enumerate().map(|(place, event)| (Seq(first.0 + place as u64), event));
     (restore.records.is_empty() || follows).then(|| numbered.filter(|(seq, _)| seq.0 >= head.next_seq).collect())
 }
@@ -141,7 +152,7 @@ fn write<R: Rows>(
         }
     }
     if leap && !is_under_way(&head) {
-        let next = next_seq(&head, leap);
+        let next = next_seq(&head, leap, txn.rows.seq_floor());
         gaps.gaps.push(Stay { from: head.next_seq, to: next - 1 });
         head.next_seq = next;
     }
@@ -254,6 +265,21 @@ mod tests {
         };
         let view = View::admin(head).with_gaps(Some(gaps));
         assert!(view.sees(Seq(5)) && !view.sees(Seq(6)) && !view.sees(Seq(seq.0 - 1)) && view.sees(seq));
+    }
+
+    #[test]
+    fn each_restore_goes_on_at_its_own_floor() {
+        let (_, events, rows) = backed_up();
+        let now_ms = 1_800_000_000_000;
+        let seqs = [now_ms, now_ms + 1_000].map(|at_ms| {
+            let mut after = MemoryRows::default();
+            assert_eq!(apply(&mut after, &command::raise_seq_floor(rescue::floor::for_restore(at_ms))), Outcome::Done);
+            apply(&mut after, &part(1, &events));
+            (0..2).for_each(|_| assert_eq!(apply(&mut after, &end(rows.clone(), true)), Outcome::Done));
+            let Outcome::Accepted { seq, .. } = apply(&mut after, &message("tea", "again")) else { panic!("refused") };
+            seq.0
+        });
+        assert!(seqs[0] > rescue::floor::choose(now_ms, 0) && seqs[1] - seqs[0] == 1 << 24, "{seqs:?}");
     }
 
     /// A head from which nobody could count on.

@@ -15,6 +15,7 @@ pub(crate) mod put_retention;
 pub(crate) mod raise_level;
 pub(crate) mod remove_app;
 pub(crate) mod revoke;
+pub(crate) mod set_restore_state;
 
 use stentor_proto::{
     ids::{Incarnation, ReplicaId},

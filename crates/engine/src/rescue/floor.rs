@@ -19,14 +19,23 @@ use crate::{
     seq_floor, state,
 };
 
+/// A wrong clock or an imported seq must leave numbers to count on with.
+const HIGHEST: u64 = MOST - (1 << 44);
+
+/// The floor for a restore at this time. It is not rounded to an era, so that a restore one second later has a higher
+/// one, and it is more than an era ahead of the clock, so that it also lies above the floor of an earlier rescue.
+pub fn for_restore(now_ms: u64) -> u64 {
+    const AHEAD_MS: u64 = 257_000;
+    seq_floor::at(now_ms.saturating_add(AHEAD_MS)).clamp(Seq(0).next_era().0, HIGHEST)
+}
+
 /// The floor for a rescue at this time, in a shard whose seqs have reached the era of `highest_seq`.
 pub fn choose(now_ms: u64, highest_seq: u64) -> u64 {
-    // A wrong clock or an imported seq must leave numbers to count on with.
-    const HIGHEST: u64 = MOST - (1 << 44);
     Seq(seq_floor::at(now_ms).max(highest_seq).min(HIGHEST)).next_era().0
 }
 
-/// Raises the floor of the shard in whose log it stands. It is never routed: a rescue writes it into the log directly.
+/// Raises the floor of the shard in whose log it stands. A rescue writes it into the log directly, and a restore
+/// proposes it to each shard.
 pub fn raise_seq_floor(floor: u64) -> Command {
     command::of_meta(Op::RaiseSeqFloor(RaiseSeqFloor { floor }))
 }
@@ -36,8 +45,8 @@ impl Operation for RaiseSeqFloor {
     const SINCE: ApplyLevel = super::SINCE;
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
-        let starts_an_era = (1..MOST).contains(&self.floor) && Seq(self.floor - 1).next_era().0 == self.floor;
-        if starts_an_era { Ok(()) } else { Err(Reason::Malformed) }
+        let is_floor = (Seq(0).next_era().0..MOST).contains(&self.floor) && Seq(self.floor).follows(Seq(0));
+        if is_floor { Ok(()) } else { Err(Reason::Malformed) }
     }
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {

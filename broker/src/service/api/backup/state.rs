@@ -1,0 +1,137 @@
+//! The part of a backup that lives in the meta shard: the apps' settings, the lineage, and the state of a restore.
+//! An admin can change another app's settings only while that app has no conversations.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures_util::future::try_join_all;
+use stentor_engine::{command, rescue::floor};
+use stentor_proto::{
+    Bytes,
+    ids::{AppId, META_SHARD},
+    internal::{Command, Lineage, Revoke, SigningKey},
+    reason::Reason,
+    v1::{
+        AppSettings, BackupLineage, FindConversationsRequest, GetBackupStateResponse, Refusal, RestoreSettingsResponse,
+        Revocation, SetRestoreStateRequest, SetRestoreStateResponse,
+    },
+};
+use stentor_transport::token::Claims;
+
+use crate::{
+    node::{
+        Node,
+        meta_view::{MetaView, text},
+        router,
+    },
+    service::api::{Api, apps, inspect},
+};
+
+/// Revocations of one call.
+const MAX_REVOCATIONS: usize = 256;
+
+pub(super) fn stored(BackupLineage { id, series, inherited_ms }: BackupLineage) -> Lineage {
+    Lineage { id, series, inherited_ms }
+}
+
+/// The state as this broker's copy of the meta shard has it.
+pub(crate) fn get(node: &Node) -> Result<GetBackupStateResponse, Refusal> {
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let mut names: BTreeSet<String> = view.apps.iter().map(|app| app.app.clone()).collect();
+    names.extend(view.retentions.keys().chain(view.revoked.iter().map(|revoke| &revoke.app)).map(|app| text(app)));
+    let lineage = view.lineage.map(|Lineage { id, series, inherited_ms }| BackupLineage { id, series, inherited_ms });
+    let apps = names.into_iter().map(|app| settings(&view, app, node.wall_ms())).collect();
+    Ok(GetBackupStateResponse { apps, lineage, restoring: view.restoring })
+}
+
+fn settings(view: &MetaView, app: String, now_ms: u64) -> AppSettings {
+    let keys = view.apps.iter().find(|known| known.app == app).map(|known| apps::told(known).keys).unwrap_or_default();
+    let revocations = view.revoked.iter().filter(|revoke| revoke.app == app && revoke.until_ms > now_ms);
+    let revocations = revocations.map(|revoke| Revocation {
+        token: revoke.token.clone(),
+        user: text(&revoke.user),
+        device: text(&revoke.device),
+        issued_ms: revoke.issued_ms,
+        until_ms: revoke.until_ms,
+    });
+    let (revocations, retention_ms) = (revocations.collect(), view.retention_ms(app.as_bytes()));
+    AppSettings { app, keys, retention_ms, revocations }
+}
+
+/// Starts or ends a restore. A start is refused in a cluster that is in use, whose timers must not stop.
+pub(crate) async fn set_restore(
+    api: &Api,
+    admin: &Claims,
+    request: SetRestoreStateRequest,
+) -> Result<SetRestoreStateResponse, Refusal> {
+    api.handlers().check_level(command::LINEAGES)?;
+    let view = api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    if request.source != 0 && request.source != view.restoring {
+        for app in &view.apps {
+            if has_conversations(api, admin, &AppId::from_field("app", &app.app)?).await? {
+                return Err(Reason::AlreadyExists.with(format!("the app `{}` has conversations", app.app)));
+            }
+        }
+    }
+    if request.skip_seqs {
+        skip_seqs(&api.node, &view).await?;
+    }
+    propose(&api.node, command::set_restore_state(request.source, request.lineage.map(stored))).await?;
+    Ok(SetRestoreStateResponse {})
+}
+
+/// Raises the seq floor of all shards. It returns in a later second, so that the next restore has a higher floor.
+async fn skip_seqs(node: &Node, view: &MetaView) -> Result<(), Refusal> {
+    let now_ms = node.wall_ms();
+    let raise = command::encode(&command::raise_seq_floor(floor::for_restore(now_ms)));
+    let shards = view.slots.shards().map(|(shard, _)| shard).filter(|&shard| shard != META_SHARD);
+    let raised: Vec<_> = shards.map(|shard| router::propose(node, shard, raise.clone())).collect();
+    try_join_all(raised).await?.into_iter().try_for_each(|outcome| outcome.into_result().map(drop))?;
+    tokio::time::sleep(Duration::from_millis(1_000 - now_ms % 1_000)).await;
+    Ok(())
+}
+
+/// Adds settings from a backup. It removes no key, since the caller's token may depend on it.
+pub(crate) async fn restore_settings(
+    api: &Api,
+    admin: &Claims,
+    settings: AppSettings,
+) -> Result<RestoreSettingsResponse, Refusal> {
+    let (node, app) = (&api.node, AppId::from_field("app", &settings.app)?);
+    Reason::Malformed.at_most("revocations", settings.revocations.len(), MAX_REVOCATIONS, "entries")?;
+    let in_use = has_conversations(api, admin, &app).await?;
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let mut commands = Vec::new();
+    if !in_use && settings.retention_ms > 0 {
+        commands.push(command::put_retention(&app, settings.retention_ms));
+    }
+    if !in_use && !settings.keys.is_empty() {
+        let known = view.apps.iter().find(|known| known.app == app.as_str()).map_or(&[][..], |known| &known.keys);
+        let is_configured = node.config.apps.iter().any(|configured| configured.app == app.as_str());
+        let is_new = |key: &SigningKey| known.iter().all(|known| known.kid != key.kid);
+        let new: Vec<_> = apps::checked(settings.keys)?.into_iter().filter(is_new).collect();
+        if !new.is_empty() && (known.is_empty() || !is_configured) {
+            commands.push(command::put_app(&app, [known, &new[..]].concat()));
+        }
+    }
+    if !in_use || app == admin.app {
+        commands.extend(settings.revocations.into_iter().map(|revocation| revoke(&app, revocation)));
+    }
+    commands.iter().try_for_each(command::validate)?;
+    try_join_all(commands.into_iter().map(|command| propose(node, command))).await?;
+    Ok(RestoreSettingsResponse { in_use })
+}
+
+fn revoke(app: &AppId, Revocation { token, user, device, issued_ms, until_ms }: Revocation) -> Command {
+    let app = Bytes::copy_from_slice(app.as_str().as_bytes());
+    command::revoke(Revoke { app, token, user: user.into(), device: device.into(), issued_ms, until_ms })
+}
+
+async fn has_conversations(api: &Api, admin: &Claims, app: &AppId) -> Result<bool, Refusal> {
+    let claims = Claims { app: app.clone(), ..admin.clone() };
+    let page = inspect::find(api, &claims, FindConversationsRequest { limit: 1, ..Default::default() }).await?;
+    Ok(!page.conversations.is_empty())
+}
+
+async fn propose(node: &Node, command: Command) -> Result<(), Refusal> {
+    router::propose(node, META_SHARD, command::encode(&command)).await?.into_result().map(drop)
+}

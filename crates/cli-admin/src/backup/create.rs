@@ -1,0 +1,73 @@
+//! `stentor admin backup create`.
+
+use serde_json::json;
+use stentor_backup::{About, Options, Place, Pruned};
+use stentor_cli_core::{context, failure::Failure, output::Output, unix_time};
+
+use super::{about, announce, args::CreateArgs, cluster::Cluster, failed, open, partial, sentence, size};
+
+pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure> {
+    let place = open(&args.url, &args.key)?.dry_run(args.dry_run);
+    let cluster = Cluster::connect(&context::admin(&args.context)?).await?;
+    // Before the settings are read: a backup has everything that was acknowledged by this time.
+    let now_ms = unix_time().as_millis() as u64;
+    let known = cluster.about(output).await?;
+    if args.dry_run {
+        return preview(&place, &known, args, output).await;
+    }
+    let line = output.spinner();
+    line.set_message("reading conversations and users");
+    let options = Options { full: args.full, partial: args.partial };
+    let created = Box::pin(stentor_backup::create(&place, &cluster, known, (options, now_ms))).await;
+    line.finish_and_clear();
+    let created = created.map_err(failed)?;
+    let manifest = &created.manifest;
+    announce(manifest, output);
+    if !manifest.is_partial() {
+        cluster.note(manifest).await?;
+    }
+    let mut pruned = Pruned::default();
+    if let (Some(keep), Some(lineage)) = (args.keep, manifest.lineage) {
+        let newest = (manifest.id.as_str(), manifest.is_partial());
+        pruned = stentor_backup::prune(&place, lineage, newest, keep as usize).await.map_err(failed)?;
+        output.news(&format!("removed {} older backups", pruned.removed.len()));
+        warn(&pruned, output);
+    }
+    output.news(&format!("read {} from the brokers", size(created.read_bytes)));
+    let mut value = about(manifest);
+    value["stored_bytes"] = created.stored_bytes.into();
+    value["read_bytes"] = created.read_bytes.into();
+    value["removed"] = pruned.removed.into();
+    output.result(&value, &format!("{}; {} were stored for it", sentence(manifest), size(created.stored_bytes)))
+}
+
+async fn preview(place: &Place, known: &About, args: &CreateArgs, output: Output) -> Result<(), Failure> {
+    let apps: Vec<_> = known.apps.iter().map(|app| app.app.as_str()).collect();
+    output.news(&format!("apps: {}", apps.join(", ")));
+    let missing = if args.partial { &known.leaderless[..] } else { &[] };
+    let mut pruned = Pruned::default();
+    if let Some(keep) = args.keep {
+        let lineage = stentor_backup::lineage(place, known).await.map_err(failed)?;
+        pruned =
+            stentor_backup::prune(place, lineage, ("", !missing.is_empty()), keep as usize).await.map_err(failed)?;
+        warn(&pruned, output);
+    }
+    let value = json!({
+        "dry_run": true, "apps": apps, "partial": !missing.is_empty(), "missing_shards": missing, "removed": pruned.removed,
+    });
+    let kind = if missing.is_empty() { "complete".into() } else { partial(missing) };
+    let removed = if pruned.removed.is_empty() { "none".into() } else { pruned.removed.join(", ") };
+    output.result(&value, &format!("would make a backup ({kind}), and remove these older ones: {removed}"))
+}
+
+fn warn(pruned: &Pruned, output: Output) {
+    let remedy = "`stentor admin backup remove URL --backup ID` removes one";
+    if let Some(newest) = pruned.foreign.first() {
+        let count = pruned.foreign.len();
+        output.notice(&format!("kept {count} backups of another cluster, the newest is {newest}; {remedy}"));
+    }
+    if !pruned.damaged.is_empty() {
+        let damaged = pruned.damaged.join(", ");
+        output.notice(&format!("no space is freed while these backups have a damaged manifest: {damaged}; {remedy}"));
+    }
+}

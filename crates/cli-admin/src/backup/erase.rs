@@ -1,0 +1,79 @@
+//! `stentor admin backup erase` and `remove`.
+
+use std::time::Duration;
+
+use serde_json::json;
+use stentor_backup::{BackupError, Revocation, Subject};
+use stentor_cli_core::{failure::Failure, output::Output, unix_time};
+use stentor_proto::ids::{AppId, ConversationId, UserId};
+use stentor_transport::erased_name;
+
+use super::{about, announce, args::PlaceArgs, failed, open, sentence};
+
+/// How long an erased user's tokens stay revoked, as in a cluster.
+const REVOKED_FOR: Duration = Duration::from_secs(31 * 24 * 3_600);
+
+/// Removes a conversation or a user from all backups.
+pub(super) async fn subject(
+    args: &PlaceArgs,
+    (app, id, is_user): (String, String, bool),
+    dry_run: bool,
+    output: Output,
+) -> Result<(), Failure> {
+    AppId::new(&app)?;
+    if is_user {
+        UserId::new(&id).map(drop)?
+    } else {
+        ConversationId::new(&id).map(drop)?
+    }
+    let (issued_ms, until_ms) = (unix_time().as_millis() as u64, (unix_time() + REVOKED_FOR).as_millis() as u64);
+    let revocation =
+        is_user.then(|| Revocation { user: erased_name(&app, &id), issued_ms, until_ms, ..Default::default() });
+    let subject = Subject { app, id, is_user, revocation };
+    let Subject { app, id, .. } = &subject;
+    output.news(&format!("app: {app}"));
+    let place = open(&args.url, &args.key)?.dry_run(dry_run);
+    let erased = Box::pin(stentor_backup::erase(&place, &subject)).await.map_err(failed)?;
+    let what = match is_user {
+        true => format!("the user `{id}` with their messages, reactions, memberships, devices and settings"),
+        false => format!("the conversation `{id}` with its messages, and its users' cursors and drafts"),
+    };
+    if erased.backups == 0 && erased.held.is_empty() {
+        output.notice(&format!("no backup has anything of `{id}` in the app `{app}`"));
+    } else if !dry_run {
+        output.news(&format!("removed {what}"));
+    }
+    erased.held.iter().for_each(|held| output.notice(&format!("not erased, because of a legal hold: {held}")));
+    erased
+        .direct
+        .iter()
+        .for_each(|direct| output.news(&format!("the id of this conversation still names the user: {direct}")));
+    let (backups, rows) = (erased.backups, erased.rows);
+    let value = json!({
+        "backups": backups, "rows": rows, "events": erased.events, "held": erased.held, "direct": erased.direct,
+        "app": app, "dry_run": dry_run,
+    });
+    let text = match dry_run {
+        true => format!("would remove {what} from {backups} backups of the app `{app}` ({rows} rows)"),
+        false => format!("{rows} rows were taken out of {backups} backups"),
+    };
+    output.result(&value, &text)
+}
+
+/// Removes one backup.
+pub(super) async fn backup(args: &PlaceArgs, id: &str, dry_run: bool, output: Output) -> Result<(), Failure> {
+    let place = open(&args.url, &args.key)?.dry_run(dry_run);
+    let (mut value, text) = match place.any_manifest(Some(id)).await {
+        Ok(manifest) => {
+            announce(&manifest, output);
+            (about(&manifest), sentence(&manifest))
+        }
+        Err(BackupError::Damaged { .. }) => {
+            (json!({ "backup": id, "apps": [] }), format!("{id}, whose manifest is damaged"))
+        }
+        Err(error) => return Err(failed(error)),
+    };
+    stentor_backup::remove(&place, id).await.map_err(failed)?;
+    value["dry_run"] = dry_run.into();
+    output.result(&value, &format!("{} backup {text}", if dry_run { "would remove" } else { "removed" }))
+}

@@ -1,0 +1,246 @@
+//! Reads and restores what a backup has of the meta shard: settings, revocations and the cluster's lineage. Brokers of
+//! 0.2.0 know only the apps' keys.
+
+use std::time::Duration;
+
+use stentor_backup::{About, App, AppKey, Hex, Lineage, Manifest, Revocation, Shard};
+use stentor_cli_core::{api::refusal, failure::Failure, output::Output, unix_time};
+use stentor_engine::command::LINEAGES;
+use stentor_proto::{
+    ids::META_SHARD,
+    method::admin,
+    reason::Reason,
+    v1::{
+        self, AppSettings, BackupLineage, GetBackupStateRequest, GetBackupStateResponse, ListAppsRequest,
+        NoteBackupRequest, PutAppRequest, RestoreSettingsRequest, SetRestoreStateRequest, SigningKey, StatusResponse,
+        UpgradeRequest,
+    },
+};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::cluster::{Cluster, data_shards};
+use crate::ask;
+
+/// How long one broker may take to report its state.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a change of the meta shard may take to reach the brokers.
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Revocations of one call, which is the most that a broker accepts.
+const REVOCATIONS: usize = 256;
+
+/// What a cluster's meta shard has.
+pub(super) struct State {
+    /// The apps have all their keys here, including development keys.
+    apps: Vec<AppSettings>,
+    pub(super) lineage: Option<Lineage>,
+    /// The source of an unfinished restore; 0: none.
+    pub(super) restoring: u64,
+    /// False if no broker reports retention and revocations.
+    pub(super) is_complete: bool,
+}
+
+impl State {
+    fn app(&self, name: &str) -> Option<&AppSettings> {
+        self.apps.iter().find(|app| app.app == name)
+    }
+
+    /// The settings of a backup that the cluster lacks.
+    pub(super) fn lacks(&self, backup: &Manifest) -> Vec<App> {
+        let (now_ms, none) = (unix_time().as_millis() as u64, AppSettings::default());
+        let lacking = backup.apps.iter().map(|app| {
+            let (known, mut app) = (self.app(&app.app).unwrap_or(&none), app.clone());
+            app.keys.retain(|key| known.keys.iter().all(|known| known.kid != key.kid));
+            app.revocations
+                .retain(|it| it.until_ms > now_ms && !known.revocations.iter().any(|known| covers(known, it)));
+            app.retention_ms = if app.retention_ms == known.retention_ms { 0 } else { app.retention_ms };
+            app
+        });
+        lacking.filter(|app| !app.keys.is_empty() || !app.revocations.is_empty() || app.retention_ms > 0).collect()
+    }
+
+    /// The keys of a backup's apps that the cluster accepts and the backup does not have, as app and key id.
+    pub(super) fn extra_keys<'a>(&'a self, backup: &'a Manifest) -> impl Iterator<Item = (&'a str, &'a str)> {
+        backup.apps.iter().flat_map(|app| {
+            let keys = self.app(&app.app).into_iter().flat_map(|known| &known.keys).filter(|key| !key.development);
+            let keys = keys.filter(|key| app.keys.iter().all(|it| it.public_key_pem != key.public_key_pem));
+            keys.map(|key| (app.app.as_str(), key.kid.as_str()))
+        })
+    }
+
+    /// Whether the cluster has erased a user since a backup, as far as its revocations remember.
+    pub(super) fn has_erased_since(&self, backup: &Manifest, app: &str, user: &str) -> bool {
+        self.app(app).filter(|known| !known.revocations.is_empty()).is_some_and(|known| {
+            let name = stentor_transport::erased_name(app, user);
+            known
+                .revocations
+                .iter()
+                .any(|revocation| revocation.issued_ms >= backup.begun_ms && revocation.user == name)
+        })
+    }
+}
+
+fn covers(known: &v1::Revocation, other: &Revocation) -> bool {
+    let is_same = known.token == other.token.0 && known.user == other.user;
+    let has_device = known.device.is_empty() || known.device == other.device;
+    is_same && has_device && known.issued_ms >= other.issued_ms && known.until_ms >= other.until_ms
+}
+
+fn is_not_built(failure: &Failure) -> bool {
+    failure.refusal().is_some_and(|refusal| refusal.reason == Reason::NotBuilt.code())
+}
+
+fn sent(Lineage { id, series, inherited_ms }: Lineage) -> BackupLineage {
+    BackupLineage { id, series, inherited_ms }
+}
+
+fn signing_keys(app: &App) -> Vec<SigningKey> {
+    let key =
+        |AppKey { kid, algorithm, public_key_pem }| SigningKey { kid, algorithm, public_key_pem, development: false };
+    app.keys.iter().cloned().map(key).collect()
+}
+
+fn backed_up(settings: &AppSettings) -> App {
+    let AppSettings { app, keys, retention_ms, revocations } = settings.clone();
+    // The private halves of development keys lie on developers' machines.
+    let keys = keys.into_iter().filter(|key| !key.development);
+    let keys = keys.map(|SigningKey { kid, algorithm, public_key_pem, .. }| AppKey { kid, algorithm, public_key_pem });
+    let revocations = revocations.into_iter().map(|v1::Revocation { token, user, device, issued_ms, until_ms }| {
+        Revocation { token: Hex(token.into()), user, device, issued_ms, until_ms }
+    });
+    App { app, keys: keys.collect(), retention_ms, revocations: revocations.collect() }
+}
+
+impl Cluster {
+    /// One broker's state; `None` from a broker of 0.2.0.
+    async fn state_of(&self, broker: &str) -> Result<Option<GetBackupStateResponse>, Failure> {
+        let silent = || Failure::failed(format_args!("{broker} does not answer"));
+        let channel = self.brokers.get(broker).ok_or_else(silent)?.clone();
+        let call = self.api().attempt::<admin::GetBackupState>(channel, GetBackupStateRequest {});
+        match timeout(REQUEST_TIMEOUT, call).await.map_err(|_| silent())? {
+            Ok(response) => Ok(Some(response.into_inner())),
+            Err(status) if status.code() == tonic::Code::Unimplemented => Ok(None),
+            Err(status) => Err(Failure::failed(format_args!("{broker}: {}", refusal(&status).message))),
+        }
+    }
+
+    /// The state at the broker with the newest copy of the meta shard that reports one.
+    pub(super) async fn state(&self, status: &StatusResponse) -> Result<State, Failure> {
+        let meta = status.shards.iter().filter(|shard| shard.shard == META_SHARD.0);
+        let mut replicas: Vec<_> = meta.flat_map(|shard| &shard.replicas).collect();
+        replicas.sort_by_key(|replica| std::cmp::Reverse(replica.applied_index));
+        let mut failure = None;
+        for replica in replicas {
+            match self.state_of(&replica.broker).await {
+                Ok(Some(GetBackupStateResponse { apps, lineage, restoring })) => {
+                    let lineage =
+                        lineage.map(|BackupLineage { id, series, inherited_ms }| Lineage { id, series, inherited_ms });
+                    return Ok(State { apps, lineage, restoring, is_complete: true });
+                }
+                Ok(None) => {}
+                Err(error) => failure = Some(error),
+            }
+        }
+        failure.map_or(Ok(()), Err)?;
+        let apps = self.api().call::<admin::ListApps>(ListAppsRequest {}).await?.apps.into_iter();
+        let apps = apps.map(|v1::App { app, keys }| AppSettings { app, keys, ..AppSettings::default() }).collect();
+        Ok(State { apps, lineage: None, restoring: 0, is_complete: false })
+    }
+
+    /// What a manifest says about the cluster.
+    pub(super) async fn about(&self, output: Output) -> Result<About, Failure> {
+        let status = ask(self.api()).await?;
+        let state = self.state(&status).await?;
+        if state.restoring != 0 {
+            return Err(Failure::failed("a restore into this cluster is unfinished: let it finish, or run it again"));
+        }
+        if !state.is_complete {
+            output.notice("these brokers do not report retention and revocations, so the backup lacks them");
+        }
+        let shard = |s: &v1::ShardStatus| Shard { shard: s.shard, first_slot: s.first_slot, end_slot: s.end_slot };
+        Ok(About {
+            cluster_id: status.cluster_id.clone(),
+            lineage: state.lineage,
+            backup_ms: status.backup_ms,
+            apps: state.apps.iter().map(backed_up).collect(),
+            shards: data_shards(&status).map(shard).collect(),
+            leaderless: status.shards.iter().filter(|shard| !shard.quorum).map(|shard| shard.shard).collect(),
+        })
+    }
+
+    /// Records a complete backup.
+    pub(super) async fn note(&self, backup: &Manifest) -> Result<(), Failure> {
+        let request = NoteBackupRequest { begun_ms: backup.begun_ms, lineage: backup.lineage.map(sent) };
+        self.api().call::<admin::NoteBackup>(request).await.map(drop)
+    }
+
+    /// Makes all shards skip the seqs that devices may have seen. Unless `source` is 0, it also pauses background work and
+    /// waits until all brokers know. False if the cluster is below apply level 5 and can do neither.
+    pub(super) async fn begin_restore(&self, source: u64) -> Result<bool, Failure> {
+        let request = SetRestoreStateRequest { source, lineage: None, skip_seqs: true };
+        let deadline = Instant::now() + SPREAD_TIMEOUT;
+        while let Err(failure) = self.api().call::<admin::SetRestoreState>(request).await {
+            if !is_not_built(&failure) {
+                return Err(failure);
+            }
+            // A new cluster raises its level a moment after it is ready, once all brokers have answered.
+            let levels = self.api().call::<admin::Upgrade>(UpgradeRequest::default()).await?;
+            if levels.held || levels.nodes.iter().any(|node| (1..LINEAGES.0).contains(&node.level)) {
+                return Ok(false);
+            }
+            if Instant::now() >= deadline {
+                return Err(Failure::failed(format_args!(
+                    "the cluster is not ready for a restore: {}",
+                    levels.waits_for
+                )));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        let deadline = Instant::now() + SPREAD_TIMEOUT;
+        for node in ask(self.api()).await?.nodes.iter().filter(|node| node.role == "broker" && node.state == "up") {
+            while self.state_of(&node.name).await?.is_some_and(|state| state.restoring != source) {
+                if Instant::now() >= deadline {
+                    return Err(Failure::failed(format_args!("{} has not heard of the restore", node.name)));
+                }
+                sleep(POLL_INTERVAL).await;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Resumes background work.
+    pub(super) async fn end_restore(&self, lineage: Option<Lineage>) -> Result<(), Failure> {
+        let request = SetRestoreStateRequest { source: 0, lineage: lineage.map(sent), skip_seqs: false };
+        self.api().call::<admin::SetRestoreState>(request).await.map(drop)
+    }
+
+    /// Adds an app's settings. False if the cluster did not take all of them.
+    pub(super) async fn put_settings(&self, app: &App, state: &State) -> Result<bool, Failure> {
+        let revocations =
+            app.revocations.iter().cloned().map(|Revocation { token, user, device, issued_ms, until_ms }| {
+                v1::Revocation { token: token.0.into(), user, device, issued_ms, until_ms }
+            });
+        let revocations: Vec<_> = revocations.collect();
+        let named = AppSettings { app: app.app.clone(), ..AppSettings::default() };
+        let first = AppSettings { keys: signing_keys(app), retention_ms: app.retention_ms, ..named.clone() };
+        let rest =
+            revocations.chunks(REVOCATIONS).map(|some| AppSettings { revocations: some.to_vec(), ..named.clone() });
+        let (all, mut is_taken): (Vec<_>, _) = ([first].into_iter().chain(rest).collect(), true);
+        for settings in all {
+            match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
+                Err(failure) if is_not_built(&failure) => return self.put_keys(app, state).await.map(|()| false),
+                other => is_taken &= !other?.in_use,
+            }
+        }
+        Ok(is_taken)
+    }
+
+    /// Creates an app in a cluster of 0.2.0.
+    async fn put_keys(&self, app: &App, state: &State) -> Result<(), Failure> {
+        if app.keys.is_empty() || state.app(&app.app).is_some() {
+            return Ok(());
+        }
+        let app = Some(v1::App { app: app.app.clone(), keys: signing_keys(app) });
+        self.api().call::<admin::PutApp>(PutAppRequest { app }).await.map(drop)
+    }
+}
