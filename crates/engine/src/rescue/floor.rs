@@ -58,8 +58,11 @@ impl Operation for RaiseSeqFloor {
 /// Moves the command's conversation up to the floor. This is complete in itself, so the command may still wait for rows.
 pub(crate) fn skip_lost_seqs<R: Rows>(op: &Op, txn: &mut Txn<'_, R>) -> Result<(), ApplyError> {
     let floor = txn.rows.seq_floor();
-    // A restore recognizes a repeated part by the unchanged head.
-    if floor == 0 || operation::kind(op).0 != Scope::Conversation || matches!(op, Op::Restore(_)) {
+    // A restore recognizes a repeated part by the unchanged head, and a removal has listed its rows already.
+    if floor == 0
+        || operation::kind(op).0 != Scope::Conversation
+        || matches!(op, Op::Restore(_) | Op::RemoveConversation(_))
+    {
         return Ok(());
     }
     let entity = Entity::conversation(txn.app(), txn.target());
