@@ -11,6 +11,8 @@ use crate::{node::Node, replica::shard::HostedShard};
 
 /// How long log is kept for a broker that does not answer.
 const ABSENCE: Duration = Duration::from_secs(15 * 60);
+/// How long after the last chunk of a snapshot its receiver may take to install it and catch up.
+const SNAPSHOT_GRACE: Duration = Duration::from_secs(60);
 
 /// Why other replicas need this one's log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -19,6 +21,8 @@ pub(crate) struct Lag {
     is_absent: bool,
     /// If this replica leads and another one lacks checkpointed entries: how far the slowest is.
     catching_up: Option<Option<RaftLogId>>,
+    /// This replica is sending a snapshot, or has just sent one.
+    is_sending: bool,
 }
 
 /// The lag of a shard's other replicas.
@@ -29,6 +33,12 @@ pub(crate) fn lag(node: &Node, hosted: &HostedShard) -> Lag {
     let is_reached = |broker| broker == node.broker || node.links.reaches(broker);
     let reached = metrics.replication.iter().flatten().filter(|(id, _)| is_reached(id.broker));
     Lag {
+        is_sending: node
+            .links
+            .snapshot_progress
+            .lock()
+            .get(&hosted.shard)
+            .is_some_and(|at| at.elapsed() < SNAPSHOT_GRACE),
         is_absent: metrics.membership_config.membership().nodes().any(|(id, _)| !is_reached(id.broker)),
         catching_up: reached.map(|(_, matched)| *matched).min().filter(|matched| *matched < durable),
     }
@@ -41,6 +51,10 @@ pub(crate) struct LogRetention(BTreeMap<ShardId, Instant>);
 impl LogRetention {
     /// Up to where a replica's log is to be purged now.
     pub(crate) fn purgeable(&mut self, shard: ShardId, position: &ShardPosition, lag: Lag) -> Option<RaftLogId> {
+        if let Some(matched) = lag.catching_up.filter(|_| lag.is_sending) {
+            // Not even for erased data: a purge would cause the next snapshot, and each one delays the erasure.
+            return matched.min(position.purgeable);
+        }
         if !lag.is_absent {
             self.0.remove(&shard);
         } else if self.0.entry(shard).or_insert_with(Instant::now).elapsed() < ABSENCE {
@@ -61,8 +75,9 @@ mod tests {
         let id = |index| Some(wire::log_id(1, index));
         let position = ShardPosition { purgeable: id(90), must_purge: id(10), ..ShardPosition::default() };
         let mut retention = LogRetention::default();
-        let mut purgeable =
-            |is_absent, catching_up| retention.purgeable(ShardId(1), &position, Lag { is_absent, catching_up });
+        let mut purgeable = |is_absent, catching_up| {
+            retention.purgeable(ShardId(1), &position, Lag { is_absent, catching_up, is_sending: false })
+        };
         assert_eq!(purgeable(false, None), id(90));
         assert_eq!(purgeable(false, Some(id(50))), id(50));
         assert_eq!(purgeable(false, Some(id(5))), id(10), "a deadline or the size limit wins");
@@ -71,5 +86,7 @@ mod tests {
         assert_eq!(purgeable(true, Some(id(50))), id(50), "the replacement of the absent one catches up");
         assert_eq!(purgeable(true, None), id(90));
         assert_eq!((purgeable(false, None), purgeable(true, None)), (id(90), id(10)), "each absence has its own time");
+        let sending = Lag { is_absent: false, catching_up: Some(id(5)), is_sending: true };
+        assert_eq!(retention.purgeable(ShardId(1), &position, sending), id(5), "one snapshot must be enough");
     }
 }

@@ -6,7 +6,7 @@ use stentor_engine::scrub::{self, Policy};
 use stentor_raft_store::StoreError;
 
 use super::log_retention::{self, Lag};
-use crate::node::Node;
+use crate::node::{Node, space};
 
 /// The time from a failed compaction to its retry.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
@@ -43,12 +43,14 @@ fn policy(node: &Node) -> Policy {
     let tuning = &node.config.store;
     let ticking = node.links.parking.ticking(&node.replicas);
     let has_backlog = node.store.scrub_stats().backlog_age_ms.is_some();
-    Policy {
+    let policy = Policy {
         after_ms: tuning.erase_after_ms,
         within_ms: within_ms(node),
         checkpoint_ms: tuning.checkpoint_interval_ms,
         bytes_per_s: tuning.erase_bytes_per_s.map_or(scrub::BYTES_PER_S, u64::from),
         is_replica_behind: has_backlog
             && ticking.iter().any(|hosted| log_retention::lag(node, hosted) != Lag::default()),
-    }
+    };
+    // Deleted and expired content frees its space only in a batch.
+    if space::is_any_low(node) { policy.unbatched() } else { policy }
 }

@@ -14,12 +14,14 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use stentor_engine::rescue::Fences;
 use stentor_proto::{
-    ids::{BrokerId, ReplicaId},
+    ids::{BrokerId, ReplicaId, ShardId},
     internal::Fence,
 };
 use stentor_transport::{Address, grpc::Channel};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::{
@@ -63,6 +65,8 @@ pub(crate) struct Links {
     pub(crate) snapshots: Pace,
     /// The id of the next snapshot transfer.
     pub(crate) transfers: AtomicU64,
+    /// When each shard last sent a chunk of a snapshot.
+    pub(crate) snapshot_progress: Mutex<BTreeMap<ShardId, Instant>>,
 }
 
 impl Links {
@@ -76,6 +80,7 @@ impl Links {
             parking,
             snapshots,
             transfers: AtomicU64::new(1),
+            snapshot_progress: Mutex::default(),
         })
     }
 

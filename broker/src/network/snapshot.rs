@@ -141,14 +141,15 @@ fn chunks(
     links: Arc<Links>,
     sent_rows: Arc<AtomicU64>,
 ) -> impl Stream<Item = SnapshotChunk> + Send + 'static {
-    let start = (rows, failed, links, sent_rows);
-    let rest = stream::unfold(start, async |(mut rows, failed, links, sent_rows)| {
+    let start = (rows, failed, links, sent_rows, ShardId(head.shard));
+    let rest = stream::unfold(start, async |(mut rows, failed, links, sent_rows, shard)| {
         match rows.as_mut()?.recv().await? {
             Ok(RowChunk { rows: bytes, crc, last, row_count }) => {
                 links.snapshots.take(bytes.len()).await;
                 sent_rows.fetch_max(row_count, Relaxed);
+                links.snapshot_progress.lock().insert(shard, Instant::now());
                 let chunk = SnapshotChunk { head: None, rows: bytes, crc, last, row_count };
-                Some((chunk, (rows, failed, links, sent_rows)))
+                Some((chunk, (rows, failed, links, sent_rows, shard)))
             }
             Err(error) => {
                 // The stream just ends: the receiver misses the last chunk and installs nothing.

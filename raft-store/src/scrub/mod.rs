@@ -74,11 +74,13 @@ impl Store {
         let Step { written, remaining, .. } = running.last_step;
         let pause_ms = policy.pause_ms(age_ms, (written, running.took.as_millis() as u64), remaining);
         let pause = Duration::from_millis(pause_ms).saturating_sub(running.ended.elapsed());
-        if pause.is_zero() || is_forced {
+        // A compaction that fills the disk would stop the broker.
+        let has_space = self.disk_space().is_none_or(|disk| disk.may_compact);
+        if has_space && (pause.is_zero() || is_forced) {
             return self.step(running.pass).await;
         }
         *self.scrubber.running.lock() = Some(running);
-        Ok(pause.min(POLL_INTERVAL))
+        Ok(if has_space { pause.min(POLL_INTERVAL) } else { POLL_INTERVAL })
     }
 
     /// Has erased data that is at least so old removed at once, without the I/O budget.
