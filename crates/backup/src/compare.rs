@@ -157,6 +157,20 @@ impl Inventory {
         self.conversations.values().any(Digest::is_finished)
     }
 
+    /// Whether this cluster, which has part of a backup, shows use since: a later connection of one of the backup's
+    /// users, or other events in one of its conversations.
+    pub fn is_used_since(&self, backup: &Self) -> bool {
+        let events = |digest: &Digest| digest.sums.iter().copied().find(|(kind, _)| *kind == Kind::EventBlock);
+        let has_connected = self
+            .users
+            .iter()
+            .any(|(name, found)| backup.users.get(name).is_some_and(|old| found.used_ms > old.used_ms));
+        has_connected
+            || self.conversations.iter().any(|(name, found)| {
+                found.is_finished() && backup.conversations.get(name).is_some_and(|old| events(old) != events(found))
+            })
+    }
+
     /// What a restore of a backup would add to this cluster. `is_erased` gets an app and a user.
     ///
     /// # Errors

@@ -223,6 +223,17 @@ async fn a_backup_is_pruned_only_for_a_complete_one_of_its_own_cluster() {
 }
 
 #[tokio::test]
+async fn a_new_event_is_a_sign_of_use_and_a_missing_conversation_is_not() {
+    let (_folder, place) = place();
+    let manifest = back_up(&place, &Model::of(&["coffee", "tea"]), 1).await.manifest;
+    let backup = Inventory::of_backup(&place, &manifest).await.unwrap();
+    let mut model = Model::of(&["tea"]);
+    assert!(!Inventory::of_cluster(&model, &[1], false).await.unwrap().is_used_since(&backup));
+    model.send("tea", 1);
+    assert!(Inventory::of_cluster(&model, &[1], false).await.unwrap().is_used_since(&backup));
+}
+
+#[tokio::test]
 async fn a_difference_in_any_kind_of_row_is_found() {
     let kinds = Kind::ALL.iter().filter(|kind| kind.policy().backup == Backup::Rows && **kind != Kind::Conversation);
     let key = |kind: Kind| match kind.class() {

@@ -86,10 +86,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         }
         AdminVerb::Held(at) => hold::held(at, for_app, output).await,
         AdminVerb::Backup(verb) => Box::pin(backup::run(verb, drill, output)).await,
-        AdminVerb::Restore(mut args) => {
-            args.conversation_app = args.conversation_app.or(for_app.map(str::to_owned));
-            Box::pin(backup::restore(args, output)).await
-        }
+        AdminVerb::Restore(args) => Box::pin(backup::restore(args, for_app, output)).await,
         AdminVerb::Export { context, conversations, file } => {
             Box::pin(transfer::export(context, for_app, conversations, file.as_deref(), output)).await
         }

@@ -5,7 +5,7 @@
 //! entry   u16 length of the scope, or 0 to repeat it │ scope │ u8 length of the item │ item
 //! item    0 │ suffix                                      the row `scope ‖ suffix`
 //!         1 │ suffix                                      the rows that begin with `scope ‖ suffix`
-//!         2 │ u64 hash │ u8 n │ n bytes │ suffix          the rows that begin with `scope ‖ n bytes ‖ name ‖ suffix`
+//!         2 │ u128 hash │ u8 n │ n bytes │ suffix         the rows that begin with `scope ‖ n bytes ‖ name ‖ suffix`
 //!         3 │ u64 first seq │ u64 last seq                events of the conversation `scope`
 //! ```
 
@@ -14,8 +14,8 @@ use std::{
     ops::Range,
 };
 
+use ring::digest::{SHA256, digest};
 use stentor_engine::{
-    apply::chain,
     key::{Class, Kind, META_AREA, Parts, prefix_end},
     kinds::{Backup, Sub},
     rows::Row,
@@ -33,8 +33,9 @@ const PREFIX: u8 = 1;
 const NAMED: u8 = 2;
 const EVENTS: u8 = 3;
 
-fn hash(name: &[u8]) -> u64 {
-    chain(0, name)
+/// Users choose their names, and a collision would hide one user's changes from a backup.
+fn hash(name: &[u8]) -> u128 {
+    u128::from_be_bytes(digest(&SHA256, name).as_ref().first_chunk().copied().unwrap_or_default())
 }
 
 /// Where a key has a user's name, and where the part ends that an entry may keep.
@@ -120,7 +121,7 @@ pub(super) fn encode(db: &Db, layer: &Layer, out: &mut Vec<u8>) -> Result<(), Db
 }
 
 /// For each hash of a name, the suffixes that follow the name.
-type Names = BTreeMap<u64, BTreeSet<Vec<u8>>>;
+type Names = BTreeMap<u128, BTreeSet<Vec<u8>>>;
 
 /// The entries of several records that concern one class.
 #[derive(Default)]
@@ -169,7 +170,7 @@ impl Entries {
                 let (&length, rest) = rest.split_first()?;
                 let (between, suffix) = rest.split_at_checked(length.into())?;
                 let names = self.named.entry([scope, between].concat()).or_default();
-                self.names += usize::from(names.entry(u64::from_be_bytes(*hash)).or_default().insert(suffix.to_vec()));
+                self.names += usize::from(names.entry(u128::from_be_bytes(*hash)).or_default().insert(suffix.to_vec()));
             }
             (&EVENTS, seqs) => {
                 let ([first, last], []) = seqs.as_chunks() else { return None };

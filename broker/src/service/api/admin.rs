@@ -17,7 +17,7 @@ use stentor_proto::{
     },
 };
 use stentor_raft_store::ReadError;
-use stentor_transport::{Address, grpc};
+use stentor_transport::{Address, for_app::OPERATOR_APP, grpc};
 use tonic::{
     Request, Response, Status,
     metadata::{MetadataMap, MetadataValue},
@@ -99,8 +99,10 @@ admin_table! { |api, node, admin, metadata, request|
     note_backup(NoteBackup) => backup::note(node, request).await.map(|()| v1::NoteBackupResponse {}),
     get_backup_state(GetBackupState) => backup::state::get(node),
     set_restore_state(SetRestoreState) => backup::state::set_restore(api, &admin, request).await,
-    restore_settings(RestoreSettings) via other_meta_leader =>
-        backup::state::restore_settings(api, &admin, request.settings.unwrap_or_default()).await,
+    restore_settings(RestoreSettings) via other_meta_leader => {
+        let is_operator = api.is_operator(&metadata)?;
+        backup::state::restore_settings(api, &admin, is_operator, request.settings.unwrap_or_default()).await
+    },
     hold(Hold) => api.handlers().hold(&admin, request).await,
     retention(Retention) => {
         api.handlers().check_level(LEVEL_4).map_err(refused)?;
@@ -126,6 +128,13 @@ async fn change_upgrade(node: &Node, action: UpgradeAction) -> Result<v1::Upgrad
 }
 
 impl Api {
+    /// Whether an admin has the operator's right to act on other apps.
+    fn is_operator(&self, metadata: &MetadataMap) -> Result<bool, Status> {
+        let caller = caller(self, metadata)?;
+        let has_operator_key = self.node.operator_keys.lock().iter().any(|key| caller.is_signed_by(key));
+        Ok(has_operator_key && caller.claims.app.as_str() == OPERATOR_APP)
+    }
+
     async fn transfer(
         &self,
         metadata: MetadataMap,

@@ -15,6 +15,7 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
     if args.dry_run {
         return preview(&place, &known, args, output).await;
     }
+    let has_lineage = known.lineage.is_some();
     let line = output.spinner();
     line.set_message("reading conversations and users");
     let options = Options { full: args.full, partial: args.partial };
@@ -25,6 +26,11 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
     announce(manifest, output);
     if !manifest.is_partial() {
         cluster.note(manifest).await?;
+        if !has_lineage && !cluster.note_exactly(manifest).await? {
+            output.notice(
+                "this machine's clock is ahead of the brokers': below apply level 5, later backups will not prune this one",
+            );
+        }
     }
     let mut pruned = Pruned::default();
     if let (Some(keep), Some(lineage)) = (args.keep, manifest.lineage) {

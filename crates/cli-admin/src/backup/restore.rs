@@ -22,7 +22,14 @@ pub(super) struct Mode {
 }
 
 /// Brings a backup back.
-pub(crate) async fn restore(args: RestoreArgs, output: Output) -> Result<(), Failure> {
+pub(crate) async fn restore(args: RestoreArgs, for_app: Option<&str>, output: Output) -> Result<(), Failure> {
+    // STENTOR_FOR_APP may be set for other commands, so only the flag is refused.
+    let has_flag = std::env::args_os().any(|word| word.as_encoded_bytes().starts_with(b"--for-app"));
+    if has_flag && for_app.is_some() && args.conversation.is_none() {
+        return Err(Failure::misuse(
+            "--for-app needs --conversation: a full restore brings back all apps of the backup",
+        ));
+    }
     let place = open(&args.url, &args.key)?;
     let (Some(conversation), Some(copy)) = (&args.conversation, &args.copy_to) else {
         let manifest = choose(&place, args.backup.as_deref(), output).await?;
@@ -35,7 +42,8 @@ pub(crate) async fn restore(args: RestoreArgs, output: Output) -> Result<(), Fai
     };
     let manifest = place.manifest(args.backup.as_deref()).await.map_err(failed)?;
     let cluster = Cluster::connect(&context::admin(&args.context)?).await?;
-    let app = args.conversation_app.clone().map_or_else(|| context::app(&args.context), Ok)?;
+    let app = args.conversation_app.clone().or(for_app.map(str::to_owned));
+    let app = app.map_or_else(|| context::app(&args.context), Ok)?;
     output.news(&format!("app: {app}"));
     let wanted = Wanted { app, conversation: conversation.clone(), copy: copy.clone(), upto_seq: args.upto_seq };
     let target = Filtered { cluster: &cluster, skips: |_: &Part| args.dry_run };
@@ -92,7 +100,7 @@ struct Plan {
     settings: Vec<App>,
     /// An earlier restore of this backup is unfinished.
     resumes: bool,
-    /// The cluster shares its history with the backup.
+    /// The cluster shares its history with the backup, or was used during the unfinished restore.
     has_gone_on: bool,
 }
 
@@ -104,8 +112,19 @@ impl Plan {
         let is_erased = |app: &str, user: &str| state.has_erased_since(manifest, app, user);
         let additions = before.additions(place, manifest, is_erased).await.map_err(failed)?;
         let is_own = state.lineage.is_some_and(|lineage| lineage.series == manifest.series());
-        let has_gone_on = !resumes && (additions.existing > 0 || is_own);
-        Ok(Self { settings: state.lacks(manifest), state, shards, before, additions, resumes, has_gone_on })
+        let has_gone_on = if resumes {
+            let backup = Inventory::of_backup(place, manifest).await.map_err(failed)?;
+            !additions.rows.is_empty() || before.is_used_since(&backup)
+        } else {
+            additions.existing > 0 || is_own
+        };
+        let mut settings = state.lacks(manifest);
+        if has_gone_on {
+            // An existing app keeps its keys: the others were removed, or the brokers' configuration leaves them out.
+            settings.iter_mut().filter(|app| state.has_keys(&app.app)).for_each(|app| app.keys.clear());
+            settings.retain(|app| !app.keys.is_empty() || !app.revocations.is_empty() || app.retention_ms > 0);
+        }
+        Ok(Self { settings, state, shards, before, additions, resumes, has_gone_on })
     }
 
     /// What would be added, in words; empty if nothing.
@@ -130,7 +149,10 @@ impl Plan {
         });
         let added = if words.is_empty() { "nothing" } else { &words };
         let mut text =
-            format!("{}: would add {added}; {existing} existing conversations stay as they are", manifest.id);
+            format!("{}: would add {added}; {existing} existing conversations keep their content", manifest.id);
+        if self.before.has_conversations() && (mode.merge || needs_merge || !self.has_gone_on) {
+            text += "; the seqs of all conversations would jump to a new floor";
+        }
         if needs_merge && !mode.merge {
             text += "; the cluster has gone on since, so this needs --merge";
         }
@@ -187,15 +209,34 @@ pub(super) async fn all(
     if plan.has_gone_on && !words.is_empty() {
         output.notice(&format!("adding {words}"));
     }
+    let lacked_keys = plan.state.lacks(manifest).iter().any(|app| !app.keys.is_empty());
     let line = output.spinner();
     line.set_message(format!("restoring {}", sentence(manifest)));
-    let done = match plan.has_gone_on && !mode.merge {
+    let done = match plan.has_gone_on && !mode.merge && !plan.resumes {
         true => Box::pin(only_compare(place, manifest, &plan)).await,
         false => Box::pin(write(place, manifest, cluster, plan, output)).await,
     };
     line.finish_and_clear();
     let (restored, compared) = done?;
+    if lacked_keys {
+        Box::pin(report_keys(manifest, cluster, output)).await?;
+    }
     report(manifest, &restored, &compared, output)
+}
+
+/// Names the backup's signing keys that the cluster still lacks.
+async fn report_keys(manifest: &Manifest, cluster: &Cluster, output: Output) -> Result<(), Failure> {
+    let state = cluster.state(&ask(cluster.api()).await?).await?;
+    for app in state.lacks(manifest) {
+        for key in &app.keys {
+            output.notice(&format!(
+                "the signing key `{}` of the app `{}` was not taken, so its tokens are refused; add it to the app's keys \
+                 if it is still needed",
+                key.kid, app.app
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// A repeated restore with nothing to add. It reports which conversations have gone on.
@@ -214,7 +255,7 @@ async fn write(
     plan: Plan,
     output: Output,
 ) -> Result<(Restored, Differences), Failure> {
-    let Plan { state, shards, before, additions, settings, resumes, .. } = plan;
+    let Plan { state, shards, before, additions, settings, resumes, has_gone_on } = plan;
     let is_empty = resumes || !before.has_conversations();
     let is_current = cluster.begin_restore(if is_empty { manifest.source() } else { 0 }).await?;
     if !is_current {
@@ -222,7 +263,8 @@ async fn write(
     }
     for app in &settings {
         if !cluster.put_settings(app, &state).await? {
-            output.notice(&format!("the app is in use or its brokers are old, so it may lack {}", settings_words(app)));
+            let why = "the app is in use, needs its own admin or has old brokers";
+            output.notice(&format!("{why}, so it may lack {}", settings_words(app)));
         }
     }
     for (app, kid) in state.extra_keys(manifest) {
@@ -231,8 +273,8 @@ async fn write(
     let erased: BTreeSet<_> = additions.erased.iter().filter_map(|name| name.split_once('/')).collect();
     let skips = |part: &Part| part.is_user && erased.contains(&(part.app.as_str(), part.id.as_str()));
     let mut restored = stentor_backup::restore(place, manifest, &Filtered { cluster, skips }).await.map_err(failed)?;
-    let before = if resumes { Inventory::default() } else { before };
-    if resumes {
+    let before = if resumes && !has_gone_on { Inventory::default() } else { before };
+    if resumes && !has_gone_on {
         restored.conversations += std::mem::take(&mut restored.kept).len() as u64;
     }
     let is_paused = is_empty && is_current;
@@ -242,9 +284,9 @@ async fn write(
         backup.compare(manifest, (&before, &found), if is_paused { Strictness::Paused } else { Strictness::Running });
     compared.different_users.retain(|user, _| !additions.erased.contains(user));
     if is_paused {
-        // A cluster that lacks shards must not prune the backups that have them.
-        let inherited =
-            Some(manifest).filter(|manifest| !manifest.is_partial()).map(|parent| Lineage::new(Some(parent)));
+        // A cluster that lacks shards or differs must not prune the backups that are right.
+        let is_whole = !manifest.is_partial() && compared.different.is_empty() && compared.different_users.is_empty();
+        let inherited = is_whole.then(|| Lineage::new(Some(manifest)));
         let lineage = inherited.transpose().map_err(failed)?;
         let id = |new: Lineage| state.lineage.map_or(new.id, |old| old.id);
         cluster.end_restore(lineage.map(|new| Lineage { id: id(new), ..new })).await?;

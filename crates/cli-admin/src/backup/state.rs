@@ -26,6 +26,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a change of the meta shard may take to reach the brokers.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const NOTE_INTERVAL: Duration = Duration::from_millis(500);
 /// Revocations of one call, which is the most that a broker accepts.
 const REVOCATIONS: usize = 256;
 
@@ -43,6 +44,11 @@ pub(super) struct State {
 impl State {
     fn app(&self, name: &str) -> Option<&AppSettings> {
         self.apps.iter().find(|app| app.app == name)
+    }
+
+    /// Whether the app exists with at least one signing key.
+    pub(super) fn has_keys(&self, app: &str) -> bool {
+        self.app(app).is_some_and(|known| !known.keys.is_empty())
     }
 
     /// The settings of a backup that the cluster lacks.
@@ -88,6 +94,10 @@ fn covers(known: &v1::Revocation, other: &Revocation) -> bool {
 
 fn is_not_built(failure: &Failure) -> bool {
     failure.refusal().is_some_and(|refusal| refusal.reason == Reason::NotBuilt.code())
+}
+
+fn is_wrong_app(failure: &Failure) -> bool {
+    failure.refusal().is_some_and(|refusal| refusal.reason == Reason::WrongApp.code())
 }
 
 fn sent(Lineage { id, series, inherited_ms }: Lineage) -> BackupLineage {
@@ -174,6 +184,20 @@ impl Cluster {
         self.api().call::<admin::NoteBackup>(request).await.map(drop)
     }
 
+    /// Repeats [`Self::note`] until the cluster has the backup's exact time; false if it does not get there. Brokers
+    /// record no time ahead of their clock, and a cluster without a lineage recognizes its last backup by that time.
+    pub(super) async fn note_exactly(&self, backup: &Manifest) -> Result<bool, Failure> {
+        let deadline = Instant::now() + SPREAD_TIMEOUT;
+        while ask(self.api()).await?.backup_ms < backup.begun_ms {
+            if Instant::now() >= deadline {
+                return Ok(false);
+            }
+            sleep(NOTE_INTERVAL).await;
+            self.note(backup).await?;
+        }
+        Ok(true)
+    }
+
     /// Makes all shards skip the seqs that devices may have seen. Unless `source` is 0, it also pauses background work and
     /// waits until all brokers know. False if the cluster is below apply level 5 and can do neither.
     pub(super) async fn begin_restore(&self, source: u64) -> Result<bool, Failure> {
@@ -222,13 +246,15 @@ impl Cluster {
             });
         let revocations: Vec<_> = revocations.collect();
         let named = AppSettings { app: app.app.clone(), ..AppSettings::default() };
-        let first = AppSettings { keys: signing_keys(app), retention_ms: app.retention_ms, ..named.clone() };
+        let last = AppSettings { keys: signing_keys(app), retention_ms: app.retention_ms, ..named.clone() };
         let rest =
             revocations.chunks(REVOCATIONS).map(|some| AppSettings { revocations: some.to_vec(), ..named.clone() });
-        let (all, mut is_taken): (Vec<_>, _) = ([first].into_iter().chain(rest).collect(), true);
+        // The keys come last: they create the app, which may then refuse another app's admin.
+        let (all, mut is_taken): (Vec<_>, _) = (rest.chain([last]).collect(), true);
         for settings in all {
             match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
                 Err(failure) if is_not_built(&failure) => return self.put_keys(app, state).await.map(|()| false),
+                Err(failure) if is_wrong_app(&failure) => return Ok(false),
                 other => is_taken &= !other?.in_use,
             }
         }

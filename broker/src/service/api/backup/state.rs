@@ -1,5 +1,6 @@
 //! The part of a backup that lives in the meta shard: the apps' settings, the lineage, and the state of a restore.
-//! An admin can change another app's settings only while that app has no conversations.
+//! Another existing app's settings change only while it has no conversations, and only during a restore or for the
+//! operator.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -15,7 +16,7 @@ use stentor_proto::{
         Revocation, SetRestoreStateRequest, SetRestoreStateResponse,
     },
 };
-use stentor_transport::token::Claims;
+use stentor_transport::{for_app::OPERATOR_APP, token::Claims};
 
 use crate::{
     node::{
@@ -94,12 +95,17 @@ async fn skip_seqs(node: &Node, view: &MetaView) -> Result<(), Refusal> {
 pub(crate) async fn restore_settings(
     api: &Api,
     admin: &Claims,
+    is_operator: bool,
     settings: AppSettings,
 ) -> Result<RestoreSettingsResponse, Refusal> {
     let (node, app) = (&api.node, AppId::from_field("app", &settings.app)?);
     Reason::Malformed.at_most("revocations", settings.revocations.len(), MAX_REVOCATIONS, "entries")?;
     let in_use = has_conversations(api, admin, &app).await?;
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let exists = view.apps.iter().any(|known| known.app == app.as_str());
+    if exists && app != admin.app && !is_operator && view.restoring == 0 {
+        return Err(Reason::WrongApp.with("outside a restore, only an admin of the app itself may change its settings"));
+    }
     let mut commands = Vec::new();
     if !in_use && settings.retention_ms > 0 {
         commands.push(command::put_retention(&app, settings.retention_ms));
@@ -109,7 +115,9 @@ pub(crate) async fn restore_settings(
         let is_configured = node.config.apps.iter().any(|configured| configured.app == app.as_str());
         let is_new = |key: &SigningKey| known.iter().all(|known| known.kid != key.kid);
         let new: Vec<_> = apps::checked(settings.keys)?.into_iter().filter(is_new).collect();
-        if !new.is_empty() && (known.is_empty() || !is_configured) {
+        // No call may choose the operator's keys: they open every app.
+        let is_fixed = is_configured && (!known.is_empty() || app.as_str() == OPERATOR_APP);
+        if !new.is_empty() && !is_fixed {
             commands.push(command::put_app(&app, [known, &new[..]].concat()));
         }
     }
