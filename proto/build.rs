@@ -61,6 +61,7 @@ fn methods(pool: &DescriptorPool) -> Result<String, String> {
     }
     Ok(format!(
         "{code}/// Calls the visitor for each unary method.
+        #[allow(clippy::too_many_lines)]
         pub fn visit_all(visitor: &mut impl Visitor) {{ {visits} }}
         /// The path of the unary method that a frame calls.
         pub fn path_of(call: &Call) -> Option<&str> {{

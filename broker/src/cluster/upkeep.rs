@@ -67,7 +67,7 @@ pub(crate) async fn rounds(node: Arc<Node>) {
             worst_lag = worst_lag.max(lag);
             worst_follower = worst_follower.max(follower_lag);
             purged.insert(hosted.shard, purged_here.map_or(0, |id| id.index + 1));
-            let others_lag = may_keep_log.then(|| log_retention::lag(&node, hosted)).unwrap_or_default();
+            let others_lag = if may_keep_log { log_retention::lag(&node, hosted) } else { Lag::default() };
             let done = purge(&node.store, hosted, purged_here, (&mut retention, others_lag)).await;
             match done && hosted.idle.is_parked() {
                 true => at_rest.insert(hosted.shard),

@@ -147,6 +147,14 @@ mod tests {
             "canary --dir d --every 5s --within 20s --listen 0.0.0.0:7490",
             "canary --dir d --count 3 --json",
             "bench send --local --json",
+        ] {
+            assert!(parse(line).is_ok(), "{line}: {}", parse(line).err().unwrap());
+        }
+    }
+
+    #[test]
+    fn bench_and_transfer_verbs_parse() {
+        for line in [
             "bench send --server g:443 --ca c --signing-key k --app a --metrics b:7490,g:7490 --workers w:1 --wait 5m",
             "bench worker --listen [::]:7600 --server g:443 --once-within 5m",
             "bench clean --server g:443 --dry-run --json",
