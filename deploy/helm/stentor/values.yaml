@@ -6,7 +6,7 @@ gitOps: false # for `helm template` with server-side apply: no hooks, and object
 image:
   repository: stentor
   tag: "" # the chart's appVersion
-  digest: "" # sha256:…; counts instead of the tag
+  digest: "" # sha256:…; counts instead of the tag; for an image before 0.3.0, set the tag too
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 

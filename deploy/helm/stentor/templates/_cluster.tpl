@@ -28,7 +28,9 @@
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-broker" (include "stentor.fullname" .)) | default dict -}}
 {{- $founded := eq (include "stentor.founded" .) "true" -}}
 {{- $guarded := not (or $founded (kindIs "bool" .Values.cluster.founded)) -}}
-{{- range dig "spec" "template" "spec" "initContainers" list $live -}}
+{{- /* The pods outlive their StatefulSet while the volumes are enlarged. */ -}}
+{{- $pod := dig "spec" "template" dict $live | default (lookup "v1" "Pod" .Release.Namespace (printf "%s-broker-0" (include "stentor.fullname" .))) | default dict -}}
+{{- range dig "spec" "initContainers" list $pod -}}
 {{- if and $founded (eq .name "bootstrap") -}}{{- $guarded = true -}}{{- end -}}
 {{- end -}}
 {{- if and $guarded (include "stentor.hasCommands" .) -}}true{{- end -}}
