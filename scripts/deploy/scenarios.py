@@ -1,6 +1,7 @@
 """What operators do to a release without load: ports, autoscaling, GitOps, lost volumes, erasure and benchmarks."""
 
 import json
+import secrets
 import subprocess
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -131,6 +132,14 @@ def lose_and_wait(release: Release) -> None:
     brokers_wait(release)
 
 
+def found_empty(release: Release) -> None:
+    """The manual's way to an empty cluster without gateways."""
+    release.upgrade({"gateway.replicas": 0, "cluster.founded": False}, flags=())
+    lose_volumes(release)
+    brokers = partial(release.get, "statefulset", f"{NAME}-broker")
+    eventually(lambda: expect("ready brokers", brokers()["status"].get("readyReplicas"), 3), 180)
+
+
 def lost(release: Release) -> Iterator[Step]:
     """All volumes are lost before the first upgrade."""
 
@@ -140,11 +149,7 @@ def lost(release: Release) -> Iterator[Step]:
         brokers_wait(release)
 
     def found_again() -> str:
-        release.upgrade({"gateway.replicas": 0, "cluster.founded": False}, flags=())
-        lose_volumes(release)
-        eventually(
-            lambda: expect("ready", release.get("statefulset", f"{NAME}-broker")["status"].get("readyReplicas"), 3), 180
-        )
+        found_empty(release)
         release.upgrade({"gateway.replicas": 1, "cluster.founded": None})
         return release.client().exchange()
 
@@ -209,6 +214,12 @@ def erase(release: Release, app: Client, user: str, *flags: str) -> None:
     expect("texts after the erasure", texts(), ["keep this"])
 
 
+def finish(release: Release, job: str) -> None:
+    release.kubectl("wait", f"job/{job}", "--for=jsonpath={.status.conditions[0].type}", "--timeout=600s")
+    if release.get("job", job)["status"].get("failed"):
+        raise Failed(release.kubectl("logs", f"job/{job}"))
+
+
 def bench(release: Release) -> str:
     """Runs a benchmark as the manual says, and checks its report."""
     args = ["send", "--conversations", 8, "--rate", 40, "--seconds", 5, "--warm-up", 1, "--repeats", 1]
@@ -220,9 +231,7 @@ def bench(release: Release) -> str:
         "create", "--filename", "-", text=run("helm", "template", RELEASE, CHART, *place, *only, text=values)
     )
     for name in (f"{NAME}-bench", f"{NAME}-bench-worker"):
-        release.kubectl("wait", f"job/{name}", "--for=jsonpath={.status.conditions[0].type}", "--timeout=600s")
-        if release.get("job", name)["status"].get("failed"):
-            raise Failed(release.kubectl("logs", f"job/{name}"))
+        finish(release, name)
     log = release.kubectl("logs", f"job/{NAME}-bench").splitlines()
     (report,) = (json.loads(line) for line in log if line.startswith('{"format"'))
     outcome = report["phases"][0]["median"]
@@ -249,6 +258,38 @@ def operate(release: Release) -> Iterator[Step]:
     yield "a bench Job", partial(bench, release)
 
 
+def restore(release: Release) -> Iterator[Step]:
+    """An encrypted backup, its drill, and the manual's restore after the loss of all volumes."""
+
+    def run_job(name: str, cron_job: str, *args: str) -> None:
+        source = f"--from=cronjob/{NAME}-{cron_job}"
+        job = json.loads(release.kubectl("create", "job", name, source, "--dry-run=client", "--output=json"))
+        if args:
+            job["spec"]["template"]["spec"]["containers"][0]["args"] = args
+        release.kubectl("create", "--filename", "-", text=json.dumps(job))
+        finish(release, name)
+
+    def bring_back() -> None:
+        found_empty(release)
+        run_job("restore", "backup", "admin", "restore", "/backup", "--server", f"{NAME}-broker.{release.space}:7410")
+        release.upgrade({"gateway.replicas": 1, "cluster.founded": None})
+        eventually(lambda: expect("kept", "before the loss" in client.call("history", "kept", "--user", "ann"), True))
+
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"}, "spec": spec}
+    release.kubectl("create", "--filename", "-", text=json.dumps(claim))
+    release.kubectl("create", "secret", "generic", "key", f"--from-literal=backup.key={secrets.token_hex()}")
+    backup = {"enabled": True, "url": "/backup", "claim": "backups", "encryptionSecret": "key"}
+    yield "install", lambda: release.install(SMALL | {"broker.replicas": 3, "backup": backup})
+    client = release.client()
+    eventually(lambda: client.call("conversation", "create", "--id", "kept", "--user", "ann"))
+    client.call("send", "kept", "before the loss", "--user", "ann")
+    yield "an encrypted backup", partial(run_job, "backup", "backup")
+    yield "its drill", partial(run_job, "drill", "drill")
+    yield "the brokers lose all volumes, and wait", partial(lose_and_wait, release)
+    yield "restore", bring_back
+
+
 ALL: dict[str, Callable[[Release], Iterator[Step]]] = {
     "ports": ports,
     "host-port": host_port,
@@ -256,4 +297,5 @@ ALL: dict[str, Callable[[Release], Iterator[Step]]] = {
     "lost": lost,
     "gitops": git_ops,
     "operate": operate,
+    "restore": restore,
 }
