@@ -6,6 +6,7 @@
 #   docker compose cp gateway:/pki/ca.pem .
 # app.key signs the tokens of the app `chat`. Clients trust ca.pem, and reach port 7443 by UDP and TCP.
 # STENTOR_PUBLISH names another port or ADDRESS:PORT, and STENTOR_HOST the name by which clients reach this machine.
+# After the first start, remove [bootstrap] from compose/broker.toml, so that a lost volume is not replaced by an empty cluster.
 # Certificates last a year. `docker compose up --detach` renews them: run it at least once a year.
 name: stentor
 

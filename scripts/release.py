@@ -137,7 +137,12 @@ def chart_archive(out: Path) -> None:
 
 def sdk_archives(out: Path) -> Path:
     """Writes those of TypeScript, of the proto files and of Rust, and returns the last."""
-    run("scripts/web.sh", "npm", "pack", "--workspace", "clients/web", "--pack-destination", out)
+    # npm packs a licence only from the package's own folder.
+    licence = Path(shutil.copy(ROOT / "LICENSE", ROOT / "clients/web"))
+    try:
+        run("scripts/web.sh", "npm", "pack", "--workspace", "clients/web", "--pack-destination", out)
+    finally:
+        licence.unlink()
     protos = tracked("proto/proto/stentor/v1", "LICENSE", below="proto/proto/")
     pack(out / f"stentor-proto-{VERSION}.tar.gz", f"stentor-proto-{VERSION}", protos)
     # The SDK's crates inherit from the workspace, and the client's build reads the proto files of its neighbour.
