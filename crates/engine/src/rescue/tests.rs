@@ -1,3 +1,5 @@
+//! Tests of rescue plans, fences and seq floors.
+
 use std::collections::BTreeSet;
 
 use bytes::BytesMut;
