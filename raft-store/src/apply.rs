@@ -213,7 +213,8 @@ impl ApplyThread {
             match applied {
                 Ok(()) => run.next += 1,
                 Err(ApplyError::NotLoaded(missing)) => {
-                    state.is_mid_entry = run.next > 0;
+                    // Under a seq floor, a command can move its conversation up before it misses a row.
+                    state.is_mid_entry = run.next > 0 || state.cache.seqs.floor > 0;
                     return Step::Park(Box::new(run), missing.0);
                 }
                 Err(error) => return Step::Stop(format!("entry {}: {error}", run.log_id)),

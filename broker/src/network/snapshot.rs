@@ -82,6 +82,8 @@ pub(crate) async fn send(
     match (answer.vote, answer.error) {
         (Some(vote), None) => Ok(SnapshotResponse::new(wire::vote_from_proto(&vote))),
         (_, error) => {
+            // A snapshot that is refused again and again must not keep the log for ever.
+            links.snapshot_progress.lock().remove(&route.shard);
             let error = error.unwrap_or_default();
             if error.reason == REPLACED {
                 links.replaced.note(route.shard);

@@ -126,8 +126,12 @@ pub(crate) fn record(
 ) -> Result<(), DbError> {
     let before = applied_row(db, shard)?.map(|row| Position::of(&row)).unwrap_or_default();
     let after = Position::of(applied);
-    // Entries cannot say that a conversation was removed, and perhaps created again. The hole causes a full read.
-    if after.index <= before.index || *slots == crate::META_SLOTS || !layer.removed.is_empty() {
+    if !layer.removed.is_empty() {
+        // Entries cannot say that a conversation was removed, and the records have its id. The next backup reads everything.
+        remove(shard, batch);
+        return Ok(());
+    }
+    if after.index <= before.index || *slots == crate::META_SLOTS {
         return Ok(());
     }
     let mut value = [before.encode(), after.encode()].concat();
@@ -166,9 +170,14 @@ pub(crate) fn record(
     Ok(())
 }
 
+/// The prefix of a shard's records.
+pub(crate) fn prefix(shard: ShardId) -> Vec<u8> {
+    area_prefix(RECORD_AREA, shard)
+}
+
 /// Removes a shard's journal.
 pub(crate) fn remove(shard: ShardId, batch: &mut Batch) {
-    let prefix = area_prefix(RECORD_AREA, shard);
+    let prefix = prefix(shard);
     batch.delete_range(&prefix, prefix_end(&prefix));
     batch.delete(area_prefix(SUMMARY_AREA, shard));
 }

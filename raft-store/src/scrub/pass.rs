@@ -11,7 +11,7 @@ use stentor_proto::ids::ShardId;
 
 use super::backlog::Stale;
 use crate::{
-    conversation_index,
+    changes, conversation_index,
     db::{Db, DbError, Table},
     logkey,
     options::{Bottom, LAST_LEVEL},
@@ -50,9 +50,10 @@ impl Targets {
         for (shard, stale) in batch {
             let (slots, keys): (Vec<_>, Vec<_>) = stale.keys.iter().partition(|key| key.len() == size_of::<u16>());
             if stale.everything || !slots.is_empty() {
-                // The index has the ids of conversations that were removed.
-                let (index, _) = whole(&conversation_index::prefix(*shard));
-                targets.ranges.push((index, stale.last_table.unwrap_or(last_table)));
+                // Index and journal have the ids of conversations that were removed.
+                for prefix in [conversation_index::prefix(*shard), changes::prefix(*shard)] {
+                    targets.ranges.push((whole(&prefix).0, stale.last_table.unwrap_or(last_table)));
+                }
             }
             targets.keys.extend(keys.into_iter().cloned());
             targets.ranges.extend(slots.into_iter().map(|slot| whole(slot)));
@@ -243,7 +244,7 @@ mod tests {
     fn ranges_are_merged_stripe_by_stripe_and_keys_one_by_one() {
         let tables: Vec<_> = (0..4).map(|n| table(1, &[0, 2 * n, 1], &[0, 2 * n + 1, 9])).collect();
         let span = |from: &[u8], to: &[u8]| (from.to_vec(), to.to_vec());
-        let index = span(&[0x80, 1], &[0x80, 0x10, 0, 0, 0, 2]);
+        let index = span(&[0x80, 1], &[0x80, 0x20, 0, 0, 0, 2]);
         assert_eq!(
             targets(&[&[0, 0], &[0, 2], &[0, 5], &[0, 4, 4]], false).merges(&tables),
             [span(&[0, 0], &[0, 3]), span(&[0, 5], &[0, 6]), index, span(&[0, 4, 4], &[0, 4, 4])]
@@ -253,7 +254,7 @@ mod tests {
             [
                 span(&[0, 0], &[0, 3, 9]),
                 span(&[0, 3, 9, 0], &[0, 7, 9]),
-                span(&[0, 7, 9, 0], &[0x80, 0x10, 0, 0, 0, 2])
+                span(&[0, 7, 9, 0], &[0x80, 0x20, 0, 0, 0, 2])
             ]
         );
     }
