@@ -335,7 +335,7 @@ fn a_head_is_read_once_and_an_active_conversation_reads_nothing() {
         assert!(reader.row(&head).await.unwrap().is_some());
         propose(&mut replica, 1_000, [numbered(2)]).await;
         replica.checkpoint().await;
-        assert_eq!(disk.reads() - before, idle_checkpoint);
+        assert_eq!(disk.reads() - before, idle_checkpoint + 1, "only the summary of the change journal");
         assert_eq!(reader.verify().await.unwrap().events, 4);
     });
 }

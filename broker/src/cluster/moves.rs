@@ -126,7 +126,7 @@ fn brokers(node: &Node, view: &MetaView, state: impl Fn(BrokerId) -> BrokerState
 
 /// Begins what is due. Whether something is under way.
 async fn go_on(node: &Node, view: &MetaView) -> bool {
-    let (brokers, replicas) = (brokers(node, view, |id| view.state(id)), node.config.replicas);
+    let (mut brokers, replicas) = (brokers(node, view, |id| view.state(id)), node.config.replicas);
     let mut shards = view.placement.shards.clone();
     let leaving: Vec<_> =
         view.brokers.iter().filter(|b| view.state(BrokerId(b.broker)) == BrokerState::Leaving).collect();
@@ -136,6 +136,10 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
         return false;
     }
     let usage = usage::collect(node, FRESH_AGE).await;
+    // A broker that has just joined may have no space.
+    for broker in brokers.iter_mut().filter(|it| it.duty == Duty::Serves && !usage::was_asked(node, it.id.broker)) {
+        broker.duty = Duty::Away;
+    }
     let led = settled(node, view).await;
     let unsettled: BTreeSet<ShardId> = unsettled(view, &led).collect();
     // Who waits for a broker that is lost, or is to have nothing, would wait for ever.

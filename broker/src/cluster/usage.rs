@@ -37,9 +37,11 @@ pub(crate) async fn local(node: &Node) -> DiskUsageResponse {
 /// The cluster's usage, from reports that are at most so old. A broker that does not answer keeps its last report; one
 /// of 0.2.0 has none.
 pub(crate) async fn collect(node: &Node, max_age: Duration) -> Usage {
-    if node.moves.usage.lock().collected.is_none_or(|at| at.elapsed() >= max_age) {
-        let peers = node.links.peers();
-        let answers = peers.iter().filter(|peer| node.links.reaches(**peer)).map(|&peer| async move {
+    let peers = node.links.peers();
+    let reached: Vec<_> = peers.iter().copied().filter(|peer| node.links.reaches(*peer)).collect();
+    let is_old = node.moves.usage.lock().collected.is_none_or(|at| at.elapsed() >= max_age);
+    if is_old || !reached.iter().all(|peer| was_asked(node, *peer)) {
+        let answers = reached.iter().map(|&peer| async move {
             let mut client = PeerClient::new(node.links.channel(peer)?);
             let answer = tokio::time::timeout(REQUEST_TIMEOUT, client.disk_usage(DiskUsageRequest {})).await;
             Some((peer, answer.ok()?.ok()?.into_inner()))
@@ -49,11 +51,19 @@ pub(crate) async fn collect(node: &Node, max_age: Duration) -> Usage {
         let (mut reports, now) = (node.moves.usage.lock(), Instant::now());
         reports.collected = Some(now);
         reports.brokers.retain(|broker, _| *broker == node.broker || peers.contains(broker));
+        for peer in reached {
+            reports.brokers.entry(peer).or_default();
+        }
         for (broker, report) in answers.into_iter().flatten().chain([own]) {
             record(reports.brokers.entry(broker).or_default(), report, now);
         }
     }
     merge(&node.moves.usage.lock())
+}
+
+/// Whether a broker was ever asked. Until then, a missing capacity does not mean that it has space.
+pub(crate) fn was_asked(node: &Node, broker: BrokerId) -> bool {
+    node.moves.usage.lock().brokers.contains_key(&broker)
 }
 
 /// Whether a broker has reported that it has no data of a shard.
