@@ -49,7 +49,7 @@ pub(super) struct EventLine {
     pub(super) reply_to: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) edits: Option<u64>,
-    /// This and the two that follow say what later events do. An import counts them anew.
+    /// This and the two that follow say what later events do. An import recomputes them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) edited: bool,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -85,7 +85,7 @@ pub(super) struct EventLine {
     /// Its sender or its subject is erased, and has no name.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) erased_user: bool,
-    /// This and the next are counted anew, too.
+    /// This and the next are recomputed too.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) pinned: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
