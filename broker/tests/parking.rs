@@ -61,6 +61,17 @@ async fn idle_shards_park_and_wake_for_whatever_comes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_that_restarts_while_its_shards_park_becomes_ready() {
+    let mut cluster = Cluster::start(3, SHARDS).await;
+    for n in [0, 1, 2, 0, 1, 2] {
+        cluster.halt(n).await;
+        cluster.start_one(n).await;
+        cluster.ready().await;
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_parked_shard_is_handed_over() {
     let cluster = Cluster::start(3, SHARDS).await;
     cluster.caller(0, "ann").create("a", &[]).await.unwrap();

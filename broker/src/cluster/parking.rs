@@ -255,7 +255,9 @@ async fn follow(replicas: &Replicas, park: Park, leader: Option<ReplicaId>) -> b
         let Vote { leader_id, committed } = state.vote_ref();
         let of_leader = *committed && leader_id.term == park.term && leader_id.voted_for == leader;
         let follower = state.server_state == ServerState::Follower;
-        of_leader && follower && index(state.log_ids.last()) && index(state.local_committed())
+        // After a restart, the local commit index comes from the disk. Readiness needs the leader's too.
+        let is_committed = index(state.local_committed()) && index(state.cluster_committed());
+        of_leader && follower && index(state.log_ids.last()) && is_committed
     });
     follows.await.unwrap_or(false)
 }
