@@ -168,6 +168,7 @@ fn begin(
         peers::meet(&node, peer.broker, &peer.peer_addr).inspect_err(|_| node.stop.cancel())?;
     }
     node.run(tasks.join_all());
+    node.run(readiness::catch_up(node.clone(), node.store.identity().is_none()));
     node.run(join::take_part(node.clone()));
     if !node.config.seeds.is_empty() {
         node.run(enrol::seek(node.clone()));
@@ -175,7 +176,6 @@ fn begin(
     node.run(membership::run(node.clone()));
     node.run(heartbeat::run(node.clone()));
     node.run(health::run(node.clone()));
-    node.run(readiness::catch_up(node.clone()));
     node.run(space::run(node.clone()));
     node.run(upgrade::run(node.clone()));
     node.run(gossip_key::keep_key(node.clone()));

@@ -28,9 +28,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const ASK_EVERY: u64 = 10;
 
 /// Keeps `Node::catching_up` current, and ends when the broker has caught up. Replicas that move here later do not make it
-/// unready again.
-pub(crate) async fn catch_up(node: Arc<Node>) {
-    let mut progress = Progress::default();
+/// unready again. `is_new`: the data directory was empty at the start.
+pub(crate) async fn catch_up(node: Arc<Node>, is_new: bool) {
+    let mut progress = Progress { is_new, ..Progress::default() };
     for poll in 1u64.. {
         tokio::time::sleep(POLL_INTERVAL).await;
         let (Some(view), Some(meta)) = (node.meta.view(), node.replicas.get(META_SHARD)) else { continue };
@@ -55,6 +55,9 @@ pub(crate) async fn catch_up(node: Arc<Node>) {
 /// How far the replicas have come since the start of the process.
 #[derive(Default)]
 struct Progress {
+    /// Only a new directory waits for shards that lack a replica. An older one may never be given them, for example
+    /// for lack of space.
+    is_new: bool,
     /// The first commit index that each replica heard from a leader.
     targets: BTreeMap<ShardId, u64>,
     /// The replicas that have caught up once. Under load they need not all be caught up at the same moment.
@@ -64,7 +67,7 @@ struct Progress {
 impl Progress {
     /// The shards that may depend on this directory, and lack its data or its vote.
     fn pending(&mut self, node: &Node, view: &MetaView, own: ReplicaId) -> BTreeSet<ShardId> {
-        let serves = view.state(own.broker) == BrokerState::Unspecified;
+        let may_get_replicas = self.is_new && view.state(own.broker) == BrokerState::Unspecified;
         let mut is_pending = |shard, placed: &[ReplicaId]| {
             let hosted = node.replicas.get(shard);
             let has_data = hosted.as_ref().map(|hosted| self.has_data(view, hosted));
@@ -73,7 +76,7 @@ impl Progress {
             }
             // The planner is about to place the shard on this broker, or on another new one.
             let is_short = placed.len() < node.config.replicas && placed.iter().all(|id| id.broker != own.broker);
-            has_data == Some(false) || serves && is_short
+            has_data == Some(false) || may_get_replicas && is_short
         };
         view.slots.shards().filter(|(shard, info)| is_pending(*shard, &info.replicas)).map(|(shard, _)| shard).collect()
     }
@@ -88,8 +91,10 @@ impl Progress {
         let Some(committed) = metrics.cluster_committed.map(|id| id.index) else { return false };
         let applied =
             if hosted.shard == META_SHARD { Some(view.position) } else { metrics.last_applied.map(|id| id.index) };
-        let target = *self.targets.entry(hosted.shard).or_insert(committed);
-        applied >= Some(target) && caught_up(applied, committed) && self.filled.insert(hosted.shard)
+        let target = self.targets.entry(hosted.shard).or_insert(committed);
+        // A rescue can shorten the log.
+        *target = committed.min(*target);
+        applied >= Some(*target) && caught_up(applied, committed) && self.filled.insert(hosted.shard)
     }
 }
 
