@@ -55,6 +55,8 @@ fn both() -> Options {
     options.set_level_compaction_dynamic_level_bytes(true);
     // 20,000 descriptors a process is the hard limit on small machines; sockets come first.
     options.set_max_open_files(512);
+    // The disk space budget keeps 1 GiB for the compactions of both instances.
+    options.set_max_compaction_bytes(512 << 20);
     options.set_writable_file_max_buffer_size(WRITE_BYTES);
     options
 }

@@ -287,13 +287,12 @@ fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
         .map(|row| (row["line"].as_u64().unwrap(), row["seq"].as_u64().unwrap_or_else(|| panic!("refused: {row}"))))
         .collect();
     assert!(!acknowledged.is_empty());
-    look_after(&cluster, &group, doomed["seq"].as_u64().unwrap());
-    // Another program takes the headroom too. Deletions may be refused then, but reads go on.
+    // Another program takes nearly all of the rest.
     disk.leave(2 << 20);
     eventually("a broker reports its full disk", || {
         (cluster.metrics("broker-1")["stentor_store_disk_spare_bytes"] < 0.0).then_some(())
     });
-    cluster.run(&["history", &group, "--limit", "1"], b"").well();
+    look_after(&cluster, &group, doomed["seq"].as_u64().unwrap());
     assert!(cluster.nodes().iter().all(|node| node["state"] != "failed"), "{:?}", cluster.nodes());
     cluster.run(&["cluster", "down"], b"").well();
     // Just enough for the files of `cluster up` itself.

@@ -12,7 +12,7 @@ pub const RESERVE_STEP_BYTES: u64 = 4 << 20;
 const SLACK_BYTES: u64 = 8 << 20;
 /// The output of a large compaction, which exists beside its input until it ends.
 const COMPACTION_BYTES: u64 = 1 << 30;
-/// The reserve is larger only if a start needs more.
+/// The reserve is larger only if deletions and a start need more.
 const MAX_RESERVE_BYTES: u64 = 1 << 30;
 /// The margin covers writes in flight until all leaders know that a broker is low: 1/64 of the disk, within these bounds.
 const MARGIN_BYTES: (u64, u64) = (4 << 20, 512 << 20);
@@ -58,15 +58,17 @@ impl Budget {
         let work = disk.unflushed + compaction + SLACK_BYTES;
         let margin = (disk.total / 64).clamp(MARGIN_BYTES.0, MARGIN_BYTES.1);
 
-        let wanted = (start + work).min(MAX_RESERVE_BYTES).max(start).next_multiple_of(RESERVE_STEP_BYTES);
+        let wanted = (start + work).min(MAX_RESERVE_BYTES).max(2 * start).next_multiple_of(RESERVE_STEP_BYTES);
         // `unflushed` changes all the time, and the files should not.
         let wanted = disk.reserve.clamp(wanted, 2 * wanted);
         // A running broker never releases the start's part: whatever has filled the disk might take it too.
         let kept = start.min(disk.reserve.max(available / 2));
-        let reserve = wanted.min(available.saturating_sub(work + margin).max(kept));
+        // A second part of that size is for deletions. It is released last, when a flush would not fit without it.
+        let held = (2 * start).min(available.saturating_sub(start)).max(kept);
+        let reserve = wanted.min(available.saturating_sub(work + margin).max(held));
         let reserve = reserve - reserve % RESERVE_STEP_BYTES;
 
-        let needed = (start + work + margin * (1 + u64::from(was_low))).saturating_add(disk.min_free);
+        let needed = (2 * start + work + margin * (1 + u64::from(was_low))).saturating_add(disk.min_free);
         let signed = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
         let spare = match available.checked_sub(needed) {
             // In a small store, each new byte needs a second one for its compaction.
@@ -139,10 +141,10 @@ mod tests {
 
     #[test]
     fn a_low_disk_recovers_only_after_one_more_margin() {
-        // 108 for a start, 1,132 for flushes and a compaction, and a margin of 512.
+        // 108 each for a start and for deletions, 1,132 for flushes and a compaction, and a margin of 512.
         let is_low = |free, was_low| Budget::of(&disk(free * MIB, 0), was_low).is_low();
-        assert_eq!([is_low(1_752, false), is_low(1_751, false)], [false, true]);
-        assert_eq!([is_low(2_263, true), is_low(2_264, true)], [true, false]);
+        assert_eq!([is_low(1_860, false), is_low(1_859, false)], [false, true]);
+        assert_eq!([is_low(2_371, true), is_low(2_372, true)], [true, false]);
         assert!(Budget::of(&Measured { min_free: u64::MAX, ..disk(40 << 30, 0) }, false).is_low());
     }
 
@@ -151,16 +153,25 @@ mod tests {
         let reserve = Budget::of(&disk(40 << 30, 0), false).reserve;
         assert_eq!(reserve, 1_024 * MIB);
         let filled = Budget::of(&disk(0, reserve), false);
-        assert_eq!((filled.reserve, filled.writable, filled.may_compact), (108 * MIB, 816 * MIB, false));
+        assert_eq!((filled.reserve, filled.writable, filled.may_compact), (216 * MIB, 816 * MIB, false));
         let again = Budget::of(&disk(0, filled.reserve), true);
-        assert_eq!((again.reserve, again.writable), (108 * MIB, 0));
+        assert_eq!((again.reserve, again.writable), (108 * MIB, 8 * MIB));
+        let last = Budget::of(&disk(0, again.reserve), true);
+        assert_eq!((last.reserve, last.writable), (108 * MIB, 0));
+    }
+
+    #[test]
+    fn deletions_fit_when_another_program_takes_the_rest_of_a_low_disk() {
+        let low = Budget::of(&disk(1_700 * MIB, 0), false);
+        assert!(low.is_low() && low.may_compact);
+        assert_eq!(Budget::of(&disk(0, low.reserve), true).writable, SLACK_BYTES);
     }
 
     #[test]
     fn a_small_disk_takes_data() {
         let small = Measured { free: 64 * MIB, total: 64 * MIB, ..Measured::default() };
         let budget = Budget::of(&small, false);
-        assert_eq!((budget.reserve, budget.spare), (16 * MIB, 22 << 20));
+        assert_eq!((budget.reserve, budget.spare), (16 * MIB, 18 << 20));
         assert_eq!(budget.log_memtable(256 * MIB, 256 * MIB), 4 * MIB);
         let enlarged = Budget::of(&disk(40 << 30, 0), true);
         assert_eq!((0..9).fold(4 * MIB, |now, _| enlarged.log_memtable(now, 200 * MIB)), 200 * MIB);
