@@ -16,7 +16,7 @@ use stentor_proto::{
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
-    db::{Iter, KeyRange},
+    db::{KeyRange, Snapshot},
     event_blocks::EventBlock,
     install::staging::Staged,
     reader::{ReadError, io_error},
@@ -101,9 +101,8 @@ impl SnapshotRows {
             let mut next = passes_rx.recv().await;
             while let Some((point, chunks)) = next {
                 let next_key = [point.last_key, vec![0]].concat().clamp(from.clone(), end.clone());
-                let iter = snapshot.iter(KeyRange::new(next_key, end.clone()).once());
                 let pass = async {
-                    if let Err(error) = send_rows(iter, only, point.row_count, &chunks).await {
+                    if let Err(error) = send_rows(&snapshot, (next_key, &end), only, point.row_count, &chunks).await {
                         log.report(&error);
                         // Whoever received may be gone.
                         let _ = chunks.send(Err(error)).await;
@@ -178,6 +177,9 @@ impl SnapshotRows {
     }
 }
 
+/// An iterator keeps all tables of the database on disk, also those that an erasure has replaced meanwhile.
+const CHUNKS_PER_ITERATOR: u64 = 4;
+
 type Chunks = mpsc::Sender<Result<RowChunk, ReadError>>;
 
 async fn send_chunk(chunks: &Chunks, rows: &mut BytesMut, row_count: u64, last: bool) -> Result<(), ReadError> {
@@ -187,13 +189,18 @@ async fn send_chunk(chunks: &Chunks, rows: &mut BytesMut, row_count: u64, last: 
 }
 
 async fn send_rows(
-    mut iter: Iter<'_>,
+    snapshot: &Snapshot<'_>,
+    (from, end): (Vec<u8>, &[u8]),
     only: Option<Class>,
     mut row_count: u64,
     chunks: &Chunks,
 ) -> Result<(), ReadError> {
-    let mut rows = BytesMut::new();
-    iter.seek_to_first();
+    let iter_from = |from: Vec<u8>| {
+        let mut iter = snapshot.iter(KeyRange::new(from, end.to_vec()).once());
+        iter.seek_to_first();
+        iter
+    };
+    let (mut iter, mut rows, mut sent) = (iter_from(from), BytesMut::new(), 0u64);
     while let Some((key, value)) = iter.item() {
         if let Some(further) = only.and_then(|class| toward(class, key)) {
             iter.seek(further);
@@ -204,6 +211,10 @@ async fn send_rows(
         row_count += 1;
         if rows.len() >= limits::SNAPSHOT_CHUNK_BYTES {
             send_chunk(chunks, &mut rows, row_count, false).await?;
+            sent += 1;
+            if sent.is_multiple_of(CHUNKS_PER_ITERATOR) {
+                iter = iter_from(key.to_vec());
+            }
         }
         iter.next();
     }

@@ -157,11 +157,11 @@ async fn the_tables_of_a_removed_replica_are_freed_when_no_snapshot_reads_them()
     let kept = store.reclaimable_bytes().await;
     assert!(kept > rows.bytes() / 2, "{kept} of {} bytes", rows.bytes());
     drop((replica, rows));
-    store.reclaim_space().await.unwrap();
-    assert_eq!(store.reclaimable_bytes().await, 0);
-    // RocksDB deletes the compacted files in the background.
+    // The snapshot's thread releases it, and RocksDB deletes the compacted files, in the background.
+    let table_bytes = || files(&dir.path().join("state"), "sst").values().sum::<u64>();
     let freed = async {
-        while files(&dir.path().join("state"), "sst").values().sum::<u64>() > kept / 2 {
+        while store.reclaimable_bytes().await > 0 || table_bytes() > kept / 2 {
+            store.reclaim_space().await.unwrap();
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };

@@ -6,7 +6,7 @@ use stentor_engine::scrub::{self, Policy};
 use stentor_raft_store::StoreError;
 
 use super::log_retention::{self, Lag};
-use crate::node::{Node, space};
+use crate::node::Node;
 
 /// The time from a failed compaction to its retry.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
@@ -52,5 +52,5 @@ fn policy(node: &Node) -> Policy {
             && ticking.iter().any(|hosted| log_retention::lag(node, hosted) != Lag::default()),
     };
     // Deleted and expired content frees its space only in a batch.
-    if space::is_any_low(node) { policy.unbatched() } else { policy }
+    if node.store.is_low_on_space() { policy.unbatched() } else { policy }
 }

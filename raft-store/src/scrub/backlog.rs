@@ -277,11 +277,13 @@ impl Scrubs {
         backlog.shards.iter().filter_map(|(&shard, stages)| Some((shard, stages.purging.as_ref()?.log))).collect()
     }
 
-    /// Returns what is to be compacted now: the batch once its logs are `purged`, or what a failed attempt left.
+    /// Returns what is to be compacted now: the batch once its logs are `purged`, or what a failed attempt left. A batch
+    /// that waits for an open snapshot takes no newer deletions, since the next snapshot would then hold it up too.
     pub(super) fn take(&self, purged: &BTreeSet<ShardId>) -> Vec<(ShardId, Stale)> {
         let mut backlog = self.0.lock();
         let is_late = backlog.purging_since.get_or_insert_with(Instant::now).elapsed() >= PURGE_TIMEOUT;
-        if is_late || backlog.shards.iter().all(|(shard, stages)| stages.purging.is_none() || purged.contains(shard)) {
+        let is_purged = backlog.shards.iter().all(|(shard, stages)| stages.purging.is_none() || purged.contains(shard));
+        if (is_late || is_purged) && backlog.shards.values().all(|stages| stages.compacting.is_none()) {
             for (_, stages) in backlog.shards.iter_mut().filter(|(shard, _)| purged.contains(shard)) {
                 merge(&mut stages.compacting, stages.purging.take());
             }
@@ -356,6 +358,18 @@ mod tests {
         purgeable(&scrubs, 600);
         assert_eq!((scrubs.take(&purged).len(), scrubs.take(&purged).len()), (1, 1), "until it is done");
         assert_eq!(scrubs.purging(), [(ShardId(2), Some(wire::log_id(1, 6)))]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_batch_that_is_blocked_takes_no_newer_deletions() {
+        let (scrubs, purged) = (Scrubs::default(), [ShardId(1), ShardId(2)].into());
+        erase(&scrubs, (1, 5), 0);
+        purgeable(&scrubs, 300);
+        assert_eq!(scrubs.take(&purged).len(), 1);
+        erase(&scrubs, (2, 6), 310);
+        tokio::time::advance(Duration::from_secs(300)).await;
+        assert_eq!(purgeable(&scrubs, 600)[1], Some(6));
+        assert_eq!(scrubs.take(&purged).len(), 1);
     }
 
     #[tokio::test(start_paused = true)]
