@@ -13,6 +13,8 @@ use crate::{node::Node, replica::shard::HostedShard};
 const ABSENCE: Duration = Duration::from_secs(15 * 60);
 /// How long after the last chunk of a snapshot its receiver may take to install it and catch up.
 const SNAPSHOT_GRACE: Duration = Duration::from_secs(60);
+/// How long the whole of `keep_log_bytes` is kept while no replica is behind. A start writes the kept log twice.
+const KEEP_AGE: Duration = Duration::from_secs(60);
 
 /// Why other replicas need this one's log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -44,23 +46,44 @@ pub(crate) fn lag(node: &Node, hosted: &HostedShard) -> Lag {
     }
 }
 
-/// Since when each shard has had an absent replica.
+/// The timers of the shards' logs.
 #[derive(Default)]
-pub(crate) struct LogRetention(BTreeMap<ShardId, Instant>);
+pub(crate) struct LogRetention {
+    /// Since when a shard has had an absent replica.
+    absent: BTreeMap<ShardId, Instant>,
+    /// Since when no replica of a shard has been behind, and its `purgeable_later` at that time.
+    in_sync: BTreeMap<ShardId, (Instant, Option<RaftLogId>)>,
+}
 
 impl LogRetention {
     /// Up to where a replica's log is to be purged now.
     pub(crate) fn purgeable(&mut self, shard: ShardId, position: &ShardPosition, lag: Lag) -> Option<RaftLogId> {
+        let expired = self.expired(shard, position, lag);
         if let Some(matched) = lag.catching_up.filter(|_| lag.is_sending) {
             // Not even for erased data: a purge would cause the next snapshot, and each one delays the erasure.
             return matched.min(position.purgeable);
         }
         if !lag.is_absent {
-            self.0.remove(&shard);
-        } else if self.0.entry(shard).or_insert_with(Instant::now).elapsed() < ABSENCE {
+            self.absent.remove(&shard);
+        } else if self.absent.entry(shard).or_insert_with(Instant::now).elapsed() < ABSENCE {
             return position.must_purge;
         }
-        lag.catching_up.map_or(position.purgeable, |matched| matched.min(position.purgeable)).max(position.must_purge)
+        let purgeable = position.purgeable.max(expired);
+        lag.catching_up.map_or(purgeable, |matched| matched.min(purgeable)).max(position.must_purge)
+    }
+
+    /// The kept log that no replica has needed for [`KEEP_AGE`].
+    fn expired(&mut self, shard: ShardId, position: &ShardPosition, lag: Lag) -> Option<RaftLogId> {
+        let (since, upto) = self.in_sync.remove(&shard).unwrap_or((Instant::now(), position.purgeable_later));
+        if lag != Lag::default() || upto <= position.purgeable {
+            return None;
+        }
+        if since.elapsed() < KEEP_AGE {
+            self.in_sync.insert(shard, (since, upto));
+            return None;
+        }
+        // The replica may have been replaced meanwhile.
+        upto.min(position.purgeable_later)
     }
 }
 
@@ -69,6 +92,22 @@ mod tests {
     use stentor_raft_store::wire;
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn kept_log_expires_only_while_no_replica_is_behind() {
+        let id = |index| Some(wire::log_id(1, index));
+        let mut retention = LogRetention::default();
+        let mut purgeable = |later, is_absent| {
+            let position = ShardPosition { purgeable: id(10), purgeable_later: id(later), ..ShardPosition::default() };
+            retention.purgeable(ShardId(1), &position, Lag { is_absent, ..Lag::default() })
+        };
+        assert_eq!(purgeable(50, false), id(10));
+        tokio::time::advance(KEEP_AGE).await;
+        assert_eq!((purgeable(90, false), purgeable(90, false)), (id(50), id(10)), "newer entries stay");
+        assert_eq!(purgeable(90, true), None);
+        tokio::time::advance(ABSENCE).await;
+        assert_eq!((purgeable(90, true), purgeable(90, false)), (id(10), id(10)), "a late return finds the log");
+    }
 
     #[tokio::test(start_paused = true)]
     async fn log_is_kept_for_an_absent_or_slow_replica_within_bounds() {

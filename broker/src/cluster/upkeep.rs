@@ -145,7 +145,7 @@ async fn purge(
         let _ = hosted.raft.trigger().purge_log(upto.index).await;
         return false;
     }
-    position.durable == position.applied && !position.is_stale && position.purgeable <= purged
+    position.durable == position.applied && !position.is_stale && position.purgeable_later <= purged
 }
 
 /// Stops the broker when its store has failed.

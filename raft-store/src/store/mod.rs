@@ -87,6 +87,8 @@ pub struct ShardPosition {
     pub purgeable: Option<RaftLogId>,
     /// The part of it that goes even if another replica needs it: it has erased data, or exceeds the limit.
     pub must_purge: Option<RaftLogId>,
+    /// Like `purgeable`, with a sixteenth of the kept log: what remains once no replica has been behind for a while.
+    pub purgeable_later: Option<RaftLogId>,
     /// Bytes of log applied since the last cut.
     pub undurable_log_bytes: u64,
     /// Its files may still have something that was erased.
@@ -418,6 +420,7 @@ impl Store {
             applied,
             durable,
             purgeable: purgeable(keep),
+            purgeable_later: purgeable(keep.div_ceil(16)),
             must_purge: purgeable(self.config.catch_up_log_bytes()),
             is_stale: self.parts.scrubs.is_pending(shard),
             undurable_log_bytes: core.undurable_log(),
