@@ -77,15 +77,16 @@ def grew(samples: list[Sample], n: int) -> bool:
 
 def batch_rates(samples: list[Sample]) -> tuple[float, float]:
     """Bytes per second from the first to the last compaction, by the metric and by the kernel. The budget is kept by
-    a pause after each compaction, so the first one is outside the interval."""
+    a pause after each compaction, so one of them, at most the largest, has no pause within the interval."""
     ends = [sample for n, sample in enumerate(samples) if grew(samples, n)]
     if not ends:
         raise Failure(f"{WRITTEN} did not grow")
     first, last = ends[0], ends[-1]
     largest = max(after.erase_bytes - before.erase_bytes for before, after in itertools.pairwise(samples))
     seconds = max(last.at - first.at, 1)
-    erased = last.erase_bytes - samples[0].erase_bytes - largest
-    return erased / seconds, (last.all_bytes - first.all_bytes) / seconds
+    paced = last.erase_bytes - samples[0].erase_bytes - largest
+    others = (last.all_bytes - first.all_bytes) - (last.erase_bytes - first.erase_bytes)
+    return paced / seconds, (paced + others) / seconds
 
 
 class EraseRun:
@@ -139,8 +140,8 @@ class EraseRun:
             ends.append(samples[waiting[-1] + 1].at)
         return max(ends)
 
-    def run(self, markers: list[Message], seconds: float, meanwhile: Callable[[], None]) -> None:
-        """Deletes the markers and other messages. `meanwhile` runs while the brokers wait for their batch."""
+    def run(self, markers: list[Message], seconds: float) -> None:
+        """Deletes the markers and other messages, and sends until the brokers have removed them."""
         cluster, report = self.cluster, self.report
         with report.measuring(self.found, self.took, self.rate, self.all_rate, self.total, self.p99, self.left):
             found = count_markers(cluster.folder / BROKERS[0] / "state")
@@ -152,7 +153,6 @@ class EraseRun:
                 began = time.monotonic()
                 self.load.delete(markers, lambda: False)
                 self.load.delete_for(seconds)
-                meanwhile()
                 report.log("waiting for the removal from files")
                 p99s = self.probe(seconds, began + self.within_s, has_failed)
             self.judge(began, p99s)

@@ -13,7 +13,6 @@ import subprocess
 import sys
 import tempfile
 import time
-from contextlib import suppress
 from pathlib import Path
 
 import erase
@@ -74,21 +73,9 @@ def options() -> argparse.Namespace:
 
 
 def measure(args: argparse.Namespace, load: Load, report: Report, markers: list[Message]) -> None:
-    """Measures all parts at the present size."""
+    """Measures all parts at the present size. The erase run compacts the store, so it comes last."""
     cluster = load.cluster
-
-    def meanwhile() -> None:
-        """Makes the full backup, so that the backup part starts with an incremental one."""
-        if "backup" in args.only:
-            # The backup part reports a lasting failure.
-            with suppress(Failure):
-                parts.create_backup(cluster)
-
-    erases = "erase" in args.only and args.erase_at == report.size
-    if erases:
-        erase.EraseRun(load, report, args.erase_within, args.erase_budget).run(markers, args.seconds, meanwhile)
-    if erases or "start" in args.only:
-        cluster.settle()
+    if "start" in args.only:
         parts.start(cluster, report)
     if "away" in args.only:
         parts.away(load, report, args.away)
@@ -98,6 +85,14 @@ def measure(args: argparse.Namespace, load: Load, report: Report, markers: list[
         parts.backup(load, report)
     if "latency" in args.only:
         parts.latency(load, report, args.seconds)
+    if "erase" in args.only and args.erase_at == report.size:
+        # An old backlog would make the erase run's first batch overdue.
+        with report.measuring(SCRUB):
+            began = time.monotonic()
+            cluster.run("admin", "scrub", "--wait")
+            report.record(SCRUB, time.monotonic() - began)
+        erase.EraseRun(load, report, args.erase_within, args.erase_budget).run(markers, args.seconds)
+        cluster.restart({})
 
 
 def run(args: argparse.Namespace, cluster: Cluster, report: Report) -> None:
@@ -105,12 +100,6 @@ def run(args: argparse.Namespace, cluster: Cluster, report: Report) -> None:
     load = Load(cluster, report.log)
     markers: list[Message] = []
     for size, factor in zip(SIZES, sorted({1, args.factor}), strict=False):
-        if size == "large" and args.erase_at == "large" and "erase" in args.only and len(args.only) > 1:
-            # An old backlog would make the erase run's first batch overdue.
-            with report.measuring(SCRUB):
-                began = time.monotonic()
-                cluster.run("admin", "scrub", "--wait")
-                report.record(SCRUB, time.monotonic() - began)
         report.size = size
         if "erase" in args.only and SIZES.index(size) <= SIZES.index(args.erase_at):
             markers += erase.plant(cluster, size, args.markers)

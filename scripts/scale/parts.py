@@ -33,6 +33,9 @@ def away(load: Load, report: Report, seconds: float) -> None:
     """Deletes while one broker is stopped. The others show the cost of a deletion, and it shows that of its return."""
     cluster, (*others, absent) = load.cluster, BROKERS
     with report.measuring(DELETION, AWAY, SNAPSHOTS):
+        # The fill leaves tables in level 0, whose merge any later flush may start. A batch merges them beforehand.
+        load.delete_for(0)
+        cluster.run("admin", "scrub", "--wait")
         cluster.settle()
         before = {broker: cluster.written(broker) for broker in others}
         cluster.run("cluster", "stop", absent)
