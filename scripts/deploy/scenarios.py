@@ -261,11 +261,11 @@ def operate(release: Release) -> Iterator[Step]:
 def restore(release: Release) -> Iterator[Step]:
     """An encrypted backup, its drill, and the manual's restore after the loss of all volumes."""
 
-    def run_job(name: str, cron_job: str, *args: str) -> None:
+    def run_job(name: str, cron_job: str, *args: str, flags: tuple[str, ...] = ()) -> None:
         source = f"--from=cronjob/{NAME}-{cron_job}"
         job = json.loads(release.kubectl("create", "job", name, source, "--dry-run=client", "--output=json"))
-        if args:
-            job["spec"]["template"]["spec"]["containers"][0]["args"] = args
+        container = job["spec"]["template"]["spec"]["containers"][0]
+        container["args"] = [*(args or container["args"]), *flags]
         release.kubectl("create", "--filename", "-", text=json.dumps(job))
         finish(release, name)
 
@@ -285,6 +285,7 @@ def restore(release: Release) -> Iterator[Step]:
     eventually(lambda: client.call("conversation", "create", "--id", "kept", "--user", "ann"))
     client.call("send", "kept", "before the loss", "--user", "ann")
     yield "an encrypted backup", partial(run_job, "backup", "backup")
+    yield "a backup of the healthy shards", partial(run_job, "partial", "backup", flags=("--partial",))
     yield "its drill", partial(run_job, "drill", "drill")
     yield "the brokers lose all volumes, and wait", partial(lose_and_wait, release)
     yield "restore", bring_back

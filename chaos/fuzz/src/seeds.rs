@@ -213,7 +213,7 @@ fn meta() -> Vec<Op> {
         op!(RaiseLevel { level: LEVEL.0, is_new_cluster: true }),
         op!(PutGossipKey { key: vec![7; 32].into() }),
         op!(Revoke { app: "a".into(), user: "bob".into(), issued_ms: 1, until_ms: 900_000 }),
-        op!(FenceBrokers { fences: vec![Fence { broker: 1, incarnation: 1 }], holders: vec![Holder { shard: 1, replica: 2 << 32 | 2 }] }),
+        op!(FenceBrokers { fences: vec![Fence { broker: 1, incarnation: 1 }], holders: vec![Holder { shard: 1, replica: 2 << 32 | 2 }], ends_lineage: true }),
         op!(NoteBackup { begun_ms: 1 }),
         op!(SetRestoreState { source: 1 }),
         op!(PutRetention { app: "a".into(), retention_ms: 5_000 }),

@@ -69,11 +69,14 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
         let mut manifest = place.manifest_at(&at).await?;
         let place = place.like(&manifest);
         let store = Store { place: &place, known: &needed, stored_bytes: &stored_bytes };
-        if erasure.backup(store, &mut manifest).await? {
+        let had_rows = erasure.backup(store, &mut manifest).await?;
+        // A backup from before the user's first message must not accept their tokens either.
+        let is_revoked_now = subject.revoke(&mut manifest);
+        if had_rows || is_revoked_now {
             seen.insert(place.put_manifest(&manifest).await?);
             place.delete(&at).await?;
-            erasure.done.backups += 1;
         }
+        erasure.done.backups += u64::from(had_rows);
         needed.extend(manifest.pieces.into_iter().map(|piece| piece.chunk));
         seen.insert(at);
     }
@@ -81,6 +84,21 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
         place.delete(&at).await?;
     }
     Ok(erasure.done)
+}
+
+impl Subject {
+    /// Adds the revocation of the user's tokens to a manifest. False if it has that already, or there is none.
+    fn revoke(&self, manifest: &mut Manifest) -> bool {
+        let Some(revocation) = &self.revocation else { return false };
+        let at = manifest.apps.iter().position(|known| known.app == self.app).unwrap_or_else(|| {
+            manifest.apps.push(App { app: self.app.clone(), ..App::default() });
+            manifest.apps.len() - 1
+        });
+        let revocations = &mut manifest.apps[at].revocations;
+        let is_new = !revocations.contains(revocation);
+        revocations.extend(is_new.then(|| revocation.clone()));
+        is_new
+    }
 }
 
 /// What a chunk has of the subject.
@@ -193,13 +211,6 @@ impl Erasure<'_> {
             pieces.extend(new);
         }
         manifest.pieces = pieces;
-        if let Some(revocation) = &subject.revocation {
-            if manifest.apps.iter().all(|known| known.app != subject.app) {
-                manifest.apps.push(App { app: subject.app.clone(), ..App::default() });
-            }
-            let app = manifest.apps.iter_mut().filter(|known| known.app == subject.app);
-            app.for_each(|app| app.revocations.push(revocation.clone()));
-        }
         Ok(is_changed)
     }
 

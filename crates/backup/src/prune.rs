@@ -27,20 +27,22 @@ pub struct Pruned {
     pub chunks: usize,
 }
 
-/// Removes a cluster's older backups so that `keep` are left with the `newest` one, which is given by its id and whether
-/// it is partial, and need not exist yet. A complete backup supersedes all partial ones before it.
+/// Removes a cluster's older backups so that `keep` are left with the `newest` one, which is given by its id and its
+/// missing shards, and need not exist yet. A complete backup supersedes all partial ones before it. A partial one stays
+/// beyond `keep` while it has a shard that all newer ones lack.
 ///
 /// # Errors
 /// See [`BackupError`].
 pub async fn prune(
     place: &Place,
     lineage: Lineage,
-    (newest, is_partial): (&str, bool),
+    (newest, missing): (&str, &[u32]),
     keep: usize,
 ) -> Result<Pruned, BackupError> {
     let (mut pruned, mut needed, mut old) = (Pruned::default(), HashSet::new(), Vec::new());
     // An interrupted erasure leaves two manifests of one backup, so ids are counted.
     let mut kept = BTreeSet::from([newest.to_owned()]);
+    let (is_partial, mut lacking) = (!missing.is_empty(), missing.to_vec());
     for (id, at) in place.manifests().await?.into_iter().rev() {
         let manifest = match place.manifest_at(&at).await {
             Err(BackupError::Damaged { .. }) => {
@@ -49,9 +51,11 @@ pub async fn prune(
             }
             other => other?,
         };
+        let fills_a_gap = lacking.iter().any(|shard| !manifest.missing.contains(shard));
         if !lineage.owns(&manifest) {
             pruned.foreign.push(id);
-        } else if manifest.is_partial() == is_partial && (kept.len() < keep || kept.contains(&id)) {
+        } else if manifest.is_partial() == is_partial && (kept.len() < keep || kept.contains(&id) || fills_a_gap) {
+            lacking.retain(|shard| manifest.missing.contains(shard));
             kept.insert(id);
         } else if manifest.is_partial() || !is_partial {
             old.push(at);

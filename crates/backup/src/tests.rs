@@ -163,14 +163,14 @@ async fn old_backups_go_and_what_the_others_need_stays() {
         assert_eq!(made.totals.conversations, 1, "the unfinished one is left out");
         newest = made.id;
     }
-    let pruned = prune(&place, OWN, (&newest, false), 1).await.unwrap();
+    let pruned = prune(&place, OWN, (&newest, &[]), 1).await.unwrap();
     assert_eq!((pruned.removed.len(), pruned.chunks), (1, 0), "a backup under way may count on young chunks");
     let days_ago = std::time::SystemTime::now() - Duration::from_secs(3 * 24 * 3_600);
     for (at, _) in place.chunks().await.unwrap().into_values() {
         let file = std::fs::File::options().write(true).open(format!("/{at}")).unwrap();
         file.set_modified(days_ago).unwrap();
     }
-    let pruned = prune(&place, OWN, (&newest, false), 1).await.unwrap();
+    let pruned = prune(&place, OWN, (&newest, &[]), 1).await.unwrap();
     assert_eq!((pruned.removed.len(), pruned.chunks), (0, 2));
     let left = verify(&place, &place.manifest(None).await.unwrap()).await.unwrap();
     assert_eq!((left.chunks, left.findings), (2, vec![]));
@@ -194,12 +194,23 @@ async fn a_chunk_that_was_lost_or_damaged_is_stored_again() {
 }
 
 #[tokio::test]
+async fn a_partial_backup_stays_while_newer_ones_lack_one_of_its_shards() {
+    let ((_folder, place), model) = (place(), Model::of(&["tea"]));
+    for (now_ms, leaderless) in [(1, vec![2]), (2, vec![2]), (3, vec![0, 2]), (4, vec![0, 2])] {
+        let (about, options) = (About { leaderless, ..about(OWN) }, Options { full: false, partial: true });
+        let made = create(&place, &model, about, (options, now_ms)).await.unwrap().manifest;
+        prune(&place, OWN, (&made.id, &made.missing), 1).await.unwrap();
+    }
+    assert_eq!(times(&place).await, [2, 4]);
+}
+
+#[tokio::test]
 async fn a_backup_is_pruned_only_for_a_complete_one_of_its_own_cluster() {
     let ((_folder, place), model) = (place(), Model::of(&["tea"]));
     let make = async |lineage, partial, now_ms| {
         let made =
             create(&place, &model, about(lineage), (Options { full: false, partial }, now_ms)).await.unwrap().manifest;
-        prune(&place, lineage, (&made.id, partial), 1).await.unwrap();
+        prune(&place, lineage, (&made.id, &made.missing), 1).await.unwrap();
         made
     };
     let complete = make(OWN, false, 1).await;

@@ -109,6 +109,7 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
         let shard = |s: &ShardStatus| json!({ "shard": s.shard, "leader": s.leader, "quorum": s.quorum });
         output.value(&json!({
             "cluster_id": cluster.cluster_id,
+            "backup_ms": cluster.backup_ms,
             "placement_version": cluster.placement_version,
             "nodes": cluster.nodes.iter().map(node).collect::<Vec<_>>(),
             "shards": cluster.shards.iter().map(shard).collect::<Vec<_>>(),

@@ -98,9 +98,10 @@ fn print(plan: &RescueResponse, output: Output) -> Result<(), Failure> {
     }
     let lost = plan.lost.join(", ");
     output.text(&match plan.done {
-        true => {
-            format!("rescued and fenced: start {lost} with empty data directories, then run `stentor admin verify`")
-        }
+        true => format!(
+            "rescued; the lost data directories of {lost} are fenced. Leave running brokers as they are, start the \
+             others with empty directories, and run `stentor admin verify`"
+        ),
         false => format!("lost: {lost}. If one of their data directories can still be started, start it instead"),
     })
 }

@@ -303,6 +303,12 @@ async fn two_of_five_brokers_are_lost_and_one_is_replaced_before_the_rescue() {
     let shards = plan["shards"].as_array().unwrap();
     assert_eq!((&shards[0]["shard"], &shards[0]["survivor"]), (&json!(1), &json!(voters[2])), "{plan}");
     assert!(shards.len() < SHARDS as usize, "some shard has kept its majority: {plan}");
+    let backups = tempfile::tempdir().unwrap();
+    let back_up = ["admin", "backup", "create", backups.path().to_str().unwrap(), "--partial", "--json"];
+    let without_majority: Vec<_> = shards.iter().map(|it| &it["shard"]).collect();
+    eventually("exactly the other shards are backed up", || {
+        cluster.run(&back_up, b"").rows().pop().filter(|made| made["missing_shards"] == json!(without_majority))
+    });
     assert_eq!(rescue(&cluster, &lost, &[])["rescued"], true);
     abandon(replacement);
     load.continues();
@@ -319,6 +325,11 @@ fn a_shard_without_a_survivor_starts_empty_only_when_that_is_confirmed() {
     let id = (0..).map(|n| format!("talk-{n}")).find(|id| shard_of(id) == 1).unwrap();
     let create = ["conversation", "create", "--id", &id, "--kind", "group"];
     cluster.run(&create, b"").well();
+    cluster.run(&["send", &id, "backed up"], b"").well();
+    let backups = tempfile::tempdir().unwrap();
+    let place = backups.path().to_str().unwrap();
+    let back_up = || cluster.run(&["admin", "backup", "create", place, "--keep", "1", "--json"], b"").well().rows();
+    let backup = back_up()[0]["backup"].as_str().unwrap().to_owned();
     let voters = voters(&cluster);
     let lost: Vec<&str> = voters.iter().map(String::as_str).collect();
     destroy(&cluster, &lost);
@@ -326,7 +337,11 @@ fn a_shard_without_a_survivor_starts_empty_only_when_that_is_confirmed() {
     assert!(plan["shards"][0]["survivor"].is_string() && plan["shards"][1]["survivor"].is_null(), "{plan}");
     assert_eq!(refusal(&cluster, &lost.join(",")), "TOO_FEW_BROKERS");
     let done = rescue(&cluster, &lost, &["--confirm-empty-shards"]);
-    cluster.run(&create, b"").well();
+    cluster.run(&["conversation", "create", "--id", "later"], b"").well();
+    back_up();
+    assert_eq!(cluster.run(&["admin", "restore", place, "--merge"], b"").code, 2, "the newest backup is no default");
+    cluster.run(&["admin", "restore", place, "--backup", &backup, "--merge"], b"").well();
+    assert!(cluster.run(&["history", &id], b"").well().stdout.contains("backed up"));
     let sent = cluster.run(&["send", &id, "again", "--json"], b"").well().rows().remove(0);
     assert!(sent["seq"].as_u64() > done["shards"][1]["seq_floor"].as_u64(), "{sent} {done}");
     is_fully_replicated(&cluster);

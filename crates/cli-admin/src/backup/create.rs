@@ -34,7 +34,7 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
     }
     let mut pruned = Pruned::default();
     if let (Some(keep), Some(lineage)) = (args.keep, manifest.lineage) {
-        let newest = (manifest.id.as_str(), manifest.is_partial());
+        let newest = (manifest.id.as_str(), &manifest.missing[..]);
         pruned = stentor_backup::prune(&place, lineage, newest, keep as usize).await.map_err(failed)?;
         output.news(&format!("removed {} older backups", pruned.removed.len()));
         warn(&pruned, output);
@@ -54,8 +54,7 @@ async fn preview(place: &Place, known: &About, args: &CreateArgs, output: Output
     let mut pruned = Pruned::default();
     if let Some(keep) = args.keep {
         let lineage = stentor_backup::lineage(place, known).await.map_err(failed)?;
-        pruned =
-            stentor_backup::prune(place, lineage, ("", !missing.is_empty()), keep as usize).await.map_err(failed)?;
+        pruned = stentor_backup::prune(place, lineage, ("", missing), keep as usize).await.map_err(failed)?;
         warn(&pruned, output);
     }
     let value = json!({

@@ -109,6 +109,9 @@ impl Plan {
         let (state, shards) = (cluster.state(&ask(cluster.api()).await?).await?, cluster.shards().await?);
         let before = Inventory::of_cluster(cluster, &shards, true).await.map_err(failed)?;
         let resumes = state.restoring == manifest.source();
+        if state.restoring != 0 && !resumes && before.has_conversations() {
+            return Err(another_is_unfinished(place, state.restoring).await);
+        }
         let is_erased = |app: &str, user: &str| state.has_erased_since(manifest, app, user);
         let additions = before.additions(place, manifest, is_erased).await.map_err(failed)?;
         let is_own = state.lineage.is_some_and(|lineage| lineage.series == manifest.series());
@@ -158,6 +161,15 @@ impl Plan {
         }
         output.result(&value, &text)
     }
+}
+
+/// The refusal to mix a backup into the half-restored conversations of another one.
+async fn another_is_unfinished(place: &Place, source: u64) -> Failure {
+    let mut all = place.all().await.into_iter().flatten().flatten();
+    let flag = all.find(|it| it.source() == source).map(|it| format!(" with --backup {}", it.id)).unwrap_or_default();
+    Failure::failed(format_args!(
+        "nothing was restored: the restore of another backup is unfinished. Run it again{flag}, or restore into a new cluster"
+    ))
 }
 
 fn row_words(kind: Kind) -> &'static str {

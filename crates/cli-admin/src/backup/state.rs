@@ -56,7 +56,7 @@ impl State {
         let (now_ms, none) = (unix_time().as_millis() as u64, AppSettings::default());
         let lacking = backup.apps.iter().map(|app| {
             let (known, mut app) = (self.app(&app.app).unwrap_or(&none), app.clone());
-            app.keys.retain(|key| known.keys.iter().all(|known| known.kid != key.kid));
+            app.keys.retain(|key| !known.keys.iter().any(|known| is_same_key(known, key)));
             app.revocations
                 .retain(|it| it.until_ms > now_ms && !known.revocations.iter().any(|known| covers(known, it)));
             app.retention_ms = if app.retention_ms == known.retention_ms { 0 } else { app.retention_ms };
@@ -84,6 +84,10 @@ impl State {
                 .any(|revocation| revocation.issued_ms >= backup.begun_ms && revocation.user == name)
         })
     }
+}
+
+fn is_same_key(known: &SigningKey, other: &AppKey) -> bool {
+    known.kid == other.kid && known.public_key_pem.trim() == other.public_key_pem.trim()
 }
 
 fn covers(known: &v1::Revocation, other: &Revocation) -> bool {
@@ -221,15 +225,27 @@ impl Cluster {
             sleep(POLL_INTERVAL).await;
         }
         let deadline = Instant::now() + SPREAD_TIMEOUT;
-        for node in ask(self.api()).await?.nodes.iter().filter(|node| node.role == "broker" && node.state == "up") {
-            while self.state_of(&node.name).await?.is_some_and(|state| state.restoring != source) {
-                if Instant::now() >= deadline {
-                    return Err(Failure::failed(format_args!("{} has not heard of the restore", node.name)));
-                }
-                sleep(POLL_INTERVAL).await;
+        // A broker that has just failed counts as up for some seconds.
+        while source != 0
+            && let Some(broker) = self.unaware_of(source).await?
+        {
+            if Instant::now() >= deadline {
+                return Err(Failure::failed(format_args!("{broker} has not confirmed the start of the restore")));
             }
+            sleep(POLL_INTERVAL).await;
         }
         Ok(true)
+    }
+
+    /// A broker that is up, and does not answer or does not know of this restore.
+    async fn unaware_of(&self, source: u64) -> Result<Option<String>, Failure> {
+        let nodes = ask(self.api()).await?.nodes.into_iter();
+        for node in nodes.filter(|node| node.role == "broker" && node.state == "up") {
+            if !self.state_of(&node.name).await.is_ok_and(|state| state.is_none_or(|it| it.restoring == source)) {
+                return Ok(Some(node.name));
+            }
+        }
+        Ok(None)
     }
 
     /// Resumes background work.

@@ -33,10 +33,21 @@ fn is_stored(folder: &Path, text: &str) -> bool {
     chunks(folder).iter().any(|chunk| has(zstd::decode_all(&fs::read(chunk).unwrap()[5..]).unwrap()))
 }
 
+/// The number of revocations in the only backup of a folder.
+fn revocations(folder: &Path) -> usize {
+    let manifest = fs::read_dir(folder.join("backups")).unwrap().next().unwrap().unwrap().path();
+    let manifest: Value = serde_json::from_slice(&fs::read(manifest).unwrap()).unwrap();
+    manifest["apps"][0]["revocations"].as_array().unwrap().len()
+}
+
 #[test]
 fn settings_and_due_timers_come_back_and_erased_content_does_not() {
     let (before, folder) = (Cluster::start(), tempfile::tempdir().unwrap());
     let place = folder.path().to_str().unwrap();
+    let early = tempfile::tempdir().unwrap();
+    create(&before, early.path().to_str().unwrap());
+    let erased = offline(&format!("admin backup erase {} --app demo --user mallory", early.path().display()));
+    assert_eq!((&erased.well().rows()[0]["backups"], revocations(early.path())), (&json!(0), 1));
     first(&before, "conversation create --id tea --participant bob --participant eve --user mallory");
     first(&before, "send tea forget-me --user mallory");
     first(&before, "send tea stays --user bob");
@@ -68,9 +79,8 @@ fn settings_and_due_timers_come_back_and_erased_content_does_not() {
     assert_eq!(first(&after, "admin retention")["retention_ms"], 52 * 7 * 86_400_000_u64);
     assert_eq!(first(&after, &format!("admin restore {place} --dry-run"))["settings"], json!([]));
     assert_eq!(first(&after, &format!("admin backup create {place} --keep 1"))["removed"], json!([restored["backup"]]));
-    let manifest = fs::read_dir(folder.path().join("backups")).unwrap().next().unwrap().unwrap().path();
-    let manifest: Value = serde_json::from_slice(&fs::read(manifest).unwrap()).unwrap();
-    assert_eq!(manifest["apps"][0]["revocations"].as_array().unwrap().len(), 2, "the token and the erased user");
+    assert!(first(&after, "admin status")["backup_ms"].as_u64() > Some(0));
+    assert_eq!(revocations(folder.path()), 2, "the token and the erased user");
     first(&after, "admin verify");
 }
 
@@ -175,8 +185,9 @@ fn a_backup_reads_only_changes_under_any_leader() {
         (&json!(true), &json!(1)),
         "the backup equals the cluster"
     );
-    // A new session shrinks the send state, so that it is a little less than before.
-    assert!(read(" --full") > whole * 9 / 10);
+    let empty = tempfile::tempdir().unwrap();
+    let first = says(&format!("admin backup create {}", empty.path().display()));
+    assert_eq!(read(" --full"), first["read_bytes"], "a full backup reads what a first one does");
 }
 
 #[test]
@@ -196,7 +207,11 @@ fn healthy_shards_are_backed_up_without_a_meta_leader_and_an_interrupted_restore
     });
     assert!(partial["partial"] == true && partial["conversations"].as_u64() < Some(12), "{partial}");
     let listed = offline(&format!("admin backup list {place}")).well().rows();
-    assert_eq!(listed.iter().map(|one| &one["backup"]).collect::<Vec<_>>(), [&complete["backup"], &partial["backup"]]);
+    // An attempt within a leader's lease can get a shard that the last one lacks. Only such an attempt is kept.
+    let missing = |backup: &Value| backup["missing_shards"].as_array().cloned().unwrap_or_default();
+    let has_more = |one: &Value| missing(&partial).iter().any(|shard| !missing(one).contains(shard));
+    let others = listed.iter().filter(|one| one["partial"] != true || !has_more(one)).map(|one| &one["backup"]);
+    assert_eq!(others.collect::<Vec<_>>(), [&complete["backup"], &partial["backup"]]);
 
     let (after, id) = (Cluster::start(), partial["backup"].as_str().unwrap());
     let manifests = fs::read_dir(folder.path().join("backups")).unwrap().map(|entry| entry.unwrap().path());
@@ -208,6 +223,9 @@ fn healthy_shards_are_backed_up_without_a_meta_leader_and_an_interrupted_restore
     assert_eq!(tries(&after, &format!("admin restore {place} --backup {id}")).code, 1);
     assert!(tries(&after, "doctor").stdout.contains("a restore is unfinished"));
     fs::rename(&aside, &chunk).unwrap();
+    first(&after, "conversation create --id meanwhile --user newcomer");
+    let other = tries(&after, &format!("admin restore {place} --merge"));
+    assert!(other.code == 1 && other.stderr.contains(&format!("--backup {id}")), "{}", other.stderr);
     assert_eq!(
         first(&after, &format!("admin restore {place} --backup {id}"))["conversations"],
         partial["conversations"]

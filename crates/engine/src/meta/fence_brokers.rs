@@ -66,6 +66,10 @@ impl Operation for FenceBrokers {
         txn.rows.put(placement_key(), placement.into());
         // The rescued shards have entries of this level, which an older release cannot apply.
         (cluster.level, cluster.rescues) = (cluster.level.max(rescue::SINCE.0), cluster.rescues.saturating_add(1));
+        if self.ends_lineage {
+            // A cluster without a lineage would recognize its last backup by the time.
+            (cluster.lineage, cluster.backup_ms) = (None, 0);
+        }
         txn.rows.put(cluster_key(), cluster.into());
         Ok(Outcome::Done)
     }

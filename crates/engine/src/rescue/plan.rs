@@ -153,6 +153,8 @@ impl Survey {
         }
         dead.into_iter().for_each(|id| plan.lost.add(id));
         plan.finish.fences = plan.lost.to_proto();
+        // A shard that an interrupted attempt has started empty looks like any other.
+        plan.finish.ends_lineage = self.is_resumed || plan.shards.iter().any(|it| it.takeover.last.is_none());
         plan
     }
 

@@ -272,8 +272,8 @@ fn fenced_brokers_leave_the_placement_once_and_return_with_a_later_directory() {
         assert_eq!(apply(&mut rows, &command), Outcome::Done);
     }
     let fences = [2, 3].map(|broker| Fence { broker, incarnation: 101 }).to_vec();
-    let fence =
-        command::fence_brokers(FenceBrokers { fences, holders: vec![Holder { shard: 1, replica: ids(&[1])[0] }] });
+    let holders = vec![Holder { shard: 1, replica: ids(&[1])[0] }];
+    let fence = command::fence_brokers(FenceBrokers { fences, holders, ends_lineage: false });
     assert_eq!(apply(&mut rows, &fence), Outcome::Done);
     let Some(Row::Placement(row)) = rows.rows.get(&meta::placement_key()) else { panic!("no placement") };
     assert_eq!((&row.shards[..], row.version), (&[placed(0, &[1]), placed(1, &[1])][..], 1_000_001));

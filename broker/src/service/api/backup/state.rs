@@ -121,7 +121,7 @@ pub(crate) async fn restore_settings(
             commands.push(command::put_app(&app, [known, &new[..]].concat()));
         }
     }
-    if !in_use || app == admin.app {
+    if !in_use || app == admin.app || is_operator {
         commands.extend(settings.revocations.into_iter().map(|revocation| revoke(&app, revocation)));
     }
     commands.iter().try_for_each(command::validate)?;
