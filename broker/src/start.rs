@@ -106,8 +106,10 @@ pub async fn start_in(environment: Environment, config: BrokerConfig) -> Result<
     let store = environment.open(config.store_config(), hook.clone()).await.map_err(StartError::Serve)??;
     let broker = async {
         let addresses = listeners.addresses()?;
+        // Enrolment writes the identity.
+        let is_new = store.identity().is_none();
         let (config, met) = enrol::complete(&environment, config, &store, addresses).await?;
-        begin((environment, config, met), listeners, (gossip, tasks), store.clone(), hook, metrics, started)
+        begin((environment, config, met), listeners, (gossip, tasks), store.clone(), hook, metrics, (started, is_new))
     };
     let broker = broker.await;
     if broker.is_err() {
@@ -141,7 +143,7 @@ fn begin(
     store: Arc<Store>,
     hook: Arc<Hook>,
     metrics: Arc<Metrics>,
-    started: Instant,
+    (started, is_new): (Instant, bool),
 ) -> Result<Broker, StartError> {
     check_directory(&config, store.identity().as_ref())?;
     let host = environment.host.clone();
@@ -168,7 +170,6 @@ fn begin(
         peers::meet(&node, peer.broker, &peer.peer_addr).inspect_err(|_| node.stop.cancel())?;
     }
     node.run(tasks.join_all());
-    node.run(readiness::catch_up(node.clone(), node.store.identity().is_none()));
     node.run(join::take_part(node.clone()));
     if !node.config.seeds.is_empty() {
         node.run(enrol::seek(node.clone()));
@@ -176,6 +177,7 @@ fn begin(
     node.run(membership::run(node.clone()));
     node.run(heartbeat::run(node.clone()));
     node.run(health::run(node.clone()));
+    node.run(readiness::catch_up(node.clone(), is_new));
     node.run(space::run(node.clone()));
     node.run(upgrade::run(node.clone()));
     node.run(gossip_key::keep_key(node.clone()));

@@ -38,7 +38,7 @@ pub struct Subject {
     pub id: String,
     /// Whether it is a user.
     pub is_user: bool,
-    /// Added to every changed backup, so that an erased user's tokens stay invalid after a restore.
+    /// Added to every backup of the app, so that an erased user's tokens stay invalid after a restore.
     pub revocation: Option<Revocation>,
 }
 
@@ -47,6 +47,8 @@ pub struct Subject {
 pub struct Erased {
     /// Backups that had something of it.
     pub backups: u64,
+    /// Backups that now revoke the user's tokens.
+    pub revoking: u64,
     /// Rows that were removed or changed, in all backups together.
     pub rows: u64,
     /// Events from which a user's name was removed, in all backups together.
@@ -71,12 +73,13 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
         let store = Store { place: &place, known: &needed, stored_bytes: &stored_bytes };
         let had_rows = erasure.backup(store, &mut manifest).await?;
         // A backup from before the user's first message must not accept their tokens either.
-        let is_revoked_now = subject.revoke(&mut manifest);
+        let is_revoked_now = subject.revoke(&mut manifest, had_rows);
         if had_rows || is_revoked_now {
             seen.insert(place.put_manifest(&manifest).await?);
             place.delete(&at).await?;
         }
         erasure.done.backups += u64::from(had_rows);
+        erasure.done.revoking += u64::from(is_revoked_now);
         needed.extend(manifest.pieces.into_iter().map(|piece| piece.chunk));
         seen.insert(at);
     }
@@ -87,17 +90,18 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
 }
 
 impl Subject {
-    /// Adds the revocation of the user's tokens to a manifest. False if it has that already, or there is none.
-    fn revoke(&self, manifest: &mut Manifest) -> bool {
+    /// Puts the revocation of the user's tokens into a manifest that has the app or `had_rows` of it, in place of an
+    /// earlier one. Returns whether that has changed the manifest.
+    fn revoke(&self, manifest: &mut Manifest, had_rows: bool) -> bool {
         let Some(revocation) = &self.revocation else { return false };
-        let at = manifest.apps.iter().position(|known| known.app == self.app).unwrap_or_else(|| {
+        if had_rows && manifest.apps.iter().all(|known| known.app != self.app) {
             manifest.apps.push(App { app: self.app.clone(), ..App::default() });
-            manifest.apps.len() - 1
-        });
-        let revocations = &mut manifest.apps[at].revocations;
-        let is_new = !revocations.contains(revocation);
-        revocations.extend(is_new.then(|| revocation.clone()));
-        is_new
+        }
+        let app = manifest.apps.iter_mut().find(|known| known.app == self.app);
+        let Some(app) = app.filter(|app| !app.revocations.contains(revocation)) else { return false };
+        app.revocations.retain(|earlier| earlier.user != revocation.user || earlier.until_ms > revocation.until_ms);
+        app.revocations.push(revocation.clone());
+        true
     }
 }
 

@@ -34,6 +34,12 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
     }
     let mut pruned = Pruned::default();
     if let (Some(keep), Some(lineage)) = (args.keep, manifest.lineage) {
+        let current = cluster.state(&crate::ask(cluster.api()).await?).await?.lineage;
+        if has_lineage && current != Some(lineage) {
+            return Err(Failure::failed(
+                "the cluster was rescued during the backup, so nothing was pruned: make another one",
+            ));
+        }
         let newest = (manifest.id.as_str(), &manifest.missing[..]);
         pruned = stentor_backup::prune(&place, lineage, newest, keep as usize).await.map_err(failed)?;
         output.news(&format!("removed {} older backups", pruned.removed.len()));

@@ -43,6 +43,10 @@ pub(super) async fn subject(
     } else if !dry_run {
         output.news(&format!("removed {what}"));
     }
+    if erased.revoking > 0 {
+        let verb = if dry_run { "would revoke" } else { "revoked" };
+        output.news(&format!("{verb} the user's tokens in {} backups", erased.revoking));
+    }
     erased.held.iter().for_each(|held| output.notice(&format!("not erased, because of a legal hold: {held}")));
     erased
         .direct
@@ -51,7 +55,7 @@ pub(super) async fn subject(
     let (backups, rows) = (erased.backups, erased.rows);
     let value = json!({
         "backups": backups, "rows": rows, "events": erased.events, "held": erased.held, "direct": erased.direct,
-        "app": app, "dry_run": dry_run,
+        "revoking_backups": erased.revoking, "app": app, "dry_run": dry_run,
     });
     let text = match dry_run {
         true => format!("would remove {what} from {backups} backups of the app `{app}` ({rows} rows)"),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use stentor_proto::{
     ids::{ApplyLevel, ReplicaId},
-    internal::{BrokerRow, BrokerState, ClusterRow, Command, FenceBrokers, Holder, PlacementRow, command::Op},
+    internal::{BrokerRow, BrokerState, ClusterRow, Command, FenceBrokers, Holder, Lineage, PlacementRow, command::Op},
     reason::Reason,
 };
 
@@ -67,8 +67,10 @@ impl Operation for FenceBrokers {
         // The rescued shards have entries of this level, which an older release cannot apply.
         (cluster.level, cluster.rescues) = (cluster.level.max(rescue::SINCE.0), cluster.rescues.saturating_add(1));
         if self.ends_lineage {
-            // A cluster without a lineage would recognize its last backup by the time.
-            (cluster.lineage, cluster.backup_ms) = (None, 0);
+            // The successor of a random id is as unique. A cluster without one is known by the time of its last backup.
+            let id = cluster.lineage.map_or(cluster.backup_ms, |lineage| lineage.id).wrapping_add(1);
+            let has_backups = cluster.lineage.is_some() || cluster.backup_ms > 0;
+            cluster.lineage = has_backups.then_some(Lineage { id, series: id, inherited_ms: 0 });
         }
         txn.rows.put(cluster_key(), cluster.into());
         Ok(Outcome::Done)
