@@ -61,7 +61,7 @@ async fn idle_shards_park_and_wake_for_whatever_comes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_that_restarts_while_its_shards_park_becomes_ready() {
+async fn a_broker_that_restarts_in_an_idle_cluster_becomes_ready() {
     let mut cluster = Cluster::start(3, SHARDS).await;
     for n in [0, 1, 2, 0, 1, 2] {
         cluster.halt(n).await;
