@@ -77,16 +77,15 @@ def grew(samples: list[Sample], n: int) -> bool:
 
 def batch_rates(samples: list[Sample]) -> tuple[float, float]:
     """Bytes per second from the first to the last compaction, by the metric and by the kernel. The budget is kept by
-    a pause after each compaction, so one of them, at most the largest, has no pause within the interval."""
+    a pause after each compaction, so the first one is outside the interval."""
     ends = [sample for n, sample in enumerate(samples) if grew(samples, n)]
     if not ends:
         raise Failure(f"{WRITTEN} did not grow")
     first, last = ends[0], ends[-1]
     largest = max(after.erase_bytes - before.erase_bytes for before, after in itertools.pairwise(samples))
     seconds = max(last.at - first.at, 1)
-    paced = last.erase_bytes - samples[0].erase_bytes - largest
-    others = (last.all_bytes - first.all_bytes) - (last.erase_bytes - first.erase_bytes)
-    return paced / seconds, (paced + others) / seconds
+    erased = last.erase_bytes - samples[0].erase_bytes - largest
+    return erased / seconds, (last.all_bytes - first.all_bytes) / seconds
 
 
 class EraseRun:

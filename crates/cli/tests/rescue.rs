@@ -337,13 +337,15 @@ fn a_shard_without_a_survivor_starts_empty_only_when_that_is_confirmed() {
     assert!(plan["shards"][0]["survivor"].is_string() && plan["shards"][1]["survivor"].is_null(), "{plan}");
     assert_eq!(refusal(&cluster, &lost.join(",")), "TOO_FEW_BROKERS");
     let done = rescue(&cluster, &lost, &["--confirm-empty-shards"]);
-    cluster.run(&["conversation", "create", "--id", "later"], b"").well();
+    // Before the restore, which raises the floor too.
+    let later = (0..).map(|n| format!("later-{n}")).find(|id| shard_of(id) == 1).unwrap();
+    cluster.run(&["conversation", "create", "--id", &later, "--kind", "group"], b"").well();
+    let sent = cluster.run(&["send", &later, "again", "--json"], b"").well().rows().remove(0);
+    assert!(sent["seq"].as_u64() > done["shards"][1]["seq_floor"].as_u64(), "{sent} {done}");
     back_up();
     assert_eq!(cluster.run(&["admin", "restore", place, "--merge"], b"").code, 2, "the newest backup is no default");
     cluster.run(&["admin", "restore", place, "--backup", &backup, "--merge"], b"").well();
     assert!(cluster.run(&["history", &id], b"").well().stdout.contains("backed up"));
-    let sent = cluster.run(&["send", &id, "again", "--json"], b"").well().rows().remove(0);
-    assert!(sent["seq"].as_u64() > done["shards"][1]["seq_floor"].as_u64(), "{sent} {done}");
     is_fully_replicated(&cluster);
     cluster.run(&["admin", "verify"], b"").well();
 }

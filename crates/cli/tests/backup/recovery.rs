@@ -204,18 +204,18 @@ fn healthy_shards_are_backed_up_without_a_meta_leader_and_an_interrupted_restore
     (0..12).for_each(|n| drop(says(&format!("conversation create --id c{n} --participant bob"))));
     let complete = says(&format!("admin backup create {place} --keep 1"));
     ["broker-3", "broker-4", "broker-5"].iter().for_each(|broker| cluster.node("kill", broker));
-    let partial = eventually("the healthy shards have leaders", || {
+    let make_partial = |place: &str| {
         let ended = cluster.run(&words(&format!("admin backup create {place} --keep 1 --partial")), b"");
         let made = (ended.code == 0).then(|| ended.rows().remove(0));
         made.filter(|made| made["missing_shards"][0] == 0 && made["conversations"] != 0)
-    });
+    };
+    // An attempt within a lost leader's lease has more shards and would not be pruned, so it goes elsewhere.
+    let scratch = tempfile::tempdir().unwrap();
+    eventually("the healthy shards have leaders", || make_partial(scratch.path().to_str().unwrap()));
+    let partial = eventually("they are backed up", || make_partial(place));
     assert!(partial["partial"] == true && partial["conversations"].as_u64() < Some(12), "{partial}");
     let listed = offline(&format!("admin backup list {place}")).well().rows();
-    // An attempt within a leader's lease can get a shard that the last one lacks. Only such an attempt is kept.
-    let missing = |backup: &Value| backup["missing_shards"].as_array().cloned().unwrap_or_default();
-    let has_more = |one: &Value| missing(&partial).iter().any(|shard| !missing(one).contains(shard));
-    let others = listed.iter().filter(|one| one["partial"] != true || !has_more(one)).map(|one| &one["backup"]);
-    assert_eq!(others.collect::<Vec<_>>(), [&complete["backup"], &partial["backup"]]);
+    assert_eq!(listed.iter().map(|one| &one["backup"]).collect::<Vec<_>>(), [&complete["backup"], &partial["backup"]]);
 
     let (after, id) = (Cluster::start(), partial["backup"].as_str().unwrap());
     let manifests = fs::read_dir(folder.path().join("backups")).unwrap().map(|entry| entry.unwrap().path());
