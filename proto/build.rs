@@ -37,6 +37,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.v1.Conversation.details")
         .boxed(".stentor.internal.v1.LookupDone.result.user_data")
         .boxed(".stentor.internal.v1.LookupDone.result.show")
+        .boxed(".stentor.internal.v1.PutAppConfig.config")
         // The transport crate owns sockets; generated clients take any tower service.
         .build_transport(false)
         .build_client(cfg!(feature = "server"))

@@ -10,7 +10,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ShardId},
     internal::{Heads, Lookup, Outcomes, Read, gateway_frame::Frame, lookup_done},
     reason::Reason,
-    v1::{ConversationState, HistoryResponse, Refusal, SubscribeRequest},
+    v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
 use stentor_transport::{Host, token::Caller};
 use tokio::time::Instant;
@@ -63,6 +63,14 @@ impl Cluster for Core {
 
     fn level(&self) -> ApplyLevel {
         Core::level(self)
+    }
+
+    fn app_config(&self, app: &AppId) -> Arc<AppConfig> {
+        self.keys().config(app)
+    }
+
+    fn safeguards(&self) -> Safeguards {
+        Core::safeguards(self)
     }
 
     fn max_body_bytes(&self) -> usize {

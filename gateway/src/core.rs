@@ -80,6 +80,7 @@ struct View {
     apis: Vec<Address>,
     /// The rules that the cluster follows.
     level: ApplyLevel,
+    safeguards: v1::Safeguards,
 }
 
 /// One device of one user.

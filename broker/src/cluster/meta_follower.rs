@@ -58,7 +58,7 @@ pub(crate) enum MetaError {
 async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<MetaView>, MetaError> {
     let (entity, position) = (Entity::meta(), reader.applied().borrow().map_or(0, |id| id.index));
     let (mut cluster, mut placement, mut brokers, mut apps) = (None, None, Vec::new(), Vec::new());
-    let (mut revoked, mut retentions) = (Vec::new(), BTreeMap::new());
+    let (mut revoked, mut retentions, mut configs) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
     let (mut all, mut removed) = (BTreeMap::new(), BTreeSet::new());
     let mut after: Option<RowKey> = None;
     loop {
@@ -81,6 +81,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
                     }
                 }
                 Row::App(row) => apps.extend(app_info(&key, row.keys)),
+                Row::AppConfig(row) => drop(configs.insert(key.name().sub, row.config)),
                 Row::Revoked(row) => revoked = row.revoked,
                 Row::Retention(row) => drop(retentions.insert(key.name().sub, row.retention_ms)),
                 _ => {}
@@ -91,6 +92,9 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         }
     }
     let (Some(cluster), Some(placement)) = (cluster, placement) else { return Ok(None) };
+    for app in &mut apps {
+        app.config = configs.remove(app.app.as_bytes()).flatten();
+    }
     let slots = SlotMap::from_row(&placement)?;
     let ids = brokers.iter().map(|info| BrokerId(info.broker));
     let ids = ids.filter_map(|broker| Some(ReplicaId { broker, incarnation: all.get(&broker)?.current }));
@@ -99,6 +103,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         cluster_id: text(&cluster.cluster_id),
         level: upgrade::level(cluster.level),
         founded_level: cluster.founded_level,
+        safeguards: cluster.safeguards.unwrap_or_default(),
         gossip_keys: cluster.gossip_keys,
         backup_ms: cluster.backup_ms,
         lineage: cluster.lineage,
@@ -138,7 +143,7 @@ fn relocate(broker: &mut BrokerInfo, config: &BrokerConfig) {
 
 fn app_info(key: &RowKey, keys: Vec<SigningKey>) -> Option<AppInfo> {
     let parts = Parts::of(key.as_bytes()).filter(|parts| parts.kind == Kind::App)?;
-    Some(AppInfo { app: text(parts.sub), keys })
+    Some(AppInfo { app: text(parts.sub), keys, config: None })
 }
 
 /// Keeps the picture up to date and the replicas open, until the broker stops.

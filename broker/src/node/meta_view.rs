@@ -13,7 +13,7 @@ use stentor_proto::{
         AppInfo, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, PlacementRow, PlacementView, Revoke, Revoked,
     },
     reason::Reason,
-    v1::Refusal,
+    v1::{Refusal, Safeguards},
 };
 use stentor_transport::token::Keys;
 use tokio::sync::watch;
@@ -54,6 +54,8 @@ pub(crate) struct MetaView {
     pub(crate) level: ApplyLevel,
     /// The level of the release that founded the cluster; 0: one before 0.3.0.
     pub(crate) founded_level: u32,
+    /// The stricter rules that are on.
+    pub(crate) safeguards: Safeguards,
     /// What nodes gossip is sealed with these, the newest first.
     pub(crate) gossip_keys: Vec<Bytes>,
     /// When the newest complete backup was begun; 0: there is none.
@@ -159,6 +161,7 @@ impl MetaView {
             // Gateways ignore lower positions, and may have seen some that a rescue has lost.
             position: self.position + (u64::from(self.rescues) << 40),
             revoked: Some(Revoked { tokens: self.revoked.clone() }),
+            safeguards: Some(self.safeguards),
         }
     }
 }

@@ -216,6 +216,7 @@ fn meta() -> Vec<Op> {
         op!(FenceBrokers { fences: vec![Fence { broker: 1, incarnation: 1 }], holders: vec![Holder { shard: 1, replica: 2 << 32 | 2 }], ends_lineage: true }),
         op!(NoteBackup { begun_ms: 1 }),
         op!(SetRestoreState { source: 1 }),
+        op!(PutAppConfig { app: "a".into(), config: Some(Box::default()) }),
         op!(PutRetention { app: "a".into(), retention_ms: 5_000 }),
         op!(RemoveApp { app: "b".into() }),
     ]

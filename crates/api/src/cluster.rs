@@ -10,7 +10,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ShardId},
     internal::{Heads, Lookup, Read, lookup_done},
     reason::Reason,
-    v1::{ConversationState, HistoryResponse, Refusal, SubscribeRequest, SubscribeResponse},
+    v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest, SubscribeResponse},
 };
 use stentor_transport::{
     Host,
@@ -46,6 +46,12 @@ pub trait Cluster: Send + Sync + 'static {
 
     /// The rules that the cluster follows: a newer command is proposed to nobody.
     fn level(&self) -> ApplyLevel;
+
+    /// The policy, token rules and limits of an app, as this node last heard them.
+    fn app_config(&self, app: &AppId) -> Arc<AppConfig>;
+
+    /// The stricter rules that are on in this cluster.
+    fn safeguards(&self) -> Safeguards;
 
     /// The longest body of a send.
     fn max_body_bytes(&self) -> usize;

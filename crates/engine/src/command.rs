@@ -41,6 +41,7 @@ pub use crate::{
         mark_initialized::mark_initialized,
         note_backup::note_backup,
         put_app::put_app,
+        put_app_config::put_app_config,
         put_broker::put_broker,
         put_cluster::put_cluster,
         put_gossip_key::put_gossip_key,

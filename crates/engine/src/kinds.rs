@@ -301,6 +301,8 @@ row_kinds! {
     0x45 Revoked: Revoked(RevokedRow),                             4 Empty     Stays     Never   Manifest Refused;
     /// An app's retention. Sub key: app.
     0x46 Retention: Retention(RetentionRow),                       4 Id        NoName    Never   Manifest Refused;
+    /// An app's policy, token rules and limits. Sub key: app.
+    0x47 AppConfig: AppConfig(AppConfigRow, Box),                  5 Id        NoName    Never   Manifest Refused;
     /// How far a replica has applied its log.
     0x61 Applied: Applied(AppliedRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// Keys of erased data that a replica's files may still hold. Removed once they are rewritten.

@@ -125,6 +125,8 @@ const FOURTH: Rules = Rules { stays_make_room: true, devices: 512, ..FIRST };
 
 /// The level of release 0.2.0. It adds operations, and evicts old devices, stays and conversations at their limits.
 pub const LEVEL_4: ApplyLevel = ApplyLevel(4);
+/// The level of release 0.3.0.
+pub const LEVEL_5: ApplyLevel = ApplyLevel(5);
 
 impl Rules {
     /// The limits at a level.

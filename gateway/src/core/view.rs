@@ -14,6 +14,7 @@ use stentor_engine::{
 use stentor_proto::{
     ids::{ApplyLevel, BrokerId, META_SHARD, ShardId},
     internal::{BrokerInfo, PlacementView},
+    v1::Safeguards,
 };
 use stentor_transport::Address;
 
@@ -29,6 +30,11 @@ impl Core {
     /// The rules that the cluster follows, as far as this gateway has heard.
     pub(crate) fn level(&self) -> ApplyLevel {
         self.view.load().level
+    }
+
+    /// The stricter rules that are on, as far as this gateway has heard.
+    pub(crate) fn safeguards(&self) -> Safeguards {
+        self.view.load().safeguards
     }
 
     /// Ready once there is a placement.
@@ -112,7 +118,8 @@ impl Core {
         let level = upgrade::level(view.level);
         self.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));
         let (cluster_id, position) = (view.cluster_id, view.position.max(before.position));
-        let next = Arc::new(View { cluster_id, position, shards, places, slots, brokers, apis, level });
+        let safeguards = view.safeguards.unwrap_or_default();
+        let next = Arc::new(View { cluster_id, position, shards, places, slots, brokers, apis, level, safeguards });
         self.view.store(next.clone());
         self.gossip.hear_keys(&view.gossip_keys);
         self.take_keys(view.apps, view.revoked);

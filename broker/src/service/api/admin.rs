@@ -23,7 +23,7 @@ use tonic::{
     metadata::{MetadataMap, MetadataValue},
 };
 
-use super::{Api, apps, backup, because, erase, inspect, placement, refused, revoke, scrub};
+use super::{Api, app_config, apps, backup, because, erase, inspect, placement, refused, revoke, scrub};
 use crate::{
     cluster::{gossip_key, moves, parking, upgrade},
     node::Node,
@@ -115,6 +115,9 @@ admin_table! { |api, node, admin, metadata, request|
     find_conversations(FindConversations) => inspect::find(api, &admin, request).await,
     inspect_conversation(InspectConversation) => inspect::conversation(api, &admin, &metadata, &request).await,
     inspect_user(InspectUser) => inspect::user(api, &admin, request).await,
+    get_app_config(GetAppConfig) via other_meta_leader => app_config::get(node, &admin.app).await,
+    set_app_config(SetAppConfig) via other_meta_leader =>
+        app_config::set(api, &admin.app, request.config.unwrap_or_default()).await,
     list_connected(ListConnected) => Ok(inspect::connected(api, &admin)),
 }
 

@@ -1,6 +1,7 @@
 //! The public and admin API on a broker. Every request is authenticated, then routed to the shard's leader.
 
 mod admin;
+mod app_config;
 mod apps;
 mod backup;
 mod erase;
@@ -22,7 +23,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ShardId},
     internal::{Heads, Lookup, Read, lookup_done},
     reason::Reason,
-    v1::{ConversationState, HistoryResponse, Refusal, SubscribeRequest},
+    v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
 use stentor_transport::{
     Host,
@@ -105,6 +106,14 @@ impl Cluster for Api {
 
     fn level(&self) -> ApplyLevel {
         self.node.levels.active()
+    }
+
+    fn app_config(&self, app: &AppId) -> Arc<AppConfig> {
+        self.node.meta.view().map(|view| view.keys.config(app)).unwrap_or_default()
+    }
+
+    fn safeguards(&self) -> Safeguards {
+        self.node.meta.view().map(|view| view.safeguards).unwrap_or_default()
     }
 
     fn max_body_bytes(&self) -> usize {

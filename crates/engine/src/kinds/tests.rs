@@ -80,6 +80,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Placement => PlacementRow::default().into(),
         Kind::Revoked => RevokedRow { revoked: vec![Revoke { user, ..Default::default() }] }.into(),
         Kind::Retention => RetentionRow::default().into(),
+        Kind::AppConfig => AppConfigRow::default().into(),
         Kind::Applied => AppliedRow::default().into(),
         Kind::Scrub => ScrubRow { blocks: vec![user], ..Default::default() }.into(),
     })

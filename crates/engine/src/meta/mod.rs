@@ -7,6 +7,7 @@ pub(crate) mod join_broker;
 pub(crate) mod mark_initialized;
 pub(crate) mod note_backup;
 pub(crate) mod put_app;
+pub(crate) mod put_app_config;
 pub(crate) mod put_broker;
 pub(crate) mod put_cluster;
 pub(crate) mod put_gossip_key;
@@ -40,6 +41,11 @@ pub fn app_key(app: &str) -> RowKey {
 /// The row of an app's retention.
 pub fn retention_key(app: &str) -> RowKey {
     Entity::meta().key(Kind::Retention, &[app.as_bytes()])
+}
+
+/// The row of an app's configuration.
+pub fn app_config_key(app: &str) -> RowKey {
+    Entity::meta().key(Kind::AppConfig, &[app.as_bytes()])
 }
 
 /// A broker's row.

@@ -1,4 +1,4 @@
-//! The last step of an app's removal: removes its keys and its retention. Revocations stay until they expire.
+//! The last step of an app's removal: removes its keys, retention and configuration. Revocations stay until they expire.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel},
@@ -6,7 +6,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{app_key, retention_key};
+use super::{app_config_key, app_key, retention_key};
 use crate::{
     apply::{APP_REMOVAL, ApplyError, Txn},
     command,
@@ -16,7 +16,7 @@ use crate::{
     rules::Rules,
 };
 
-/// Removes an app's keys and retention.
+/// Removes an app's keys, retention and configuration.
 pub fn remove_app(app: &AppId) -> Command {
     command::of_meta(Op::RemoveApp(RemoveApp { app: command::bytes(app.as_str()) }))
 }
@@ -33,6 +33,7 @@ impl Operation for RemoveApp {
         let app = command::text(&self.app);
         txn.rows.remove(&app_key(app));
         txn.rows.remove(&retention_key(app));
+        txn.rows.remove(&app_config_key(app));
         Ok(Outcome::Done)
     }
 }

@@ -16,7 +16,7 @@ use stentor_proto::{
     ids::{AppId, DeviceId, UserId},
     internal::{AppInfo, Revoke, SigningKey},
     reason::Reason,
-    v1::Refusal,
+    v1::{AppConfig, Refusal},
 };
 use thiserror::Error;
 
@@ -200,6 +200,9 @@ pub struct Keys {
     apps: Vec<AppInfo>,
     /// By (app, kid): two apps may use the same kid.
     keys: Arc<BTreeMap<(String, String), PublicKey>>,
+    /// By app. An app without an entry has the defaults.
+    configs: Arc<BTreeMap<String, Arc<AppConfig>>>,
+    default_config: Arc<AppConfig>,
     /// Devices come back with the token that they had, and to check it again was a tenth of what that costs a gateway.
     signed: Arc<Signed>,
     revoked: Arc<Revoked>,
@@ -238,7 +241,13 @@ impl Keys {
                 }
             }
         }
-        Self { apps, keys: Arc::new(keys), development, ..Self::default() }
+        let configs = apps.iter().filter_map(|app| Some((app.app.clone(), Arc::new(app.config.clone()?)))).collect();
+        Self { apps, keys: Arc::new(keys), configs: Arc::new(configs), development, ..Self::default() }
+    }
+
+    /// The configuration of an app.
+    pub fn config(&self, app: &AppId) -> Arc<AppConfig> {
+        self.configs.get(app.as_str()).unwrap_or(&self.default_config).clone()
     }
 
     /// Takes only tokens whose `aud` names this audience; with `None` it does not count.
@@ -262,7 +271,13 @@ impl Keys {
             return None;
         }
         let keys = match has_same_keys {
-            true => Self { apps, keys: self.keys.clone(), signed: self.signed.clone(), ..Self::default() },
+            true => Self {
+                apps,
+                keys: self.keys.clone(),
+                configs: self.configs.clone(),
+                signed: self.signed.clone(),
+                ..Self::default()
+            },
             false => Self::new(apps, self.development),
         };
         let revoked = revoked.map_or_else(|| self.revoked.clone(), |revoked| Arc::new(Revoked::new(revoked)));

@@ -347,9 +347,10 @@ impl World {
             public_key_pem: state.public_pem.clone().into(),
             dev: true,
         };
-        let app = |app: &str, keys| AppInfo { app: app.into(), keys };
+        let app = |app: &str, keys| AppInfo { app: app.into(), keys, config: None };
         let broker = |broker| internal::BrokerInfo { broker, name: format!("broker-{broker}"), ..Default::default() };
         PlacementView {
+            safeguards: None,
             cluster_id: "test".into(),
             version: 1,
             shards: vec![shard(0, 0, 0), shard(1, 0, 5_000), shard(2, 5_000, 16_384)],
