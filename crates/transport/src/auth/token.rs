@@ -105,6 +105,10 @@ pub struct Claims {
 pub struct Caller {
     /// Who he is.
     pub claims: Claims,
+    /// A guest only reads public conversations.
+    pub guest: bool,
+    /// The kind of device that the token names, such as `mobile`.
+    pub device_kind: Option<String>,
     pub(crate) mark: Mark,
 }
 
@@ -155,6 +159,10 @@ struct Payload {
     dev: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     adm: bool,
+    #[serde(default, skip_serializing)]
+    gst: bool,
+    #[serde(default, skip_serializing)]
+    dvk: Option<String>,
     /// In ms.
     #[serde(default, rename = "iat", deserialize_with = "millis", serialize_with = "to_seconds")]
     issued_ms: u64,
@@ -352,7 +360,7 @@ impl Keys {
         let is_told = claimed.issued_ms <= now_s.saturating_mul(1_000).saturating_add(ISSUED_AHEAD_MS);
         let issued_ms = if is_told { claimed.issued_ms } else { 0 };
         let mark = Mark { issued_ms, token: digest, kid: head.kid, key: key.bytes.clone() };
-        Ok((Caller { claims, mark }, claimed))
+        Ok((Caller { claims, guest: claimed.gst, device_kind: claimed.dvk.clone(), mark }, claimed))
     }
 
     /// A token that another app's key really signed is a mix-up worth naming; anything else is nobody's.
@@ -427,6 +435,8 @@ pub fn mint_at(private_key_pem: &str, kid: &str, claims: &Claims, now_s: u64) ->
         sub: claims.user.as_str().into(),
         dev: claims.device.as_ref().map(|d| d.as_str().into()),
         adm: claims.admin,
+        gst: false,
+        dvk: None,
         issued_ms: now_s.min(claims.expires_s).saturating_mul(1_000),
         nbf: 0,
         exp: claims.expires_s,
