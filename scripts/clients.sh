@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The public API as others see it: the proto files with protoc and buf, then the first minute of a new user with curl, with
-# Python's gRPC and with Connect in Node, and a backup to an S3 server, against a cluster of this build. Prints one
+# Python's gRPC and with Connect in Node, also behind nginx, and a backup to an S3 server, against a cluster of this build. Prints one
 # `ok` or `FAILED` line for each and ends with the count of those that failed as its exit code. Python, Node and their packages
 # live in the build's cache.
 set -uo pipefail
@@ -37,6 +37,20 @@ with_protoc() {
       "$proto"/stentor/v1/*.proto
 }
 
+# Debian's packages are only unpacked, since installing them would start a web server on all addresses.
+behind_nginx() {
+  if [ ! -d "$tools/nginx" ]; then
+    mkdir -p "$tools/debs" && (
+      cd "$tools/debs" || exit
+      download() { apt-get download -qq -o APT::Sandbox::User=root nginx libnginx-mod-stream; }
+      download || { apt-get update -qq && download; } || exit
+      for package in ./*.deb; do dpkg-deb -x "$package" root || exit; done
+      mv root ../nginx
+    ) || return
+  fi
+  PYTHONPATH=$tools/generated "$tools/python/bin/python" "$here/behind_nginx.py" "$stentor" "$tools/nginx"
+}
+
 buf() { "$tools/node_modules/.bin/buf" "$@"; }
 
 if ! step "tools of other languages" install_tools || [ "$failed" -gt 0 ]; then exit 1; fi
@@ -69,5 +83,6 @@ PYTHONPATH=$tools/generated step "first minute with Python" "$tools/python/bin/p
 # Modules are looked for beside the script.
 cp "$here/first_minute.mjs" "$tools" &&
   step "first minute with Node" node "$tools/first_minute.mjs" "$address" "$ca" "$token" "$tools/descriptors.binpb"
+step "behind nginx" behind_nginx
 step "backup to S3" bash "$here/backup_s3.sh" "$stentor" "$dir" "$tools/python/bin/moto_server"
 exit "$failed"

@@ -114,7 +114,8 @@ impl Dialer {
     pub(crate) fn attempt(&mut self) -> (Instant, impl Future<Output = Result<Link, NoLink>> + Send + use<>) {
         let at_once = std::mem::take(&mut self.at_once);
         let wait_ms = if at_once { 0 } else { RECONNECT.wait_ms(self.failures, &mut self.draws) };
-        let limit = (self.gateways.len() > 1).then(|| FAILOVER_TIMEOUT * (self.failures + 1).min(10));
+        let failover = FAILOVER_TIMEOUT * self.failures.saturating_add(1).min(10);
+        let limit = (self.gateways.len() > 1).then_some(failover);
         let gateways = Arc::clone(&self.gateways);
         let (at, tls, host) = (self.next % gateways.len().max(1), self.tls.clone(), self.host.clone());
         self.way = if gateways.get(at).is_some_and(|next| next.starts_with(WEBSOCKET)) { WEBSOCKET } else { "" };
@@ -122,7 +123,7 @@ impl Dialer {
         let attempt = async move {
             sleep_until(begins_at).await;
             let gateway = gateways.get(at).ok_or_else(|| "no gateway".to_owned())?;
-            let connecting = connect(&host, gateway, &tls);
+            let connecting = connect(&host, gateway, &tls, failover);
             let linked = match limit {
                 Some(limit) => {
                     let late = |_| Err(NoLink::from("it does not answer".to_owned()));
@@ -183,11 +184,11 @@ impl Dialer {
     }
 }
 
-async fn connect(host: &Host, gateway: &str, tls: &ClientTls) -> Result<Link, NoLink> {
+async fn connect(host: &Host, gateway: &str, tls: &ClientTls, failover: Duration) -> Result<Link, NoLink> {
     let Some(locator) = gateway.strip_prefix(LOCATOR) else { return connect_to(host, gateway, tls).await };
     let mut last = NoLink::from("it knows no gateway".to_owned());
     for found in locate(host, locator, tls).await? {
-        match tokio::time::timeout(FAILOVER_TIMEOUT, connect_to(host, &found, tls)).await {
+        match tokio::time::timeout(failover, connect_to(host, &found, tls)).await {
             Ok(Ok(link)) => return Ok(link),
             Ok(Err(no_link)) => last = no_link,
             Err(_) => last = format!("{found} does not answer").into(),

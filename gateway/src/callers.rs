@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use stentor_api::{Handlers, Health};
 use stentor_transport::{
-    Listener, assets::File, credentials::Credentials, grpc, origins::Origins, plain::Plain, quic::webtransport,
-    websocket,
+    Listener, admission::Admission, assets::File, credentials::Credentials, grpc, origins::Origins, plain::Plain,
+    quic::webtransport, websocket,
 };
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -27,7 +27,7 @@ impl Callers {
         listener: Listener,
         keys: &Credentials,
         assets: &[File],
-        origins: &Origins,
+        (origins, admission): (&Origins, Admission),
     ) -> Result<(Self, Health), StartError> {
         let (served, brokers) = (keys.api_server()?, keys.api_client()?);
         let admin = Admin::new(core.clone(), brokers);
@@ -47,7 +47,8 @@ impl Callers {
         let routes = origins.govern(websocket::beside(routes, origins.clone(), serve));
         let routes = assets::beside(routes, assets, core.config.pages, origins);
         let plain = if core.config.development { Plain::OnLoopback } else { Plain::Refused };
-        let serving = grpc::serve_browsers(listener, &served, (routes, plain), stop.clone().cancelled_owned());
+        let serving =
+            grpc::serve_browsers(listener, &served, (routes, plain, admission), stop.clone().cancelled_owned());
         let mut server = JoinSet::new();
         server.spawn(async move {
             if let Err(error) = serving.await {

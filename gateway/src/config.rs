@@ -1,6 +1,9 @@
 //! The gateway's TOML configuration and its validation.
 
-use std::path::{Path, PathBuf};
+use std::{
+    num::NonZeroUsize,
+    path::{Path, PathBuf},
+};
 
 use serde::{Deserialize, Serialize};
 use stentor_engine::limits;
@@ -11,6 +14,7 @@ use stentor_telemetry::TracesConfig;
 pub use stentor_transport::config::ConfigError;
 use stentor_transport::{
     Address,
+    admission::{Admission, BadNetwork},
     config::{self, NodeConfig, Written, broker_number},
     origins::Origins,
     tls::{PublicFiles, TlsFiles},
@@ -52,6 +56,9 @@ pub struct GatewayConfig {
     /// The web pages that may call and connect besides the cluster's own, as browsers name them (`https://chat.example`).
     #[serde(default)]
     pub origins: Vec<String>,
+    /// Addresses and networks of load balancers and proxies. Their TCP connections may begin with a PROXY header.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trusted_proxies: Vec<String>,
     /// The web apps that it serves.
     #[serde(default, skip_serializing_if = "WebApps::is_default")]
     pub pages: WebApps,
@@ -107,6 +114,9 @@ pub struct BrokerAddress {
 pub struct GatewayLimits {
     /// Connections at a time; the next is refused.
     pub connections: usize,
+    /// Connections of one IPv4 address or IPv6 /64 network; unlimited unless given.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connections_per_address: Option<NonZeroUsize>,
     /// Longest frame from or to a device, in bytes.
     pub max_frame_bytes: usize,
     /// Longest body of a send, in bytes; leaves room for the frame's other fields. Brokers' own API stays at the default.
@@ -127,6 +137,7 @@ impl Default for GatewayLimits {
     fn default() -> Self {
         Self {
             connections: limits::GATEWAY_CONNECTIONS,
+            connections_per_address: None,
             max_frame_bytes: frame::DEFAULT_MAX_BYTES,
             max_body_bytes: limits::DEFAULT_MAX_BODY_BYTES,
             drain_ms: 5_000,
@@ -151,6 +162,11 @@ impl GatewayConfig {
         Self { tls: self.tls.in_folder(folder), public_tls, ..self }
     }
 
+    /// Which connections the gateway admits.
+    pub(crate) fn admission(&self) -> Result<Admission, BadNetwork> {
+        Admission::new(&self.trusted_proxies, self.limits.connections_per_address.map_or(0, NonZeroUsize::get))
+    }
+
     /// Where this gateway stands; empty: nobody says.
     pub(crate) fn zone(&self) -> String {
         config::zone(self.zone.as_deref(), self.zone_file.as_deref())
@@ -160,7 +176,8 @@ impl GatewayConfig {
 impl NodeConfig for GatewayConfig {
     fn contradictions(&self) -> Vec<String> {
         let origins = Origins::new(&self.origins).err().map(|bad| format!("`origins`: {bad}"));
-        let mut found: Vec<String> = origins.into_iter().collect();
+        let proxies = self.admission().err().map(|bad| format!("`trusted_proxies`: {bad}"));
+        let mut found: Vec<String> = origins.into_iter().chain(proxies).collect();
         let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));
         unless(!self.brokers.is_empty(), "`brokers` is empty");
         let mut numbers: Vec<u32> = self.brokers.iter().map(|b| b.broker.0).collect();
@@ -246,6 +263,7 @@ key = "g.key"
         let bad = |text: String| matches!(GatewayConfig::from_toml(&text), Err(ConfigError::Contradiction(_)));
         assert!(bad(GOOD.replace("broker = 1", "broker = 0")));
         assert!(bad(format!("origins = [\"*\"]\n{GOOD}")));
+        assert!(bad(format!("trusted_proxies = [\"proxy.example\"]\n{GOOD}")));
         assert!(bad(format!("{GOOD}\n[limits]\nmax_body_bytes = 65536")));
         assert!(bad(format!("{GOOD}\n[limits]\nmax_frame_bytes = 99999999")));
         assert!(bad(format!("{GOOD}\n[limits.sends]\nper_s = 0\nburst = 5")));

@@ -35,6 +35,7 @@ use stentor_proto::internal::NodeCard;
 use stentor_telemetry::{BadEndpoint, Traces};
 use stentor_transport::{
     Host, Listener,
+    admission::Admission,
     assets::File,
     bind::BindError,
     config::NodeConfig,
@@ -167,15 +168,16 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     let traces =
         config.traces.as_ref().map(|traces| Traces::begin(traces, "gateway", &config.name, &mut tasks)).transpose()?;
     let origins = assets::origins(&config, gossip.clone())?;
+    let admission = config.admission().map_err(|bad| ConfigError::Contradiction(bad.to_string()))?;
     let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces));
     scrape::begin(&core);
-    let (callers, health) = Callers::serve(&core, api, &keys, assets, &origins)?;
+    let (callers, health) = Callers::serve(&core, api, &keys, assets, (&origins, admission.clone()))?;
     tasks.spawn(keys.follow(host));
     tasks.spawn(placement::watch(core.clone(), peer_tls));
     tasks.spawn(core.clone().tick());
     tasks.spawn(stentor_api::tell_receipts(core.clone()));
     tasks.spawn(health::run(core.clone()));
-    let accepting = tasks.spawn(accept(core.clone(), listener.clone(), Arc::new(origins))).id();
+    let accepting = tasks.spawn(accept(core.clone(), listener.clone(), Arc::new((origins, admission)))).id();
     tasks.spawn(announce(core.clone(), probes.clone(), health));
     let serving = serve_probes(http, probes.clone(), pending());
     tasks.spawn(async move {
@@ -314,7 +316,7 @@ async fn until(condition: impl Fn() -> bool) {
     }
 }
 
-async fn accept(core: Arc<Core>, listener: Arc<QuicListener>, origins: Arc<Origins>) {
+async fn accept(core: Arc<Core>, listener: Arc<QuicListener>, rules: Arc<(Origins, Admission)>) {
     let mut sessions = JoinSet::new();
     while let Some(incoming) = listener.accept().await {
         if *core.draining.borrow() {
@@ -322,7 +324,7 @@ async fn accept(core: Arc<Core>, listener: Arc<QuicListener>, origins: Arc<Origi
             incoming.refuse();
             continue;
         }
-        sessions.spawn(session::serve(core.clone(), incoming, origins.clone()));
+        sessions.spawn(session::serve(core.clone(), incoming, rules.clone()));
         while sessions.try_join_next().is_some() {}
     }
     // Their connections are closed: they only have to notice.

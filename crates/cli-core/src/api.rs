@@ -1,7 +1,14 @@
 //! Calls the public gRPC API, trying all brokers in turn until a deadline. A final refusal is not retried, and a call
 //! whose outcome is unknown is repeated only if the method's retry class allows it.
 
-use std::{io, time::Duration};
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use stentor_proto::{
     ids::ConversationId,
@@ -33,6 +40,9 @@ const ROUND_PAUSE: Duration = Duration::from_millis(200);
 #[derive(Debug, Clone)]
 pub struct Api {
     channels: Vec<Channel>,
+    /// The same brokers with timeouts for a slow link, and whether these are in use.
+    slow_channels: Vec<Channel>,
+    is_slow: Arc<AtomicBool>,
     credential: Credential,
     bearer: AsciiMetadataValue,
     output: Output,
@@ -55,13 +65,17 @@ impl Api {
         if channels.is_empty() {
             return Err(Failure::misuse("no broker has an API address"));
         }
+        let slow_channels = context.apis.iter().map(|api| grpc::slow_channel(api.clone(), &tls));
+        let slow_channels = slow_channels.collect::<Result<Vec<_>, _>>().map_err(Failure::failed)?;
+        // Short timeouts only serve to try the next broker sooner.
+        let is_slow = Arc::new(AtomicBool::new(channels.len() == 1));
         let (credential, bearer) = (context.credential.clone(), bearer(&context.credential)?);
-        Ok(Self { channels, credential, bearer, output: context.output })
+        Ok(Self { channels, slow_channels, is_slow, credential, bearer, output: context.output })
     }
 
     /// The brokers, for calls that concern one of them.
     pub fn channels(&self) -> &[Channel] {
-        &self.channels
+        if self.is_slow.load(Relaxed) { &self.slow_channels } else { &self.channels }
     }
 
     /// Whether calls go on when a token has expired.
@@ -106,7 +120,7 @@ impl Api {
         let (deadline, mut notice) = (Instant::now() + TRY_FOR, WaitNotice::new(self.output));
         loop {
             let mut unreachable = Unreachable::default();
-            for channel in &self.channels {
+            for channel in self.channels() {
                 let calling = Box::pin(tokio::time::timeout_at(deadline, call(channel.clone())));
                 let status = match notice.over(calling, || waits_for(last.as_ref())).await {
                     Ok(Ok(response)) => return Ok(response.into_inner()),
@@ -135,6 +149,10 @@ impl Api {
                     notice.learned(|| waits_for(last.as_ref()));
                 }
             }
+            if unreachable.timeouts == self.channels.len() && !self.is_slow.swap(true, Relaxed) {
+                // No broker has answered in time, so the link may be the cause.
+                continue;
+            }
             let nobody = unreachable.count == self.channels.len() && (unreachable.strangers > 0 || notice.is_due());
             if nobody || Instant::now() + ROUND_PAUSE >= deadline {
                 let last = last.unwrap_or_else(|| Reason::Unavailable.refusal());
@@ -155,6 +173,7 @@ struct Unreachable {
     count: usize,
     /// Those whose certificate is of another authority: no time heals that.
     strangers: usize,
+    timeouts: usize,
     why: String,
 }
 
@@ -164,6 +183,7 @@ impl Unreachable {
         let Some(error) = status::no_connection(status) else { return false };
         self.count += 1;
         self.strangers += usize::from(error.kind() == io::ErrorKind::InvalidData);
+        self.timeouts += usize::from(error.kind() == io::ErrorKind::TimedOut);
         let separator = if self.why.is_empty() { "" } else { "; " };
         self.why += &format!("{separator}{error}");
         true
@@ -264,7 +284,14 @@ mod tests {
 
     fn of(channels: Vec<Channel>) -> Api {
         let (credential, bearer) = (Credential::Token("x".into()), AsciiMetadataValue::from_static("x"));
-        Api { channels, credential, bearer, output: Output::new(true) }
+        Api {
+            slow_channels: channels.clone(),
+            channels,
+            is_slow: Arc::default(),
+            credential,
+            bearer,
+            output: Output::new(true),
+        }
     }
 
     fn nowhere() -> Channel {

@@ -112,7 +112,7 @@ pub(crate) async fn run(args: PresenceArgs, output: Output) -> Result<(), Failur
     }
     args.users.iter().try_for_each(|user| UserId::new(user).map(drop))?;
     args.conversations.iter().try_for_each(|id| ConversationId::new(id).map(drop))?;
-    let mut request = GetPresenceRequest { conversations: args.conversations, users: args.users };
+    let mut request = GetPresenceRequest { conversations: args.conversations, users: args.users, keep_alive: false };
     if request == GetPresenceRequest::default() {
         request.users = partners(&api).await?;
     }

@@ -410,6 +410,7 @@ fn gateway_config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Res
         gossip: Default::default(),
         traces: None,
         origins: Vec::new(),
+        trusted_proxies: Vec::new(),
         pages: Default::default(),
         public_tls: None,
         limits: GatewayLimits { drain_ms: DRAIN_MS, ..GatewayLimits::default() },

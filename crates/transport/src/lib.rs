@@ -22,6 +22,7 @@ pub use self::{
 
 cfg_if::cfg_if! {
     if #[cfg(feature = "server")] {
+        pub mod admission;
         mod auth;
         pub mod config;
         pub mod datagram;

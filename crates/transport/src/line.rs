@@ -348,7 +348,8 @@ impl Dialler {
             Way::Tls(tls) => {
                 let mut config = ClientConfig::clone(&tls.grpc());
                 config.alpn_protocols = protocol.versions().map(|(_, name)| name.into_bytes()).collect();
-                let stream = dial::dial(&self.to, &TlsConnector::from(Arc::new(config))).await;
+                let stream =
+                    dial::dial(&self.to, &TlsConnector::from(Arc::new(config)), dial::NODE_CONNECT_TIMEOUT).await;
                 let stream = stream.map_err(|error| explain(error, &self.to, protocol))?;
                 let agreed = stream.get_ref().1.alpn_protocol();
                 let version = protocol.versions().find(|(_, name)| Some(name.as_bytes()) == agreed);

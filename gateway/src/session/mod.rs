@@ -33,6 +33,7 @@ use stentor_proto::{
     v1::{self, Refusal},
 };
 use stentor_transport::{
+    admission::Admission,
     origins::Origins,
     quic::{FrameReader, FrameWriter, QuicConnection, QuicIncoming, ReadError, webtransport::Browser},
 };
@@ -89,17 +90,23 @@ struct Session {
 }
 
 /// Serves one connection from its handshake to its end.
-pub(crate) async fn serve(core: Arc<Core>, incoming: QuicIncoming, origins: Arc<Origins>) {
+pub(crate) async fn serve(core: Arc<Core>, incoming: QuicIncoming, rules: Arc<(Origins, Admission)>) {
+    let (origins, admission) = &*rules;
     let from = incoming.remote_address();
     let connection = match incoming.connect().await {
         Ok(connection) => connection,
         Err(error) => return tracing::debug!(%from, %error, "handshake failed"),
     };
+    // Only the handshake proves the address.
+    let Some(_permit) = admission.admit(from) else {
+        core.metrics.refused_connections.inc();
+        return connection.close(0, "this address has too many connections");
+    };
     let metrics = core.metrics.clone();
     metrics.connections.inc();
     match Browser::of(&connection) {
         // Boxed, so that other devices keep no room for it.
-        Some(browser) => Box::pin(serve_browser(core, browser, &origins)).await,
+        Some(browser) => Box::pin(serve_browser(core, browser, origins)).await,
         None => serve_connection(core, &connection).await,
     }
     metrics.connections.dec();

@@ -121,6 +121,7 @@ impl Cluster {
             gossip: Default::default(),
             traces: None,
             origins: Vec::new(),
+            trusted_proxies: Vec::new(),
             pages: Default::default(),
             limits: GatewayLimits::default(),
         }

@@ -2,6 +2,7 @@
 //! the three streaming methods are written out here. Every method except `Locate` verifies the caller's token first.
 
 mod codec;
+mod keep_alive;
 mod send_stream;
 
 use std::{
@@ -123,7 +124,7 @@ async fn subscribe(
 ) -> Result<Response<Answers<SubscribeResponse>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
     let events = handlers.cluster.clone().subscribe(&caller, request.get_ref()).map_err(|it| from_refusal(&it))?;
-    Ok(Response::new(started(events).await?))
+    Ok(Response::new(keep_alive::add(started(events).await?, request.get_ref().keep_alive)))
 }
 
 async fn watch(
@@ -131,8 +132,9 @@ async fn watch(
     request: Request<GetPresenceRequest>,
 ) -> Result<Response<Answers<GetPresenceResponse>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
+    let keep_alive = request.get_ref().keep_alive;
     let changes = started(handlers.watch_presence(&caller, request.into_inner())).await?;
-    Ok(Response::new(while_good(handlers, caller, changes)))
+    Ok(Response::new(while_good(handlers, caller, keep_alive::add(changes, keep_alive))))
 }
 
 /// Ends a stream when its caller's token expires or is revoked.

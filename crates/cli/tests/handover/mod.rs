@@ -56,6 +56,7 @@ impl World {
             gossip: Default::default(),
             traces: None,
             origins: Vec::new(),
+            trusted_proxies: Vec::new(),
             pages: Default::default(),
             limits: GatewayLimits { drain_ms: 0, ..GatewayLimits::default() },
         };

@@ -4,12 +4,12 @@ use bytes::{Bytes, BytesMut};
 use stentor_proto::{
     ids::{AppId, ConversationId, Seq, StampMs},
     internal::{
-        AccessRow, Actor, AppRow, ApplicantRow, AppliedRow, BanRow, Blocked, BlockedRow, BrokerRow, ClientKeyRow,
-        ClientOrderRow, ClientScopeRow, ClusterRow, Command, ConversationRow, CursorRow, DetailsRow, DeviceRow,
-        DraftRow, DueRow, ErasedRow, ForgetParticipant, ForgetRows, GapsRow, HoldRow, LinkRow, LinksRow, MentionsRow,
-        OutboxRow, ParticipantRow, PlacementRow, ProfileRow, ReactionRow, RelatedRow, RestoredRow, RetentionRow,
-        Revoke, RevokedRow, ScrubRow, SendResult, SendStateRow, Stay, TallyRow, TallyStep, Unopened, UnopenedRow,
-        UserConversationRow, UserRow, forget::Step,
+        AccessRow, Actor, AppConfigRow, AppRow, ApplicantRow, AppliedRow, BanRow, Blocked, BlockedRow, BrokerRow,
+        ClientKeyRow, ClientOrderRow, ClientScopeRow, ClusterRow, Command, ConversationRow, CursorRow, DetailsRow,
+        DeviceRow, DraftRow, DueRow, ErasedRow, ForgetParticipant, ForgetRows, GapsRow, HoldRow, LinkRow, LinksRow,
+        MentionsRow, OutboxRow, ParticipantRow, PlacementRow, ProfileRow, ReactionRow, RelatedRow, RestoredRow,
+        RetentionRow, Revoke, RevokedRow, ScrubRow, SendResult, SendStateRow, Stay, TallyRow, TallyStep, Unopened,
+        UnopenedRow, UserConversationRow, UserRow, forget::Step,
     },
     reason::Reason,
     v1::{ConversationKind, Role},

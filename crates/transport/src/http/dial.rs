@@ -15,9 +15,11 @@ use crate::{
     tls::{ClientTls, NOT_SIGNED},
 };
 
-/// From dialling to the end of TLS, on the client: a call to a dead node must fail soon, so that the caller can ask
+/// From dialling to the end of TLS, between nodes: a call to a dead node must fail soon, so that the caller can ask
 /// another one.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const NODE_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The same for a client, whose link can take seconds for a round trip.
+pub(crate) const CLIENT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time that [`Host::call_once`] allows after connecting.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The prefix of a gRPC message: a compression flag and a 32-bit length.
@@ -29,7 +31,10 @@ impl Host {
     pub async fn call_once(&self, to: &Address, tls: &ClientTls, path: &str, request: &[u8]) -> io::Result<Bytes> {
         let uri = format!("https://{to}{path}");
         let result = match &self.0 {
-            None => timeout(CALL_TIMEOUT, call(dial(to, &tls.grpc().into()).await?, uri, request)).await,
+            None => {
+                let stream = dial(to, &tls.grpc().into(), CLIENT_CONNECT_TIMEOUT).await?;
+                timeout(CALL_TIMEOUT, call(stream, uri, request)).await
+            }
             Some(host) => {
                 timeout(CALL_TIMEOUT, call(to.connect(|addr| memory_dial(host, addr, "")).await?, uri, request)).await
             }
@@ -74,7 +79,7 @@ pub(crate) async fn memory_dial(host: &sim::Host, addr: SocketAddr, name: &str) 
         stream.write_u8(u8::try_from(name.len()).map_err(io::Error::other)?).await?;
         stream.write_all(name.as_bytes()).await.map(|()| stream)
     };
-    timeout(CONNECT_TIMEOUT, connect).await.unwrap_or_else(|_| Err(silent(addr)))
+    timeout(NODE_CONNECT_TIMEOUT, connect).await.unwrap_or_else(|_| Err(silent(addr)))
 }
 
 fn silent(addr: SocketAddr) -> io::Error {
@@ -82,7 +87,11 @@ fn silent(addr: SocketAddr) -> io::Error {
 }
 
 /// A certificate of another authority is [`io::ErrorKind::InvalidData`].
-pub(crate) async fn dial(to: &Address, connector: &TlsConnector) -> io::Result<client::TlsStream<TcpStream>> {
+pub(crate) async fn dial(
+    to: &Address,
+    connector: &TlsConnector,
+    within: Duration,
+) -> io::Result<client::TlsStream<TcpStream>> {
     to.connect(|addr| async move {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{addr}: {error}"));
         let connect = async {
@@ -90,7 +99,7 @@ pub(crate) async fn dial(to: &Address, connector: &TlsConnector) -> io::Result<c
             stream.set_nodelay(true)?;
             connector.connect(to.server_name(), stream).await.map_err(|error| explain(addr, error))
         };
-        timeout(CONNECT_TIMEOUT, connect).await.unwrap_or_else(|_| Err(silent(addr)))
+        timeout(within, connect).await.unwrap_or_else(|_| Err(silent(addr)))
     })
     .await
 }

@@ -1,18 +1,15 @@
 //! gRPC over our own TCP and TLS: a server that also speaks HTTP/1.1, and channels that reconnect. Calls are never retried
 //! here, because only the caller knows whether that is safe.
 
-use std::{future::Future, io, pin::pin, sync::Arc, time::Duration};
+use std::{future::Future, io, sync::Arc, time::Duration};
 
-use hyper::{Request, body::Incoming, service::service_fn};
-use hyper_util::{
-    rt::{TokioExecutor, TokioIo, TokioTimer},
-    server::conn::auto,
-};
+use hyper_util::rt::TokioIo;
 use rustls::ServerConfig;
 use stentor_proto::reason::Reason;
 use thiserror::Error;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite},
+    io::AsyncReadExt,
+    net::TcpStream,
     time::{Instant, timeout, timeout_at},
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
@@ -21,16 +18,18 @@ use tonic::{
     Status,
     transport::{
         Endpoint, Uri,
-        server::{Connected, TcpConnectInfo, TlsConnectInfo},
+        server::{Connected, TcpConnectInfo},
     },
 };
 pub use tonic::{service::Routes, transport::Channel};
-use tower::Service;
 
 use crate::{
     Address, Listener,
+    admission::{Admission, Permit, Refused, log_refusal},
     http::accept::{self, ByteStream},
-    http::dial::{dial, memory_dial},
+    http::connection::{self, Caller, Guarded},
+    http::dial::{CLIENT_CONNECT_TIMEOUT, NODE_CONNECT_TIMEOUT, dial, memory_dial},
+    http::proxy_header,
     line::{self, Lines},
     plain::{self, Plain},
     role::Allowed,
@@ -40,27 +39,22 @@ use crate::{
 };
 
 /// Per connection; the default of 64 KiB costs a round trip per 64 KiB.
-const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
+pub(super) const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// Per stream. A stream between nodes carries everything of a pair.
-const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
+pub(super) const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 /// A bundle of 32 KiB and its neighbours fit in one frame.
-const MAX_FRAME_BYTES: u32 = 128 * 1024;
-/// What a server holds for one stream whose reader is slow, before writing waits.
-const MAX_SEND_BYTES: usize = 512 * 1024;
-/// Calls at a time on one connection; the next waits at the caller.
-const MAX_STREAMS: u32 = 1_024;
+pub(super) const MAX_FRAME_BYTES: u32 = 128 * 1024;
 /// File descriptors are the bound of a process (20,000); this leaves room for files.
 const MAX_CONNECTIONS: usize = 8_192;
 
-/// From the first byte to the end of TLS, on the server.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// From accepting a connection to the end of TLS.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A client asks its server for a sign of life this often…
 const CLIENT_PING_EVERY: Duration = Duration::from_secs(2);
 /// …and gives the connection up after this long without one. Longer than a bad fsync, shorter than a patience.
 const CLIENT_PING_TIMEOUT: Duration = Duration::from_secs(3);
-/// A server looks after clients that vanished without a word.
-const SERVER_PING_EVERY: Duration = Duration::from_secs(20);
-const SERVER_PING_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same over a slow link, where a ping waits behind a large request.
+const SLOW_PING_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// A server could not run. Single connections that fail are no reason.
 #[derive(Debug, Error)]
@@ -97,87 +91,94 @@ where
     L: Into<Listener>,
     F: Future<Output = ()> + Send + 'static,
 {
-    serve_port(listener.into(), tls, (routes, lines, None), shutdown)
+    serve_port(listener.into(), tls, Port { routes, lines, plain: None, admission: Admission::default() }, shutdown)
 }
 
 /// Like [`serve`], on a port where people come with `http://`.
 pub fn serve_browsers<L, F>(
     listener: L,
     tls: &ServerTls,
-    (routes, plain): (Routes, Plain),
+    (routes, plain, admission): (Routes, Plain, Admission),
     shutdown: F,
 ) -> impl Future<Output = Result<(), ServeError>> + Send + use<L, F>
 where
     L: Into<Listener>,
     F: Future<Output = ()> + Send + 'static,
 {
-    serve_port(listener.into(), tls, (routes, Lines::default(), Some(plain)), shutdown)
+    serve_port(listener.into(), tls, Port { routes, lines: Lines::default(), plain: Some(plain), admission }, shutdown)
 }
 
-/// What is spoken on a port.
-type Spoken = (Routes, Lines, Option<Plain>);
+/// What a port serves, and to whom.
+#[derive(Clone)]
+struct Port {
+    routes: Routes,
+    lines: Lines,
+    plain: Option<Plain>,
+    admission: Admission,
+}
 
 fn serve_port<F: Future<Output = ()> + Send + 'static>(
     listener: Listener,
     tls: &ServerTls,
-    (routes, lines, plain): Spoken,
+    port: Port,
     shutdown: F,
 ) -> impl Future<Output = Result<(), ServeError>> + Send + use<F> {
     let mut config = ServerConfig::clone(&tls.config);
-    config.alpn_protocols.extend(lines.names());
+    config.alpn_protocols.extend(port.lines.names());
     let acceptor = TlsAcceptor::from(Arc::new(config));
-    let spoken = (routes.prepare(), lines, plain);
+    let port = Port { routes: port.routes.prepare(), ..port };
     async move {
-        let serve = |stream, stop| serve_connection(stream, acceptor.clone(), spoken.clone(), stop);
+        let serve = |stream, stop| serve_connection(stream, acceptor.clone(), port.clone(), stop);
         Ok(accept::run(listener, MAX_CONNECTIONS, shutdown, serve).await?)
     }
 }
 
-async fn serve_connection(
-    stream: ByteStream,
-    acceptor: TlsAcceptor,
-    (routes, lines, plain): Spoken,
-    stop: CancellationToken,
-) {
-    let stream = match stream {
+async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port, stop: CancellationToken) {
+    let Port { routes, lines, plain, admission } = port;
+    let mut stream = match stream {
         ByteStream::Left(stream) => stream,
         ByteStream::Right(stream) => return serve_memory(stream, (routes, lines), stop).await,
     };
     let deadline = Instant::now() + HANDSHAKE_TIMEOUT;
-    if let Some(plain) = plain {
-        match stop.run_until_cancelled(timeout_at(deadline, plain::is_spoken(&stream))).await {
-            Some(Ok(true)) => return Box::pin(plain::serve(stream, plain, routes, stop)).await,
-            Some(Ok(false)) => {}
-            Some(Err(_)) | None => return,
-        }
-    }
-    let handshake = timeout_at(deadline, acceptor.accept(stream));
-    let stream = tokio::select! {
-        () = stop.cancelled() => return,
-        stream = handshake => stream,
+    let opening = async {
+        let (address, permit) = admit_client(&mut stream, &admission).await?;
+        let plain = if plain.is_some() && plain::is_spoken(&stream).await { plain } else { None };
+        Some((address, permit, plain))
     };
-    match stream {
-        Ok(Ok(stream)) => {
-            let tls = stream.get_ref().1;
-            if let Some(server) = lines.server(tls.alpn_protocol()) {
-                if !server.admits(tls.peer_certificates()) {
-                    let refused = Reason::WrongRole;
-                    return tracing::warn!(
-                        event = "node_refused",
-                        caller = ?stream.get_ref().0.peer_addr().ok(),
-                        "{}: {}",
-                        refused.code(),
-                        refused.text()
-                    );
-                }
-                return server.serve(line::Io::Left(Box::new(TlsStream::Server(stream)))).await;
-            }
-            let caller = stream.connect_info();
-            serve_http(stream, (caller.get_ref().clone(), Some(caller)), routes, stop).await
-        }
-        Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
-        Err(_) => tracing::debug!("TLS handshake took too long"),
+    let Some(Ok(Some((address, permit, plain)))) = stop.run_until_cancelled(timeout_at(deadline, opening)).await else {
+        return;
+    };
+    if let Some(plain) = plain {
+        return Box::pin(plain::serve(Guarded::new(stream, permit), address, plain, routes, stop)).await;
     }
+    let stream = match stop.run_until_cancelled(timeout_at(deadline, acceptor.accept(stream))).await {
+        Some(Ok(Ok(stream))) => stream,
+        Some(Ok(Err(error))) => return tracing::debug!(%error, "TLS handshake failed"),
+        Some(Err(_)) => return tracing::debug!("TLS handshake took too long"),
+        None => return,
+    };
+    let tls = stream.get_ref().1;
+    if let Some(server) = lines.server(tls.alpn_protocol()) {
+        if !server.admits(tls.peer_certificates()) {
+            let (code, text) = (Reason::WrongRole.code(), Reason::WrongRole.text());
+            return tracing::warn!(event = "node_refused", caller = ?address.remote_addr, "{code}: {text}");
+        }
+        return server.serve(line::Io::Left(Box::new(TlsStream::Server(stream)))).await;
+    }
+    let caller = Caller { address, is_client: tls.peer_certificates().is_none(), tls: Some(stream.connect_info()) };
+    connection::serve(Guarded::new(stream, permit), caller, routes, stop).await
+}
+
+/// Finds the client's address, behind a trusted proxy in its PROXY header, and counts the connection.
+async fn admit_client(stream: &mut TcpStream, admission: &Admission) -> Option<(TcpConnectInfo, Permit)> {
+    let mut address = stream.connect_info();
+    let peer = address.remote_addr?;
+    if admission.is_proxy(peer.ip()) && proxy_header::is_sent(stream).await {
+        let refuse = |why| log_refusal(Refused::ProxyHeader, Some(peer), format_args!("invalid PROXY header: {why}"));
+        address.remote_addr = proxy_header::read(stream).await.map_err(refuse).ok()?.or(Some(peer));
+    }
+    let permit = admission.admit(address.remote_addr?)?;
+    Some((address, permit))
 }
 
 /// A simulated caller says first which protocol he wants, as a real one does within TLS.
@@ -195,40 +196,8 @@ async fn serve_memory(mut stream: sim::Stream, (routes, lines): (Routes, Lines),
         return server.serve(line::Io::Right(stream)).await;
     }
     let (local, remote) = (stream.local_addr(), stream.remote_addr());
-    let caller = TcpConnectInfo { local_addr: Some(local), remote_addr: Some(remote) };
-    serve_http(stream, (caller, None), routes, stop).await
-}
-
-/// Who calls: his address, and his certificates where there is TLS.
-type Caller = (TcpConnectInfo, Option<TlsConnectInfo<TcpConnectInfo>>);
-
-async fn serve_http<S>(stream: S, (caller, certified): Caller, routes: Routes, stop: CancellationToken)
-where
-    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
-{
-    let service = service_fn(move |mut request: Request<Incoming>| {
-        request.extensions_mut().insert(caller.clone());
-        if let Some(certified) = &certified {
-            request.extensions_mut().insert(certified.clone());
-        }
-        routes.clone().call(request)
-    });
-    let mut builder = auto::Builder::new(TokioExecutor::new());
-    // Nobody reads the date, and it would bring the real clock into a simulation.
-    builder.http1().timer(TokioTimer::new()).auto_date_header(false);
-    builder
-        .http2()
-        .timer(TokioTimer::new())
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .max_frame_size(MAX_FRAME_BYTES)
-        .max_send_buf_size(MAX_SEND_BYTES)
-        .max_concurrent_streams(MAX_STREAMS)
-        .keep_alive_interval(SERVER_PING_EVERY)
-        .keep_alive_timeout(SERVER_PING_TIMEOUT)
-        .auto_date_header(false);
-    let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
-    accept::drive(pin!(connection), stop, |connection| connection.graceful_shutdown()).await;
+    let address = TcpConnectInfo { local_addr: Some(local), remote_addr: Some(remote) };
+    connection::serve(stream, Caller { address, tls: None, is_client: false }, routes, stop).await
 }
 
 /// Lets a call pass whose caller's certificate allows it: an interceptor for a service of nodes.
@@ -244,13 +213,21 @@ pub fn admit(allowed: Allowed) -> impl FnMut(tonic::Request<()>) -> Result<tonic
 /// listens. A call that is under way when its connection breaks fails with `UNAVAILABLE`, `UNKNOWN` or `CANCELLED`,
 /// and may have been carried out. Must be called within a tokio runtime.
 pub fn channel(to: impl Into<Address>, tls: &ClientTls) -> Result<Channel, TlsError> {
-    let (to, tls) = (to.into(), tls.clone());
-    let endpoint = endpoint(&to)?;
-    let dial = tower::service_fn(move |_: Uri| {
+    let to = to.into();
+    Ok(lazy_channel(endpoint(&to)?, to, tls.clone(), NODE_CONNECT_TIMEOUT))
+}
+
+/// Like [`channel`], with timeouts for a slow link. It suits a caller that has no other node to try.
+pub fn slow_channel(to: impl Into<Address>, tls: &ClientTls) -> Result<Channel, TlsError> {
+    let to = to.into();
+    Ok(lazy_channel(endpoint(&to)?.keep_alive_timeout(SLOW_PING_TIMEOUT), to, tls.clone(), CLIENT_CONNECT_TIMEOUT))
+}
+
+fn lazy_channel(endpoint: Endpoint, to: Address, tls: ClientTls, timeout: Duration) -> Channel {
+    endpoint.connect_with_connector_lazy(tower::service_fn(move |_: Uri| {
         let (to, connector) = (to.clone(), TlsConnector::from(tls.grpc()));
-        async move { dial(&to, &connector).await.map(TokioIo::new) }
-    });
-    Ok(endpoint.connect_with_connector_lazy(dial))
+        async move { dial(&to, &connector, timeout).await.map(TokioIo::new) }
+    }))
 }
 
 /// The same over a simulated network, which has no TLS.

@@ -8,12 +8,15 @@ cfg_if::cfg_if! {
         mod accept;
         pub mod assets;
         pub mod connect;
+        mod connection;
         pub mod fetch;
         pub mod grpc;
         pub mod origins;
         pub mod plain;
         pub mod probe;
         pub mod probes;
+        mod proxy_header;
+        mod request_body;
         pub mod status;
     }
 }

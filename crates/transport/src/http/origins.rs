@@ -8,22 +8,29 @@ use axum::{
     body::Body,
     http::{
         HeaderMap, HeaderName, HeaderValue, Method, Request, Uri,
-        header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN},
+        header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, HOST, ORIGIN},
     },
 };
+use stentor_proto::text::quoted;
 use thiserror::Error;
 use tonic::service::Routes;
 use tower::ServiceExt;
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
+use crate::admission::{Refused, log_refusal};
+
 /// How long a browser may remember what it was told.
 const REMEMBERED: Duration = Duration::from_secs(2 * 3600);
 /// Gateways that a page is told it may connect to: the list is a header, and proxies bound those.
 const MAX_DESTINATIONS: usize = 100;
+/// Schemes that no page has as its origin. Apps in a web view have their own, such as `capacitor` and `tauri`.
+const NO_PAGES: [&str; 4] = ["ws", "wss", "ftp", "file"];
 
 /// A text that is no origin: whoever wrote the configuration is at fault.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("`{0}` is no origin: write it as browsers do, as in `https://chat.example` or `http://localhost:3000`")]
+#[error(
+    "`{0}` is no origin: write it as browsers do, as in `https://chat.example`, `http://localhost:3000` or `capacitor://localhost`"
+)]
 pub struct BadOrigin(String);
 
 /// The origins of a configuration; cheap to clone.
@@ -50,8 +57,8 @@ impl Origins {
             let uri = origin.parse::<Uri>().ok();
             // Only what is written back in the same way can equal what a browser sends.
             let same = uri.as_ref().and_then(|uri| {
-                let scheme = uri.scheme_str().filter(|scheme| matches!(*scheme, "http" | "https"))?;
-                Some(format!("{scheme}://{}", uri.authority()?.as_str().to_lowercase()))
+                let scheme = uri.scheme_str().filter(|scheme| !NO_PAGES.contains(scheme))?;
+                Some(format!("{scheme}://{}", uri.authority()?).to_lowercase())
             });
             let value = HeaderValue::from_str(origin).ok();
             value.filter(|_| same.as_ref() == Some(origin)).ok_or_else(|| BadOrigin(origin.clone()))
@@ -71,9 +78,14 @@ impl Origins {
         Self { gateways: Some(Arc::new(gateways)), ..self }
     }
 
-    /// Whether a request for `host` may come from where it does. One that says nothing is no page's.
+    /// Whether a request for `host` may come from where it does. One that says nothing is no page's. A refusal is logged.
     pub fn allow(&self, host: Option<&str>, headers: &HeaderMap) -> bool {
-        headers.get_all(ORIGIN).iter().all(|origin| self.listed.contains(origin) || self.is_own(origin, host))
+        let is_refused = |origin: &&HeaderValue| !self.listed.contains(origin) && !self.is_own(origin, host);
+        let Some(origin) = headers.get_all(ORIGIN).iter().find(is_refused) else { return true };
+        let (origin, host) = (quoted(origin.as_bytes()), quoted(host.unwrap_or_default()));
+        let cause = format_args!("the origin {origin} is not in `origins`, and is not the request's host {host}");
+        log_refusal(Refused::Origin, None, cause);
+        false
     }
 
     fn is_own(&self, origin: &HeaderValue, host: Option<&str>) -> bool {
@@ -106,11 +118,14 @@ impl Origins {
     pub fn govern(&self, routes: Routes) -> Routes {
         let origins = self.clone();
         let allowed = AllowOrigin::predicate(move |_, it| origins.allow(host(&it.uri, &it.headers), &it.headers));
-        let connect = ["connect-protocol-version", "connect-timeout-ms"].map(HeaderName::from_static);
+        let connect =
+            ["connect-protocol-version", "connect-timeout-ms", "connect-content-encoding"].map(HeaderName::from_static);
         let cors = CorsLayer::new()
             .allow_origin(allowed)
             .allow_methods([Method::GET, Method::POST])
-            .allow_headers([AUTHORIZATION, CONTENT_TYPE].into_iter().chain(connect).collect::<Vec<_>>())
+            .allow_headers(
+                [AUTHORIZATION, CONTENT_TYPE, CONTENT_ENCODING].into_iter().chain(connect).collect::<Vec<_>>(),
+            )
             .max_age(REMEMBERED);
         let others = routes.prepare().into_axum_router();
         let pages = others.clone().layer(cors);
@@ -140,13 +155,16 @@ mod tests {
     #[test]
     fn only_what_browsers_send_is_an_origin() {
         let new = |origin: &str| Origins::new(&[origin.to_owned()]);
-        for good in ["https://chat.example", "http://localhost:3000", "https://[::1]:8443"] {
+        for good in ["https://chat.example", "http://localhost:3000", "https://[::1]:8443", "capacitor://localhost"] {
             assert!(new(good).is_ok(), "{good}");
         }
         for bad in ["", "*", "chat.example", "https://chat.example/", "https://Chat.example", "ftp://x", "https://a/b"]
         {
             assert_eq!(new(bad).unwrap_err(), BadOrigin(bad.into()));
         }
+        assert!(new("wss://chat.example").is_err() && new("Tauri://localhost").is_err());
+        let app = new("tauri://localhost").unwrap();
+        assert!(may(&app, "tauri://localhost", "g1") && !may(&app, "capacitor://localhost", "g1"));
     }
 
     fn may(origins: &Origins, origin: &str, host: &str) -> bool {

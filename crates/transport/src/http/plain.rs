@@ -10,10 +10,10 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use stentor_proto::reason::Reason;
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
-use tonic::{service::Routes, transport::server::Connected};
-use tower::Service;
+use tonic::{service::Routes, transport::server::TcpConnectInfo};
 
-use crate::{connect::Refused, http::accept, origins};
+use super::{accept, connection::Guarded, request_body};
+use crate::{connect::Refused, origins};
 
 /// The first byte of every TLS connection (RFC 8446, section 5.1), and of no HTTP request.
 const TLS_HANDSHAKE: u8 = 22;
@@ -50,8 +50,13 @@ pub(crate) async fn is_spoken(stream: &TcpStream) -> bool {
 }
 
 /// Serves or refuses the requests of one connection.
-pub(crate) async fn serve(stream: TcpStream, plain: Plain, routes: Routes, stop: CancellationToken) {
-    let caller = stream.connect_info();
+pub(super) async fn serve(
+    stream: Guarded<TcpStream>,
+    caller: TcpConnectInfo,
+    plain: Plain,
+    routes: Routes,
+    stop: CancellationToken,
+) {
     let objection = plain.objection([caller.local_addr, caller.remote_addr]);
     let service = service_fn(move |mut request: Request<Incoming>| {
         let is_foreign = !origins::host(request.uri(), request.headers()).is_some_and(origins::is_loopback);
@@ -61,7 +66,7 @@ pub(crate) async fn serve(stream: TcpStream, plain: Plain, routes: Routes, stop:
             return Either::Left(ready(Ok(refused.into_response().map(tonic::body::Body::new))));
         }
         request.extensions_mut().insert(caller.clone());
-        Either::Right(routes.clone().call(request))
+        Either::Right(request_body::route(routes.clone(), request))
     });
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).max_buf_size(MAX_HEAD_BYTES);
@@ -93,7 +98,12 @@ mod tests {
         let listener = bind::tcp((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
         let addr = listener.local_addr().unwrap();
         let routes = Routes::from(Router::new().route("/", get(async || "served")));
-        tokio::spawn(grpc::serve_browsers(listener, &ServerTls::api(&files).unwrap(), (routes, plain), pending()));
+        tokio::spawn(grpc::serve_browsers(
+            listener,
+            &ServerTls::api(&files).unwrap(),
+            (routes, plain, Default::default()),
+            pending(),
+        ));
         (addr, ClientTls::public(&files.ca).unwrap().grpc().into())
     }
 
@@ -128,7 +138,8 @@ mod tests {
         let answer = ask(TcpStream::connect(start(Plain::Refused).0).await.unwrap(), HEAD).await;
         assert!(answer.contains(" 403 ") && answer.contains("use https://"), "{answer}");
         for (addr, tls) in [Plain::Refused, Plain::OnLoopback].map(start) {
-            assert!(ask(crate::http::dial::dial(&addr.into(), &tls).await.unwrap(), HEAD).await.ends_with("served"));
+            let stream = crate::http::dial::dial(&addr.into(), &tls, Duration::from_secs(10)).await.unwrap();
+            assert!(ask(stream, HEAD).await.ends_with("served"));
         }
     }
 

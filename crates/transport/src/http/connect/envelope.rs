@@ -3,14 +3,17 @@
 
 use axum::{body::Body, http::Response};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use futures_util::{StreamExt, stream};
 use http_body_util::BodyExt;
 use stentor_proto::reason::Reason;
 use tonic::{Code, Status};
 
 use super::because;
+use crate::http::request_body::{MAX_REQUEST_BYTES, failure, gunzip, too_large};
 
 /// Connect's flag of the last envelope of a stream, which says how it ended.
 pub(super) const END: u8 = 2;
+const COMPRESSED: u8 = 1;
 const PREFIX_BYTES: usize = 5;
 
 pub(super) fn envelope(flags: u8, message: &[u8]) -> Bytes {
@@ -33,13 +36,40 @@ fn take(buffer: &mut BytesMut) -> Option<(u8, Bytes)> {
 }
 
 /// The message of a request that has just one.
-pub(super) fn only(request: Bytes) -> Result<Bytes, Status> {
+pub(super) fn only(request: Bytes, is_gzip: bool) -> Result<Bytes, Status> {
     let mut buffer = BytesMut::from(request);
     match take(&mut buffer) {
         Some((0, message)) if buffer.is_empty() => Ok(message),
-        Some((1, _)) => Err(because(Reason::NotBuilt.with("messages cannot be compressed here"))),
+        Some((COMPRESSED, message)) if is_gzip && buffer.is_empty() => gunzip(&message),
+        Some((COMPRESSED, _)) if !is_gzip => {
+            Err(because(Reason::NotBuilt.with("a compressed message needs `connect-content-encoding: gzip`")))
+        }
         _ => Err(because(Reason::Malformed.with("the request is not one message in its envelope"))),
     }
+}
+
+/// The body of a gRPC request with its messages decompressed, one at a time.
+pub(super) fn decompressed(body: Body) -> Body {
+    Body::from_stream(stream::try_unfold(
+        (body.into_data_stream(), BytesMut::new()),
+        |(mut chunks, mut buffer)| async move {
+            loop {
+                match take(&mut buffer) {
+                    Some((COMPRESSED, message)) => {
+                        return Ok(Some((envelope(0, &gunzip(&message)?), (chunks, buffer))));
+                    }
+                    Some((flags, message)) => return Ok(Some((envelope(flags, &message), (chunks, buffer)))),
+                    None if buffer.len() > PREFIX_BYTES + MAX_REQUEST_BYTES => return Err(too_large()),
+                    None => {}
+                }
+                match chunks.next().await {
+                    Some(chunk) => buffer.put(chunk.map_err(|error| failure(error.into()))?),
+                    None if buffer.is_empty() => return Ok(None),
+                    None => return Err(because(Reason::Malformed.with("the request was cut short"))),
+                }
+            }
+        },
+    ))
 }
 
 /// The messages of a gRPC answer.

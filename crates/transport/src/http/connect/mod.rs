@@ -24,22 +24,22 @@ use axum::{
 };
 use bytes::Bytes;
 use futures_util::stream;
-use http_body_util::{BodyExt, LengthLimitError, Limited};
 use prost_reflect::{DescriptorPool, MethodDescriptor};
 use stentor_proto::{reason::Reason, v1::Refusal};
 use thiserror::Error;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Status, service::Routes};
 use tower::{Service, ServiceExt};
 
+use super::request_body::{gunzip, timed, whole};
 use crate::status;
 use codec::Codec;
-use envelope::{Answers, END, envelope, only};
+use envelope::{Answers, END, decompressed, envelope, only};
 pub(crate) use error::Refused;
 use error::end_of_stream;
 
-/// The longest request: the largest body as base64, with room.
-const MAX_REQUEST_BYTES: usize = 4 * 1024 * 1024;
+/// A quiet stream of lines gets a space this often, since proxies cut silent responses. JSON parsers skip it.
+const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
 /// Answers of a stream to a caller who asked with plain JSON: one message a line.
 const JSON_LINES: &str = "application/jsonl";
@@ -116,7 +116,8 @@ impl Service<Request<Body>> for Connect {
         let form = content_type(request.headers());
         // Not `application/grpc-web`: its callers could not read an answer of gRPC's own.
         if form == "application/grpc" || form.starts_with("application/grpc+") {
-            return Box::pin(grpc.oneshot(request));
+            let is_stream = self.methods.get(request.uri().path()).is_none_or(MethodDescriptor::is_client_streaming);
+            return Box::pin(grpc.oneshot(of_grpc(request, is_stream)));
         }
         let wanted = Wanted::of(&self.methods, &request);
         Box::pin(async move {
@@ -127,6 +128,18 @@ impl Service<Request<Body>> for Connect {
             Ok(answer.unwrap_or_else(Refused::into_response))
         })
     }
+}
+
+/// Decompresses a gRPC request, and bounds its time unless it is a stream.
+fn of_grpc(mut request: Request<Body>, is_stream: bool) -> Request<Body> {
+    if !is_stream {
+        request = request.map(timed);
+    }
+    if request.headers().get("grpc-encoding").is_some_and(|encoding| encoding == "gzip") {
+        request.headers_mut().remove("grpc-encoding");
+        request = request.map(decompressed);
+    }
+    request
 }
 
 /// A media type without its parameters.
@@ -151,6 +164,7 @@ struct Wanted {
     method: MethodDescriptor,
     codec: Codec,
     form: Form,
+    is_gzip: bool,
     deadline: Option<Instant>,
 }
 
@@ -169,13 +183,13 @@ impl Wanted {
             return Err(Refused::new(StatusCode::NOT_IMPLEMENTED, Reason::NotBuilt.with(what)));
         }
         let (codec, form) = form(content_type(headers), method.is_server_streaming())?;
-        check_encoding(headers, form)?;
+        let is_gzip = is_gzip(headers, form)?;
         let version = headers.get("connect-protocol-version");
         if let Some(version) = version.filter(|version| version.as_bytes() != b"1") {
             let what = format!("unknown version of the Connect protocol: {version:?}");
             return Err(Refused::new(StatusCode::BAD_REQUEST, Reason::Malformed.with(what)));
         }
-        Ok(Self { method, codec, form, deadline: deadline(headers)? })
+        Ok(Self { method, codec, form, is_gzip, deadline: deadline(headers)? })
     }
 
     async fn answer(self, grpc: Router, request: Request<Body>) -> Result<Response<Body>, Refused> {
@@ -193,7 +207,8 @@ impl Wanted {
     async fn call(&self, grpc: Router, request: Request<Body>) -> Result<Response<Body>, Status> {
         let (mut parts, body) = request.into_parts();
         let message = match self.form {
-            Form::Envelopes => only(whole(body).await?)?,
+            Form::Envelopes => only(whole(body).await?, self.is_gzip)?,
+            Form::Unary | Form::Lines if self.is_gzip => gunzip(&whole(body).await?)?,
             Form::Unary | Form::Lines => whole(body).await?,
         };
         let message = self.codec.read(&self.method.input(), message)?;
@@ -215,13 +230,19 @@ impl Wanted {
 
     /// The answers as they come.
     fn stream(&self, answers: Answers) -> Response<Body> {
-        let Self { method, codec, form, deadline } = self;
+        let Self { method, codec, form, deadline, .. } = self;
         let (output, codec, form, deadline) = (method.output(), *codec, *form, *deadline);
         let parts = stream::unfold(Some(answers), move |answers| {
             let output = output.clone();
             async move {
                 let mut answers = answers?;
-                let next = within(deadline, answers.next()).await;
+                let next = tokio::select! {
+                    biased;
+                    next = within(deadline, answers.next()) => next,
+                    () = sleep(KEEP_ALIVE), if form == Form::Lines => {
+                        return Some((Ok(Bytes::from_static(b" ")), Some(answers)));
+                    }
+                };
                 let written = next.and_then(|next| next.map(|message| codec.write(&output, message)).transpose());
                 let (part, goes_on) = match (written, form) {
                     (Ok(Some(message)), Form::Envelopes) => (envelope(0, &message), true),
@@ -235,7 +256,10 @@ impl Wanted {
             }
         });
         let media_type = if form == Form::Lines { JSON_LINES } else { codec.enveloped_type() };
-        answer(media_type, Body::from_stream(parts))
+        let mut response = answer(media_type, Body::from_stream(parts));
+        // nginx would hold the messages back until its buffer is full.
+        response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
+        response
     }
 
     async fn within<T>(&self, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
@@ -262,13 +286,14 @@ fn form(media_type: &str, streams: bool) -> Result<(Codec, Form), Refused> {
     })
 }
 
-/// Nothing is compressed here.
-fn check_encoding(headers: &HeaderMap, form: Form) -> Result<(), Refused> {
+/// Whether the request is compressed. Responses never are.
+fn is_gzip(headers: &HeaderMap, form: Form) -> Result<bool, Refused> {
     let name = if form == Form::Envelopes { "connect-content-encoding" } else { "content-encoding" };
     match headers.get(name).filter(|encoding| encoding.as_bytes() != b"identity") {
-        None => Ok(()),
+        None => Ok(false),
+        Some(encoding) if encoding.as_bytes().eq_ignore_ascii_case(b"gzip") => Ok(true),
         Some(encoding) => {
-            let what = format!("the encoding {encoding:?} is unknown here; send the request as it is (`identity`)");
+            let what = format!("the encoding {encoding:?} is not supported; use `gzip` or `identity`");
             Err(Refused::new(StatusCode::NOT_IMPLEMENTED, Reason::NotBuilt.with(what)))
         }
     }
@@ -288,17 +313,15 @@ async fn within<T>(deadline: Option<Instant>, work: impl Future<Output = Result<
     timeout_at(deadline, work).await.unwrap_or_else(|_| Err(because(Reason::OutcomeUnknown.refusal())))
 }
 
-async fn whole(body: Body) -> Result<Bytes, Status> {
-    let whole = Limited::new(body, MAX_REQUEST_BYTES).collect().await;
-    whole.map(|whole| whole.to_bytes()).map_err(|error| match error.is::<LengthLimitError>() {
-        true => because(Reason::BodyTooLarge.with(format!("a request has at most {MAX_REQUEST_BYTES} bytes"))),
-        false => because(Reason::Malformed.with("the request was cut short")),
-    })
-}
-
 /// Makes the request one of gRPC. What else the caller sent goes with it, his token above all.
 fn as_grpc(parts: &mut Parts, codec: Codec) {
-    for name in [header::CONTENT_LENGTH, header::TRANSFER_ENCODING, header::CONNECTION, header::ACCEPT_ENCODING] {
+    for name in [
+        header::CONTENT_LENGTH,
+        header::TRANSFER_ENCODING,
+        header::CONNECTION,
+        header::ACCEPT_ENCODING,
+        header::CONTENT_ENCODING,
+    ] {
         parts.headers.remove(name);
     }
     parts.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));

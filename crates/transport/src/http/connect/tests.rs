@@ -3,6 +3,8 @@
 use std::{net::Ipv4Addr, path::Path};
 
 use axum::http::HeaderName;
+use flate2::{Compression, write::GzEncoder};
+use http_body_util::BodyExt;
 use rustls_pki_types::ServerName;
 use serde_json::{Value, json};
 use stentor_proto::Message;
@@ -17,6 +19,7 @@ use tonic_health::{
 use super::*;
 use crate::{
     bind, grpc,
+    http::request_body::MAX_REQUEST_BYTES,
     pki::Pki,
     tls::{ClientTls, ServerTls},
 };
@@ -136,6 +139,54 @@ async fn what_is_not_understood_is_refused_by_name() {
     assert_eq!((status, &headers["allow"]), (StatusCode::METHOD_NOT_ALLOWED, &HeaderValue::from_static("POST")));
     let large = vec![b' '; MAX_REQUEST_BYTES + 1];
     assert_eq!(refused(&routes, post(CHECK, JSON, large)).await, owned((429, "resource_exhausted", "BODY_TOO_LARGE")));
+}
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    std::io::Write::write_all(&mut encoder, bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
+#[tokio::test]
+async fn compressed_requests_are_served_in_every_form_and_bounded() {
+    let (_reporter, routes) = health();
+    let unary = [JSON[0], ("content-encoding", "gzip")];
+    assert_eq!(ask(&routes, post(CHECK, &unary, gzip(b"{}"))).await.2, r#"{"status":"SERVING"}"#);
+    assert_eq!(refused(&routes, post(CHECK, &unary, "{}")).await.2, "MALFORMED");
+    let bomb = gzip(&vec![b' '; MAX_REQUEST_BYTES + 1]);
+    assert_eq!(refused(&routes, post(CHECK, &unary, bomb.clone())).await.2, "BODY_TOO_LARGE");
+
+    let stream = [("content-type", "application/connect+json"), ("connect-content-encoding", "gzip")];
+    let response = routes.clone().oneshot(post(WATCH, &stream, envelope(1, &gzip(b"{}")))).await.unwrap();
+    let first = response.into_body().frame().await.unwrap().unwrap().into_data().unwrap();
+    assert_eq!(first, envelope(0, br#"{"status":"SERVING"}"#));
+
+    let grpc = [("content-type", "application/grpc"), ("grpc-encoding", "gzip")];
+    let call = async |message: &[u8]| ask(&routes, post(CHECK, &grpc, envelope(1, message))).await;
+    assert_eq!(call(&gzip(b"")).await.2, envelope(0, &[8, ServingStatus::Serving as u8]));
+    assert_eq!(call(&gzip(b"\x0a\x01x")).await.1["grpc-status"], "5", "the service `x` is not found");
+    assert_eq!(call(&bomb).await.1["grpc-status"], "8");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_quiet_stream_of_lines_gets_spaces_and_stays_json() {
+    let (reporter, routes) = health();
+    let mut lines = routes.clone().oneshot(post(WATCH, JSON, "{}")).await.unwrap().into_body();
+    let mut next = async || lines.frame().await.unwrap().unwrap().into_data().unwrap();
+    let (_, began) = (next().await, Instant::now());
+    let quiet = [next().await, next().await].concat();
+    assert_eq!(began.elapsed(), 2 * KEEP_ALIVE);
+    reporter.set_service_status("", ServingStatus::NotServing).await;
+    let line: Value = serde_json::from_slice(&[&quiet[..], &next().await[..]].concat()).unwrap();
+    assert_eq!(line, json!({"status": "NOT_SERVING"}));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_grpc_request_that_never_arrives_is_refused() {
+    let (_reporter, routes) = health();
+    let body = Body::from_stream(stream::pending::<Result<Bytes, Infallible>>());
+    let (_, headers, _) = ask(&routes, post(CHECK, &[("content-type", "application/grpc")], body)).await;
+    assert_eq!(headers["grpc-status"], "14");
 }
 
 async fn http1(addr: std::net::SocketAddr, dir: &Path, request: &str) -> String {

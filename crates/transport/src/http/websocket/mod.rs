@@ -23,7 +23,7 @@ use tokio_tungstenite::{
 
 use crate::{
     Address,
-    http::dial::dial,
+    http::dial::{CLIENT_CONNECT_TIMEOUT, dial},
     quic::{FrameReader, FrameWriter, piped},
     tls::ClientTls,
 };
@@ -50,7 +50,7 @@ pub async fn connect(to: &Address, tls: &ClientTls) -> io::Result<(FrameWriter, 
     let mut config = rustls::ClientConfig::clone(&tls.grpc());
     // HTTP/2 has no WebSocket that everybody speaks.
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    let stream = dial(to, &TlsConnector::from(std::sync::Arc::new(config))).await?;
+    let stream = dial(to, &TlsConnector::from(std::sync::Arc::new(config)), CLIENT_CONNECT_TIMEOUT).await?;
     let uri = format!("wss://{to}{PATH}");
     let connecting = client_async_with_config(uri, stream, Some(limits(MAX_ANSWER_BYTES)));
     let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "the gateway does not answer");

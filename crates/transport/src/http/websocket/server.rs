@@ -11,10 +11,11 @@ use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{handshake::server::create_response_with_body, protocol::Role},
 };
-use tonic::service::Routes;
+use tonic::{service::Routes, transport::server::TcpConnectInfo};
 
 use super::{PATH, frames, limits};
 use crate::{
+    admission::{self, log_refusal},
     connect::Refused,
     origins::{self, Origins},
     quic::{FrameReader, FrameWriter},
@@ -46,6 +47,9 @@ where
         return Err(Refused::new(StatusCode::FORBIDDEN, refusal));
     }
     let response = create_response_with_body(&request, Body::empty).map_err(|why| {
+        let from = request.extensions().get::<TcpConnectInfo>().and_then(TcpConnectInfo::remote_addr);
+        let cause = format_args!("{why}; a proxy must use HTTP/1.1 and pass the headers `Upgrade` and `Connection`");
+        log_refusal(admission::Refused::Upgrade, from, cause);
         let refusal = Reason::Malformed.with(format!("devices connect here by WebSocket: {why}"));
         Refused::new(StatusCode::BAD_REQUEST, refusal)
     })?;

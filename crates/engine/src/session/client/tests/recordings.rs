@@ -106,7 +106,10 @@ impl Recording {
                 format!("show {id} {ticket}")
             }
             11 => {
-                session.watch_presence(v1::GetPresenceRequest { conversations: vec![id.to_string()], users: vec![] });
+                session.watch_presence(v1::GetPresenceRequest {
+                    conversations: vec![id.to_string()],
+                    ..Default::default()
+                });
                 format!("watch {id}")
             }
             12 => {
