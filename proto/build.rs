@@ -33,6 +33,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         // And few conversations and events.
         .boxed(".stentor.v1.Conversation.permissions")
         .boxed(".stentor.v1.Event.access")
+        .boxed(".stentor.internal.v1.Create.setup")
+        .boxed(".stentor.internal.v1.RunItem.after")
         .boxed(".stentor.v1.Event.details")
         .boxed(".stentor.v1.Conversation.details")
         .boxed(".stentor.internal.v1.LookupDone.result.user_data")

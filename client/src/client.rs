@@ -70,10 +70,32 @@ impl Client {
         message: Message,
         options: SendOptions,
     ) -> Result<Sent> {
+        self.send_with_extras(conversation, message, options, crate::Extras::default()).await
+    }
+
+    /// Like [`Client::send_with`], with custom fields, or as a silent or a system message.
+    pub async fn send_with_extras(
+        &self,
+        conversation: &ConversationId,
+        message: Message,
+        options: SendOptions,
+        extras: crate::Extras,
+    ) -> Result<Sent> {
         let SendOptions { reply_to, entities, vanish_after, vanish_from_read } = options;
         let entities = checked(entities, &message)?;
+        let crate::Extras { fields, silent, system } = extras;
+        stentor_engine::fields::check(&fields, &entities).map_err(|refusal| ClientError::Refused(refusal.into()))?;
         let (reply_to, vanish_after_ms) = (reply_to.map_or(0, |seq| seq.0), access::ms(vanish_after));
-        let send = v1::Send { reply_to, entities, vanish_after_ms, vanish_from_read, ..self.made(message) };
+        let send = v1::Send {
+            reply_to,
+            entities,
+            vanish_after_ms,
+            vanish_from_read,
+            fields,
+            silent,
+            system,
+            ..self.made(message)
+        };
         self.queue(conversation, send).await?.await
     }
 

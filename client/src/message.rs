@@ -11,8 +11,8 @@ use stentor_proto::{
 };
 
 use crate::{
-    AccessChange, ConversationKind, ConversationView, Details, EventKind, HiddenReason, PollResult, Reaction,
-    ReceivedPosition, Refusal, Role, StoreError, TextEntity, UserPresence, released::list,
+    AccessChange, ConversationKind, ConversationView, Details, EventKind, Extras, HiddenReason, PollResult, Reaction,
+    ReceivedPosition, Refusal, Role, StoreError, TextEntity, UserPresence, extras, released::list,
 };
 
 /// A message to send.
@@ -193,7 +193,7 @@ pub struct Event {
     pub vanishes_after_read: Option<Duration>,
     /// Marked ranges of the text.
     pub entities: Vec<TextEntity>,
-    /// Only in history: the effects of later events on this one.
+    /// In history: the effects of later events on this one. Also set for an event that has [`Event::extras`].
     pub related: Option<Box<Related>>,
 }
 
@@ -213,6 +213,7 @@ pub struct Related {
     pub pinned: bool,
     /// The result of a poll that has votes or has ended.
     pub poll: Option<PollResult>,
+    pub(crate) extras: Extras,
 }
 
 /// How an event relates to an earlier event, named by its seq, or to the conversation. Except for replies, such events have
@@ -287,7 +288,8 @@ const PLAIN_TEXT: &[u8] = b"text/plain; charset=utf-8";
 impl std::convert::From<record::Event> for Event {
     fn from(event: record::Event) -> Self {
         let (shown_ms, about) = (event.header.shown_ms(), About::of(&event));
-        let header = event.header;
+        let mut header = event.header;
+        let related = extras::related_of(&mut header);
         let (kind, role, conversation_kind) =
             (header.kind().into(), header.role().into(), header.conversation_kind().into());
         let client_id = match (&header.client_id[..], header.send_no) {
@@ -323,7 +325,7 @@ impl std::convert::From<record::Event> for Event {
             vanishes: Some(StampMs(header.vanishes_ms)).filter(|at| at.0 > 0 && is_said),
             vanishes_after_read: Some(header.vanish_after_read_ms).filter(|&ms| ms > 0).map(Duration::from_millis),
             entities: list(header.entities),
-            related: None,
+            related,
         }
     }
 }

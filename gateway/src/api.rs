@@ -12,7 +12,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
-use stentor_transport::{Host, token::Caller};
+use stentor_transport::{Host, for_app::ForApp, token::Caller};
 use tokio::time::Instant;
 
 use crate::{
@@ -43,13 +43,20 @@ impl Cluster for Core {
         &self.receipts
     }
 
-    fn caller(&self, token: &str) -> Result<Caller, Refusal> {
+    fn caller(&self, bearer: &str) -> Result<Caller, Refusal> {
         if !self.knows_placement() {
             return Err(Reason::Unavailable.refusal());
         }
+        let (token, target) = ForApp::split(bearer)?;
         let caller = self.keys().verify(token, self.wall_ms() / 1_000)?;
         self.may_call(&caller.app, &caller.user).map_err(Reason::refusal)?;
-        Ok(caller)
+        match target {
+            None => Ok(caller),
+            Some(target) if caller.admin && target.app != caller.app => {
+                Err(Reason::WrongApp.with("a gateway lets an admin act only in the token's own app"))
+            }
+            Some(target) => caller.act_for(target),
+        }
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {
@@ -59,6 +66,10 @@ impl Cluster for Core {
 
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason> {
         Core::shard_of(self, app, id)
+    }
+
+    fn shards(&self) -> Vec<ShardId> {
+        self.shard_ids()
     }
 
     fn level(&self) -> ApplyLevel {

@@ -213,6 +213,11 @@ impl Core {
         self.gossip.locate("", OTHER_GATEWAYS, false).into_iter().map(|card| card.devices).collect()
     }
 
+    /// All shards, in ascending order.
+    pub(crate) fn shard_ids(&self) -> Vec<ShardId> {
+        self.view.load().slots.shards().map(|(shard, _)| shard).collect()
+    }
+
     /// The shard of a conversation or a user.
     pub(crate) fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason> {
         self.view.load().slots.shard_of_id(app.as_str(), id).ok_or(Reason::Unavailable)

@@ -270,7 +270,7 @@ mod tests {
     const OTHER: Place = Place::new(0, 2);
 
     fn push(last: u64, bytes: usize) -> Arc<Push> {
-        let run = PushRun { first: Seq(last), last: Seq(last), removals: Vec::new() };
+        let run = PushRun { first: Seq(last), last: Seq(last), removals: Vec::new(), access_changes: Vec::new() };
         let (frame, before) = (vec![0; bytes].into(), Seq(last - 1));
         Arc::new(Push {
             frame,

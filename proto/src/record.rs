@@ -129,6 +129,7 @@ pub fn without_content(record: &[u8]) -> Result<Vec<u8>, BadRecord> {
     let mut header = header(record)?;
     (header.content_type, header.reaction) = (Bytes::new(), Bytes::new());
     (header.entities, header.choices, header.erased) = (Vec::new(), Vec::new(), true);
+    header.fields.clear();
     again(record, &header, &[])
 }
 

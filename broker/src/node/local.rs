@@ -80,7 +80,7 @@ fn led(replicas: &Replicas, shard: u32) -> Result<Arc<HostedShard>, NotRead> {
 
 async fn page(node: &Node, read: Read) -> ReadDone {
     let page = match led(&node.replicas, read.shard) {
-        Ok(hosted) => dispatch::page(&hosted, &read).await,
+        Ok(hosted) => dispatch::page(&hosted, &read, StampMs(node.wall_ms())).await,
         Err(e) => Err(e),
     };
     node.metrics.pages.inc();
@@ -97,7 +97,7 @@ async fn page(node: &Node, read: Read) -> ReadDone {
 
 async fn states(node: &Node, heads: Heads) -> HeadsDone {
     let states = match led(&node.replicas, heads.shard) {
-        Ok(hosted) => dispatch::heads(&hosted, &heads, node.levels.active()).await,
+        Ok(hosted) => dispatch::heads(&hosted, &heads, node.levels.active(), StampMs(node.wall_ms())).await,
         Err(e) => Err(e),
     };
     let version = node.meta.view().map_or(0, |view| view.version());

@@ -7,18 +7,18 @@ use stentor_proto::{
     v1::{Conversation, ShowRequest},
 };
 
-use super::{Context, Query, access::Member, permissions, reader::NotRead, unread};
+use super::{Context, Query, permissions, public::Viewer, reader::NotRead, unread};
 use crate::replica::shard::HostedShard;
 
 impl Query for ShowRequest {
     type Response = Conversation;
-    type Access = Member;
+    type Access = Viewer;
 
     fn is_linearizable(&self) -> bool {
         self.linearizable
     }
 
-    async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
+    async fn run(&self, cx: Context<'_>, Viewer(caller): Viewer) -> Result<Self::Response, NotRead> {
         // The gateway derives the other conditions for writing from the description.
         if cx.lookup.writes && !cx.lookup.admin && caller.view.is_blocked() {
             return Err(Reason::PermissionDenied.into());

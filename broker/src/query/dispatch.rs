@@ -11,7 +11,8 @@ use stentor_proto::{
 
 use super::{
     Context, deleted,
-    reader::{NotRead, Reader, bad_id, conversation_of, may_answer, participant_of},
+    public::{self, Visitor},
+    reader::{NotRead, bad_id, conversation_of, may_answer, participant_of},
     related, run, run_public, threads,
 };
 use crate::replica::shard::HostedShard;
@@ -27,12 +28,15 @@ fn may_go_on(view: &View, read: &Read) -> Result<(), Reason> {
 }
 
 /// One page of a conversation.
-pub(crate) async fn page(hosted: &HostedShard, read: &Read) -> Result<HistoryResponse, NotRead> {
+pub(crate) async fn page(hosted: &HostedShard, read: &Read, now: StampMs) -> Result<HistoryResponse, NotRead> {
     let request: &HistoryRequest = read.request.as_ref().ok_or(Reason::Malformed)?;
     ConversationId::check(request.conversation.as_bytes()).map_err(bad_id)?;
     UserId::check(read.user.as_bytes()).map_err(bad_id)?;
     may_answer(hosted, request.linearizable).await?;
-    let mut reader = Reader::open(hosted, &read.app, &request.conversation, &read.user, read.admin).await?;
+    let visitor = Visitor { app: &read.app, user: &read.user, admin: read.admin, audience: read.audience(), now };
+    let mut reader = visitor.open(hosted, &request.conversation).await?;
+    // Own reactions, votes and read positions belong to participants.
+    let (outsider, user) = if reader.view.is_outsider() { (true, "") } else { (false, read.user.as_str()) };
     if request.held && read.admin {
         reader.held = hosted.reader.row(&reader.entity.hold()).await?.is_some();
     }
@@ -50,7 +54,8 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read) -> Result<HistoryRes
         n => n.min(limits::PAGE_BYTES),
     };
     if request.thread > 0 {
-        return Box::pin(threads::page(hosted, &reader, (&read.user, request), max_bytes)).await;
+        let page = Box::pin(threads::page(hosted, &reader, (user, request), max_bytes)).await?;
+        return Ok(HistoryResponse { outsider, ..page });
     }
     let mut page = match (request.after_seq, request.before_seq) {
         (Some(_), Some(_)) => return Err(Reason::Malformed.into()),
@@ -64,9 +69,9 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read) -> Result<HistoryRes
     // A stream brings the later events themselves.
     if !read.upto_removal {
         let of = (&reader.entity, &reader.view);
-        related::add(hosted, of, (&read.user, request), &mut page, max_bytes).await?;
+        related::add(hosted, of, (user, request), &mut page, max_bytes).await?;
     }
-    Ok(page)
+    Ok(HistoryResponse { outsider, ..page })
 }
 
 /// Where a session's streams begin, in a cluster of this level.
@@ -74,6 +79,7 @@ pub(crate) async fn heads(
     hosted: &HostedShard,
     heads: &Heads,
     level: ApplyLevel,
+    now: StampMs,
 ) -> Result<Vec<ConversationState>, NotRead> {
     if heads.conversations.len() > limits::HEADS_PER_QUERY {
         return Err(Reason::TooManySubscriptions.into());
@@ -95,6 +101,7 @@ pub(crate) async fn heads(
         false => Ok(refused_state(conversation, Reason::BadId)),
     });
     let mut states: Vec<_> = states.collect::<Result<_, _>>()?;
+    public::admit_outsiders(hosted, heads, now, &mut states).await?;
     if level < receive::SINCE {
         states.iter_mut().for_each(|state| state.told = None);
     }

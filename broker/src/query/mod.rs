@@ -15,6 +15,7 @@ mod lists;
 mod paging;
 mod participants;
 mod permissions;
+mod public;
 mod reactions;
 pub(crate) mod reader;
 mod receipts;
@@ -58,6 +59,7 @@ public_queries! {
     conversations::ListBans,
     conversations::ListLinks,
     conversations::ListParticipants,
+    conversations::ListPublic,
     messages::CountReceipts,
     messages::ListReactions,
     messages::ListScheduled,

@@ -124,6 +124,7 @@ pub fn commands() -> Vec<Command> {
         ("a", direct_id.as_str(), direct),
         ("a", "r", restored),
         ("a", "x", removed),
+        ("a", "lobby", public_group()),
         ("a", "ann", user()),
         ("", "", meta()),
         ("", "", vec![op!(RaiseSeqFloor { floor: 1 << 32 })]),
@@ -176,6 +177,24 @@ fn group() -> Vec<Op> {
         forget(Step::Events(message!(ForgetEvents { contents: vec![3], senders: vec![3], subjects: vec![2] }))),
         forget(Step::Rows(ForgetRows { rows: vec![name(Kind::Participant, b"bob")] })),
         op!(Expire { first_seq: 4, rows: vec![name(Kind::Related, &3u64.to_be_bytes())] }),
+    ]
+}
+
+/// The fields that a backend uses. The first message has seq 6.
+#[rustfmt::skip]
+fn public_group() -> Vec<Op> {
+    let (admin, owner, fields) = (|| actor("admin"), v1::Role::Owner as i32, || [("k".to_owned(), "v".to_owned())].into());
+    let (details, permissions) = (message!(v1::Details { title: Some("t".into()) }), message!(v1::Permissions { public: Some(true) }));
+    let setup = CreateSetup { without_actor: true, roles: [("ann".to_owned(), owner)].into(), details: Some(details), permissions: Some(permissions) };
+    let item = |key: &'static str| message!(RunItem { body: "hi".into(), body_crc: crc32fast::hash(b"hi"), client_key: Some(message!(ClientKey { client_id: key.into() })) });
+    let after = Some(Box::new(Predecessor { user: "admin".into(), client_id: "k/0".into() }));
+    vec![
+        op!(Create { actor: admin(), kind: v1::ConversationKind::Group as i32, participants: vec!["ann".into()], setup: Some(Box::new(setup)) }),
+        op!(Join { actor: actor("bob"), public: true }),
+        op!(SendRun { actor: admin(), items: vec![RunItem { fields: fields(), silent: true, system: true, ..item("k/0") }] }),
+        op!(SendRun { actor: actor("ann"), items: vec![RunItem { needs_role: owner, after, ..item("k/1") }] }),
+        op!(Relate { actor: actor("ann"), seq: 7, relation: v1::Relation::Edit as i32, author: "ann".into(), body: "ho".into(), fields: fields(), needs_role: owner }),
+        op!(SetPermissions { actor: actor("ann"), permissions: Some(message!(v1::Permissions { public: Some(false) })) }),
     ]
 }
 

@@ -16,15 +16,15 @@ export function relate(event: Event, later: Event, user: string): Event {
   }
   if (later.aboutSeq !== event.seq) return event;
   if (later.relation === Relation.REPLY && later.seq > event.repliedSeq) {
-    const unreadReplies = later.sender === user ? 0 : event.unreadReplies + 1;
+    const unreadReplies = later.sender === user ? 0 : event.unreadReplies + (later.silent ? 0 : 1);
     return { ...event, replies: event.replies + 1, repliedSeq: later.seq, unreadReplies };
   }
   if (event.deleted) return event;
   switch (later.relation) {
     case Relation.EDIT: {
-      const { content, contentType, entities, seq } = later;
+      const { content, contentType, entities, fields, seq } = later;
       return seq > event.editedSeq && !later.deleted
-        ? { ...event, content, contentType, entities, editedSeq: seq }
+        ? { ...event, content, contentType, entities, fields, editedSeq: seq }
         : event;
     }
     case Relation.DELETED:
@@ -33,6 +33,7 @@ export function relate(event: Event, later: Event, user: string): Event {
         deleted: true,
         content: { case: undefined },
         entities: [],
+        fields: {},
         reactions: [],
         pinned: false,
         poll: undefined,

@@ -44,6 +44,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// The shard of a conversation or a user.
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason>;
 
+    /// All shards in ascending order, the meta shard included; empty while the placement is unknown.
+    fn shards(&self) -> Vec<ShardId>;
+
     /// The rules that the cluster follows: a newer command is proposed to nobody.
     fn level(&self) -> ApplyLevel;
 

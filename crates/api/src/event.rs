@@ -57,6 +57,7 @@ fn relate(events: &mut [Event], (app, conversation): (&str, &str), related: &[Re
             let edit = Item { item: Some(item::Item::Record(about.edit.clone())) };
             let edit = named(app, conversation, &[edit])?.pop().unwrap_or_default();
             (event.content, event.content_type, event.entities) = (edit.content, edit.content_type, edit.entities);
+            event.fields = edit.fields;
         }
     }
     Ok(())
@@ -111,6 +112,9 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         vanish_after_read_ms: header.vanish_after_read_ms,
         from_seq: header.from_seq,
         entities: header.entities,
+        fields: header.fields,
+        silent: header.silent,
+        system: header.system,
         ..Event::default()
     }
 }

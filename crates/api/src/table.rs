@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use stentor_engine::limits;
 use stentor_proto::{
     Message,
-    internal::change_participant::Change,
+    internal::{Audience, change_participant::Change},
     method::{self, Method, Retry, Visitor, conversations, gateways, messages, presence, users},
     reason::Reason,
     v1::{self, HistoryRequest, HistoryResponse, Refusal, Sent, request::Call, response},
@@ -58,6 +58,8 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         conversations::AddParticipant => h.change(claims, request, Change::Add),
         conversations::RemoveParticipant => h.change(claims, request, Change::Remove),
         conversations::ChangeRole => h.change(claims, request, Change::Role),
+        conversations::ChangeParticipants => h.change_participants(claims, request),
+        conversations::ListPublic => h.list_public(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
         conversations::Show => h.show(claims, request),
         conversations::List => h.list(claims, request, via.max_bytes_or(usize::MAX)),
         conversations::Update => h.update(claims, request),
@@ -68,6 +70,8 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         conversations::Join => h.join(claims, request),
         conversations::AnswerApplicant => h.answer_applicant(claims, request),
         messages::Send => send(h, claims, request, via),
+        messages::SendBatch => h.send_batch(claims, request),
+        messages::DeleteBatch => h.delete_batch(claims, request),
         messages::React => h.react(claims, request),
         messages::Edit => h.edit(claims, request),
         messages::Delete => h.delete(claims, request),
@@ -76,7 +80,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         messages::EndPoll => h.end_poll(claims, request),
         messages::Schedule => h.schedule(claims, request),
         messages::Unschedule => h.unschedule(claims, request),
-        messages::History => history(h, claims, request, via),
+        messages::History => history(h, (claims, Audience::Public), request, via),
         messages::ReadThread => h.read_thread(claims, request),
         messages::CountReceipts => h.count_receipts(claims, request),
         messages::GetSendState => h.send_state(claims, request),
@@ -94,7 +98,31 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
     Ok(handler)
 }
 
+/// The handler of a method for a guest. This is an allow-list: all other methods, present or future, are refused.
+pub(crate) fn guest_handler(path: &str) -> Result<Handler, Refusal> {
+    let allowed: Handler = match path {
+        conversations::Show::PATH => |h, claims, call, _| {
+            serve::<conversations::Show, _>(call, move |request| h.show_to(claims, request, Audience::Guest))
+        },
+        messages::History::PATH => |h, claims, call, via| {
+            serve::<messages::History, _>(call, move |request| history(h, (claims, Audience::Guest), request, via))
+        },
+        conversations::ListPublic::PATH | gateways::Locate::PATH => return handler(path),
+        _ => return Err(Reason::GuestReadOnly.refusal()),
+    };
+    Ok(allowed)
+}
+
 impl Handlers {
+    /// Serves a `Request` frame of a guest.
+    pub async fn guest_request(&self, claims: &Claims, call: Option<Call>, max_bytes: usize) -> response::Result {
+        let served = async {
+            let handler = guest_handler(call.as_ref().and_then(method::path_of).unwrap_or_default())?;
+            handler(self, claims, call.ok_or(Reason::Internal)?, Via::Frame(max_bytes)).await
+        };
+        served.await.unwrap_or_else(response::Result::Refusal)
+    }
+
     /// Serves a `Request` frame. The response holds at most `max_bytes` of events or list entries.
     pub async fn request(&self, claims: &Claims, call: Option<Call>, max_bytes: usize) -> response::Result {
         let served = async {
@@ -157,12 +185,17 @@ async fn send(h: &Handlers, claims: &Claims, request: v1::Send, via: Via) -> Res
 }
 
 /// Devices decode event records themselves. Other callers also get the events with named fields.
-async fn history(h: &Handlers, claims: &Claims, request: HistoryRequest, via: Via) -> Result<HistoryResponse, Refusal> {
+async fn history(
+    h: &Handlers,
+    (claims, audience): (&Claims, Audience),
+    request: HistoryRequest,
+    via: Via,
+) -> Result<HistoryResponse, Refusal> {
     if let Via::Frame(max_bytes) = via {
-        return h.history(claims, request, max_bytes).await;
+        return h.history_for(claims, audience, request, max_bytes).await;
     }
     let conversation = request.conversation.clone();
-    let mut page = h.history(claims, request, limits::PAGE_BYTES).await?;
+    let mut page = h.history_for(claims, audience, request, limits::PAGE_BYTES).await?;
     page.events = event::of_page(claims.app.as_str(), &conversation, &page)?;
     if via == Via::Json {
         // In JSON, these would only repeat `events` in base64.

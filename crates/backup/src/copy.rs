@@ -10,6 +10,7 @@ use stentor_engine::{
         forget::Named,
         guard::Recount,
         leaving::Leaving,
+        public,
         relate::{is_empty, recount},
     },
     key::{Kind, Parts},
@@ -257,7 +258,8 @@ impl<'a, T: Target> Copying<'a, T> {
             self.add(Kind::Details, Bytes::new(), details.into()).await?;
         }
         let settings = if head.first_seq > 1 { std::mem::take(&mut self.settings) } else { self.guard.rows(&mut head) };
-        for (kind, sub, row) in [settings, self.named.rows(|user| present.contains(user.as_bytes()))].concat() {
+        for (kind, sub, mut row) in [settings, self.named.rows(|user| present.contains(user.as_bytes()))].concat() {
+            public::close(&mut row);
             self.add(kind, sub, row).await?;
         }
         for (sub, mut row) in std::mem::take(&mut self.erased) {

@@ -17,6 +17,9 @@ pub struct ContextArgs {
     /// Act as this user (needs a key that signs a token: --dir or --signing-key); default: the first user of cluster.json
     #[arg(long, value_name = "USER")]
     pub user: Option<String>,
+    /// Act as this user through an admin token; not for commands that open a session
+    #[arg(long, value_name = "USER", conflicts_with_all = ["user", "device"])]
+    pub as_user: Option<String>,
     /// Act as exactly this device; default: the first free cli-N
     #[arg(long, value_name = "DEVICE")]
     pub device: Option<String>,

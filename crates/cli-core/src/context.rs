@@ -4,7 +4,7 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use stentor_proto::ids::{DeviceId, UserId};
-use stentor_transport::Address;
+use stentor_transport::{Address, for_app::ForApp};
 
 use crate::{
     args::{ContextArgs, TokenArgs},
@@ -63,6 +63,9 @@ impl AppKey {
 
 /// For `send`, `tail` and `history`.
 pub(crate) fn session(args: &ContextArgs) -> Result<SessionContext, Failure> {
+    if args.as_user.is_some() {
+        return Err(Failure::misuse("this command opens a device's session, which --as-user cannot do: use --user"));
+    }
     let cluster = cluster(args)?;
     let ca = ca(args, cluster.as_ref())?;
     let gateways = gateways(args, cluster.as_ref())?;
@@ -130,6 +133,12 @@ pub fn own_devices(args: &ContextArgs, user: &str) -> Result<OwnDevices, Failure
 
 /// For `conversation`: calls in a user's name.
 pub fn api(args: &ContextArgs) -> Result<ApiContext, Failure> {
+    if let Some(user) = &args.as_user {
+        let mut context = admin(&ContextArgs { as_user: None, ..args.clone() })?;
+        let target = ForApp { app: context.credential.app()?, user: Some(UserId::new(user)?) };
+        context.credential = context.credential.for_app(target);
+        return Ok(context);
+    }
     api_with(args, |key, cluster| {
         let device = args.device.as_deref().map(DeviceId::new).transpose()?;
         key.credential(&acting_user(args, cluster)?, device, false)
@@ -139,6 +148,9 @@ pub fn api(args: &ContextArgs) -> Result<ApiContext, Failure> {
 /// For `admin`. The token of `cluster.json` is for those who have no more than that file: it may have expired since the
 /// cluster was started.
 pub fn admin(args: &ContextArgs) -> Result<ApiContext, Failure> {
+    if args.as_user.is_some() {
+        return Err(Failure::misuse("this needs an admin's rights, which --as-user gives up"));
+    }
     api_with(args, |key, cluster| match cluster {
         Some(cluster) if args.signing_key.is_none() && !key.key.private_key.exists() => {
             Ok(Credential::Token(cluster.admin_token.clone()))

@@ -69,6 +69,12 @@ struct Line<'a> {
     vanish_after_read_ms: Option<u64>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     entities: Vec<EntityLine>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    fields: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    silent: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    system: bool,
 }
 
 /// What an event does about an earlier one, or its conversation.
@@ -124,6 +130,9 @@ pub fn permissions(told: &Permissions) -> Value {
                 _ => json!(short(role.as_str_name(), "ROLE_")),
             };
         }
+    }
+    if let Some(is_public) = told.public {
+        value["public"] = json!(is_public);
     }
     if let Some(seconds) = told.slow_mode_s {
         value["slow_mode_s"] = json!(seconds);
@@ -201,6 +210,9 @@ pub fn print_of_app(output: Output, app: Option<&str>, conversation: &str, event
         unread_replies: related.map(|related| related.unread_replies).filter(|&unread| unread > 0),
         vanish_after_read_ms: event.vanishes_after_read.map(|after| after.as_millis() as u64),
         entities: event.entities.iter().map(|entity| EntityLine::from(&entity.clone().into())).collect(),
+        fields: event.extras().fields.clone(),
+        silent: event.extras().silent,
+        system: event.extras().system,
     })
 }
 

@@ -2,6 +2,7 @@
 //! creation.
 
 pub(crate) mod args;
+mod public;
 
 use std::time::Duration;
 
@@ -52,6 +53,8 @@ pub(crate) async fn run(api: &Api, verb: AccessVerb, output: Output) -> Result<(
         AccessVerb::Bans(at) => bans(api, checked(at.conversation)?, output).await,
         AccessVerb::Link(verb) => link(api, verb, output).await,
         AccessVerb::Join { link, .. } => join(api, link, output).await,
+        AccessVerb::ListPublic { prefix, .. } => public::list(api, prefix, output).await,
+        AccessVerb::JoinPublic(at) => public::join(api, checked(at.conversation)?, output).await,
         AccessVerb::Requests(at) => requests(api, checked(at.conversation)?, output).await,
         AccessVerb::Accept(of) => answer(api, of, false, output).await,
         AccessVerb::Refuse(of) => answer(api, of, true, output).await,
@@ -77,6 +80,7 @@ fn change(needed: &NeededArgs) -> Permissions {
         change_details: role(needed.change_details),
         delete_messages: role(needed.delete_messages),
         slow_mode_s: None,
+        public: needed.public,
     }
 }
 

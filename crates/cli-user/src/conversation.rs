@@ -24,16 +24,17 @@ use stentor_proto::{
 
 use crate::{
     access,
-    conversation::args::{ConversationVerb, HistoryShown, Kind, Role},
+    conversation::args::{ConversationVerb, HistoryShown, Kind, Role, SetupArgs},
     view,
 };
 
 /// Calls the verb.
 pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Failure> {
-    let api = Api::new(&context::api(verb.context())?)?;
+    let needs_admin = matches!(&verb, ConversationVerb::Create { setup, .. } if setup.without_caller);
+    let api = Api::new(&if needs_admin { context::admin(verb.context())? } else { context::api(verb.context())? })?;
     match verb {
-        ConversationVerb::Create { kind, id, participants, history, .. } => {
-            let request = create_request(kind, id, participants, history)?;
+        ConversationVerb::Create { kind, id, participants, history, setup, .. } => {
+            let request = with_setup(create_request(kind, id, participants, history)?, setup);
             let answer = api.call::<conversations::Create>(request).await?;
             output.result(&json!({ "conversation": answer.conversation, "seq": answer.seq }), &answer.conversation)
         }
@@ -59,7 +60,9 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
         ConversationVerb::Show(at) => {
             let request = ShowRequest { conversation: at.conversation, linearizable: true };
             let shown = api.call::<conversations::Show>(request.clone()).await?;
-            let users = all_participants(&api, &request.conversation).await?;
+            // An outsider of a public conversation has no role, and cannot list its participants.
+            let is_outsider = shown.role() == v1::Role::Unspecified && shown.since_seq > 0;
+            let users = if is_outsider { None } else { all_participants(&api, &request.conversation).await? };
             print_one(output, &shown, users.as_deref())
         }
         ConversationVerb::List { archived, .. } => list_all(&api, archived, output).await,
@@ -90,6 +93,14 @@ fn create_request(
         history_full: history == HistoryShown::Full,
         ..Default::default()
     })
+}
+
+fn with_setup(mut request: CreateRequest, setup: SetupArgs) -> CreateRequest {
+    request.roles = setup.owners.iter().map(|user| (user.clone(), v1::Role::Owner as i32)).collect();
+    request.participants.extend(setup.owners);
+    request.details = setup.title.map(|title| v1::Details { title: Some(title), ..Default::default() });
+    request.permissions = setup.public.then(|| v1::Permissions { public: Some(true), ..Default::default() });
+    CreateRequest { without_caller: setup.without_caller, ..request }
 }
 
 fn participant_request(conversation: &str, user: &str, role: Option<Role>) -> Result<ParticipantRequest, Failure> {

@@ -24,11 +24,12 @@ use stentor_proto::{
     },
 };
 
-use crate::message::args::MessageVerb;
+use crate::message::{args::MessageVerb, content::args::ContentVerb};
 
 /// Calls the verb.
 pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure> {
-    let api = Api::new(&context::api(verb.context())?)?;
+    let needs_admin = matches!(verb, MessageVerb::Content(ContentVerb::Send { system: true, .. }));
+    let api = Api::new(&if needs_admin { context::admin(verb.context())? } else { context::api(verb.context())? })?;
     match verb {
         MessageVerb::Reply { at, seq, text, entities } => {
             let conversation = checked(at.conversation)?;
@@ -43,10 +44,11 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
             let request = ReactRequest { conversation, seq, reaction, remove, ..Default::default() };
             tell(output, api.call::<messages::React>(request).await?.seq)
         }
-        MessageVerb::Edit { at, seq, text, entities } => {
+        MessageVerb::Edit { at, seq, text, fields, entities } => {
+            let fields = fields.into_iter().collect();
             let entities = content::entities(&text, entities)?;
             let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
-            let request = EditRequest { conversation, seq, text, entities, ..EditRequest::default() };
+            let request = EditRequest { conversation, seq, text, entities, fields, ..EditRequest::default() };
             tell(output, api.call::<messages::Edit>(request).await?.seq)
         }
         MessageVerb::Delete { at, seq } => {
@@ -89,8 +91,9 @@ async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
 
 async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        MessageVerb::Schedule { to, text, after, at, client_id } => {
-            let message = Some(Send { conversation: checked(to.conversation)?, text, ..Send::default() });
+        MessageVerb::Schedule { to, text, fields, after, at, client_id } => {
+            let fields = fields.into_iter().collect();
+            let message = Some(Send { conversation: checked(to.conversation)?, text, fields, ..Send::default() });
             let (at_ms, client_id) = (at.unwrap_or(from_now(after.unwrap_or_default())), client_id.unwrap_or_default());
             let id = api.call::<messages::Schedule>(ScheduleRequest { message, at_ms, client_id }).await?.id;
             output.result(&json!({ "id": id, "at_ms": at_ms }), &id.to_string())

@@ -74,6 +74,19 @@ impl View {
         self
     }
 
+    /// The view of an outsider of a conversation that is public from this seq on. The reader's own row no longer counts.
+    #[must_use]
+    pub fn into_outsider(self, public_from: u64) -> Self {
+        let from = if self.conversation.history_full { 1 } else { public_from };
+        let row = ParticipantRow { stays: vec![Stay { from, to: 0 }], ..ParticipantRow::default() };
+        Self { participant: Some(row), admin: false, ..self }
+    }
+
+    /// Whether this is an outsider's view. Its role is `Unspecified`, which is below all others.
+    pub fn is_outsider(&self) -> bool {
+        self.role() == Some(Role::Unspecified)
+    }
+
     fn stays(&self) -> &[Stay] {
         self.participant.as_ref().map_or(&[], |p| &p.stays)
     }
@@ -273,7 +286,7 @@ pub fn role(participant: &ParticipantRow) -> Option<Role> {
 /// changes of participants are not.
 pub fn is_unread(event: &EventHeader, user: &str) -> bool {
     let is_said = matches!(event.kind(), EventKind::Message | EventKind::Action) && !event.erased;
-    is_said && event.sender != user.as_bytes()
+    is_said && !event.silent && event.sender != user.as_bytes()
 }
 
 /// Whether a participant of this role may send.

@@ -7,7 +7,7 @@ use stentor_proto::{
     ids::Seq,
     reason::Reason,
     record::{self, BadRecord},
-    v1::{EventHeader, EventKind, Item, item},
+    v1::{EventHeader, EventKind, Item, Relation, item},
 };
 
 /// What to do with what was just put in.
@@ -342,9 +342,16 @@ pub struct PushRun {
     pub last: Seq,
     /// (user, seq of his removal); nearly always empty.
     pub removals: Vec<(Bytes, Seq)>,
+    /// Users who were added or restricted, and an empty name for a change of permissions; nearly always empty.
+    pub access_changes: Vec<Bytes>,
 }
 
 impl PushRun {
+    /// Whether the push can change what this outsider of a public conversation may read.
+    pub fn changes_access_of(&self, user: &str) -> bool {
+        self.access_changes.iter().any(|subject| subject.is_empty() || subject == user.as_bytes())
+    }
+
     /// The push as one reader's stream sees it.
     pub fn for_user(&self, user: &str) -> Run {
         let removed_at = self.removals.iter().find(|(who, _)| who == user.as_bytes()).map(|&(_, at)| at);
@@ -358,12 +365,20 @@ pub fn run_of_records(records: &[Bytes]) -> Result<PushRun, BadRun> {
     for record in records {
         let header = header(record)?;
         let seq = Seq(header.seq);
-        let run =
-            run.get_or_insert_with(|| PushRun { first: seq, last: Seq(seq.0.saturating_sub(1)), removals: Vec::new() });
+        let run = run.get_or_insert_with(|| PushRun {
+            first: seq,
+            last: Seq(seq.0.saturating_sub(1)),
+            removals: Vec::new(),
+            access_changes: Vec::new(),
+        });
         if seq.0 == 0 || seq.0 == u64::MAX || seq.0 != run.last.0 + 1 {
             return Err(BadRun::NotDense(run.last));
         }
         run.last = seq;
+        let is_restriction = matches!(header.relation(), Relation::Permissions | Relation::Restricted);
+        if is_restriction || header.kind() == EventKind::ParticipantAdded {
+            run.access_changes.push(header.subject.clone());
+        }
         if let Some((user, true)) = removal(&header) {
             run.removals.push((user, seq));
         }

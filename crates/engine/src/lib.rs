@@ -5,6 +5,7 @@
 #![allow(refining_impl_trait_internal, reason = "each `Operation` chooses its result types")]
 
 pub mod entities;
+pub mod fields;
 // Outside `cfg_if!`, because its exported macro is used by path.
 #[cfg(feature = "server")]
 pub mod kinds;

@@ -40,7 +40,9 @@ pub const EVERYBODY: &str = "/";
 
 /// How many replies a reader is shown as unread. `apply` must not use it: released levels ignore [`EVERYBODY`].
 pub fn unread_reply_count(related: &RelatedRow, reader: &str) -> usize {
-    unread_replies(related, reader).len().min(unread_replies(related, EVERYBODY).len())
+    let is_counted = |seq: &&u64| related.silent_replies.binary_search(seq).is_err();
+    let count = |reader| unread_replies(related, reader).iter().filter(is_counted).count();
+    count(reader).min(count(EVERYBODY))
 }
 
 /// The replies to an event that a reader has not read.

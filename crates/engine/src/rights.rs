@@ -137,6 +137,7 @@ impl Rights {
             change_details: needed(Permission::ChangeDetails),
             delete_messages: needed(Permission::DeleteMessages),
             slow_mode_s: self.set.slow_mode_s,
+            public: self.set.public,
         }
     }
 
@@ -271,7 +272,7 @@ mod tests {
 
     fn rights(kind: ConversationKind, participant: &ParticipantRow, set: Permissions) -> Rights {
         let head = ConversationRow { kind: kind as i32, ..ConversationRow::default() };
-        Rights::new(&head, Some(participant), Some(&AccessRow { permissions: Some(set) }), false)
+        Rights::new(&head, Some(participant), Some(&AccessRow { permissions: Some(set), public_from: 0 }), false)
     }
 
     fn allowed(rights: &Rights) -> Vec<Permission> {

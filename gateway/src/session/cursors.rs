@@ -9,6 +9,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{ConversationId, Seq, ShardId},
+    internal::Audience,
     reason::Reason,
     v1::{self, Refusal},
 };
@@ -48,7 +49,7 @@ impl Session {
             // Counted like a call: each holds a question open.
             self.server.call_started();
             let conversations = moves.iter().map(|(_, conversation, _)| conversation.as_str().into()).collect();
-            let frame = self.heads_of(shard, conversations);
+            let frame = self.heads_of(shard, conversations, Audience::Unspecified);
             let ticket = self.ticket(Purpose::CursorHeads { moves });
             self.core.ask(shard, frame, ticket);
         }

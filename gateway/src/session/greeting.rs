@@ -24,7 +24,7 @@ use stentor_proto::{
 use stentor_transport::quic::{FrameReader, ReadError};
 use tokio::time::timeout;
 
-use super::{HELLO_TIMEOUT, Outgoing, Rates, Session, Streams, bad_frame, next_use_ms, unexpected};
+use super::{HELLO_TIMEOUT, Outgoing, Rates, Session, Streams, bad_frame, guests, next_use_ms, unexpected};
 use crate::{
     core::{Core, Who},
     inbox::{Inbox, Reply, answer_to},
@@ -87,6 +87,13 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
         return Err(Reason::Unavailable.with("no broker has told this gateway the cluster's placement"));
     }
     let caller = core.keys().verify(&hello.token, core.wall_ms() / 1_000)?;
+    if caller.guest {
+        let mut session = guests::open(core, caller, server)?;
+        session.out.push(welcome(core, &session.who, &greeting, SessionNo(0)));
+        session.frame_bytes = frames::longest(&hello, core.config.limits.max_frame_bytes);
+        session.with_deleted = hello.with_deleted;
+        return Ok(session);
+    }
     let Some(device) = caller.device.clone() else {
         return Err(Reason::Unauthenticated.with("the token names no device"));
     };

@@ -22,6 +22,10 @@ use crate::{
 impl Session {
     /// Reads the list and watches its head. Both begin at once: what changes before the head is registered shows by it.
     pub(super) fn follow_user(&mut self) {
+        // The list belongs to the user of that id.
+        if self.is_guest() {
+            return self.listed();
+        }
         if let Ok(shard) = self.core.shard_of(&self.who.app, self.who.user.as_str()) {
             let topic = Topic::User(self.who.user.as_str());
             // Without a place the list is only read once: the session lives on.

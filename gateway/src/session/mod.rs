@@ -4,6 +4,7 @@
 
 mod cursors;
 mod greeting;
+mod guests;
 mod list;
 mod outgoing;
 mod presence;
@@ -248,6 +249,8 @@ impl Session {
         let Some(frame) = frame else { return Ok(()) };
         self.core.metrics.device_frame(&frame);
         self.server.frame(&frame).map_err(Reason::refusal)?;
+        let frame = if self.is_guest() { self.filter_guest_frame(frame)? } else { Some(frame) };
+        let Some(frame) = frame else { return Ok(()) };
         self.note_activity(&frame);
         match frame {
             // `Server::frame` lets a second one never through.

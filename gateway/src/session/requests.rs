@@ -59,6 +59,11 @@ impl Session {
         // What stands around the shortest events in a frame is a tenth of them.
         let max_bytes = (self.core.config.limits.max_frame_bytes - limits::FRAME_OVERHEAD_BYTES) / 10 * 9;
         let claims = self.claims();
+        if self.is_guest() {
+            return self
+                .calls
+                .push(Box::pin(async move { (id, handlers.guest_request(&claims, call, max_bytes).await) }));
+        }
         self.calls.push(Box::pin(async move { (id, handlers.request(&claims, call, max_bytes).await) }));
     }
 

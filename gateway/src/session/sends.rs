@@ -4,7 +4,7 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use stentor_engine::{command, effect::Outcome, limits};
+use stentor_engine::{command, conversation::extras, effect::Outcome, limits};
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, ShardId},
@@ -99,13 +99,19 @@ impl Session {
             return Ok(());
         }
         let (largest, mut invalid) = (self.core.config.limits.max_body_bytes, Vec::new());
-        let check = |(place, item)| {
+        let has_entities = !self.admin && items.iter().any(|item| !item.entities.is_empty());
+        let config = has_entities.then(|| self.core.keys().config(&self.who.app));
+        let policy = config.as_ref().and_then(|config| config.policy.as_ref());
+        // Other sends of an admin's device have the rights of its user.
+        let as_admin = self.admin && items.iter().all(|item| item.system);
+        let check = |(place, mut item): (usize, RunItem)| {
+            item.needs_role = extras::needed_role(policy, &item.entities);
             let (item, refusal) = command::try_item(item, largest);
             invalid.extend(refusal.map(|refusal| (place, refusal)));
             item
         };
         let run = internal::SendRun {
-            actor: Some(command::actor(&self.who.user, Some(&self.who.device), false)),
+            actor: Some(command::actor(&self.who.user, Some(&self.who.device), as_admin)),
             send_no,
             done_no,
             session_no: self.server.session_no().0,

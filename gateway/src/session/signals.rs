@@ -81,7 +81,7 @@ impl Session {
     pub(super) fn hint_came(&mut self, place: Place, frame: &Bytes) {
         // Events and pages come first: these fill a quarter of the queue at most.
         let room = (limits::SESSION_QUEUE_BYTES / 4).saturating_sub(self.out.bytes());
-        if self.reads_at(place) && frame.len() <= room {
+        if self.reads_at(place) && !self.streams.outside.contains(&place) && frame.len() <= room {
             self.out.push_shared(frame.clone());
         } else {
             self.drop_signal();

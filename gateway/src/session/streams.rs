@@ -74,6 +74,8 @@ pub(super) struct Streams {
     /// Those that stand where the gateway stands, sorted: what they are is put together again when something comes
     /// (`Delivery::live_at`).
     resting: Vec<Place>,
+    /// Public conversations that the user follows as an outsider.
+    pub(super) outside: BTreeSet<Place>,
     /// Streams that may rest from now on.
     tired: Vec<u32>,
     /// Conversations whose stream ended and is to begin once more, when the news of this turn are through.
@@ -253,6 +255,12 @@ impl Session {
     /// How far a conversation was handed on, if it is followed. Nothing before its head is known: where the device says
     /// that it stands is only a claim until then.
     pub(super) fn delivered(&self, conversation: &str) -> Option<Seq> {
+        // An outsider has no cursors.
+        if !self.streams.outside.is_empty()
+            && self.streams.outside.contains(&self.core.find(&self.who.app, conversation)?)
+        {
+            return None;
+        }
         let id = match self.followed(conversation)? {
             Followed::Awake(id) => id,
             Followed::Resting(place) => return self.core.rests_at(place, &self.inbox),
@@ -367,7 +375,8 @@ impl Session {
         }
     }
 
-    fn unwatch(&self, place: Place) {
+    fn unwatch(&mut self, place: Place) {
+        self.streams.outside.remove(&place);
         self.core.unwatch(place, self.place, &self.inbox);
         self.core.metrics.subscriptions.dec();
     }

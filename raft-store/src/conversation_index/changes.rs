@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_engine::{
+    conversation::public,
     key::{Entity, Kind, Parts, RowKey},
     rows::Row,
 };
@@ -41,6 +42,11 @@ impl Change {
                 let differs = before.map(|head| head.is_some()) != Some(after.is_some());
                 let entry = differs.then(|| (keys::directory(parts.app, parts.id), after.is_some()));
                 (entry, before.flatten().zip(after).is_none_or(|(before, after)| affects_expiry(before, after)))
+            }
+            Kind::Access => {
+                let is_public = public::since(after).is_some();
+                let differs = before().map(|row| public::since(row).is_some()) != Some(is_public);
+                (differs.then(|| (keys::public(parts.app, parts.id), is_public)), false)
             }
             Kind::Hold | Kind::Details => (None, true),
             kind if keys::USER_KINDS.contains(&kind) && before().map(|row| row.is_some()) != Some(after.is_some()) => {

@@ -5,6 +5,7 @@
 //! user         2 │ hash of app and user │ row key without its sub key │ hash of a send state's sub key
 //! app expiry   3 │ u8 app_len │ app │ u64 oldest │ key of the head
 //! own expiry   4 │ u64 due │ key of the head
+//! public       9 │ u8 app_len │ app │ id
 //! ```
 //!
 //! User and device names appear only as hashes, so an erasure does not have to rewrite the files of the index.
@@ -16,6 +17,7 @@ const DIRECTORY: u8 = 1;
 const USER: u8 = 2;
 const APP_EXPIRY: u8 = 3;
 const OWN_EXPIRY: u8 = 4;
+const PUBLIC: u8 = 9;
 /// Users choose their names, and a collision would hide one user's conversation from an erasure.
 const HASH_BYTES: usize = 16;
 
@@ -37,6 +39,11 @@ pub(crate) fn conversation(row: &Parts<'_>) -> Option<Entity> {
 /// A conversation's directory entry, or the prefix of all entries whose ids begin with `id`.
 pub(crate) fn directory(app: &[u8], id: &[u8]) -> Vec<u8> {
     [&[DIRECTORY, app.len() as u8], app, id].concat()
+}
+
+/// As [`directory`], for public conversations only.
+pub(crate) fn public(app: &[u8], id: &[u8]) -> Vec<u8> {
+    [&[PUBLIC, app.len() as u8], app, id].concat()
 }
 
 pub(super) fn is_directory(entry: &[u8]) -> bool {

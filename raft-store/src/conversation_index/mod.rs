@@ -10,6 +10,7 @@ use std::{hash::BuildHasher, ops::Range};
 
 use foldhash::fast::FixedState;
 use stentor_engine::{
+    conversation::public,
     key::{self, Class, Kind, Parts, RowKey, SHARD_AREA, prefix_end},
     rows::Row,
 };
@@ -191,7 +192,11 @@ fn derive(
             rows.seek(next);
             continue;
         }
-        if parts.kind != Kind::Conversation {
+        if parts.kind == Kind::Access {
+            if public::since(Some(&decode(key, value)?)).is_some() {
+                emit(&keys::public(parts.app, parts.id), &[])?;
+            }
+        } else if parts.kind != Kind::Conversation {
             keys::user(key, &parts).map_or(Ok(()), |entry| emit(&entry, &[]))?;
         } else if let Some(head) = listed_head(Some(&decode(key, value)?)) {
             let age = view.age(&keys::conversation(&parts).ok_or_else(bad_key)?, head)?;
@@ -208,7 +213,12 @@ fn seek_from(key: &[u8], parts: &Parts<'_>) -> Option<Vec<u8>> {
         return Some(next);
     }
     let entity = &key[..key.len() - parts.sub.len() - 1];
-    match [Kind::Conversation].into_iter().chain(keys::USER_KINDS).find(|kind| *kind >= parts.kind) {
+    match [Kind::Conversation, Kind::Access]
+        .into_iter()
+        .chain(keys::USER_KINDS)
+        .filter(|kind| *kind >= parts.kind)
+        .min()
+    {
         Some(kind) if kind == parts.kind => None,
         Some(kind) => Some([entity, &[kind as u8]].concat()),
         None => Some(prefix_end(entity)),

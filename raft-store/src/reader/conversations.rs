@@ -37,7 +37,27 @@ impl ShardReader {
         after: Option<&ConversationId>,
         limit: usize,
     ) -> Result<Vec<ConversationId>, ReadError> {
-        let entry = |id: &str| keys::directory(app.as_bytes(), id.as_bytes());
+        self.ids(|id| keys::directory(app.as_bytes(), id.as_bytes()), prefix, after, limit).await
+    }
+
+    /// As [`Self::conversations`], for the public ones. The result can name one that is being restored or removed.
+    pub async fn public_conversations(
+        &self,
+        app: &str,
+        prefix: &str,
+        after: Option<&ConversationId>,
+        limit: usize,
+    ) -> Result<Vec<ConversationId>, ReadError> {
+        self.ids(|id| keys::public(app.as_bytes(), id.as_bytes()), prefix, after, limit).await
+    }
+
+    async fn ids(
+        &self,
+        entry: impl Fn(&str) -> Vec<u8>,
+        prefix: &str,
+        after: Option<&ConversationId>,
+        limit: usize,
+    ) -> Result<Vec<ConversationId>, ReadError> {
         let from = after.map(|id| successor(&entry(id.as_str()))).unwrap_or_default().max(entry(prefix));
         let entries = self.index_entries(from..prefix_end(&entry(prefix)), limit).await?;
         let id_at = entry("").len();

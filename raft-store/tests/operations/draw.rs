@@ -216,7 +216,7 @@ impl Draw {
             (self.actor(id), others)
         };
         let history_full = id == "open";
-        Op::Create(Create { actor, kind: kind.into(), participants, history_full, client_key: self.key() })
+        Op::Create(Create { actor, kind: kind.into(), participants, history_full, client_key: self.key(), setup: None })
     }
 
     fn change_participant(&mut self, id: &str) -> Op {

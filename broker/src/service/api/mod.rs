@@ -87,8 +87,11 @@ impl Cluster for Api {
         let (token, target) = ForApp::split(bearer)?;
         let mut caller = view.keys.verify(token, self.node.host.wall_ms() / 1_000)?;
         if let Some(target) = target {
-            let has_operator_key = self.node.operator_keys.lock().iter().any(|key| caller.is_signed_by(key));
-            caller.claims = operator::act_for(has_operator_key, &view.apps, caller.claims, target)?;
+            if target.app != caller.app {
+                let has_operator_key = self.node.operator_keys.lock().iter().any(|key| caller.is_signed_by(key));
+                operator::may_act_for(has_operator_key, &view.apps, &caller, &target)?;
+            }
+            caller = caller.act_for(target)?;
         }
         Ok(caller)
     }
@@ -102,6 +105,10 @@ impl Cluster for Api {
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason> {
         let view = self.node.meta.view().ok_or(Reason::Unavailable)?;
         view.slots.shard_of_id(app.as_str(), id).ok_or(Reason::Unavailable)
+    }
+
+    fn shards(&self) -> Vec<ShardId> {
+        self.node.meta.view().map(|view| view.slots.shards().map(|(shard, _)| shard).collect()).unwrap_or_default()
     }
 
     fn level(&self) -> ApplyLevel {

@@ -7,14 +7,14 @@ use stentor_transport::{
     token::Claims,
 };
 
-/// The claims with which a verified caller acts on `target`. `has_operator_key`: a key that this broker has read from
+/// Checks that a verified caller may act on another app. `has_operator_key`: a key that this broker has read from
 /// the configured source has signed the token.
-pub(super) fn act_for(
+pub(super) fn may_act_for(
     has_operator_key: bool,
     apps: &[AppInfo],
-    claims: Claims,
-    target: ForApp,
-) -> Result<Claims, Refusal> {
+    claims: &Claims,
+    target: &ForApp,
+) -> Result<(), Refusal> {
     if !claims.admin {
         return Err(Reason::AdminOnly.refusal());
     }
@@ -27,6 +27,5 @@ pub(super) fn act_for(
     if !apps.iter().any(|known| known.app == target.app.as_str()) {
         return Err(Reason::WrongApp.with(format!("the cluster has no app {}", quoted(target.app.as_str()))));
     }
-    let admin = target.user.is_none();
-    Ok(Claims { app: target.app, user: target.user.unwrap_or(claims.user), device: None, admin, ..claims })
+    Ok(())
 }

@@ -111,8 +111,8 @@ export function readPage(app: string, asked: HistoryRequest, page: HistoryRespon
     const about = related.get(event.seq);
     if (!about) return event;
     const { $typeName, $unknown, edit, ...counts } = about;
-    const { content, contentType, entities } = edit.length ? readRecord(edit, key) : event;
-    return { ...event, ...counts, content, contentType, entities };
+    const { content, contentType, entities, fields } = edit.length ? readRecord(edit, key) : event;
+    return { ...event, ...counts, content, contentType, entities, fields };
   });
   return { ...page, events, items: [], related: [] };
 }

@@ -92,14 +92,22 @@ fn route(
             ready(Ok::<_, Status>(Response::new(handlers.locate(it.get_ref()))))
         }),
         path => match table::handler(path) {
-            Ok(handler) => serve!(unary, codec::Raw, |it| unary(&handlers, handler, it)),
+            Ok(handler) => {
+                let for_guests = table::guest_handler(path).ok();
+                serve!(unary, codec::Raw, |it| unary(&handlers, (handler, for_guests), it))
+            }
             Err(refusal) => Box::pin(ready(Ok(from_refusal(&refusal).into_http()))),
         },
     }
 }
 
-async fn unary(handlers: &Handlers, handler: Handler, request: Request<Bytes>) -> Result<Response<Bytes>, Status> {
-    let caller = caller(&*handlers.cluster, request.metadata())?;
+async fn unary(
+    handlers: &Handlers,
+    (handler, for_guests): (Handler, Option<Handler>),
+    request: Request<Bytes>,
+) -> Result<Response<Bytes>, Status> {
+    let caller = caller_or_guest(&*handlers.cluster, request.metadata())?;
+    let handler = if caller.guest { for_guests.ok_or_else(read_only)? } else { handler };
     let via = if request.extensions().get::<ReadsJson>().is_some() { Via::Json } else { Via::Grpc };
     let call = v1::request::Call::Rpc(v1::Rpc { method: String::new(), request: request.into_inner() });
     match handler(handlers, &caller.claims, call, via).await {
@@ -122,7 +130,7 @@ async fn subscribe(
     handlers: &Handlers,
     request: Request<SubscribeRequest>,
 ) -> Result<Response<Answers<SubscribeResponse>>, Status> {
-    let caller = caller(&*handlers.cluster, request.metadata())?;
+    let caller = caller_or_guest(&*handlers.cluster, request.metadata())?;
     let events = handlers.cluster.clone().subscribe(&caller, request.get_ref()).map_err(|it| from_refusal(&it))?;
     Ok(Response::new(keep_alive::add(started(events).await?, request.get_ref().keep_alive)))
 }
@@ -152,11 +160,21 @@ pub fn while_good<T: Send + 'static>(handlers: &Handlers, caller: Caller, told: 
     }))
 }
 
-/// Whose token a call carries.
+/// Whose token a call carries. A guest is refused.
 ///
 /// # Errors
 /// The refusal, as the caller gets it.
 pub fn caller(cluster: &dyn Cluster, metadata: &MetadataMap) -> Result<Caller, Status> {
+    let caller = caller_or_guest(cluster, metadata)?;
+    if caller.guest { Err(read_only()) } else { Ok(caller) }
+}
+
+fn read_only() -> Status {
+    from_refusal(&Reason::GuestReadOnly.refusal())
+}
+
+/// Only for methods that treat a guest as an outsider.
+fn caller_or_guest(cluster: &dyn Cluster, metadata: &MetadataMap) -> Result<Caller, Status> {
     let token = bearer(metadata).ok_or_else(|| from_refusal(&Reason::Unauthenticated.refusal()))?;
     cluster.caller(token).map_err(|refusal| from_refusal(&refusal))
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::{FutureExt, StreamExt, stream};
-use stentor_engine::{effect::Outcome, limits};
+use stentor_engine::{effect::Outcome, fields, limits};
 use stentor_proto::{
     reason::Reason,
     v1::{Refusal, Send, SendAnswer, SendRefused, Sent, send_answer::Answer},
@@ -67,7 +67,7 @@ async fn take(sends: &mut Streaming<Send>) -> (Vec<Send>, Option<Status>) {
 }
 
 fn content_bytes(send: &Send) -> usize {
-    send.body.len() + send.text.len()
+    send.body.len() + send.text.len() + fields::header_bytes(&send.fields)
 }
 
 /// Answers in the order of the sends.

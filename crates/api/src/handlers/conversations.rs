@@ -8,7 +8,7 @@ use stentor_proto::{
     Bytes,
     ids::{ConversationId, UserId},
     internal::{
-        self, ChangeDetails, Create, Hold, Lookup, UserConversationState, change_participant::Change, lookup,
+        self, Audience, ChangeDetails, Create, Hold, Lookup, UserConversationState, change_participant::Change, lookup,
         lookup_done,
     },
     reason::Reason,
@@ -29,7 +29,9 @@ impl Handlers {
     pub async fn create(&self, claims: &Claims, request: CreateRequest) -> Result<CreateResponse, Refusal> {
         let host = self.cluster.host();
         let conversation = id_for(host, claims, &request)?;
+        let setup = self.prepare_create(claims, &conversation, &request).await?;
         let create = Create {
+            setup,
             actor: Some(actor(claims)),
             kind: request.kind,
             participants: request.participants.iter().map(|u| Bytes::copy_from_slice(u.as_bytes())).collect(),
@@ -106,7 +108,7 @@ impl Handlers {
     /// Describes a conversation, and how the caller keeps it.
     pub async fn show(&self, claims: &Claims, request: ShowRequest) -> Result<Conversation, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
-        let described = self.describe(claims, request, None);
+        let described = self.show_to(claims, request, Audience::Public);
         let (shown, view) = join(described, self.view(claims, &conversation)).await;
         let view = match view {
             // Another shard knows it, and the conversation can be described without.
@@ -184,6 +186,10 @@ fn as_listed(shown: Conversation, read: u64) -> Conversation {
 /// The new conversation's id: the caller's, a direct one's own, or one that a retry with the same key finds again.
 fn id_for(host: &Host, claims: &Claims, request: &CreateRequest) -> Result<ConversationId, Refusal> {
     if request.kind() == ConversationKind::Direct && request.conversation.is_empty() {
+        if let (true, [one, other]) = (request.without_caller, &request.participants[..]) {
+            let user = |id: &String| UserId::from_field("participants", id);
+            return Ok(ConversationId::direct(&user(one)?, &user(other)?));
+        }
         let [other] = &request.participants[..] else { return Err(Reason::DirectIsFixed.refusal()) };
         return Ok(ConversationId::direct(&claims.user, &UserId::from_field("participants", other)?));
     }
@@ -194,7 +200,7 @@ fn id_for(host: &Host, claims: &Claims, request: &CreateRequest) -> Result<Conve
     conversation_id(&format!("c-{id}"))
 }
 
-fn derived(claims: &Claims, client_id: &str) -> String {
+pub(super) fn derived(claims: &Claims, client_id: &str) -> String {
     let key = format!("{}\0{}\0{client_id}", claims.app, claims.user);
     let half = |seed| twox_hash::XxHash3_64::oneshot_with_seed(seed, key.as_bytes());
     format!("{:016x}{:016x}", half(0), half(1))

@@ -140,15 +140,21 @@ impl Handlers {
         Ok(JoinResponse { conversation: conversation.to_string(), seq, waiting: seq == 0 })
     }
 
-    /// Lets a participant of a space into a conversation that is open to it.
+    /// Lets a participant of a space into a conversation that is open to it, or any user into a public one.
     async fn join_from_space(&self, claims: &Claims, request: JoinRequest) -> Result<JoinResponse, Refusal> {
         if !request.token.is_empty() {
             return Err(Reason::Malformed.with("`token` cannot be combined with `conversation` and `space`"));
         }
         let conversation = conversation_id(&request.conversation)?;
-        self.state(claims, &ConversationId::from_field("space", &request.space)?).await?;
+        let public = request.space.is_empty();
+        if public {
+            self.check_new_users(&claims.app, &[claims.user.as_str()]).await?;
+        } else {
+            self.state(claims, &ConversationId::from_field("space", &request.space)?).await?;
+        }
         let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
-        let join = Join { actor: Some(actor(claims)), space: request.space.into(), client_key, ..Join::default() };
+        let join =
+            Join { actor: Some(actor(claims)), space: request.space.into(), public, client_key, ..Join::default() };
         match self.propose(&claims.app, &conversation, &command::join(&claims.app, &conversation, join)).await? {
             Outcome::Accepted { seq, .. } => {
                 Ok(JoinResponse { conversation: request.conversation, seq: seq.0, waiting: false })

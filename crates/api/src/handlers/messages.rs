@@ -1,14 +1,14 @@
 //! Sends messages, and reads history, receipt counts and a device's send state.
 
-use stentor_engine::{command, effect::Outcome, limits, rules::LEVEL_4};
+use stentor_engine::{command, conversation::extras, effect::Outcome, limits, rules::LEVEL_4};
 use stentor_proto::{
     ids::ConversationId,
-    internal::{ClientKey, Command, Read, ReadThread, RunItem, SendRun},
+    internal::{Audience, ClientKey, Command, Predecessor, Read, ReadThread, RunItem, SendRun},
     method::messages::CountReceipts,
     reason::Reason,
     v1::{
         CountReceiptsRequest, CountReceiptsResponse, HistoryRequest, HistoryResponse, ReadThreadRequest,
-        ReadThreadResponse, Refusal, Send, SendStateRequest, SendStateResponse, Sent,
+        ReadThreadResponse, Refusal, Send, SendStateRequest, SendStateResponse, Sent, TextEntity,
     },
 };
 use stentor_transport::token::Claims;
@@ -19,6 +19,16 @@ use super::{Handlers, actor, client_key, conversation_id, explained};
 impl Handlers {
     /// Sends one message.
     pub async fn send(&self, claims: &Claims, send: Send) -> Result<Sent, Refusal> {
+        self.send_after(claims, send, None).await
+    }
+
+    /// Sends a message, which is refused with `OUT_OF_ORDER` unless its predecessor was accepted.
+    pub(super) async fn send_after(
+        &self,
+        claims: &Claims,
+        send: Send,
+        after: Option<Box<Predecessor>>,
+    ) -> Result<Sent, Refusal> {
         let (conversation, send_no, done_no) = (conversation_id(&send.conversation)?, send.send_no, send.done_no);
         // A number is a key already.
         let keyed = send_no == 0 || !send.client_id.is_empty();
@@ -27,6 +37,7 @@ impl Handlers {
             (_, Some(invalid)) if send_no == 0 => return Err(invalid),
             checked => checked,
         };
+        let item = RunItem { after, ..item };
         let (made, began) = (self.run(claims, &conversation, (send_no, done_no), vec![item]), Instant::now());
         match self.propose(&claims.app, &conversation, &made).await.map_err(|refusal| explained(refusal, invalid))? {
             Outcome::Accepted { seq, stamp, repeat, .. } => {
@@ -64,13 +75,22 @@ impl Handlers {
         command::try_item(command::item_of(send, client_key), self.cluster.max_body_bytes())
     }
 
+    /// The role that the app's policy requires of the caller for a text with these entities; 0: none.
+    pub(super) fn needed_role(&self, claims: &Claims, entities: &[TextEntity]) -> i32 {
+        if claims.admin || entities.is_empty() {
+            return 0;
+        }
+        extras::needed_role(self.cluster.app_config(&claims.app).policy.as_ref(), entities)
+    }
+
     fn run(
         &self,
         claims: &Claims,
         conversation: &ConversationId,
         (send_no, done_no): (u64, u64),
-        items: Vec<RunItem>,
+        mut items: Vec<RunItem>,
     ) -> Command {
+        items.iter_mut().for_each(|item| item.needs_role = self.needed_role(claims, &item.entities));
         // A device of this API has no sessions; its numbers alone keep its order.
         let run = SendRun { actor: Some(actor(claims)), send_no, done_no, session_no: 0, items };
         command::send_run(&claims.app, conversation, run, self.cluster.level())
@@ -80,6 +100,17 @@ impl Handlers {
     pub async fn history(
         &self,
         claims: &Claims,
+        request: HistoryRequest,
+        max_bytes: usize,
+    ) -> Result<HistoryResponse, Refusal> {
+        self.history_for(claims, Audience::Unspecified, request, max_bytes).await
+    }
+
+    /// As [`Self::history`], also for an outsider of a public conversation if the audience allows it.
+    pub(crate) async fn history_for(
+        &self,
+        claims: &Claims,
+        audience: Audience,
         request: HistoryRequest,
         max_bytes: usize,
     ) -> Result<HistoryResponse, Refusal> {
@@ -102,6 +133,7 @@ impl Handlers {
             request: Some(request),
             max_bytes: max_bytes as u32,
             upto_removal: false,
+            audience: audience as i32,
         };
         self.cluster.read(read).await
     }

@@ -1,11 +1,14 @@
 //! The implementations of the API's methods, and their shared helpers. Callers are already authenticated; the shards
 //! authorize them.
 
+mod batches;
 mod conversations;
+mod creation;
 mod guard;
 mod messages;
 mod presence;
 mod profiles;
+mod public;
 pub(crate) mod query;
 mod relations;
 mod schedule;
@@ -91,7 +94,8 @@ impl Handlers {
         for (shard, ids) in by_shard {
             for batch in ids.chunks(limits::HEADS_PER_QUERY) {
                 let (app, user, device) = (claims.app.to_string(), claims.user.to_string(), device.to_owned());
-                let heads = Heads { id: 0, shard: shard.0, app, user, device, conversations: batch.to_vec() };
+                let heads =
+                    Heads { id: 0, shard: shard.0, app, user, device, conversations: batch.to_vec(), audience: 0 };
                 states.extend(self.cluster.heads(heads).await?.into_iter().map(|it| (it.conversation.clone(), it)));
             }
         }

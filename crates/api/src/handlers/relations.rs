@@ -27,6 +27,7 @@ pub(super) struct Earlier {
     /// The event that it answers; 0: none.
     answers: u64,
     poll: Option<PollRules>,
+    is_system: bool,
 }
 
 impl Handlers {
@@ -39,13 +40,19 @@ impl Handlers {
 
     /// Puts other words in the place of a message's.
     pub async fn edit(&self, claims: &Claims, request: EditRequest) -> Result<RelateResponse, Refusal> {
-        let Earlier { author, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
+        let Earlier { author, is_system, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
+        // A user can have the same id as the admin who sent it.
+        if is_system && !claims.admin {
+            return Err(Reason::AdminOnly.with("only an admin token can edit a system message"));
+        }
         let mut words = Send { body: request.body, text: request.text, ..Send::default() };
         let body = words.take_content().map_err(|reason| reason.with("`text` and `body` cannot be combined"))?;
         Reason::BodyTooLarge.at_most(BODY, body.len(), self.cluster.max_body_bytes(), "bytes")?;
         let content_type = request.content_type.into();
         let relate =
             Relate { author, content_type, body, entities: request.entities, ..about(request.seq, Relation::Edit) };
+        let relate =
+            Relate { fields: request.fields, needs_role: self.needed_role(claims, &relate.entities), ..relate };
         self.relate(claims, &request.conversation, relate, &request.client_id).await
     }
 
@@ -131,7 +138,12 @@ impl Handlers {
             return Err(Reason::BadKind.invalid("seq", seq, "the seq of a message or an action"));
         }
         let answers = if header.relation() == Relation::Reply { header.about_seq } else { 0 };
-        Ok(Earlier { poll: poll::rules(&header.content_type, &body), author: header.sender, answers })
+        Ok(Earlier {
+            poll: poll::rules(&header.content_type, &body),
+            author: header.sender,
+            answers,
+            is_system: header.system,
+        })
     }
 }
 

@@ -24,10 +24,12 @@ impl Handlers {
         let (item, invalid) = self.item(send, None);
         invalid.map_or(Ok(()), Err)?;
         let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
-        let schedule = Schedule { item: Some(item), at_ms: request.at_ms, client_key, ..Schedule::default() };
+        let mut schedule = Schedule { item: Some(item), at_ms: request.at_ms, client_key, ..Schedule::default() };
         // A repeat must propose the same command, so the id is a hash. It stays below 2^53, which JSON numbers hold exactly.
         let user = XxHash3_64::oneshot(claims.user.as_str().as_bytes());
         let no = XxHash3_64::oneshot_with_seed(user, &schedule.encode_to_vec()) % (MOST - 1) + 1;
+        // Not part of the id: the policy can change before a repeat.
+        schedule.item.iter_mut().for_each(|item| item.needs_role = self.needed_role(claims, &item.entities));
         let result = self.change_schedule(claims, &conversation, Schedule { no, ..schedule }).await;
         let expected = format!("a time after now ({}) and at most 366 days ahead", self.cluster.host().wall_ms());
         result.map_err(|refusal| explained(refusal, Some(Reason::BadTime.invalid("atMs", request.at_ms, expected))))?;

@@ -13,6 +13,7 @@ use stentor_engine::{
         leaving::Leaving,
         relate::{self, poll::OPTIONS},
     },
+    fields,
     key::Kind,
     rows::Row,
     rules::Rules,
@@ -170,7 +171,7 @@ impl Conversation {
             header.version = self.head.version + u64::from(is_counted);
         }
         if matches!(header.kind(), EventKind::Message | EventKind::Action) {
-            header.message_no = header.message_no.max(self.head.messages + 1);
+            header.message_no = header.message_no.max(self.head.messages + u64::from(!header.silent));
             self.head.messages = header.message_no;
         }
         let numbers = [
@@ -199,8 +200,9 @@ impl Conversation {
     /// What the cluster would say if it were sent now; the checksum of its body.
     fn check(&self, header: &EventHeader, body: &Bytes) -> Result<u32, Reason> {
         entities::check(&header.entities, body)?;
+        fields::check(&header.fields, &header.entities)?;
         if header.erased {
-            return if body.is_empty() { Ok(0) } else { Err(Reason::BadKind) };
+            return if body.is_empty() && header.fields.is_empty() { Ok(0) } else { Err(Reason::BadKind) };
         }
         let (kind, content_type, body) = (header.kind, header.content_type.clone(), body.clone());
         let is_access = header.relation().tells_access();

@@ -82,6 +82,12 @@ pub(super) struct EventLine {
     pub(super) from_seq: u64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) entities: Vec<EntityLine>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) fields: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) silent: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) system: bool,
     /// Its sender or its subject is erased, and has no name.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) erased_user: bool,
@@ -154,6 +160,9 @@ impl EventLine {
             vanish_after_read_ms: header.vanish_after_read_ms,
             from_seq: header.from_seq,
             entities: header.entities.iter().map(EntityLine::from).collect(),
+            fields: header.fields.clone(),
+            silent: header.silent,
+            system: header.system,
             erased_user: header.sender.is_empty() || has_subject(header.kind()) && header.subject.is_empty(),
             pinned: related.is_some_and(|related| related.pinned),
             poll: related.and_then(|related| related.poll.as_ref()).map(stentor_cli_core::event_line::poll),
@@ -227,6 +236,9 @@ impl EventLine {
             from_seq: self.from_seq,
             entities: self.entities.into_iter().map(Into::into).collect(),
             choices: self.choices,
+            fields: self.fields,
+            silent: self.silent,
+            system: self.system,
             time_ms: if shown_ms == stamp_ms { 0 } else { shown_ms },
         };
         Ok(record::Event { header, body })

@@ -47,6 +47,10 @@ fn until(what: &str, ms: u64) -> String {
 pub fn notes(event: &Event) -> String {
     let Some(related) = &event.related else { return String::new() };
     let mut notes = String::new();
+    let extras = event.extras();
+    notes += if extras.system { " (system)" } else { "" };
+    notes += if extras.silent { " (silent)" } else { "" };
+    extras.fields.iter().for_each(|(name, value)| notes += &format!("  {name}={value}"));
     notes += if related.edited { " (edited)" } else { "" };
     notes += if related.pinned { " (pinned)" } else { "" };
     related.reactions.iter().for_each(|it| notes += &format!("  {} {}", it.reaction, it.count));

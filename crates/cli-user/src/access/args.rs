@@ -61,6 +61,16 @@ pub enum AccessVerb {
         #[arg(value_name = "TOKEN", allow_hyphen_values = true)]
         link: String,
     },
+    /// List the app's public conversations
+    ListPublic {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// Only those whose id begins with this
+        #[arg(default_value = "", hide_default_value = true)]
+        prefix: String,
+    },
+    /// Join a public conversation
+    JoinPublic(InArgs),
     /// List who has asked to join
     Requests(InArgs),
     /// Let somebody in who has asked to join
@@ -110,6 +120,9 @@ pub struct NeededArgs {
     /// To delete messages of others
     #[arg(long, value_enum, value_name = "ROLE")]
     pub(crate) delete_messages: Option<Needed>,
+    /// Whether any user of the app can find, read and join the conversation
+    #[arg(long, value_name = "BOOL")]
+    pub(crate) public: Option<bool>,
 }
 
 /// What can be needed.
@@ -166,9 +179,10 @@ impl AccessVerb {
             | Self::Slow { at, .. }
             | Self::Bans(at)
             | Self::Requests(at)
+            | Self::JoinPublic(at)
             | Self::Explain { at, .. }
             | Self::Link(LinkVerb::Create { at, .. } | LinkVerb::List(at) | LinkVerb::Revoke { at, .. }) => &at.context,
-            Self::Join { context, .. } => context,
+            Self::Join { context, .. } | Self::ListPublic { context, .. } => context,
             Self::Ban { of, .. }
             | Self::Unban(of)
             | Self::Mute { of, .. }

@@ -26,6 +26,8 @@ pub enum ConversationVerb {
         /// Whether new participants see all events, or only those since they joined
         #[arg(long, value_enum, default_value_t = HistoryShown::Joined)]
         history: HistoryShown,
+        #[command(flatten)]
+        setup: SetupArgs,
     },
     /// Add a participant
     Add {
@@ -102,6 +104,23 @@ pub enum ConversationVerb {
     },
     #[command(flatten)]
     Access(AccessVerb),
+}
+
+/// What a new conversation starts with.
+#[derive(Debug, Args)]
+pub struct SetupArgs {
+    /// Its title
+    #[arg(long)]
+    pub(crate) title: Option<String>,
+    /// A first participant who is an owner; may be repeated
+    #[arg(long = "owner", value_name = "USER")]
+    pub(crate) owners: Vec<String>,
+    /// Any user of the app can find, read and join it
+    #[arg(long)]
+    pub(crate) public: bool,
+    /// Create it with an admin token, without joining it; needs --owner, or two participants if it is direct
+    #[arg(long)]
+    pub(crate) without_caller: bool,
 }
 
 /// What changes of a conversation.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use stentor_cli_core::args::{ContextArgs, InArgs, duration, timestamp};
+use stentor_cli_core::args::{ContextArgs, InArgs, duration, field, timestamp};
 
 use crate::message::content::args::{ContentVerb, EntityArgs};
 
@@ -29,6 +29,9 @@ pub enum MessageVerb {
         seq: u64,
         /// The new text
         text: String,
+        /// A custom field; may be repeated
+        #[arg(long = "field", value_name = "NAME=VALUE", value_parser = field)]
+        fields: Vec<(String, String)>,
         #[command(flatten)]
         entities: EntityArgs,
     },
@@ -76,6 +79,9 @@ pub enum MessageVerb {
         to: InArgs,
         /// The message
         text: String,
+        /// A custom field; may be repeated
+        #[arg(long = "field", value_name = "NAME=VALUE", value_parser = field)]
+        fields: Vec<(String, String)>,
         /// After this time
         #[arg(long = "in", value_name = "TIME", value_parser = duration, required_unless_present = "at")]
         after: Option<Duration>,

@@ -47,10 +47,11 @@ async fn location(api: &Api, conversation: &str, seq: u64) -> Result<(String, u6
 fn made(verb: ContentVerb) -> Result<Send, Failure> {
     let reply_to = if let ContentVerb::Press { seq, .. } = verb { existing(seq)? } else { 0 };
     let content = match verb {
-        ContentVerb::Send { text, entities: marked, vanish_after, from_read, .. } => {
+        ContentVerb::Send { text, entities: marked, vanish_after, from_read, fields, silent, system, .. } => {
             let vanish_after_ms = vanish_after.unwrap_or_default().as_millis() as u64;
             let entities = entities(&text, marked)?;
-            return Ok(Send { text, entities, vanish_after_ms, vanish_from_read: from_read, ..Send::default() });
+            let send = Send { fields: fields.into_iter().collect(), silent, system, ..Send::default() };
+            return Ok(Send { text, entities, vanish_after_ms, vanish_from_read: from_read, ..send });
         }
         ContentVerb::Poll { question, options, choices, lasts, .. } => {
             Content::Poll { question, options, choices, ends_ms: lasts.map_or(0, from_now) }

@@ -20,6 +20,7 @@ pub(super) fn event(item: Item) -> v1::Event {
 fn named(event: Event) -> v1::Event {
     let (relation, about_seq) = relation(event.about.as_ref());
     let related = event.related.clone().unwrap_or_default();
+    let extras = event.extras().clone();
     let mut told = v1::Event {
         seq: event.seq.0,
         kind: event.kind.into(),
@@ -43,6 +44,9 @@ fn named(event: Event) -> v1::Event {
         entities: list_of(event.entities.clone()),
         vanish_after_read_ms: event.vanishes_after_read.unwrap_or_default().as_millis() as u64,
         pinned: related.pinned,
+        fields: extras.fields,
+        silent: extras.silent,
+        system: extras.system,
         poll: related.poll.map(Into::into),
         ..v1::Event::default()
     };

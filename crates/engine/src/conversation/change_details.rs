@@ -122,7 +122,7 @@ fn check_space(conversations: &BTreeMap<String, String>) -> Result<(), Refusal> 
     Reason::BadDetails.at_most("conversations", sizes.sum(), bytes, "bytes")
 }
 
-fn check_details(details: &Details) -> Result<(), Refusal> {
+pub(super) fn check_details(details: &Details) -> Result<(), Refusal> {
     let (reason, [title, description, picture]) = (Reason::BadDetails, TEXT_BYTES);
     let check_id = |field, id: &str| {
         ConversationId::check_field(field, id.as_bytes()).map(drop).map_err(|bad| reason.with(bad.message))
@@ -144,7 +144,7 @@ fn check_details(details: &Details) -> Result<(), Refusal> {
     if details.open_to().is_empty() { Ok(()) } else { check_id("openTo", details.open_to()) }
 }
 
-fn change(now: &mut Details, change: &Details) {
+pub(super) fn change(now: &mut Details, change: &Details) {
     change_text(&mut now.title, &change.title);
     change_text(&mut now.description, &change.description);
     change_text(&mut now.picture, &change.picture);

@@ -14,7 +14,7 @@ use stentor_proto::{
 use super::{
     accepted, client_id, default_role,
     guard::{Gate, rights_of},
-    load, max_participants, next_header, outbox, prefetch_client_key,
+    load, max_participants, next_header, outbox, prefetch_client_key, public,
 };
 use crate::{
     access,
@@ -118,6 +118,8 @@ pub(super) struct Subject {
     /// He has a row, from now or from earlier.
     known: bool,
     pub(super) gate: Gate,
+    /// The seq from which the conversation is public; 0: it is private.
+    pub(super) public_from: u64,
 }
 
 impl Subject {
@@ -128,10 +130,11 @@ impl Subject {
         head: &ConversationRow,
     ) -> Result<Self, ApplyError> {
         let gate = Gate::read(txn, entity, user, head)?;
+        let public_from = public::read(txn, entity, head)?;
         let row = state::read::<ParticipantRow>(txn.rows, &entity.participant(user))?;
         let stays = row.map(|row| row.stays.clone()).unwrap_or_default();
         let last_role = row.map(|row| row.role()).filter(|&role| role != Role::Unspecified);
-        Ok(Self { role: row.and_then(access::role), last_role, stays, known: row.is_some(), gate })
+        Ok(Self { role: row.and_then(access::role), last_role, stays, known: row.is_some(), gate, public_from })
     }
 }
 
@@ -256,7 +259,8 @@ fn write_subject<R: Rows>(
     let user = command::text(&change.user);
     let (key, most) = (entity.participant(user), txn.rules().stays);
     let seq = Seq(head.next_seq);
-    let joined = Stay { from: access::first_seen(head, &subject.stays, seq).0, to: 0 };
+    let first = access::first_seen(head, &subject.stays, seq);
+    let joined = Stay { from: public::first_seen(first, subject.public_from, head, &subject.stays).0, to: 0 };
     if change.change() == Change::Add {
         subject.gate.open(txn, entity, user);
     }

@@ -1,5 +1,7 @@
 //! Creates a conversation and its first events.
 
+mod setup;
+
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
@@ -17,7 +19,7 @@ use stentor_proto::{
 use super::{
     accepted,
     change_participant::{self, Subject},
-    client_id, default_role, head, next_header, outbox, prefetch_client_key,
+    client_id, head, next_header, outbox, prefetch_client_key,
 };
 use crate::{
     apply::{ApplyError, Txn},
@@ -28,7 +30,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rescue,
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
 };
 
 /// Creates a conversation.
@@ -38,6 +40,10 @@ pub fn create(app: &AppId, conversation: &ConversationId, create: Create) -> Com
 
 impl Operation for Create {
     const SCOPE: Scope = Scope::Conversation;
+
+    fn since(&self) -> ApplyLevel {
+        if self.setup.is_some() { LEVEL_5 } else { Self::SINCE }
+    }
 
     fn check(&self, command: &Command, rules: &Rules) -> Result<(), Refusal> {
         let actor = check_actor(self.actor.as_ref())?;
@@ -51,11 +57,12 @@ impl Operation for Create {
         for user in &self.participants {
             UserId::check_field("participants", user)?;
         }
+        setup::check(self, actor, rules)?;
         match self.kind() {
             ConversationKind::Unspecified => {
                 Err(Reason::BadKind.invalid("kind", self.kind, "CONVERSATION_KIND_DIRECT, _GROUP or _CHANNEL"))
             }
-            ConversationKind::Direct => check_direct(command, actor, &self.participants),
+            ConversationKind::Direct => check_direct(command, actor, self),
             _ if command.target.starts_with(DIRECT_PREFIX.as_bytes()) => {
                 Err(Reason::BadId.invalid("conversation", quoted(&command.target), "no `direct/` prefix"))
             }
@@ -78,7 +85,8 @@ impl Operation for Create {
         let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         if let Some(head) = head(txn, &head_key)? {
             if head.kind() == ConversationKind::Direct && head.participants < 2 {
-                come_back(txn, &entity, &head, actor)?;
+                let users = setup::has_actor(self).then_some(std::slice::from_ref(&actor.user));
+                come_back(txn, &entity, (actor, &head), users.unwrap_or(&self.participants))?;
             }
             return Ok(existing(self, &head, &key, txn.ctx.level));
         }
@@ -99,13 +107,17 @@ impl Operation for Create {
         };
         let direct = self.kind() == ConversationKind::Direct;
         let creator_role = if direct { Role::Writer } else { Role::Owner };
+        let creator = setup::has_actor(self).then_some(&actor.user);
         let mut joiner = Joiner { txn, entity: &entity, actor, create: self, head: &mut conversation };
-        joiner.join(EventKind::Created, &actor.user, creator_role);
-        let mut seen = BTreeSet::from([&actor.user]);
+        joiner.join(EventKind::Created, &actor.user, creator.map_or(Role::Unspecified, |_| creator_role));
+        let mut seen = BTreeSet::from_iter(creator);
         for user in &self.participants {
             if seen.insert(user) {
-                joiner.join(EventKind::ParticipantAdded, user, default_role(self.kind()));
+                joiner.join(EventKind::ParticipantAdded, user, setup::role_of(self, user));
             }
+        }
+        if let Some(asked) = self.setup.as_deref() {
+            setup::write(txn, &entity, (actor, asked), &mut conversation);
         }
         let version = conversation.version;
         txn.rows.put(head_key, conversation.into());
@@ -117,12 +129,14 @@ impl Operation for Create {
 }
 
 /// A direct conversation has the id that its two users give it.
-fn check_direct(command: &Command, actor: &Actor, participants: &[Bytes]) -> Result<(), Refusal> {
-    let other = match participants {
-        [other] if *other != actor.user => other,
+fn check_direct(command: &Command, actor: &Actor, create: &Create) -> Result<(), Refusal> {
+    let (one, other) = match (&create.participants[..], setup::has_actor(create)) {
+        ([other], true) if *other != actor.user => (&actor.user, other),
+        ([one, other], false) if one != other => (one, other),
+        (_, false) => return Err(Reason::DirectIsFixed.with("with `withoutCaller`, `participants` must be 2 users")),
         _ => return Err(Reason::DirectIsFixed.with("`participants` must be 1 user other than the caller")),
     };
-    let (a, b) = if actor.user <= *other { (&actor.user, other) } else { (other, &actor.user) };
+    let (a, b) = (one.min(other), one.max(other));
     let expected = [DIRECT_PREFIX.as_bytes(), a, b"/", b].concat();
     let wrong = || Reason::BadId.invalid("conversation", quoted(&command.target), quoted(&expected));
     if command.target == expected { Ok(()) } else { Err(wrong()) }
@@ -132,16 +146,19 @@ fn check_direct(command: &Command, actor: &Actor, participants: &[Bytes]) -> Res
 fn come_back<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,
-    head: &ConversationRow,
-    actor: &Actor,
+    (actor, head): (&Actor, &ConversationRow),
+    users: &[Bytes],
 ) -> Result<(), ApplyError> {
-    let subject = Subject::read(txn, entity, command::text(&actor.user), head)?;
-    if subject.role.is_some() {
-        return Ok(());
+    let read = |user: &Bytes| Subject::read(txn, entity, command::text(user), head);
+    let subjects = users.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+    let mut head = ConversationRow { history_full: false, ..*head };
+    for (user, subject) in users.iter().zip(subjects).filter(|(_, subject)| subject.role.is_none()) {
+        let (actor, user) = (Some(actor.clone()), user.clone());
+        let add = ChangeParticipant { actor, user, change: Change::Add as i32, ..Default::default() };
+        change_participant::write(txn, &add, entity, (&head, &subject), Role::Writer)?;
+        (head.next_seq, head.version) = (head.next_seq + 1, head.version + 1);
     }
-    let (user, head) = (actor.user.clone(), ConversationRow { history_full: false, ..*head });
-    let add = ChangeParticipant { actor: Some(actor.clone()), user, change: Change::Add as i32, ..Default::default() };
-    change_participant::write(txn, &add, entity, (&head, &subject), Role::Writer)
+    Ok(())
 }
 
 /// A direct conversation is there or it is made: both users may ask. Any other belongs to who made it with this key.
@@ -180,8 +197,6 @@ impl<R: Rows> Joiner<'_, '_, R> {
         let seq = Seq(head.next_seq);
         head.next_seq += 1;
         head.version += 1;
-        head.participants += 1;
-        head.owners += u32::from(role == Role::Owner);
         // The two of a direct conversation are there from the start, in whatever order their events stand.
         let from_start = head.history_full || self.create.kind() == ConversationKind::Direct;
         let stay = Stay { from: if from_start { 1 } else { seq.0 }, to: 0 };
@@ -194,6 +209,12 @@ impl<R: Rows> Joiner<'_, '_, R> {
             header.subject = user.clone();
         }
         head.event_bytes += self.txn.append(self.entity, &header, (&[], 0)) as u64;
+        // A creator who does not join has no role.
+        if role == Role::Unspecified {
+            return;
+        }
+        head.participants += 1;
+        head.owners += u32::from(role == Role::Owner);
         let participant = ParticipantRow { role: role as i32, stays: vec![stay], ..ParticipantRow::default() };
         let name = command::text(user);
         self.txn.rows.put(self.entity.participant(name), participant.into());

@@ -25,7 +25,7 @@ pub(super) struct Mentioned(BTreeMap<String, (MentionsRow, bool)>);
 /// Everybody has the empty name.
 fn names(item: &RunItem) -> impl Iterator<Item = &str> {
     let mentions = item.entities.iter().filter(|it| matches!(it.kind(), EntityKind::Mention | EntityKind::MentionAll));
-    mentions.map(|mention| mention.value.as_str())
+    mentions.filter(|_| !item.silent).map(|mention| mention.value.as_str())
 }
 
 impl Mentioned {

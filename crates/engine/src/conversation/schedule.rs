@@ -7,7 +7,7 @@ use stentor_proto::{
     v1::{Permission, Refusal},
 };
 
-use super::{guard::rights_of, load, prefetch_actor, send::content};
+use super::{extras, guard::rights_of, load, prefetch_actor, send::content};
 use crate::{
     apply::Txn,
     command,
@@ -17,7 +17,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
@@ -34,6 +34,10 @@ pub fn schedule(app: &AppId, conversation: &ConversationId, schedule: Schedule) 
 impl Operation for Schedule {
     const SCOPE: Scope = Scope::Conversation;
     const SINCE: ApplyLevel = LEVEL_4;
+
+    fn since(&self) -> ApplyLevel {
+        if self.item.as_ref().is_some_and(extras::are_used) { LEVEL_5 } else { Self::SINCE }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
@@ -58,7 +62,8 @@ impl Operation for Schedule {
         let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
         let (entity, mut head) = load(txn)?;
         // A leader may be gone before it has answered, and the message may be sent until it is asked for again.
-        let hash = keys::hash_of_access(10, &Schedule { actor: None, client_key: None, ..self.clone() });
+        let item = self.item.clone().map(|item| RunItem { needs_role: 0, ..item });
+        let hash = keys::hash_of_access(10, &Schedule { actor: None, client_key: None, item, ..self.clone() });
         let client_key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match client_key.known {
             Known::First { .. } => return Ok(Outcome::Done),
@@ -74,6 +79,7 @@ impl Operation for Schedule {
         }
         if !self.cancel {
             may_wait(self, txn, &rights, details.scheduled)?;
+            self.item.iter().try_for_each(|item| extras::authorize(item, actor, rights.role(), &head))?;
         } else if !there.flatten().is_some_and(|by| by.user == actor.user || actor.admin) {
             return Err(Reason::UnknownEvent.into());
         }

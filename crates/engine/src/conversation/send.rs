@@ -17,7 +17,7 @@ use stentor_proto::{
 
 use self::beside::Beside;
 use super::{
-    accepted, client_id, entities,
+    accepted, client_id, entities, extras,
     guard::Voice,
     head, next_header, prefetch_client_key,
     relate::reply::Answered,
@@ -35,7 +35,7 @@ use crate::{
     operation::{Operation, Scope, check_actor, check_client_key},
     rights::Denied,
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
     state,
 };
 
@@ -48,6 +48,11 @@ const COUNTED: ApplyLevel = ApplyLevel(4);
 
 /// Sends of one device in a row, or one that is alone, for a cluster of this level; an outcome for each.
 pub fn send_run(app: &AppId, conversation: &ConversationId, mut run: SendRun, level: ApplyLevel) -> Command {
+    if level < LEVEL_5 && run.send_no > 0 {
+        for item in run.items.iter_mut().filter(|item| extras::are_used(item)) {
+            *item = refused_item(item.sent_at_ms, Reason::NotBuilt as u32);
+        }
+    }
     if level < SINGLE_RUNS {
         // Replicas of the first release would not know what it answers: until they are gone it is a plain message.
         for item in &mut run.items {
@@ -60,7 +65,9 @@ pub fn send_run(app: &AppId, conversation: &ConversationId, mut run: SendRun, le
         }
     }
     match &run.items[..] {
-        [item] if level < run.since() && item.vanish_after_ms == 0 => send(app, conversation, released(&run, item)),
+        [item] if level < run.since() && item.vanish_after_ms == 0 && !extras::are_used(item) => {
+            send(app, conversation, released(&run, item))
+        }
         _ => command::of(app, conversation.as_str(), Op::SendRun(run)),
     }
 }
@@ -72,21 +79,8 @@ pub fn send(app: &AppId, conversation: &ConversationId, send: Send) -> Command {
 
 fn released(run: &SendRun, item: &RunItem) -> Send {
     let SendRun { actor, send_no, done_no, session_no, .. } = run.clone();
-    let RunItem {
-        body_crc: _,
-        kind,
-        content_type,
-        sent_at_ms,
-        body,
-        refused,
-        client_key,
-        expect_version,
-        expect_epoch,
-        reply_to: _,
-        vanish_after_ms: _,
-        vanish_from_read: _,
-        entities: _,
-    } = item.clone();
+    let RunItem { kind, content_type, sent_at_ms, body, refused, client_key, expect_version, expect_epoch, .. } =
+        item.clone();
     Send {
         actor,
         send_no,
@@ -120,6 +114,11 @@ pub fn item_of(mut send: v1::Send, client_key: Option<ClientKey>) -> RunItem {
         vanish_after_ms: send.vanish_after_ms,
         vanish_from_read: send.vanish_from_read,
         entities: send.entities,
+        fields: send.fields,
+        silent: send.silent,
+        system: send.system,
+        needs_role: 0,
+        after: None,
     }
 }
 
@@ -211,6 +210,9 @@ impl Operation for SendRun {
     const SCOPE: Scope = Scope::Conversation;
 
     fn since(&self) -> ApplyLevel {
+        if self.items.iter().any(extras::are_used) {
+            return LEVEL_5;
+        }
         let plain = |item: &RunItem| {
             let is_free = item.expect_version.is_none() && item.expect_epoch.is_none();
             let stays = item.vanish_after_ms == 0 && !item.vanish_from_read;
@@ -291,7 +293,8 @@ pub(super) fn content(item: &RunItem, rules: &Rules) -> Result<(), Refusal> {
     vanish::check(Reason::BadTime, item.vanish_after_ms, item.vanish_from_read)?;
     check_client_key(item.client_key.as_ref())?;
     check_content(&item.content_type, item.body.len(), rules)?;
-    entities::check(&item.entities, &item.body)
+    entities::check(&item.entities, &item.body)?;
+    extras::check(item)
 }
 
 pub(super) fn check_content(content_type: &[u8], body_bytes: usize, rules: &Rules) -> Result<(), Refusal> {
@@ -336,11 +339,11 @@ pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<
     let (mut results, mut event_bytes, rules) = (Vec::with_capacity(fresh.len()), 0, txn.rules());
     for (place, claim) in &fresh {
         let Some(item) = run.items.get(*place) else { continue };
-        let may_send = voice.may_send(txn.ctx.shown());
+        let may_send = voice.may_send(txn.ctx.shown()).and_then(|()| voice.may_use(item, actor, head.as_ref()));
         let outcome = match decide(item, head.as_mut(), may_send, (&key, &beside.answers), rules) {
             Ok(Decision::Append(head)) => {
                 voice.has_sent(txn.ctx.shown());
-                head.messages += u64::from(txn.ctx.level >= COUNTED);
+                head.messages += u64::from(txn.ctx.level >= COUNTED && !item.silent);
                 let seq = Seq(head.next_seq);
                 let vanishes = beside.count(item, actor, seq);
                 event_bytes += append(txn, &entity, actor, (claim.send_no, vanishes), item, head) as u64;
@@ -400,6 +403,7 @@ fn key_of<R: Rows>(
         Known::NoKey => Key::None,
         Known::First { seq, stamp } => Key::First(seq, stamp),
         Known::Reused => Key::Refused(Reason::ClientIdReused),
+        Known::Absent if !keys::is_in_turn(txn, entity, item)? => Key::Refused(Reason::OutOfOrder),
         Known::Absent => match keys::admit(txn, entity, actor, key, hash)? {
             Ok(insert) => insert.map_or(Key::None, Key::Admitted),
             Err(reason) => Key::Refused(reason),
@@ -413,7 +417,7 @@ enum Decision<'h> {
     Repeat(Outcome),
 }
 
-/// Every refusal here is final.
+/// Every refusal here is final, but `OUT_OF_ORDER` for a send with a predecessor.
 fn decide<'h>(
     item: &RunItem,
     head: Option<&'h mut ConversationRow>,
@@ -506,6 +510,9 @@ fn append<R: Rows>(
         vanishes_ms: vanishes.at_ms,
         vanish_after_read_ms: vanishes.after_read_ms,
         entities: item.entities.clone(),
+        fields: item.fields.clone(),
+        silent: item.silent,
+        system: item.system,
         ..next_header(txn, head, actor)
     };
     txn.append(entity, &header, (&item.body, item.body_crc))

@@ -16,6 +16,7 @@ use twox_hash::XxHash3_64;
 use super::send_no::hash_words;
 use crate::{
     apply::{ApplyError, FIRST_RESULTS, Txn},
+    conversation::extras,
     effect::Outcome,
     key::{Entity, Kind, RowKey},
     rows::Rows,
@@ -97,6 +98,12 @@ pub(crate) fn find<R: Rows>(
         Some(_) => Known::Reused,
     };
     Ok(Lookup { known, client_id: key.client_id.clone(), first_try_ms: key.first_try_ms, first: first.copied() })
+}
+
+/// Whether a send has no predecessor, or its predecessor was accepted.
+pub(crate) fn is_in_turn<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, send: &RunItem) -> Result<bool, ApplyError> {
+    let Some(after) = &send.after else { return Ok(true) };
+    Ok(txn.rows.get(&key_of(entity, crate::command::text(&after.user), &after.client_id))?.is_some())
 }
 
 /// Whether a command with this key, which is not known, may be accepted; if so, the insert to write with it. The inner
@@ -217,13 +224,14 @@ fn cost(client_id: &[u8], rules: &Rules) -> u64 {
 /// What makes two sends of one key the same: what the receivers get. Stored in rows: frozen.
 pub(crate) fn hash_of_send(send: &RunItem) -> u64 {
     let (content_type, body) = (XxHash3_64::oneshot(&send.content_type), XxHash3_64::oneshot(&send.body));
-    hash_words([1, u64::from(send.kind as u32), content_type, body])
+    extras::hash_item(hash_words([1, u64::from(send.kind as u32), content_type, body]), send)
 }
 
 /// As [`hash_of_send`], for a create.
 pub(crate) fn hash_of_create(create: &Create) -> u64 {
     let users = create.participants.iter().fold(0, |hash, user| XxHash3_64::oneshot_with_seed(hash, user));
-    hash_words([2, u64::from(create.kind as u32), u64::from(create.history_full), users])
+    let hash = hash_words([2, u64::from(create.kind as u32), u64::from(create.history_full), users]);
+    create.setup.as_deref().map_or(hash, |setup| hash_of_access(hash, setup))
 }
 
 /// As [`hash_of_send`], for a change of participants.
@@ -237,7 +245,8 @@ pub(crate) fn hash_of_relate(relate: &Relate) -> u64 {
     let [reaction, content_type, body] =
         [&relate.reaction, &relate.content_type, &relate.body].map(|bytes| XxHash3_64::oneshot(bytes));
     let choices = relate.choices.iter().fold(0, |hash, &choice| hash_words([hash, u64::from(choice)]));
-    hash_words([4, relate.seq, u64::from(relate.relation as u32), reaction, content_type, body, choices])
+    let hash = hash_words([4, relate.seq, u64::from(relate.relation as u32), reaction, content_type, body, choices]);
+    extras::hash_fields(hash, &relate.fields)
 }
 
 /// As [`hash_of_send`], for a change of a conversation's details.

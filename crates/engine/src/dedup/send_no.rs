@@ -10,6 +10,7 @@ use twox_hash::XxHash3_64;
 
 use crate::{
     apply::{ApplyError, Context, RUNS},
+    conversation::extras,
     effect::Outcome,
     key::RowKey,
     rows::Rows,
@@ -42,7 +43,7 @@ impl Claim {
     /// The send at this place of a run.
     pub(crate) fn of(run: &SendRun, place: usize, item: &RunItem) -> Self {
         let &SendRun { send_no, done_no, session_no, .. } = run;
-        Self { send_no: send_no + place as u64, done_no, session_no, hash: hash(item) }
+        Self { send_no: send_no + place as u64, done_no, session_no, hash: extras::hash_item(hash(item), item) }
     }
 }
 

@@ -155,6 +155,7 @@ impl Step {
                 let create = Create {
                     actor: Some(Actor { user: bytes(USERS[actor]), device: Bytes::new(), admin: false }),
                     kind: kind as i32,
+                    setup: None,
                     participants: others.map(|(_, user)| bytes(user)).collect(),
                     history_full: full,
                     client_key: client_key(key, model.now),

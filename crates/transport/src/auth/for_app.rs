@@ -1,13 +1,18 @@
-//! The bearer credential with which the operator acts on another app: `TOKEN/APP`, or `TOKEN/APP/USER`.
+//! The bearer credentials `TOKEN/APP`, with which the operator acts on another app, and `TOKEN/APP/USER`, with which an
+//! admin acts as a user.
 //!
 //! The app is part of the credential instead of a header of its own. A node that does not know this form then refuses
 //! the call, where it would ignore a header and act on the token's own app.
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use stentor_proto::ids::{AppId, UserId};
+use stentor_proto::{
+    ids::{AppId, UserId},
+    reason::Reason,
+    v1::Refusal,
+};
 
-use crate::token::BadToken;
+use crate::token::{BadToken, Caller, Claims};
 
 /// The app whose admins may act on every app, where the brokers' configuration names it.
 pub const OPERATOR_APP: &str = "operator";
@@ -36,6 +41,29 @@ impl ForApp {
         let app = AppId::new(decoded(app)).map_err(|_| BadToken::Unverified)?;
         let user = user.map(|user| UserId::new(decoded(user))).transpose().map_err(|_| BadToken::Unverified)?;
         Ok((token, Some(Self { app, user })))
+    }
+}
+
+impl Caller {
+    /// The caller as an admin of `target.app`, or with exactly the rights of `target.user`. The node must have checked that
+    /// the caller may act on that app.
+    ///
+    /// # Errors
+    /// `ADMIN_ONLY` for a user's token.
+    pub fn act_for(self, target: ForApp) -> Result<Self, Refusal> {
+        if !self.admin {
+            return Err(Reason::AdminOnly.refusal());
+        }
+        let (admin, user) = (target.user.is_none(), target.user.unwrap_or_else(|| self.user.clone()));
+        let mut acting = self.clone();
+        acting.claims = Claims { app: target.app, user, device: None, admin, ..self.claims.clone() };
+        acting.backend = Some(Box::new(self));
+        Ok(acting)
+    }
+
+    /// The token's owner. Expiry, revocation and rates apply to the owner, not to the user that an admin acts as.
+    pub fn owner(&self) -> &Self {
+        self.backend.as_deref().unwrap_or(self)
     }
 }
 

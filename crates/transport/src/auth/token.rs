@@ -71,12 +71,16 @@ pub enum BadToken {
     /// It was good, and its app does not have the key any more that signed it.
     #[error("the key that signed the token was removed")]
     KeyRemoved,
+    /// It is a guest's, and its app accepts no guests.
+    #[error("the token has the guest claim, and the app's policy does not accept guests")]
+    NoGuests,
 }
 
 impl From<BadToken> for Refusal {
     fn from(bad: BadToken) -> Self {
         let reason = match bad {
             BadToken::Unverified | BadToken::NotYet | BadToken::WrongAudience => Reason::Unauthenticated,
+            BadToken::NoGuests => Reason::Unauthenticated,
             BadToken::Expired => Reason::TokenExpired,
             BadToken::Revoked | BadToken::KeyRemoved => Reason::TokenRevoked,
             BadToken::WrongApp => Reason::WrongApp,
@@ -109,6 +113,8 @@ pub struct Caller {
     pub guest: bool,
     /// The kind of device that the token names, such as `mobile`.
     pub device_kind: Option<String>,
+    /// The admin who acts as this user, or on this app.
+    pub backend: Option<Box<Caller>>,
     pub(crate) mark: Mark,
 }
 
@@ -304,11 +310,14 @@ impl Keys {
         if self.audience.as_ref().is_some_and(|audience| !payload.names(audience)) {
             return Err(BadToken::WrongAudience);
         }
+        self.check_guest(&caller)?;
         if self.is_revoked(&caller, now_s) { Err(BadToken::Revoked) } else { Ok(caller) }
     }
 
     /// Whether a token that was good still is.
     pub fn check(&self, caller: &Caller, now_s: u64) -> Result<(), BadToken> {
+        let caller = caller.owner();
+        self.check_guest(caller)?;
         if caller.expires_s <= now_s {
             return Err(BadToken::Expired);
         }
@@ -317,6 +326,11 @@ impl Keys {
             return Err(BadToken::KeyRemoved);
         }
         if self.is_revoked(caller, now_s) { Err(BadToken::Revoked) } else { Ok(()) }
+    }
+
+    fn check_guest(&self, caller: &Caller) -> Result<(), BadToken> {
+        let is_refused = caller.guest && !self.config(&caller.app).policy.as_ref().is_some_and(|policy| policy.guests);
+        if is_refused { Err(BadToken::NoGuests) } else { Ok(()) }
     }
 
     fn is_revoked(&self, caller: &Caller, now_s: u64) -> bool {
@@ -354,13 +368,13 @@ impl Keys {
             app: AppId::new(&claimed.app).map_err(id)?,
             user: UserId::new(&claimed.sub).map_err(id)?,
             device: claimed.dev.as_ref().map(DeviceId::new).transpose().map_err(id)?,
-            admin: claimed.adm,
+            admin: claimed.adm && !claimed.gst,
             expires_s: claimed.exp,
         };
         let is_told = claimed.issued_ms <= now_s.saturating_mul(1_000).saturating_add(ISSUED_AHEAD_MS);
         let issued_ms = if is_told { claimed.issued_ms } else { 0 };
         let mark = Mark { issued_ms, token: digest, kid: head.kid, key: key.bytes.clone() };
-        Ok((Caller { claims, guest: claimed.gst, device_kind: claimed.dvk.clone(), mark }, claimed))
+        Ok((Caller { claims, guest: claimed.gst, device_kind: claimed.dvk.clone(), backend: None, mark }, claimed))
     }
 
     /// A token that another app's key really signed is a mix-up worth naming; anything else is nobody's.

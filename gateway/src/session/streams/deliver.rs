@@ -12,7 +12,7 @@ use stentor_engine::{
 use stentor_proto::{
     frame::ServerFrame,
     ids::{Seq, ShardId},
-    internal::{self, gateway_frame::Frame},
+    internal::{self, Audience, gateway_frame::Frame},
     reason::Reason,
     v1::{self, ConversationState, Item, Refusal, item},
 };
@@ -66,13 +66,13 @@ impl Session {
         };
         let questions: Vec<(ShardId, Vec<u32>, Vec<String>)> = questions.into_iter().map(named).collect();
         for (shard, streams, conversations) in questions {
-            let frame = self.heads_of(shard, conversations);
+            let frame = self.heads_of(shard, conversations, self.audience());
             let ticket = self.ticket(Purpose::Start { shard, streams });
             self.core.ask(shard, frame, ticket);
         }
     }
 
-    pub(in crate::session) fn heads_of(&self, shard: ShardId, conversations: Vec<String>) -> Frame {
+    pub(in crate::session) fn heads_of(&self, shard: ShardId, conversations: Vec<String>, audience: Audience) -> Frame {
         Frame::Heads(internal::Heads {
             id: 0,
             shard: shard.0,
@@ -80,6 +80,7 @@ impl Session {
             user: self.who.user.as_str().into(),
             device: self.who.device.as_str().into(),
             conversations,
+            audience: audience as i32,
         })
     }
 
@@ -123,6 +124,9 @@ impl Session {
             From::Head => Seq(state.head),
         };
         stream.target = Some(Seq(state.head));
+        if state.outsider {
+            self.streams.outside.insert(stream.place);
+        }
         let step = stream.delivery.start(after, Seq(state.head));
         state.delivered = state.delivered.max(stream.kept.0);
         state.read = state.read.max(stream.kept.1);
@@ -135,8 +139,11 @@ impl Session {
     pub(in crate::session) fn live(&mut self, place: Place, push: &Arc<Push>) {
         let (frame, _) = push.for_device(self.frame_bytes);
         let fits = frame.len() <= self.room_bytes() || self.out.bytes() == 0;
-        let has_room = fits && self.credit.left() > 0;
         let run = push.run.for_user(self.who.user.as_str());
+        let is_outside = self.streams.outside.contains(&place);
+        // An outsider reads such events as a page, for which the broker checks access again.
+        let must_pull = is_outside && (push.run.changes_access_of(self.who.user.as_str()) || run.removed_at.is_some());
+        let has_room = fits && self.credit.left() > 0 && !must_pull;
         let id = match self.streams.at(place) {
             Some(Followed::Awake(id)) => id,
             Some(Followed::Resting(_)) => {
@@ -192,6 +199,7 @@ impl Session {
             && self.credit.left() > 0
         {
             let Some(id) = self.streams.hungry.pop_front() else { return };
+            let audience = self.audience();
             let max_bytes = limits::SESSION_PAGE_BYTES.min(self.credit.left());
             let Some(stream) = self.streams.streams.get_mut(&id) else { continue };
             let Some(pull) = stream.delivery.pull(max_bytes) else { continue };
@@ -211,6 +219,7 @@ impl Session {
                 request: Some(request),
                 max_bytes: pull.max_bytes as u32,
                 upto_removal: true,
+                audience: if self.streams.outside.contains(&stream.place) { audience as i32 } else { 0 },
             });
             self.streams.pulls += 1;
             let ticket = self.ticket(Purpose::Pull { stream: id });
@@ -231,7 +240,12 @@ impl Session {
                 return self.carry_out(id, step, None);
             }
         };
-        let step = match run_of_items(&page.items, self.who.user.as_str()) {
+        if !page.outsider {
+            self.streams.outside.remove(&stream.place);
+        }
+        // No removal ends an outsider's stream, and no user id has a slash.
+        let user = if page.outsider { "/" } else { self.who.user.as_str() };
+        let step = match run_of_items(&page.items, user) {
             Ok(run) => stream.delivery.page(run, Seq(page.head), page.more),
             Err(error) => {
                 tracing::warn!(event = "events_unusable", conversation = %stream.conversation, %error, "unusable page");

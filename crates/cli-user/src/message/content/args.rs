@@ -42,6 +42,15 @@ pub enum ContentVerb {
         /// That time counts from when another participant has read it
         #[arg(long, requires = "vanish_after")]
         from_read: bool,
+        /// A custom field; may be repeated
+        #[arg(long = "field", value_name = "NAME=VALUE", value_parser = field)]
+        fields: Vec<(String, String)>,
+        /// Do not count it as unread or as a mention
+        #[arg(long)]
+        silent: bool,
+        /// Send it as a system message, with an admin token
+        #[arg(long)]
+        system: bool,
     },
     /// Ask a question with options to choose from
     Poll {

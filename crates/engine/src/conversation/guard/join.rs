@@ -26,7 +26,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights,
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
     state,
 };
 
@@ -39,10 +39,16 @@ impl Operation for Join {
     const SCOPE: Scope = Scope::Conversation;
     const SINCE: ApplyLevel = rights::SINCE;
 
+    fn since(&self) -> ApplyLevel {
+        if self.public { LEVEL_5 } else { Self::SINCE }
+    }
+
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         match self.hash.len() {
+            0 if self.public && self.user.is_empty() && self.space.is_empty() => Ok(()),
+            _ if self.public => Err(Reason::Malformed.into()),
             0 if self.user.is_empty() => ConversationId::check_field("space", &self.space).map(drop),
             0 => UserId::check_field("user", &self.user).map(drop),
             HASH_BYTES if self.user.is_empty() => Ok(()),
@@ -64,6 +70,7 @@ impl Operation for Join {
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         match (self.hash.is_empty(), self.user.is_empty()) {
+            _ if self.public => join_public(txn, self),
             (true, true) => come_from_space(txn, self),
             (true, false) => let_in(txn, self),
             (false, _) => come(txn, self),
@@ -80,6 +87,20 @@ fn begin<'c, R: Rows>(txn: &mut Txn<'_, R>, join: &'c Join) -> Result<Change<'c>
 fn is_in<R: Rows>(txn: &Txn<'_, R>, change: &Change<'_>, subject: &Subject) -> Outcome {
     let seq = Seq(subject.stays.last().map_or(0, |stay| stay.from));
     Outcome::Accepted { seq, stamp: txn.ctx.shown(), repeat: true, version: Version(change.head.version) }
+}
+
+/// Joins a public conversation. One that all participants have left stays closed, since a stranger must not own it.
+fn join_public<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
+    let change = begin(txn, join)?;
+    let user = &change.actor.user;
+    let subject = Subject::read(txn, &change.entity, command::text(user), &change.head)?;
+    if subject.role.is_some() {
+        return Ok(is_in(txn, &change, &subject));
+    }
+    if subject.public_from == 0 || change.head.owners == 0 {
+        return Err(Reason::PermissionDenied.into());
+    }
+    enter(txn, join, change, (user, &subject), None)
 }
 
 /// A participant of a space comes.

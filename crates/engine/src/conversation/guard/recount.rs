@@ -6,17 +6,18 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    internal::{AccessRow, BanRow, ConversationRow},
+    internal::{BanRow, ConversationRow},
     v1::{AccessChange, EventHeader, EventKind, Permissions, Relation, Restriction},
 };
 
 use super::set_permissions::merge;
-use crate::{key::Kind, rights::NEVER, rows::Row};
+use crate::{conversation::public, key::Kind, rights::NEVER, rows::Row};
 
 /// Settings and bans, as far as events have told them.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Recount {
     permissions: Permissions,
+    public_from: u64,
     bans: BTreeMap<Bytes, BanRow>,
 }
 
@@ -31,7 +32,10 @@ impl Recount {
         }
         let told = AccessChange::decode(body.clone()).unwrap_or_default();
         match event.relation() {
-            Relation::Permissions => merge(&mut self.permissions, &told.permissions.unwrap_or_default()),
+            Relation::Permissions => {
+                merge(&mut self.permissions, &told.permissions.unwrap_or_default());
+                self.public_from = public::access_row(self.permissions, self.public_from, event.seq).public_from;
+            }
             _ if told.restriction() != Restriction::Ban || event.subject.is_empty() => {}
             _ if told.lifted => drop(self.bans.remove(&event.subject)),
             _ => {
@@ -46,7 +50,7 @@ impl Recount {
     pub fn rows(&self, head: &mut ConversationRow) -> Vec<(Kind, Bytes, Row)> {
         head.ruled = self.permissions != Permissions::default();
         head.gated = !self.bans.is_empty();
-        let access = AccessRow { permissions: Some(self.permissions) };
+        let access = public::access_row(self.permissions, self.public_from, 0);
         let access = head.ruled.then(|| (Kind::Access, Bytes::new(), access.into()));
         let bans = self.bans.iter().map(|(user, ban)| (Kind::Ban, user.clone(), ban.clone().into()));
         access.into_iter().chain(bans).collect()

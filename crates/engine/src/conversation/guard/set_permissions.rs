@@ -11,14 +11,14 @@ use super::Change;
 use crate::{
     apply::Txn,
     command,
-    conversation::prefetch_actor,
+    conversation::{prefetch_actor, public},
     dedup::client_id as keys,
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{self, Rights},
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
     state,
 };
 
@@ -34,15 +34,16 @@ impl Operation for SetPermissions {
     const SCOPE: Scope = Scope::Conversation;
     const SINCE: ApplyLevel = rights::SINCE;
 
+    fn since(&self) -> ApplyLevel {
+        if self.permissions.is_some_and(|set| set.public.is_some()) { LEVEL_5 } else { Self::SINCE }
+    }
+
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
         let permissions = self.permissions.filter(|permissions| *permissions != Permissions::default());
         let set = permissions.ok_or_else(|| Reason::Malformed.invalid("permissions", "empty", "at least 1 field"))?;
-        if let Some(role) = roles(&set).into_iter().flatten().find(|&role| Role::try_from(role).is_err()) {
-            return Err(Reason::Malformed.with(format!("`permissions` has the unknown role {role}")));
-        }
-        Reason::Malformed.at_most("slowModeS", set.slow_mode_s() as usize, SLOWEST_S as usize, "seconds")
+        check_permissions(&set)
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
@@ -62,11 +63,13 @@ impl Operation for SetPermissions {
         let now = row.and_then(|row| row.permissions).unwrap_or_default();
         let mut then = now;
         merge(&mut then, &asked);
-        let after = Rights::new(&change.head, None, Some(&AccessRow { permissions: Some(then) }), false);
+        let new_row = public::access_row(then, row.map_or(0, |row| row.public_from), change.head.next_seq);
+        let after = Rights::new(&change.head, None, Some(&new_row), false);
         let before_and_after =
             rights::ALL.map(|permission| (change.rights.needed(permission), after.needed(permission)));
         let changed = before_and_after.into_iter().filter(|(before, after)| before != after);
         let highest = changed.map(|(before, after)| before.max(after)).max().unwrap_or(Role::Reader);
+        let highest = if then.public == now.public { highest } else { Role::Owner };
         change.rights.may_rule(highest, txn.ctx.shown())?;
         if self.expect_version.is_some_and(|version| version != change.head.version) {
             return Err(Reason::WrongVersion.into());
@@ -78,7 +81,7 @@ impl Operation for SetPermissions {
         let key = change.entity.access();
         change.head.ruled = then != Permissions::default();
         match change.head.ruled {
-            true => txn.rows.put(key, AccessRow { permissions: Some(then) }.into()),
+            true => txn.rows.put(key, new_row.into()),
             false => txn.rows.remove(&key),
         }
         change.head.version += 1;
@@ -89,13 +92,21 @@ impl Operation for SetPermissions {
     }
 }
 
+pub(in crate::conversation) fn check_permissions(set: &Permissions) -> Result<(), Refusal> {
+    if let Some(role) = roles(set).into_iter().flatten().find(|&role| Role::try_from(role).is_err()) {
+        return Err(Reason::Malformed.with(format!("`permissions` has the unknown role {role}")));
+    }
+    Reason::Malformed.at_most("slowModeS", set.slow_mode_s() as usize, SLOWEST_S as usize, "seconds")
+}
+
 fn roles(permissions: &Permissions) -> [Option<i32>; 6] {
-    let Permissions { send, react, pin, invite, change_details, delete_messages, slow_mode_s: _ } = *permissions;
+    let Permissions { send, react, pin, invite, change_details, delete_messages, slow_mode_s: _, public: _ } =
+        *permissions;
     [send, react, pin, invite, change_details, delete_messages]
 }
 
 /// Changes what is there. Nothing is kept of what holds without a setting.
-pub(super) fn merge(now: &mut Permissions, change: &Permissions) {
+pub(in crate::conversation) fn merge(now: &mut Permissions, change: &Permissions) {
     for (now, change) in [
         (&mut now.send, change.send),
         (&mut now.react, change.react),
@@ -108,6 +119,7 @@ pub(super) fn merge(now: &mut Permissions, change: &Permissions) {
             *now = change.filter(|&role| role != Role::Unspecified as i32);
         }
     }
+    now.public = change.public.or(now.public).filter(|&is_public| is_public);
     if change.slow_mode_s.is_some() {
         now.slow_mode_s = change.slow_mode_s.filter(|&seconds| seconds > 0);
     }

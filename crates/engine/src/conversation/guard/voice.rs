@@ -3,7 +3,7 @@
 
 use stentor_proto::{
     ids::StampMs,
-    internal::{Actor, ConversationRow, ParticipantRow},
+    internal::{Actor, ConversationRow, ParticipantRow, RunItem},
     v1::Role,
 };
 
@@ -12,6 +12,7 @@ use crate::{
     access,
     apply::{ApplyError, Txn},
     command,
+    conversation::extras,
     key::Entity,
     rights::{Denied, Rights},
     rows::Rows,
@@ -49,6 +50,16 @@ impl Voice {
             Some(rights) => rights.may_send(now),
             None => Ok(access::may_send(self.role)?),
         }
+    }
+
+    /// Whether the sender may use the item's system flag and its mention of everybody.
+    pub(in crate::conversation) fn may_use(
+        &self,
+        item: &RunItem,
+        actor: &Actor,
+        head: Option<&ConversationRow>,
+    ) -> Result<(), Denied> {
+        Ok(head.map_or(Ok(()), |head| extras::authorize(item, actor, self.role, head))?)
     }
 
     pub(in crate::conversation) fn has_sent(&mut self, now: StampMs) {

@@ -10,6 +10,7 @@ use stentor_proto::{
 use super::{Also, By, Kind};
 use crate::{
     conversation::{entities, send::check_content},
+    fields,
     rights::Denied,
     rules::Rules,
 };
@@ -22,7 +23,8 @@ pub(super) struct Edit;
 impl Kind for Edit {
     fn check(&self, relate: &Relate, rules: &Rules) -> Result<(), Refusal> {
         check_content(&relate.content_type, relate.body.len(), rules)?;
-        entities::check(&relate.entities, &relate.body)
+        entities::check(&relate.entities, &relate.body)?;
+        fields::check(&relate.fields, &relate.entities)
     }
 
     fn may(&self, relate: &Relate, by: &By) -> Result<(), Denied> {
@@ -32,7 +34,8 @@ impl Kind for Edit {
     fn count(&self, row: &mut RelatedRow, relate: &Relate, seq: u64) -> Result<Option<Also>, Reason> {
         // Each entity has a tag and a length before it.
         let entity_bytes: usize = relate.entities.iter().map(|entity| entity.encoded_len() + 4).sum();
-        (row.edited_seq, row.edited_bytes) = (seq, (relate.body.len() + entity_bytes) as u32);
+        let bytes = relate.body.len() + entity_bytes + fields::header_bytes(&relate.fields);
+        (row.edited_seq, row.edited_bytes) = (seq, bytes as u32);
         row.edits.push(seq);
         let older = row.edits.len().saturating_sub(KEPT);
         Ok(Some(Also { erase: row.edits.drain(..older).collect(), ..Also::default() }))

@@ -18,7 +18,7 @@ use stentor_proto::{
 };
 
 use self::beside::{Also, Beside};
-use super::{accepted, client_id, erase, guard::rights_of, load, next_header, prefetch_actor, send::crc_of};
+use super::{accepted, client_id, erase, extras, guard::rights_of, load, next_header, prefetch_actor, send::crc_of};
 use crate::{
     access::{self, View},
     apply::{ApplyError, Txn},
@@ -29,7 +29,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
     state,
 };
 
@@ -87,10 +87,14 @@ impl Operation for Relate {
     const SCOPE: Scope = Scope::Conversation;
     const SINCE: ApplyLevel = ApplyLevel(4);
 
+    fn since(&self) -> ApplyLevel {
+        if self.fields.is_empty() && self.needs_role == 0 { Self::SINCE } else { LEVEL_5 }
+    }
+
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
-        if self.relation() != Relation::Edit && !self.entities.is_empty() {
+        if self.relation() != Relation::Edit && !(self.entities.is_empty() && self.fields.is_empty()) {
             return Err(Reason::Malformed.into());
         }
         kind(self.relation).ok_or(Reason::Malformed)?.check(self, rules)
@@ -119,6 +123,7 @@ impl Operation for Relate {
         let rights = rights_of(txn, &entity, actor, &head)?;
         let by = By { user: actor.user.clone(), admin: actor.admin, rights, now: txn.ctx.shown() };
         allowed(kind, self, &by, &view)?;
+        extras::may_mention(self.needs_role, by.rights.role(), &head)?;
         let is_erased = head.erased && erase::is_erased(txn, &entity, Seq(self.seq))?;
         if is_erased && self.relation() != Relation::Deleted {
             // Nothing more can be done about a message that is deleted.
@@ -198,6 +203,7 @@ fn write<R: Rows>(
         reaction: relate.reaction.clone(),
         choices: relate.choices.clone(),
         entities: relate.entities.clone(),
+        fields: relate.fields.clone(),
         ..next_header(txn, head, &actor)
     };
     let record_bytes = txn.append(entity, &header, (&relate.body, txn.command.body_crc));
@@ -229,7 +235,7 @@ pub fn recount(related: &mut RelatedRow, event: &EventHeader, body: &Bytes) {
         return;
     }
     if event.relation() == Relation::Reply {
-        return reply::count(related, &event.sender, event.seq);
+        return reply::count(related, &event.sender, event.seq, event.silent);
     }
     let Some(kind) = kind(event.relation) else { return };
     let actor = Actor { user: event.sender.clone(), ..Actor::default() };
@@ -240,6 +246,7 @@ pub fn recount(related: &mut RelatedRow, event: &EventHeader, body: &Bytes) {
         reaction: event.reaction.clone(),
         choices: event.choices.clone(),
         entities: event.entities.clone(),
+        fields: event.fields.clone(),
         body: body.clone(),
         poll: Some(PollRules { options: poll::OPTIONS, choices: poll::OPTIONS, ends_ms: 0 }),
         ..Relate::default()

@@ -68,10 +68,10 @@ impl Answered {
         self.rows.get(&reply_to).is_some_and(|answered| answered.row.replies.len() >= REPLIES)
     }
 
-    /// Event `seq` answers this one, if any.
-    pub(in crate::conversation) fn count(&mut self, reply_to: u64, sender: &Bytes, seq: Seq) {
-        if let Some(answered) = self.rows.get_mut(&reply_to) {
-            count(&mut answered.row, sender, seq.0);
+    /// Counts the item, which becomes event `seq`, if it is a reply.
+    pub(in crate::conversation) fn count(&mut self, item: &RunItem, sender: &Bytes, seq: Seq) {
+        if let Some(answered) = self.rows.get_mut(&item.reply_to) {
+            count(&mut answered.row, sender, seq.0, item.silent);
             answered.has_changed = true;
         }
     }
@@ -88,8 +88,12 @@ impl Answered {
 }
 
 /// Who answers has read what came before.
-pub(super) fn count(row: &mut RelatedRow, sender: &Bytes, seq: u64) {
+pub(super) fn count(row: &mut RelatedRow, sender: &Bytes, seq: u64, is_silent: bool) {
     row.replies.push(seq);
+    if is_silent {
+        row.silent_replies.retain(|reply| row.replies.binary_search(reply).is_ok());
+        row.silent_replies.push(seq);
+    }
     has_read(row, sender, seq);
 }
 

@@ -38,7 +38,7 @@ impl Beside {
 
     /// The item becomes event `seq`.
     pub(super) fn count(&mut self, item: &RunItem, actor: &Actor, seq: Seq) -> Vanishes {
-        self.answers.count(item.reply_to, &actor.user, seq);
+        self.answers.count(item, &actor.user, seq);
         self.mentioned.count(item, seq);
         self.vanishing.count(item, &actor.user, seq)
     }

@@ -452,6 +452,7 @@ impl<S> Outbox<S> {
 fn goes_in_runs(send: &v1::Send) -> bool {
     let plain = send.client_id.is_empty() && send.first_try_ms == 0;
     let bare = send.entities.is_empty() && !send.vanish_from_read;
+    let bare = bare && send.fields.is_empty() && !send.silent && !send.system;
     plain && bare && send.expect_version.is_none() && send.expect_epoch.is_none()
 }
 

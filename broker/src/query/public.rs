@@ -1,0 +1,131 @@
+//! Reads of public conversations by outsiders, and the list of one shard's public conversations.
+//!
+//! The head row is always read before the access and ban rows. An outsider therefore gets no event that was applied after
+//! the conversation became private, or after a ban.
+
+use stentor_engine::{conversation::public, key::Entity, rows::Row};
+use stentor_proto::{
+    ids::{ConversationId, StampMs},
+    internal::{Audience, Heads},
+    reason::Reason,
+    v1::{ConversationState, ListPublicRequest, ListPublicResponse, PublicConversation},
+};
+
+use super::{
+    Context, Query,
+    access::{Access, Caller, Member},
+    paging,
+    reader::{NotRead, Reader, bad_id, conversation_of},
+};
+use crate::replica::shard::HostedShard;
+
+/// Who reads, and when.
+#[derive(Clone, Copy)]
+pub(super) struct Visitor<'a> {
+    pub(super) app: &'a str,
+    pub(super) user: &'a str,
+    pub(super) admin: bool,
+    pub(super) audience: Audience,
+    pub(super) now: StampMs,
+}
+
+impl Visitor<'_> {
+    /// As [`Reader::open`], with an outsider's view where the audience and the conversation allow it.
+    pub(super) async fn open<'h>(self, hosted: &'h HostedShard, conversation: &str) -> Result<Reader<'h>, NotRead> {
+        let is_guest = self.audience == Audience::Guest;
+        // No participant has the empty id.
+        let (user, admin) = if is_guest { ("", false) } else { (self.user, self.admin) };
+        let mut reader = Reader::open(hosted, self.app, conversation, user, admin).await?;
+        if self.audience == Audience::Unspecified || !reader.view.is_ruled() || reader.view.may_read().is_ok() {
+            return Ok(reader);
+        }
+        let rows = hosted.reader.rows(vec![reader.entity.access(), reader.entity.ban(self.user)]).await?;
+        let [access, ban] = &rows[..] else { return Err(Reason::Internal.into()) };
+        let view = public::widen(reader.view, (access.as_ref(), ban.as_ref()), self.now);
+        reader.view = view.map_err(|denied| denied.refusal())?;
+        Ok(reader)
+    }
+}
+
+/// A participant or an admin token; or an outsider of a public conversation, if the lookup's audience allows it.
+pub(super) struct Viewer(pub(super) Member);
+
+impl Access for Viewer {
+    async fn check(Context { hosted, lookup, now }: Context<'_>, target: &str) -> Result<Self, NotRead> {
+        ConversationId::check(target.as_bytes()).map_err(bad_id)?;
+        let (app, user) = (lookup.app.as_str(), lookup.user.as_str());
+        let visitor = Visitor { app, user, admin: lookup.admin, audience: lookup.audience(), now };
+        let Reader { entity, view, .. } = visitor.open(hosted, target).await?;
+        view.may_read()?;
+        Ok(Self(Member { entity, view }))
+    }
+}
+
+/// Replaces the states that were refused for a non-participant, and all states of a guest, with those of an outsider.
+pub(super) async fn admit_outsiders(
+    hosted: &HostedShard,
+    heads: &Heads,
+    now: StampMs,
+    states: &mut [ConversationState],
+) -> Result<(), NotRead> {
+    let visitor = Visitor { app: &heads.app, user: &heads.user, admin: false, audience: heads.audience(), now };
+    for state in states {
+        let is_outside = match &state.refusal {
+            Some(refusal) => {
+                visitor.audience != Audience::Unspecified && refusal.reason == Reason::NotAParticipant.code()
+            }
+            None => visitor.audience == Audience::Guest,
+        };
+        if !is_outside {
+            continue;
+        }
+        if visitor.audience == Audience::Guest {
+            let (conversation, refusal) = (state.conversation.clone(), Some(Reason::NotAParticipant.refusal()));
+            *state = ConversationState { conversation, refusal, ..ConversationState::default() };
+        }
+        let opened = visitor.open(hosted, &state.conversation).await;
+        match opened {
+            Ok(Reader { view, .. }) if view.may_read().is_ok() => {
+                (state.head, state.outsider) = (view.head().0, view.is_outsider());
+                (state.refusal, state.told) = (None, None);
+            }
+            Ok(_) => {}
+            Err(NotRead::Refused(refusal)) if !refusal.retryable => state.refusal = Some(refusal),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
+/// One shard's part of the list, ordered by id. Here `after` and `next` are conversation ids.
+impl Query for ListPublicRequest {
+    type Response = ListPublicResponse;
+    type Access = Caller;
+
+    async fn run(&self, cx: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
+        let (reader, app, limit) = (&cx.hosted.reader, &cx.lookup.app, paging::limit(self.limit));
+        let after = (!self.after.is_empty()).then(|| ConversationId::from_field("after", &self.after)).transpose()?;
+        let ids = reader.public_conversations(app, &self.prefix, after.as_ref(), limit).await?;
+        let next = ids.last().filter(|_| ids.len() == limit).map(ToString::to_string).unwrap_or_default();
+        let mut conversations = Vec::with_capacity(ids.len());
+        for id in ids {
+            let entity = Entity::conversation(app, id.as_str());
+            let keys = vec![entity.head(), entity.details(), entity.access(), entity.ban(&cx.lookup.user)];
+            let [head, details, access, ban] =
+                <[_; 4]>::try_from(reader.rows(keys).await?).map_err(|_| Reason::Internal)?;
+            let is_banned = !cx.lookup.admin && public::check_ban(ban.as_ref(), cx.now).is_err();
+            let is_listed = public::since(access.as_ref()).is_some() && !is_banned;
+            let Some(head) = conversation_of(head)?.filter(|_| is_listed) else { continue };
+            let details = if let Some(Row::Details(row)) = details { row.details } else { None };
+            let details = details.unwrap_or_default();
+            conversations.push(PublicConversation {
+                conversation: id.to_string(),
+                kind: head.kind,
+                participants: head.participants,
+                title: details.title.unwrap_or_default(),
+                picture: details.picture.unwrap_or_default(),
+            });
+        }
+        Ok(ListPublicResponse { conversations, next })
+    }
+}

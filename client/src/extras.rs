@@ -1,0 +1,55 @@
+//! Custom fields, silent messages and system messages. The released message and event types cannot gain fields, so these
+//! are sent as [`Extras`] and read through methods of [`Event`].
+
+use std::collections::BTreeMap;
+
+use stentor_proto::v1::EventHeader;
+
+use crate::{Event, Related};
+
+/// What a message carries besides its content; see [`Client::send_with_extras`](crate::Client::send_with_extras).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Extras {
+    /// Custom fields: at most 32, and 2 KiB together with the entities.
+    pub fields: BTreeMap<String, String>,
+    /// The message does not count as unread, as a mention or as activity.
+    pub silent: bool,
+    /// A message of the application itself. Only an admin token can send one.
+    pub system: bool,
+}
+
+impl Extras {
+    /// Adds a custom field.
+    #[must_use]
+    pub fn field(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.fields.insert(name.into(), value.into());
+        self
+    }
+
+    /// Makes the message silent.
+    #[must_use]
+    pub fn silent(self) -> Self {
+        Self { silent: true, ..self }
+    }
+
+    /// Makes the message a system message.
+    #[must_use]
+    pub fn system(self) -> Self {
+        Self { system: true, ..self }
+    }
+}
+
+/// The value of [`Event::related`] for an event without later events. Most events have none, which costs no allocation.
+pub(crate) fn related_of(header: &mut EventHeader) -> Option<Box<Related>> {
+    let extras = Extras { fields: std::mem::take(&mut header.fields), silent: header.silent, system: header.system };
+    (extras != Extras::default()).then(|| Box::new(Related { extras, ..Related::default() }))
+}
+
+impl Event {
+    /// The custom fields and flags of a message, or the new fields of an edit.
+    pub fn extras(&self) -> &Extras {
+        static NONE: Extras = Extras { fields: BTreeMap::new(), silent: false, system: false };
+        self.related.as_ref().map_or(&NONE, |related| &related.extras)
+    }
+}

@@ -1,0 +1,207 @@
+//! Batches of sends, deletions and participant changes. Each item is an ordinary keyed command, and many are in flight at
+//! once, so that they share log entries and fsyncs.
+//!
+//! Concurrent proposals can overtake each other. A send therefore names its predecessor in the conversation, and `apply`
+//! refuses it with `OUT_OF_ORDER` until that one is accepted.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use futures_util::{StreamExt, future::join_all, stream};
+use stentor_engine::rules::LEVEL_5;
+use stentor_proto::{
+    Bytes,
+    ids::{ClientId, UserId},
+    internal::{Predecessor, change_participant::Change},
+    reason::Reason,
+    text::quoted,
+    v1::{
+        BatchDelete, BatchResponse, BatchResult, BatchSend, ChangeParticipantsRequest, DeleteBatchRequest,
+        DeleteRequest, ParticipantAction, ParticipantChange, ParticipantRequest, Refusal, Role, Send, SendBatchRequest,
+    },
+};
+use stentor_transport::token::Claims;
+
+use super::{Handlers, conversation_id, fresh_id};
+
+/// Items of one batch.
+const MAX_ITEMS: usize = 500;
+/// Bytes of a batch's client id, which leaves room for an item's index.
+const MAX_CLIENT_ID_BYTES: usize = 60;
+/// Commands in flight for one conversation, and conversations of a `SendBatch` that are served concurrently.
+const IN_FLIGHT: usize = 128;
+
+/// An item's index in the request, and its seq or refusal.
+type Placed = (usize, Result<u64, Refusal>);
+
+/// A send of a batch with its sender and its key.
+struct Pending {
+    index: usize,
+    claims: Claims,
+    send: Send,
+}
+
+impl Pending {
+    fn as_predecessor(&self) -> Box<Predecessor> {
+        let bytes = |text: &str| Bytes::copy_from_slice(text.as_bytes());
+        Box::new(Predecessor { user: bytes(self.claims.user.as_str()), client_id: bytes(&self.send.client_id) })
+    }
+}
+
+impl Handlers {
+    /// Sends many messages.
+    pub(crate) async fn send_batch(
+        &self,
+        claims: &Claims,
+        request: SendBatchRequest,
+    ) -> Result<BatchResponse, Refusal> {
+        let key = self.begin_batch(claims, ("sends", request.sends.len()), &request.client_id)?;
+        let (mut results, mut queues) = (Vec::new(), BTreeMap::<String, VecDeque<Pending>>::new());
+        for (index, item) in request.sends.into_iter().enumerate() {
+            match sender_and_send(claims, item) {
+                Ok((claims, send)) => {
+                    let send = Send { client_id: format!("{key}/{index}"), first_try_ms: request.first_try_ms, ..send };
+                    queues.entry(send.conversation.clone()).or_default().push_back(Pending { index, claims, send });
+                }
+                Err(refusal) => results.push((index, Err(refusal))),
+            }
+        }
+        let sends: Vec<_> = queues.into_values().map(|queue| self.send_in_order(queue)).collect();
+        results.extend(run_all(sends).await.into_iter().flatten());
+        Ok(response(results))
+    }
+
+    /// Each round settles at least its first send, which has no predecessor. Rounds shrink while sends overtake each other.
+    async fn send_in_order(&self, mut queue: VecDeque<Pending>) -> Vec<Placed> {
+        let (mut results, mut window) = (Vec::with_capacity(queue.len()), IN_FLIGHT);
+        while !queue.is_empty() {
+            let round: Vec<Pending> = queue.drain(..window.min(queue.len())).collect();
+            let mut sends = Vec::with_capacity(round.len());
+            let mut after = None;
+            for pending in &round {
+                sends.push(self.send_after(&pending.claims, pending.send.clone(), after));
+                after = Some(pending.as_predecessor());
+            }
+            let outcomes = join_all(sends).await;
+            let (mut again, mut failure, settled) = (VecDeque::new(), None, results.len());
+            for (place, (pending, outcome)) in round.into_iter().zip(outcomes).enumerate() {
+                match outcome {
+                    Err(refusal) if place > 0 && refusal.reason == Reason::OutOfOrder.code() => {
+                        again.push_back(pending)
+                    }
+                    outcome => {
+                        failure = failure.or(outcome.as_ref().err().filter(|refusal| refusal.retryable).cloned());
+                        results.push((pending.index, outcome.map(|sent| sent.seq)));
+                    }
+                }
+            }
+            again.append(&mut queue);
+            if let Some(failure) = failure {
+                // The caller retries the failed send, and no later one may get ahead of it.
+                results.extend(again.into_iter().map(|pending| (pending.index, Err(failure.clone()))));
+                break;
+            }
+            (queue, window) = (again, (2 * (results.len() - settled) + 2).min(IN_FLIGHT));
+        }
+        results
+    }
+
+    /// Deletes many messages.
+    pub(crate) async fn delete_batch(
+        &self,
+        claims: &Claims,
+        request: DeleteBatchRequest,
+    ) -> Result<BatchResponse, Refusal> {
+        let key = self.begin_batch(claims, ("messages", request.messages.len()), &request.client_id)?;
+        let mut deletions = Vec::new();
+        for (index, BatchDelete { conversation, seq }) in request.messages.into_iter().enumerate() {
+            let request = DeleteRequest { conversation, seq, client_id: format!("{key}/{index}") };
+            deletions.push(async move { (index, self.delete(claims, request).await.map(|deleted| deleted.seq)) });
+        }
+        Ok(response(run_all(deletions).await))
+    }
+
+    /// Changes many participants. With one change per user, only the rule about the last owner depends on their order.
+    pub(crate) async fn change_participants(
+        &self,
+        claims: &Claims,
+        request: ChangeParticipantsRequest,
+    ) -> Result<BatchResponse, Refusal> {
+        let key = self.begin_batch(claims, ("changes", request.changes.len()), &request.client_id)?;
+        conversation_id(&request.conversation)?;
+        let mut users = BTreeSet::new();
+        if let Some(twice) = request.changes.iter().find(|change| !users.insert(change.user.clone())) {
+            return Err(Reason::Malformed.with(format!("`changes` names the user {} twice", quoted(&twice.user))));
+        }
+        let (mut new_owners, mut others) = (Vec::new(), Vec::new());
+        for (index, item) in request.changes.into_iter().enumerate() {
+            let change = change_of(&item);
+            let makes_owner = item.role() == Role::Owner && item.action() != ParticipantAction::Remove;
+            let (conversation, client_id) = (request.conversation.clone(), format!("{key}/{index}"));
+            let single =
+                ParticipantRequest { conversation, user: item.user, role: item.role, client_id, ..Default::default() };
+            let changed = async move {
+                match change {
+                    Ok(change) => (index, self.change(claims, single, change).await.map(|changed| changed.seq)),
+                    Err(refusal) => (index, Err(refusal)),
+                }
+            };
+            if makes_owner { new_owners.push(changed) } else { others.push(changed) }
+        }
+        let mut results = run_all(new_owners).await;
+        results.extend(run_all(others).await);
+        Ok(response(results))
+    }
+
+    /// Checks what all batches share, and returns the prefix of the items' keys.
+    fn begin_batch(&self, claims: &Claims, (field, items): (&str, usize), client_id: &str) -> Result<String, Refusal> {
+        if !claims.admin {
+            return Err(Reason::AdminOnly.refusal());
+        }
+        self.check_level(LEVEL_5)?;
+        if items == 0 {
+            return Err(Reason::Malformed.invalid(field, "empty", "at least 1 item"));
+        }
+        Reason::Malformed.at_most(field, items, MAX_ITEMS, "items")?;
+        if client_id.is_empty() {
+            return Ok(fresh_id(self.cluster.host()));
+        }
+        Reason::BadId.at_most("clientId", client_id.len(), MAX_CLIENT_ID_BYTES, "bytes")?;
+        ClientId::check_field("clientId", client_id.as_bytes()).map(str::to_owned)
+    }
+}
+
+async fn run_all<F: Future>(calls: Vec<F>) -> Vec<F::Output> {
+    stream::iter(calls).buffer_unordered(IN_FLIGHT).collect().await
+}
+
+fn sender_and_send(admin: &Claims, BatchSend { message, sender }: BatchSend) -> Result<(Claims, Send), Refusal> {
+    let send = message.ok_or_else(|| Reason::Malformed.with("`message` is missing"))?;
+    if send.send_no > 0 || send.done_no > 0 || send.first_try_ms > 0 || !send.client_id.is_empty() {
+        return Err(Reason::Malformed.with("`message` cannot have `sendNo`, `doneNo`, `clientId` or `firstTryMs`"));
+    }
+    if sender.is_empty() {
+        return Ok((admin.clone(), send));
+    }
+    Ok((Claims { user: UserId::from_field("sender", &sender)?, device: None, admin: false, ..admin.clone() }, send))
+}
+
+fn change_of(item: &ParticipantChange) -> Result<Change, Refusal> {
+    match item.action() {
+        ParticipantAction::Add => Ok(Change::Add),
+        ParticipantAction::Remove => Ok(Change::Remove),
+        ParticipantAction::ChangeRole => Ok(Change::Role),
+        ParticipantAction::Unspecified => {
+            Err(Reason::Malformed.invalid("action", item.action, "PARTICIPANT_ACTION_ADD, _REMOVE or _CHANGE_ROLE"))
+        }
+    }
+}
+
+fn response(mut placed: Vec<Placed>) -> BatchResponse {
+    placed.sort_unstable_by_key(|(index, _)| *index);
+    let refused = placed.iter().filter(|(_, result)| result.is_err()).count() as u32;
+    let result = |(_, result): Placed| match result {
+        Ok(seq) => BatchResult { seq, refusal: None },
+        Err(refusal) => BatchResult { seq: 0, refusal: Some(refusal) },
+    };
+    BatchResponse { results: placed.into_iter().map(result).collect(), refused }
+}

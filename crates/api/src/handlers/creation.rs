@@ -1,0 +1,85 @@
+//! Checks a `Create` against the app's policy, and builds the roles, details and permissions that it sets.
+
+use std::collections::BTreeSet;
+
+use stentor_proto::{
+    ids::ConversationId,
+    internal::CreateSetup,
+    reason::Reason,
+    text::quoted,
+    v1::{ConversationKind, CreateRequest, Details, Permissions, Refusal, ShowRequest},
+};
+use stentor_transport::token::Claims;
+
+use super::{Handlers, conversations::derived};
+
+impl Handlers {
+    /// The `setup` of the command; `None` if the request has only the fields of release 0.2.0.
+    pub(super) async fn prepare_create(
+        &self,
+        claims: &Claims,
+        conversation: &ConversationId,
+        request: &CreateRequest,
+    ) -> Result<Option<Box<CreateSetup>>, Refusal> {
+        if !claims.admin {
+            self.check_create_policy(claims, conversation, request).await?;
+        }
+        check_roles(claims, request)?;
+        if let Some(space) = request.details.as_ref().map(|details| details.open_to()).filter(|id| !id.is_empty()) {
+            // As in `Update`: whoever created a space of this id later could join.
+            self.describe(claims, ShowRequest { conversation: space.into(), linearizable: false }, None).await?;
+        }
+        let setup = CreateSetup {
+            without_actor: request.without_caller,
+            roles: request.roles.clone(),
+            details: request.details.clone().filter(|details| *details != Details::default()),
+            permissions: request.permissions.filter(|permissions| *permissions != Permissions::default()),
+        };
+        Ok((setup != CreateSetup::default()).then(|| Box::new(setup)))
+    }
+
+    async fn check_create_policy(
+        &self,
+        claims: &Claims,
+        conversation: &ConversationId,
+        request: &CreateRequest,
+    ) -> Result<(), Refusal> {
+        let policy = self.cluster.app_config(&claims.app).policy.clone().unwrap_or_default();
+        let refused = |what: &str| Err(Reason::AdminOnly.with(format!("in this app only the backend {what}")));
+        match request.kind() {
+            ConversationKind::Group if policy.backend_creates_groups => refused("creates groups"),
+            ConversationKind::Channel if policy.backend_creates_channels => refused("creates channels"),
+            // Clients open an existing direct conversation by repeating its creation.
+            ConversationKind::Direct if policy.backend_creates_direct => match self.state(claims, conversation).await {
+                Err(refusal) if !refusal.retryable => refused("creates direct conversations"),
+                state => state.map(drop),
+            },
+            ConversationKind::Direct => Ok(()),
+            _ if request.conversation.is_empty() => Ok(()),
+            _ if policy.backend_chooses_ids => refused("chooses ids; leave `conversation` empty"),
+            _ => check_chosen_id(claims, request),
+        }
+    }
+}
+
+/// An assigned id follows from the creator and the client id, so another user could take it first.
+fn check_chosen_id(claims: &Claims, request: &CreateRequest) -> Result<(), Refusal> {
+    let is_hex = |digits: &&str| digits.len() == 32 && digits.bytes().all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'));
+    match request.conversation.strip_prefix("c-").filter(is_hex) {
+        Some(digits) if digits != derived(claims, &request.client_id) => {
+            let expected = "an id that is not `c-` and 32 hexadecimal digits, which the server assigns";
+            Err(Reason::BadId.invalid("conversation", quoted(&request.conversation), expected))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn check_roles(claims: &Claims, request: &CreateRequest) -> Result<(), Refusal> {
+    let is_creator = |user: &&String| !request.without_caller && user.as_str() == claims.user.as_str();
+    let others: BTreeSet<&String> = request.participants.iter().filter(|user| !is_creator(user)).collect();
+    let expected = "users of `participants` other than the creator, who is an owner";
+    match request.roles.keys().find(|user| !others.contains(user)) {
+        Some(user) => Err(Reason::Malformed.invalid("roles", format!("keyed by {}", quoted(user)), expected)),
+        None => Ok(()),
+    }
+}

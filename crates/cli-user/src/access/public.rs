@@ -1,0 +1,31 @@
+//! `stentor conversation list-public` and `join-public`.
+
+use serde_json::json;
+use stentor_cli_core::{api::Api, event_line::short, failure::Failure, output::Output, text::one_line};
+use stentor_proto::{
+    method::conversations,
+    v1::{JoinRequest, ListPublicRequest},
+};
+
+/// Prints all pages.
+pub(super) async fn list(api: &Api, prefix: String, output: Output) -> Result<(), Failure> {
+    let mut request = ListPublicRequest { prefix, ..Default::default() };
+    loop {
+        let page = api.call::<conversations::ListPublic>(request.clone()).await?;
+        for found in page.conversations {
+            let (id, kind) = (&found.conversation, short(found.kind().as_str_name(), "CONVERSATION_KIND_"));
+            let value =
+                json!({ "conversation": id, "kind": kind, "participants": found.participants, "title": found.title });
+            output.result(&value, &one_line(&format!("{id}  {kind}  {}  {}", found.participants, found.title)))?;
+        }
+        request.after = page.next;
+        if request.after.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+pub(super) async fn join(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
+    let joined = api.call::<conversations::Join>(JoinRequest { conversation, ..Default::default() }).await?;
+    output.result(&json!({ "conversation": joined.conversation, "seq": joined.seq }), &joined.conversation)
+}

@@ -1,0 +1,93 @@
+//! Validates the custom fields of a message, for both `apply` and the SDK. Fields and entities share one size limit, since
+//! both are stored in the event's header, and released clients reject a header above 4 KiB.
+
+use std::collections::BTreeMap;
+
+use stentor_proto::{
+    Message,
+    reason::Reason,
+    text::quoted,
+    v1::{Refusal, TextEntity},
+};
+
+use crate::entities::check_text;
+
+/// Fields of one message. This and the next two are frozen: other values need a new apply level.
+const FIELDS: usize = 32;
+const NAME_BYTES: usize = 64;
+/// Names, values and encoded entities together.
+const BYTES: usize = 2 * 1024;
+/// An upper bound of the tags and lengths around one field in a header.
+const FIELD_OVERHEAD_BYTES: usize = 9;
+
+/// Checks the fields of a message that has these entities.
+///
+/// # Errors
+/// [`Reason::BadFields`].
+pub fn check(fields: &BTreeMap<String, String>, entities: &[TextEntity]) -> Result<(), Refusal> {
+    if fields.is_empty() {
+        return Ok(());
+    }
+    let reason = Reason::BadFields;
+    reason.at_most("fields", fields.len(), FIELDS, "entries")?;
+    let bytes = text_bytes(fields) + entities.iter().map(Message::encoded_len).sum::<usize>();
+    reason.at_most("fields", bytes, BYTES, "bytes together with `entities`")?;
+    fields.iter().try_for_each(|(name, value)| {
+        if name.is_empty() || check_text(reason, "", name, NAME_BYTES, false).is_err() {
+            let expected = format!("1 to {NAME_BYTES} bytes without control characters");
+            return Err(reason.invalid("fields", format!("keyed by {}", quoted(name)), expected));
+        }
+        check_text(reason, "fields", value, BYTES, true)
+    })
+}
+
+/// An upper bound of the bytes that the fields add to an event's header.
+pub fn header_bytes(fields: &BTreeMap<String, String>) -> usize {
+    text_bytes(fields) + fields.len() * FIELD_OVERHEAD_BYTES
+}
+
+fn text_bytes(fields: &BTreeMap<String, String>) -> usize {
+    fields.iter().map(|(name, value)| name.len() + value.len()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::{
+        Bytes,
+        record::MAX_HEADER_BYTES,
+        v1::{EntityKind, EventHeader},
+    };
+
+    use super::*;
+
+    fn fields(count: usize, bytes_each: usize) -> BTreeMap<String, String> {
+        (0..count).map(|n| (format!("{n:02}"), "v".repeat(bytes_each - 2))).collect()
+    }
+
+    #[test]
+    fn fields_are_bounded_together_with_entities() {
+        let bold = [TextEntity { kind: EntityKind::Bold as i32, length: 1, ..TextEntity::default() }];
+        assert_eq!(check(&fields(32, 64), &[]), Ok(()));
+        for (fields, entities) in [
+            (fields(33, 3), &[][..]),
+            (fields(1, 2_049), &[][..]),
+            (fields(32, 64), &bold[..]),
+            ([(String::new(), "v".to_owned())].into(), &[][..]),
+            ([("n".repeat(65), "v".to_owned())].into(), &[][..]),
+            ([("n".to_owned(), "\u{1b}".to_owned())].into(), &[][..]),
+        ] {
+            assert_eq!(check(&fields, entities).map_err(Reason::from), Err(Reason::BadFields), "{fields:?}");
+        }
+    }
+
+    #[test]
+    fn the_largest_header_fits_into_a_record() {
+        let entities = vec![TextEntity { kind: EntityKind::Bold as i32, length: 1, ..TextEntity::default() }; 100];
+        let (fields, long) = (fields(32, 51), |bytes| Bytes::from(vec![b'x'; bytes]));
+        assert_eq!(check(&fields, &entities), Ok(()));
+        let (sender, device, client_id, content_type) = (long(128), long(64), long(64), long(128));
+        let header = EventHeader { fields, entities, sender, device, client_id, content_type, ..Default::default() };
+        // Room for 32 numeric fields of the largest size.
+        assert!(header.encoded_len() + 32 * 12 < MAX_HEADER_BYTES, "{}", header.encoded_len());
+    }
+}
