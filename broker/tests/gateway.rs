@@ -230,7 +230,11 @@ async fn a_transfer_of_leadership_closes_the_streams_interest() {
     let Some(proposed::Result::NotLeader(not)) = done.result else { panic!("{done:?}") };
     assert_eq!(not.leader, cluster.configs[target].broker.0);
     let mut views = BrokerClient::new(cluster.peer(first))
-        .watch_placement(WatchPlacementRequest { gateway: "g".into(), cluster_id: "test-cluster".into() })
+        .watch_placement(WatchPlacementRequest {
+            gateway: "g".into(),
+            cluster_id: "test-cluster".into(),
+            ..Default::default()
+        })
         .await
         .unwrap()
         .into_inner();

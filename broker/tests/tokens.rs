@@ -97,7 +97,8 @@ async fn signing_keys_follow_their_sources() {
     let tls = ServerTls::api(&pki.issue("login", cluster.path()).unwrap()).unwrap();
     let server = tokio::spawn(grpc::serve(listener, &tls, Routes::new(Login), pending()));
 
-    let source = |app: &str, keys| AppKeys { app: app.into(), keys, ca: Some(pki.ca_path().into()) };
+    let source =
+        |app: &str, keys| AppKeys { app: app.into(), keys, ca: Some(pki.ca_path().into()), ..AppKeys::default() };
     let missing = KeySource::Path(cluster.path().join("missing"));
     cluster.configs[0].apps =
         vec![source("shop", KeySource::Path(keys.clone())), source("mail", KeySource::Url(url)), source(APP, missing)];

@@ -107,6 +107,13 @@ impl Builder {
         self
     }
 
+    /// Names the device, for tokens that name none, such as those of an OpenID Connect provider. A token's own device wins.
+    /// Use the same id in every run of one installation.
+    pub fn device(mut self, device: impl Into<String>) -> Self {
+        self.config.device = device.into();
+        self
+    }
+
     /// Sets the program's name for the gateway's log.
     pub fn agent(mut self, agent: impl Into<String>) -> Self {
         self.config.agent = agent.into();

@@ -48,7 +48,7 @@ impl Cluster for Core {
             return Err(Reason::Unavailable.refusal());
         }
         let (token, target) = ForApp::split(bearer)?;
-        let caller = self.keys().verify(token, self.wall_ms() / 1_000)?;
+        let caller = self.verify(token)?;
         self.may_call(&caller.app, &caller.user).map_err(Reason::refusal)?;
         match target {
             None => Ok(caller),

@@ -31,7 +31,7 @@ use stentor_proto::{
 use stentor_telemetry::Traces;
 use stentor_transport::{
     Address, Host,
-    token::{BadToken, Caller, Keys},
+    token::{BadToken, Caller, Keys, UnknownKeys},
 };
 use tokio::{sync::watch, time::Instant};
 
@@ -127,6 +127,8 @@ pub(crate) struct Core {
     pub(crate) traces: Option<Traces>,
     /// True from the moment on in which this gateway sends its devices away.
     pub(crate) draining: watch::Sender<bool>,
+    /// The apps whose keys the brokers are to fetch.
+    pub(crate) unknown_keys: UnknownKeys,
     view: ArcSwap<View>,
     keys: watch::Sender<Arc<Keys>>,
     placed: watch::Sender<bool>,
@@ -157,6 +159,7 @@ impl Core {
             receipts: Receipts::default(),
             traces,
             draining: watch::channel(false).0,
+            unknown_keys: UnknownKeys::default(),
             view: ArcSwap::default(),
             keys: watch::Sender::new(Arc::new(keys)),
             placed: watch::channel(false).0,
@@ -184,6 +187,11 @@ impl Core {
     /// The keys that tokens are verified with.
     pub(crate) fn keys(&self) -> Arc<Keys> {
         self.keys.borrow().clone()
+    }
+
+    /// Verifies a token. An unknown `kid` makes the brokers fetch its app's keys.
+    pub(crate) fn verify(&self, token: &str) -> Result<Caller, v1::Refusal> {
+        self.unknown_keys.verify(&self.keys(), token, self.wall_ms())
     }
 
     /// Tells when tokens are to be judged anew.

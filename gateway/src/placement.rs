@@ -1,10 +1,13 @@
 //! Keeps the placement current by watching several brokers, and switches to another when a stream breaks. A placement
 //! of another cluster is ignored.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use stentor_engine::limits;
-use stentor_proto::internal::{PlacementView, WatchPlacementRequest, broker_client::BrokerClient};
+use stentor_proto::{
+    Bytes,
+    internal::{FetchKeysRequest, PlacementView, Revoke, Revoked, WatchPlacementRequest, broker_client::BrokerClient},
+};
 use stentor_transport::{Address, grpc::Channel, tls::ClientTls};
 use tokio::{
     sync::mpsc,
@@ -22,12 +25,15 @@ const ASKED: usize = 3;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Before the next broker is asked; it grows up to ten times as long while nobody answers.
 const PAUSE: Duration = Duration::from_millis(100);
+/// The shortest time between two requests to fetch keys.
+const FETCH_KEYS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Watches until the task is dropped, and keeps the lines to the brokers that there are.
 pub(crate) async fn watch(core: Arc<Core>, tls: ClientTls) {
     let (told, mut views) = mpsc::channel(1);
     let mut asking = JoinSet::new();
     (0..ASKED).for_each(|place| drop(asking.spawn(ask(core.clone(), tls.clone(), place, told.clone()))));
+    asking.spawn(request_keys(core.clone(), tls.clone()));
     let mut lines = Lines::new(tls);
     loop {
         let ended = tokio::select! {
@@ -44,6 +50,49 @@ pub(crate) async fn watch(core: Arc<Core>, tls: ClientTls) {
         if let Err(Ok(panic)) = ended.map_err(JoinError::try_into_panic) {
             std::panic::resume_unwind(panic);
         }
+    }
+}
+
+/// Tells a broker, each time another one, of which apps a `kid` was unknown. Clients retry, so a lost request is repeated.
+async fn request_keys(core: Arc<Core>, tls: ClientTls) {
+    for turn in 0usize.. {
+        let apps = core.unknown_keys.take_all().await;
+        let brokers = core.brokers();
+        let reachable: Vec<_> = brokers.iter().filter(|broker| core.links.is_up(broker.id)).collect();
+        let Some(broker) = reachable.get(turn % reachable.len().max(1)) else { continue };
+        if let Ok(channel) = core.host.channel(broker.addr.clone(), &tls) {
+            let mut client = BrokerClient::new(channel);
+            if let Ok(Err(status)) = timeout(FETCH_KEYS_INTERVAL, client.fetch_keys(FetchKeysRequest { apps })).await {
+                tracing::debug!(%status, "cannot request a fetch of keys");
+            }
+        }
+        tokio::time::sleep(FETCH_KEYS_INTERVAL).await;
+    }
+}
+
+/// Collects the revocations that one stream sends app by app.
+#[derive(Default)]
+struct RevokedByApp {
+    apps: BTreeMap<Bytes, Vec<Revoke>>,
+    /// An earlier view already had the current ones.
+    is_delivered: bool,
+}
+
+impl RevokedByApp {
+    /// Returns a view, with all revocations if any have changed. `None`: the message had only those of one app.
+    fn complete(&mut self, mut view: PlacementView) -> Option<PlacementView> {
+        if let Some(part) = view.revoked.take_if(|revoked| !revoked.only_app.is_empty()) {
+            self.apps.insert(part.only_app, part.tokens);
+            self.is_delivered = false;
+            return None;
+        }
+        // A broker of 0.2.0 sends them in the view.
+        if view.revoked.is_none() && !self.is_delivered {
+            let tokens = self.apps.values().flatten().cloned().collect();
+            view.revoked = Some(Revoked { tokens, ..Revoked::default() });
+        }
+        self.is_delivered = true;
+        Some(view)
     }
 }
 
@@ -86,14 +135,21 @@ async fn follow(
     told: &mpsc::Sender<PlacementView>,
     failures: &mut u32,
 ) -> Result<(), Status> {
-    let request = WatchPlacementRequest { gateway: core.config.name.clone(), cluster_id: core.cluster_id() };
+    let request = WatchPlacementRequest {
+        gateway: core.config.name.clone(),
+        cluster_id: core.cluster_id(),
+        revoked_by_app: true,
+    };
     let mut client = BrokerClient::new(channel).max_decoding_message_size(limits::PEER_MESSAGE_BYTES);
     let late = |_| Status::deadline_exceeded("no placement in time");
     let mut views = timeout(ANSWER_TIMEOUT, client.watch_placement(request)).await.map_err(late)??.into_inner();
     let mut first = timeout(ANSWER_TIMEOUT, views.message()).await.map_err(late)??;
-    while let Some(view) = first.take() {
+    let mut revoked = RevokedByApp::default();
+    while let Some(message) = first.take() {
         *failures = 0;
-        if told.send(view).await.is_err() {
+        if let Some(view) = revoked.complete(message)
+            && told.send(view).await.is_err()
+        {
             return Ok(());
         }
         first = views.message().await?;
@@ -104,6 +160,24 @@ async fn follow(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn revocations_that_come_by_app_are_delivered_together() {
+        let of = |app: &'static str| Revoke { app: app.into(), ..Revoke::default() };
+        let part = |app: &'static str, tokens| PlacementView {
+            revoked: Some(Revoked { tokens, only_app: app.into() }),
+            ..PlacementView::default()
+        };
+        let mut stream = RevokedByApp::default();
+        let mut after = |parts: Vec<PlacementView>| {
+            parts.into_iter().for_each(|part| assert_eq!(stream.complete(part), None));
+            stream.complete(PlacementView::default()).unwrap().revoked.map(|revoked| revoked.tokens)
+        };
+        assert_eq!(after(vec![]), Some(vec![]));
+        assert_eq!(after(vec![part("b", vec![of("b")]), part("a", vec![of("a")])]), Some(vec![of("a"), of("b")]));
+        assert_eq!(after(vec![]), None);
+        assert_eq!(after(vec![part("a", vec![])]), Some(vec![of("b")]));
+    }
 
     #[test]
     fn no_broker_is_asked_from_two_places() {

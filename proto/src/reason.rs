@@ -99,7 +99,7 @@ reasons! {
     WrongApp = 62, "WRONG_APP", false, "the token is for another app";
     AdminOnly = 63, "ADMIN_ONLY", false, "only an admin token may do this";
     TokenRevoked = 64, "TOKEN_REVOKED", false, "the token was revoked";
-    TooManyRevocations = 65, "TOO_MANY_REVOCATIONS", false, "the cluster has reached the limit of 10,000 revocations; replacing the signing key invalidates all tokens";
+    TooManyRevocations = 65, "TOO_MANY_REVOCATIONS", false, "the app has reached the limit of 10,000 revocations; a maximum token lifetime lets them expire";
     UnsupportedVersion = 70, "UNSUPPORTED_VERSION", false, "client and server have no protocol version in common";
     FrameTooLarge = 71, "FRAME_TOO_LARGE", false, "a frame is over the size limit";
     UnexpectedFrame = 72, "UNEXPECTED_FRAME", false, "this frame is not allowed in the current state of the session";
@@ -124,6 +124,7 @@ reasons! {
     BadProfile = 100, "BAD_PROFILE", false, "a part of the profile is invalid, or the profile would exceed 64 `fields` or 32 KiB";
     TooManyBlocks = 101, "TOO_MANY_BLOCKS", false, "the user has reached the limit of 10,000 blocked users";
     TooManySaved = 102, "TOO_MANY_SAVED", false, "the user has reached the limit of 500 saved messages in this conversation";
+    UnknownKey = 110, "UNKNOWN_KEY", true, "the token's `kid` is unknown, and the app's keys are being fetched";
     BadFields = 170, "BAD_FIELDS", false, "a custom field is invalid, or there are more than 32, or more than 2 KiB of `fields` and `entities`";
     MentionDenied = 171, "MENTION_DENIED", false, "the app's policy does not allow the user's role to mention everybody";
     GuestReadOnly = 172, "GUEST_READ_ONLY", false, "a guest can only list, show and read public conversations";

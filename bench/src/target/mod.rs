@@ -88,6 +88,7 @@ pub struct Target {
     pub(crate) tls: ClientTls,
     kid: String,
     private_key_pem: String,
+    envelope: token::Envelope,
     /// Names users and conversations of this run, which must not meet those of another.
     pub(crate) run: String,
     /// Of this worker among those of the run.
@@ -118,6 +119,7 @@ impl Target {
             tls,
             kid: file.signing_key.kid,
             private_key_pem,
+            envelope: token::Envelope::default(),
             run: format!("{:08x}", rand::random::<u32>()),
             place: 0,
         })
@@ -182,7 +184,7 @@ impl Target {
             admin: false,
             expires_s: (now + TOKEN_LIFETIME).as_secs(),
         };
-        token::mint(&self.private_key_pem, &self.kid, &claims).map_err(BenchError::cluster)
+        token::mint_with(&self.private_key_pem, &self.kid, &claims, &self.envelope).map_err(BenchError::cluster)
     }
 
     /// A device of a user; `number` chooses the gateway, in turn.

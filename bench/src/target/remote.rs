@@ -1,7 +1,7 @@
 //! A cluster that is known by its address. Each run has a temporary app there, so that it touches no other data.
 
 use stentor_client::{AppId, ClientTls};
-use stentor_transport::Address;
+use stentor_transport::{Address, token::Envelope};
 
 use super::{Node, Target};
 use crate::BenchError;
@@ -26,7 +26,7 @@ pub struct Remote {
 
 impl Remote {
     /// The target of a run in `app`, which accepts this key as [`LOAD_KID`].
-    pub fn target(self, app: &str, private_key_pem: String) -> Result<Target, BenchError> {
+    pub fn target(self, app: &str, private_key_pem: String, envelope: Envelope) -> Result<Target, BenchError> {
         Ok(Target {
             cluster_id: self.cluster_id,
             nodes: self.nodes,
@@ -37,6 +37,7 @@ impl Remote {
             tls: self.tls,
             kid: LOAD_KID.into(),
             private_key_pem,
+            envelope,
             run: format!("{:08x}", rand::random::<u32>()),
             place: 0,
         })

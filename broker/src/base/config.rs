@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    fmt,
     num::NonZeroU64,
     path::{Path, PathBuf},
     time::Duration,
@@ -23,6 +22,7 @@ use stentor_transport::{
 
 use super::deadline::Deadline;
 
+pub use super::app_source::{AppKeys, KeySource};
 pub use stentor_transport::config::ConfigError;
 
 /// Everything that a broker needs to start.
@@ -152,50 +152,6 @@ pub struct PeerConfig {
     pub api_addr: Address,
 }
 
-/// Where the signing keys of an app are published.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct AppKeys {
-    /// The app's name.
-    pub app: String,
-    /// A JWKS, a PEM file or a folder of PEM files; or the `https` URL of a JWKS.
-    pub keys: KeySource,
-    /// Who certifies the URL's server: a PEM file. Unless given, whom this machine trusts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ca: Option<PathBuf>,
-}
-
-/// A place with public keys.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "String", into = "String")]
-pub enum KeySource {
-    /// On this machine.
-    Path(PathBuf),
-    /// Elsewhere.
-    Url(String),
-}
-
-impl From<String> for KeySource {
-    fn from(text: String) -> Self {
-        if text.contains("://") { Self::Url(text) } else { Self::Path(text.into()) }
-    }
-}
-
-impl From<KeySource> for String {
-    fn from(source: KeySource) -> Self {
-        source.to_string()
-    }
-}
-
-impl fmt::Display for KeySource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Path(path) => write!(f, "{}", path.display()),
-            Self::Url(url) => f.write_str(url),
-        }
-    }
-}
-
 /// What the first start of a cluster writes into the meta shard.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -318,13 +274,10 @@ impl BrokerConfig {
     /// What is wrong with `[[apps]]`.
     fn wrong_apps(&self) -> Vec<String> {
         let mut names = BTreeSet::new();
-        let wrong = |AppKeys { app, keys, .. }: &AppKeys| match (AppId::check(app.as_bytes()), keys) {
-            (Err(bad), _) => Some(format!("`apps`: {bad}")),
-            _ if !names.insert(app.clone()) => Some(format!("`apps` names `{app}` twice")),
-            (_, KeySource::Url(url)) if !url.starts_with("https://") => {
-                Some(format!("`{url}` does not begin with https://"))
-            }
-            _ => None,
+        let wrong = |of: &AppKeys| match AppId::check(of.app.as_bytes()) {
+            Err(bad) => Some(format!("`apps`: {bad}")),
+            _ if !names.insert(of.app.clone()) => Some(format!("`apps` names `{}` twice", of.app)),
+            _ => of.contradiction(),
         };
         self.apps.iter().filter_map(wrong).collect()
     }

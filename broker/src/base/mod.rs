@@ -1,5 +1,6 @@
 //! Configuration, metrics, clocks and other types that depend on nothing else in the broker.
 
+mod app_source;
 pub(crate) mod clocks;
 pub(crate) mod config;
 pub(crate) mod deadline;

@@ -1,4 +1,4 @@
-//! Reloads apps' signing keys from their configured sources into the meta shard. If a source fails, the old keys stay.
+//! Copies the signing keys and token rules of `[[apps]]` into the meta shard. If a source fails, the old keys stay.
 //! Every broker also reads the operator's source for itself, since the meta shard can hold keys that a call has added.
 
 use std::{
@@ -9,28 +9,38 @@ use std::{
     time::Duration,
 };
 
-use stentor_engine::{apply::LEVEL, command, effect::Outcome, rules::Rules};
+use futures_util::future::join_all;
+use stentor_engine::{
+    apply::LEVEL,
+    command,
+    effect::Outcome,
+    rules::{LEVEL_5, Rules},
+};
 use stentor_proto::{
     ids::{AppId, META_SHARD},
-    internal::SigningKey,
+    internal::{AppInfo, FetchKeysRequest, SigningKey, broker_client::BrokerClient},
+    v1::{AppConfig, TokenRules},
 };
 use stentor_transport::{
+    Address,
     fetch::{self, FetchError},
     for_app::OPERATOR_APP,
-    jwks,
+    jwks::{self, Discovered},
 };
 use thiserror::Error;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::{
     base::config::{AppKeys, KeySource},
     node::{Node, router},
 };
 
-/// How often files are read again.
-const FILES_EVERY: Duration = Duration::from_secs(5);
-/// The same of URLs.
-const URLS_EVERY: Duration = Duration::from_secs(60);
+/// The shortest time between two reads of a source. Files and sources that failed are read this often.
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
+/// How often a URL is read if no token has an unknown `kid`.
+const URL_INTERVAL: Duration = Duration::from_secs(60);
+/// The timeout of a request that is passed on to the meta shard's leader, and the time until the next one.
+const FORWARD_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest file or document.
 const MAX_BYTES: usize = 256 * 1024;
 /// Files of a folder that are looked at.
@@ -47,6 +57,12 @@ enum NoKeys {
     Fetch(#[from] FetchError),
     #[error("it is no JWKS")]
     NoSet,
+    #[error("{0} is no OpenID configuration with `issuer` and `jwks_uri`")]
+    NoDiscovery(String),
+    #[error("the provider calls itself {0:?}; `issuer` must be exactly that")]
+    OtherIssuer(String),
+    #[error("its token rules need apply level 5; finish the upgrade")]
+    RulesTooNew,
     #[error("it has no key that can verify tokens")]
     Empty,
     #[error("it has more than {0} keys")]
@@ -55,48 +71,83 @@ enum NoKeys {
     Refused(String),
 }
 
-/// One app's source, and what was last said of it.
-struct Source<'a> {
-    of: &'a AppKeys,
-    due: Instant,
-    /// Whether this broker led the meta shard at the last read.
-    led: bool,
-    complaint: Option<String>,
+/// Runs until the broker stops. A slow source delays no other.
+pub(crate) async fn run(node: Arc<Node>) {
+    join_all(node.config.apps.iter().map(|of| follow(&node, of))).await;
 }
 
-/// Runs until the broker stops.
-pub(crate) async fn run(node: Arc<Node>) {
-    let source = |of| Source { of, due: Instant::now(), led: false, complaint: None };
-    let mut sources: Vec<Source<'_>> = node.config.apps.iter().map(source).collect();
-    while !sources.is_empty() {
+async fn follow(node: &Node, of: &AppKeys) {
+    // The end of the last read, and whether this broker led the meta shard then.
+    let mut last: Option<(Instant, bool)> = None;
+    let (mut complaint, mut is_requested) = (None::<String>, false);
+    loop {
         let leads = node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready()) && node.meta.view().is_some();
-        let now = Instant::now();
-        for source in &mut sources {
-            let is_due = source.due <= now || (leads && !source.led);
-            let is_needed = leads || source.of.app == OPERATOR_APP;
-            if !(is_due && is_needed) {
-                continue;
+        if node.unknown_keys.take(&of.app) {
+            is_requested = true;
+            if !leads {
+                let _ = timeout(FORWARD_INTERVAL, forward(node, &of.app)).await;
+                tokio::time::sleep(FORWARD_INTERVAL).await;
             }
-            let every = if matches!(source.of.keys, KeySource::Url(_)) { URLS_EVERY } else { FILES_EVERY };
-            let told = bring(&node, source.of, leads).await.err().map(|error| error.to_string());
-            if let Some(error) = told.as_ref().filter(|_| told != source.complaint) {
+        }
+        let interval =
+            if of.is_fetched() && !is_requested && complaint.is_none() { URL_INTERVAL } else { MIN_INTERVAL };
+        let is_due = last.is_none_or(|(at, led)| at.elapsed() >= interval || (leads && !led));
+        if is_due && (leads || of.app == OPERATOR_APP) {
+            let failure = bring(node, of, leads).await.err().map(|error| error.to_string());
+            if let Some(error) = failure.as_ref().filter(|_| failure != complaint) {
                 tracing::warn!(
                     event = "keys_unusable",
-                    app = source.of.app,
-                    keys = %source.of.keys,
+                    app = of.app,
+                    keys = %of.keys,
                     error,
                     "the app keeps the keys that it has"
                 );
             }
-            (source.complaint, source.due, source.led) = (told, Instant::now() + every, leads);
+            (complaint, last, is_requested) = (failure, Some((Instant::now(), leads)), false);
         }
         node.heartbeats.notified().await;
     }
 }
 
-/// Reads a source, and as the leader of the meta shard stores its keys if they have changed.
+/// Passes a request to fetch an app's keys on to the meta shard's leader. Clients retry, so a lost one is repeated.
+async fn forward(node: &Node, app: &str) -> Option<()> {
+    let leader = node.replicas.get(META_SHARD)?.leadership().elsewhere()?;
+    let address: Address =
+        node.meta.view()?.brokers.iter().find(|known| known.broker == leader.0)?.peer.parse().ok()?;
+    let mut client = BrokerClient::new(node.host.channel(address, &node.tls.peers).ok()?);
+    client.fetch_keys(FetchKeysRequest { apps: vec![app.to_owned()] }).await.ok().map(drop)
+}
+
+/// Stores the section's token rules, or removes those that an earlier configuration has left.
+async fn store_rules(node: &Node, of: &AppKeys, known: Option<&AppInfo>) -> Result<(), NoKeys> {
+    let stored = known.and_then(|known| known.config.as_ref()?.tokens.as_ref());
+    let wanted = match of.rules() {
+        Some(rules) => rules,
+        None if stored.is_some_and(|stored| stored.configured) => TokenRules::default(),
+        None => return Ok(()),
+    };
+    if stored == Some(&wanted) {
+        return Ok(());
+    }
+    if node.levels.active() < LEVEL_5 {
+        return if of.has_rules() { Err(NoKeys::RulesTooNew) } else { Ok(()) };
+    }
+    let app = AppId::new(&of.app).map_err(|bad| NoKeys::Refused(bad.to_string()))?;
+    let put = command::put_app_config(&app, AppConfig { tokens: Some(wanted), ..AppConfig::default() });
+    let outcome = router::propose(node, META_SHARD, command::encode(&put)).await;
+    outcome.and_then(Outcome::into_result).map(drop).map_err(|refusal| NoKeys::Refused(refusal.reason))
+}
+
+/// Reads a source, and as the leader of the meta shard stores its rules and keys if they have changed.
 async fn bring(node: &Node, of: &AppKeys, leads: bool) -> Result<(), NoKeys> {
-    let keys = read(of).await?;
+    let keys = read(of).await;
+    let view = node.meta.view();
+    let known = view.as_ref().and_then(|view| view.apps.iter().find(|app| app.app == of.app));
+    // The rules come first: without them, a provider's keys would admit all of its customers.
+    if leads && (known.is_some() || keys.is_ok()) {
+        store_rules(node, of, known).await?;
+    }
+    let keys = keys?;
     let most = Rules::at(LEVEL).signing_keys;
     match keys.len() {
         0 => return Err(NoKeys::Empty),
@@ -106,8 +157,6 @@ async fn bring(node: &Node, of: &AppKeys, leads: bool) -> Result<(), NoKeys> {
     if of.app == OPERATOR_APP {
         node.operator_keys.lock().clone_from(&keys);
     }
-    let view = node.meta.view();
-    let known = view.as_ref().and_then(|view| view.apps.iter().find(|app| app.app == of.app));
     if !leads || known.is_some_and(|known| known.keys == keys) {
         return Ok(());
     }
@@ -123,9 +172,15 @@ async fn bring(node: &Node, of: &AppKeys, leads: bool) -> Result<(), NoKeys> {
 
 async fn read(of: &AppKeys) -> Result<Vec<SigningKey>, NoKeys> {
     match &of.keys {
-        KeySource::Url(url) => {
-            let set = fetch::https(url, of.ca.as_deref(), MAX_BYTES).await?;
-            jwks::of_set(&set).ok_or(NoKeys::NoSet)
+        KeySource::Url(url) => fetch_set(url, of).await,
+        KeySource::Discovery => {
+            let url = Discovered::url(&of.issuer);
+            let document = fetch::https(&url, of.ca.as_deref(), MAX_BYTES).await?;
+            let found = Discovered::parse(&document).ok_or(NoKeys::NoDiscovery(url))?;
+            if found.issuer != of.issuer {
+                return Err(NoKeys::OtherIssuer(found.issuer.chars().take(256).collect()));
+            }
+            fetch_set(&found.jwks_uri, of).await
         }
         KeySource::Path(path) if path.is_dir() => of_folder(path),
         KeySource::Path(path) => {
@@ -138,6 +193,10 @@ async fn read(of: &AppKeys) -> Result<Vec<SigningKey>, NoKeys> {
             }
         }
     }
+}
+
+async fn fetch_set(url: &str, of: &AppKeys) -> Result<Vec<SigningKey>, NoKeys> {
+    jwks::of_set(&fetch::https(url, of.ca.as_deref(), MAX_BYTES).await?).ok_or(NoKeys::NoSet)
 }
 
 /// A public key for each file. One that is none may be half written: then all stay as they are.
@@ -186,7 +245,8 @@ mod tests {
 
     async fn kids(path: &Path) -> Result<Vec<String>, String> {
         let keys = KeySource::Path(path.to_owned());
-        let keys = read(&AppKeys { app: "a".into(), keys, ca: None }).await.map_err(|error| error.to_string())?;
+        let keys =
+            read(&AppKeys { app: "a".into(), keys, ..AppKeys::default() }).await.map_err(|error| error.to_string())?;
         Ok(keys.iter().map(|key| String::from_utf8_lossy(&key.kid).into_owned()).collect())
     }
 

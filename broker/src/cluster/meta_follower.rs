@@ -82,7 +82,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
                 }
                 Row::App(row) => apps.extend(app_info(&key, row.keys)),
                 Row::AppConfig(row) => drop(configs.insert(key.name().sub, row.config)),
-                Row::Revoked(row) => revoked = row.revoked,
+                Row::Revoked(row) => revoked.extend(row.revoked),
                 Row::Retention(row) => drop(retentions.insert(key.name().sub, row.retention_ms)),
                 _ => {}
             }

@@ -12,7 +12,7 @@ use stentor_proto::{
     internal::SigningKey,
 };
 use stentor_raft_store::Store;
-use stentor_transport::{Host, tls::ClientTls};
+use stentor_transport::{Host, tls::ClientTls, token::UnknownKeys};
 use tokio::{
     sync::{Notify, RwLock, watch},
     task::JoinSet,
@@ -45,6 +45,8 @@ pub(crate) struct Node {
     pub(crate) meta: Meta,
     /// The keys that this broker last read from the configured source of the operator's app.
     pub(crate) operator_keys: Mutex<Vec<SigningKey>>,
+    /// The apps whose keys are to be fetched before their next turn.
+    pub(crate) unknown_keys: UnknownKeys,
     pub(crate) moves: Moves,
     pub(crate) low_brokers: LowBrokers,
     /// Held while a replica is removed: nobody opens one meanwhile.
@@ -119,6 +121,7 @@ impl Node {
             tls,
             meta: Meta::default(),
             operator_keys: Mutex::default(),
+            unknown_keys: UnknownKeys::default(),
             moves: Moves::default(),
             low_brokers: LowBrokers::default(),
             removing: RwLock::default(),

@@ -160,7 +160,7 @@ impl MetaView {
             gossip_keys: self.gossip_keys.clone(),
             // Gateways ignore lower positions, and may have seen some that a rescue has lost.
             position: self.position + (u64::from(self.rescues) << 40),
-            revoked: Some(Revoked { tokens: self.revoked.clone() }),
+            revoked: Some(Revoked { tokens: self.revoked.clone(), ..Revoked::default() }),
             safeguards: Some(self.safeguards),
         }
     }

@@ -14,9 +14,9 @@ use stentor_proto::{
     Message,
     ids::{AppId, ConversationId, ShardId, UserId},
     internal::{
-        AttachHello, BrokerBatch, BrokerFrame, DropInterest, GatewayBatch, Interest, InterestState, PlacementView,
-        Propose, Proposed, Registered, WatchPlacementRequest, broker_frame::Frame as Out, broker_server::Broker,
-        gateway_frame::Frame as In, interest_state, proposed,
+        AttachHello, BrokerBatch, BrokerFrame, DropInterest, FetchKeysRequest, FetchKeysResponse, GatewayBatch,
+        Interest, InterestState, PlacementView, Propose, Proposed, Registered, WatchPlacementRequest,
+        broker_frame::Frame as Out, broker_server::Broker, gateway_frame::Frame as In, interest_state, proposed,
     },
     line,
     reason::Reason,
@@ -27,6 +27,7 @@ use stentor_transport::{
 };
 use tonic::{Request, Response, Status};
 
+use super::revocations;
 use crate::{
     base::{
         queue::{Batches, next_batch},
@@ -66,22 +67,26 @@ impl Broker for GatewayService {
         &self,
         request: Request<WatchPlacementRequest>,
     ) -> Result<Response<Self::WatchPlacementStream>, Status> {
-        let cluster_id = request.into_inner().cluster_id;
-        let node = self.node.clone();
-        let views = futures_util::stream::unfold((node, cluster_id, None), async |(node, cluster_id, last)| {
+        let WatchPlacementRequest { cluster_id, revoked_by_app, .. } = request.into_inner();
+        let start = (self.node.clone(), cluster_id, None::<PlacementView>);
+        let views = futures_util::stream::unfold(start, move |(node, cluster_id, last)| async move {
             let view = next_placement(&node, last.as_ref()).await?;
-            if !cluster_id.is_empty() && cluster_id != view.cluster_id {
-                let refused = Status::failed_precondition(Reason::WrongCluster.code());
-                return Some((Err(refused), (node, cluster_id, Some(view))));
-            }
-            let mut told = view.clone();
-            // It may be long, and changes seldom.
-            if last.is_some_and(|last: PlacementView| last.revoked == view.revoked) {
-                told.revoked = None;
-            }
-            Some((Ok(told), (node, cluster_id, Some(view))))
+            let messages = if !cluster_id.is_empty() && cluster_id != view.cluster_id {
+                vec![Err(Status::failed_precondition(Reason::WrongCluster.code()))]
+            } else {
+                revocations::messages(last.as_ref(), view.clone(), revoked_by_app).into_iter().map(Ok).collect()
+            };
+            Some((futures_util::stream::iter(messages), (node, cluster_id, Some(view))))
         });
-        Ok(Response::new(Box::pin(views)))
+        Ok(Response::new(Box::pin(views.flatten())))
+    }
+
+    async fn fetch_keys(&self, request: Request<FetchKeysRequest>) -> Result<Response<FetchKeysResponse>, Status> {
+        let apps = request.into_inner().apps;
+        for configured in self.node.config.apps.iter().filter(|configured| apps.contains(&configured.app)) {
+            self.node.unknown_keys.request(&configured.app);
+        }
+        Ok(Response::new(FetchKeysResponse {}))
     }
 }
 

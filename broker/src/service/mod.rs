@@ -3,4 +3,5 @@
 pub(crate) mod api;
 pub(crate) mod gateway;
 pub(crate) mod peer;
+mod revocations;
 pub(crate) mod scrape;

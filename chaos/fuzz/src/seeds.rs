@@ -232,6 +232,7 @@ fn meta() -> Vec<Op> {
         op!(RaiseLevel { level: LEVEL.0, is_new_cluster: true }),
         op!(PutGossipKey { key: vec![7; 32].into() }),
         op!(Revoke { app: "a".into(), user: "bob".into(), issued_ms: 1, until_ms: 900_000 }),
+        op!(Revoke { app: "a".into(), user: "x".into(), until_ms: 900_000, lapsed_ms: 2, replaces_user: "bob".into() }),
         op!(FenceBrokers { fences: vec![Fence { broker: 1, incarnation: 1 }], holders: vec![Holder { shard: 1, replica: 2 << 32 | 2 }], ends_lineage: true }),
         op!(NoteBackup { begun_ms: 1 }),
         op!(SetRestoreState { source: 1 }),

@@ -33,7 +33,7 @@ pub(super) async fn run(
     }
     let scope = Scope::open(&context, for_app, output).await?;
     let [user, device, token] = [user, device, token].map(Option::unwrap_or_default);
-    let request = RevokeRequest { user, device, token };
+    let request = RevokeRequest { user, device, token, ..Default::default() };
     let (app, tokens) = (scope.app.as_str(), tokens(&scope, &request));
     if dry_run {
         check(&scope, &request)?;
@@ -51,7 +51,7 @@ pub(super) async fn run(
     output.result(&json!({ "app": app, "until_ms": until_ms, "known": known }), &text)
 }
 
-fn tokens(scope: &Scope, RevokeRequest { user, device, token }: &RevokeRequest) -> String {
+fn tokens(scope: &Scope, RevokeRequest { user, device, token, .. }: &RevokeRequest) -> String {
     let tokens = match (token.is_empty(), device.is_empty()) {
         (false, _) => "one token".to_owned(),
         (true, true) => format!("all tokens issued so far to `{user}`"),
@@ -61,7 +61,7 @@ fn tokens(scope: &Scope, RevokeRequest { user, device, token }: &RevokeRequest) 
 }
 
 /// The broker's checks that a dry run can make without it.
-fn check(scope: &Scope, RevokeRequest { user, device, token }: &RevokeRequest) -> Result<(), Failure> {
+fn check(scope: &Scope, RevokeRequest { user, device, token, .. }: &RevokeRequest) -> Result<(), Failure> {
     if !token.is_empty() {
         let wrong = || Reason::WrongApp.with(format!("the token does not belong to the app `{}`", scope.app));
         return if claimed_app(token).as_ref() == Some(&scope.app) { Ok(()) } else { Err(Failure::Refused(wrong())) };

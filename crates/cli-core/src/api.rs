@@ -20,6 +20,7 @@ use stentor_transport::status;
 use stentor_transport::{
     grpc::{self, Channel},
     tls::ClientTls,
+    token::{DEVICE_HEADER, device_header},
 };
 use tokio::time::Instant;
 use tonic::{
@@ -45,6 +46,7 @@ pub struct Api {
     is_slow: Arc<AtomicBool>,
     credential: Credential,
     bearer: AsciiMetadataValue,
+    device: Option<AsciiMetadataValue>,
     output: Output,
 }
 
@@ -70,7 +72,8 @@ impl Api {
         // Short timeouts only serve to try the next broker sooner.
         let is_slow = Arc::new(AtomicBool::new(channels.len() == 1));
         let (credential, bearer) = (context.credential.clone(), bearer(&context.credential)?);
-        Ok(Self { channels, slow_channels, is_slow, credential, bearer, output: context.output })
+        let device = context.device.as_ref().and_then(|device| device_header(device).parse().ok());
+        Ok(Self { channels, slow_channels, is_slow, credential, bearer, device, output: context.output })
     }
 
     /// The brokers, for calls that concern one of them.
@@ -89,6 +92,9 @@ impl Api {
         // Some commands run for hours. What was signed once is signed again.
         let fresh = Some(&self.credential).filter(|credential| credential.renews()).and_then(|it| bearer(it).ok());
         request.metadata_mut().insert("authorization", fresh.unwrap_or_else(|| self.bearer.clone()));
+        if let Some(device) = &self.device {
+            request.metadata_mut().insert(DEVICE_HEADER, device.clone());
+        }
         request
     }
 
@@ -290,6 +296,7 @@ mod tests {
             is_slow: Arc::default(),
             credential,
             bearer,
+            device: None,
             output: Output::new(true),
         }
     }

@@ -20,7 +20,7 @@ pub struct ContextArgs {
     /// Act as this user through an admin token; not for commands that open a session
     #[arg(long, value_name = "USER", conflicts_with_all = ["user", "device"])]
     pub as_user: Option<String>,
-    /// Act as exactly this device; default: the first free cli-N
+    /// Act as exactly this device, also with a --token that names none; default: the first free cli-N
     #[arg(long, value_name = "DEVICE")]
     pub device: Option<String>,
     /// Use this token
@@ -32,6 +32,12 @@ pub struct ContextArgs {
     /// The app whose key it is; default: the one of cluster.json
     #[arg(long, value_name = "APP", env = "STENTOR_APP")]
     pub app: Option<String>,
+    /// The `aud` of the tokens that it signs
+    #[arg(long, value_name = "NAME", env = "STENTOR_AUDIENCE")]
+    pub audience: Option<String>,
+    /// The `iss` of the tokens that it signs
+    #[arg(long, value_name = "NAME", env = "STENTOR_ISSUER")]
+    pub issuer: Option<String>,
     /// Use this gateway (for `admin` and `conversation`: this broker's API)
     #[arg(long, value_name = "HOST:PORT")]
     pub server: Option<Address>,

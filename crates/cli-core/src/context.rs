@@ -4,7 +4,11 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use stentor_proto::ids::{DeviceId, UserId};
-use stentor_transport::{Address, for_app::ForApp};
+use stentor_transport::{
+    Address,
+    for_app::{ForApp, claimed_device},
+    token::Envelope,
+};
 
 use crate::{
     args::{ContextArgs, TokenArgs},
@@ -31,6 +35,8 @@ pub(crate) struct SessionContext {
     pub(crate) credential: Credential,
     /// The device, where this process holds it: its cursors live in its folder. Without one they are forgotten.
     pub(crate) held: Option<HeldDevice>,
+    /// The device for a token that names none.
+    pub(crate) device: Option<DeviceId>,
 }
 
 /// What calls of the gRPC API need.
@@ -42,6 +48,8 @@ pub struct ApiContext {
     pub ca: Option<PathBuf>,
     /// Says who calls.
     pub credential: Credential,
+    /// The device for a token that names none.
+    pub device: Option<DeviceId>,
     /// For what the caller has to know while he waits.
     pub output: Output,
 }
@@ -51,13 +59,18 @@ pub struct ApiContext {
 struct AppKey {
     key: SigningKey,
     app: String,
+    envelope: Envelope,
     lifetime: Duration,
 }
 
 impl AppKey {
-    fn credential(&self, user: &UserId, device: Option<DeviceId>, admin: bool) -> Result<Credential, Failure> {
+    fn signer(&self, user: &UserId, device: Option<DeviceId>, admin: bool) -> Result<Signer, Failure> {
         let signer = Signer::new(&self.key, (&self.app, user, device), admin, self.lifetime)?;
-        Ok(Credential::Key(Arc::new(signer)))
+        Ok(signer.with_envelope(self.envelope.clone()))
+    }
+
+    fn credential(&self, user: &UserId, device: Option<DeviceId>, admin: bool) -> Result<Credential, Failure> {
+        Ok(Credential::Key(Arc::new(self.signer(user, device, admin)?)))
     }
 }
 
@@ -71,7 +84,8 @@ pub(crate) fn session(args: &ContextArgs) -> Result<SessionContext, Failure> {
     let gateways = gateways(args, cluster.as_ref())?;
     let key = match credentials(args, cluster.as_ref())? {
         Given::Token(token) => {
-            return Ok(SessionContext { gateways, ca, credential: Credential::Token(token), held: None });
+            let device = device_of_token(args)?;
+            return Ok(SessionContext { gateways, ca, credential: Credential::Token(token), held: None, device });
         }
         Given::Key(key) => key,
     };
@@ -84,7 +98,7 @@ pub(crate) fn session(args: &ContextArgs) -> Result<SessionContext, Failure> {
         Some(held) => held.device.clone(),
         None => DeviceId::new(args.device.as_deref().unwrap_or(DEVICE))?,
     };
-    Ok(SessionContext { gateways, ca, credential: key.credential(&user, Some(device), false)?, held })
+    Ok(SessionContext { gateways, ca, credential: key.credential(&user, Some(device), false)?, held, device: None })
 }
 
 fn gateways(args: &ContextArgs, cluster: Option<&ClusterFile>) -> Result<Vec<Address>, Failure> {
@@ -114,8 +128,7 @@ impl OwnDevices {
 
     /// A new token for one of them.
     pub fn token(&self, device: &DeviceId) -> Result<String, Failure> {
-        let AppKey { key, app, lifetime } = &self.key;
-        Signer::new(key, (app, &self.user, Some(device.clone())), false, *lifetime)?.sign()
+        self.key.signer(&self.user, Some(device.clone()), false)?.sign()
     }
 }
 
@@ -151,6 +164,9 @@ pub fn admin(args: &ContextArgs) -> Result<ApiContext, Failure> {
     if args.as_user.is_some() {
         return Err(Failure::misuse("this needs an admin's rights, which --as-user gives up"));
     }
+    if args.token.is_some() && args.device.is_some() {
+        return Err(Failure::misuse("admin calls have no device; --device cannot be given with --token"));
+    }
     api_with(args, |key, cluster| match cluster {
         Some(cluster) if args.signing_key.is_none() && !key.key.private_key.exists() => {
             Ok(Credential::Token(cluster.admin_token.clone()))
@@ -163,7 +179,7 @@ pub fn admin(args: &ContextArgs) -> Result<ApiContext, Failure> {
 pub fn admin_of(file: &ClusterFile, output: Output) -> Result<ApiContext, Failure> {
     let credential = Credential::Token(mint_admin(&file.signing_key, &file.app)?);
     let apis = file.apis().into_iter().map(Address::from).collect();
-    Ok(ApiContext { apis, ca: Some(file.ca.clone()), credential, output })
+    Ok(ApiContext { apis, ca: Some(file.ca.clone()), credential, device: None, output })
 }
 
 fn api_with(
@@ -181,7 +197,7 @@ fn api_with(
         Given::Token(token) => Credential::Token(token),
         Given::Key(key) => credential(&key, cluster.as_ref())?,
     };
-    Ok(ApiContext { apis, ca, credential, output: Output::new(args.json) })
+    Ok(ApiContext { apis, ca, credential, device: device_of_token(args)?, output: Output::new(args.json) })
 }
 
 /// What the caller has to say who acts.
@@ -205,7 +221,8 @@ fn credentials(args: &ContextArgs, cluster: Option<&ClusterFile>) -> Result<Give
     };
     let app = args.app.clone().or_else(|| cluster.map(|cluster| cluster.app.clone()));
     let app = app.ok_or_else(|| Failure::misuse("say whose key it is: --app A, or STENTOR_APP"))?;
-    Ok(Given::Key(AppKey { key, app, lifetime }))
+    let envelope = Envelope { issuer: args.issuer.clone(), audience: args.audience.clone() };
+    Ok(Given::Key(AppKey { key, app, envelope, lifetime }))
 }
 
 /// A token as `stentor token` prints it.
@@ -224,7 +241,7 @@ pub fn minted(args: &TokenArgs) -> Result<String, Failure> {
         return Err(Failure::misuse("a token needs --user and --device"));
     }
     let lifetime = args.lasts.unwrap_or(key.lifetime);
-    Signer::new(&key.key, (&key.app, &user, device), args.admin, lifetime)?.sign()
+    AppKey { lifetime, ..key }.signer(&user, device, args.admin)?.sign()
 }
 
 /// A token of a development cluster that may call Admin.
@@ -289,10 +306,19 @@ fn forbid_names(args: &ContextArgs) -> Result<(), Failure> {
     if args.signing_key.is_some() {
         return Err(Failure::misuse("either a token says who acts or a signing key: one of the two is too much"));
     }
-    if args.user.is_some() || args.device.is_some() {
-        return Err(Failure::misuse("a token says who acts; --user and --device cannot be given with it"));
+    if args.user.is_some() {
+        return Err(Failure::misuse("a token says who acts; --user cannot be given with it"));
     }
     Ok(())
+}
+
+/// The device that is named beside a token.
+fn device_of_token(args: &ContextArgs) -> Result<Option<DeviceId>, Failure> {
+    let (Some(token), Some(device)) = (&args.token, &args.device) else { return Ok(None) };
+    if claimed_device(token).is_some() {
+        return Err(Failure::misuse("the token names its device; --device cannot be given with it"));
+    }
+    Ok(Some(DeviceId::new(device)?))
 }
 
 fn no_cluster() -> Failure {
@@ -406,6 +432,13 @@ mod tests {
         let canary = own_devices(&alone, "canary").unwrap();
         let [_, says] = said(&canary.token(&DeviceId::new("reader").unwrap()).unwrap());
         assert_eq!((&says["sub"], &says["dev"], &says["app"]), (&"canary".into(), &"reader".into(), &"chat".into()));
+
+        let addressed = ContextArgs { audience: Some("talk".into()), issuer: Some("us".into()), ..alone.clone() };
+        let canary = own_devices(&addressed, "canary").unwrap().token(&DeviceId::new("reader").unwrap());
+        for token in [admin(&addressed).unwrap().credential.token(), canary] {
+            let [_, says] = said(&token.unwrap());
+            assert_eq!((&says["aud"], &says["iss"]), (&"talk".into(), &"us".into()));
+        }
 
         let whose = ContextArgs { app: None, ..alone.clone() };
         assert!(matches!(admin(&whose), Err(Failure::Misuse(why)) if why.contains("--app")));

@@ -8,7 +8,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     for_app::{ForApp, claimed_app},
-    token::{self, Claims},
+    token::{self, Claims, Envelope},
 };
 
 use crate::{cluster_file::SigningKey, failure::Failure, unix_time};
@@ -77,6 +77,7 @@ pub struct Signer {
     pem: String,
     kid: String,
     claims: Claims,
+    envelope: Envelope,
     lifetime: Duration,
     target: Option<ForApp>,
 }
@@ -94,13 +95,18 @@ impl Signer {
             Failure::failed(format_args!("cannot read the signing key {}: {error}", path.display()))
         })?;
         let claims = Claims { app: AppId::new(app)?, user: user.clone(), device, admin, expires_s: 0 };
-        let signer = Self { pem, kid: key.kid.clone(), claims, lifetime, target: None };
+        let signer = Self { pem, kid: key.kid.clone(), claims, envelope: Envelope::default(), lifetime, target: None };
         // What is no key is told now, and not in the middle of the work.
         signer.sign().map_err(|failure| match failure {
             Failure::Failed(why) => Failure::failed(format_args!("{}: {why}", path.display())),
             other => other,
         })?;
         Ok(signer)
+    }
+
+    /// Adds an issuer and an audience to its tokens.
+    pub(crate) fn with_envelope(self, envelope: Envelope) -> Self {
+        Self { envelope, ..self }
     }
 
     /// The key itself, to derive other keys from.
@@ -112,7 +118,7 @@ impl Signer {
     pub(crate) fn sign(&self) -> Result<String, Failure> {
         let now = unix_time();
         let claims = Claims { expires_s: (now + self.lifetime).as_secs(), ..self.claims.clone() };
-        let token = token::mint(&self.pem, &self.kid, &claims).map_err(Failure::failed)?;
+        let token = token::mint_with(&self.pem, &self.kid, &claims, &self.envelope).map_err(Failure::failed)?;
         Ok(match &self.target {
             Some(target) => target.bearer(&token),
             None => token,

@@ -32,8 +32,8 @@ pub struct Connected {
 
 /// Connects as the context says, with at most `window` sends unanswered.
 pub async fn connect(args: &ContextArgs, window: usize) -> Result<Connected, Failure> {
-    let SessionContext { gateways, ca, credential, held } = context::session(args)?;
-    let builder = Client::builder().window(window);
+    let SessionContext { gateways, ca, credential, held, device } = context::session(args)?;
+    let builder = Client::builder().window(window).device(device.map(|device| device.to_string()).unwrap_or_default());
     let mut builder = match credential {
         Credential::Token(token) => builder.token(token),
         Credential::Key(signer) => builder.token_source(move || {

@@ -14,7 +14,7 @@ pub(super) async fn name(cluster: &ClusterFile, output: Output) -> Result<(), Fa
     for guest in &cluster.users {
         let apis = cluster.apis().into_iter().map(Into::into).collect();
         let credential = Credential::Token(guest.token.clone());
-        let api = Api::new(&ApiContext { apis, ca: Some(cluster.ca.clone()), credential, output })?;
+        let api = Api::new(&ApiContext { apis, ca: Some(cluster.ca.clone()), credential, device: None, output })?;
         let own = api.call::<users::GetProfiles>(GetProfilesRequest::default()).await?;
         if own.profiles.into_iter().any(|told| told.profile.is_some_and(|it| it.name.is_some())) {
             continue;

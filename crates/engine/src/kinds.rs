@@ -297,12 +297,14 @@ row_kinds! {
     0x43 Broker: Broker(BrokerRow, Box),                           1 Id        NoName    Never   Local    Refused;
     /// Which brokers hold which shard.
     0x44 Placement: Placement(PlacementRow),                       1 Empty     NoName    Never   Local    Refused;
-    /// Revoked tokens of all apps.
+    /// Revoked tokens of all apps, as written below level 5.
     0x45 Revoked: Revoked(RevokedRow),                             4 Empty     Stays     Never   Manifest Refused;
     /// An app's retention. Sub key: app.
     0x46 Retention: Retention(RetentionRow),                       4 Id        NoName    Never   Manifest Refused;
     /// An app's policy, token rules and limits. Sub key: app.
     0x47 AppConfig: AppConfig(AppConfigRow, Box),                  5 Id        NoName    Never   Manifest Refused;
+    /// An app's revoked tokens. Sub key: app.
+    0x48 AppRevoked = Revoked,                                     5 Id        Stays     Never   Manifest Refused;
     /// How far a replica has applied its log.
     0x61 Applied: Applied(AppliedRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// Keys of erased data that a replica's files may still hold. Removed once they are rewritten.

@@ -77,7 +77,7 @@ pub struct Rules {
     pub gossip_key_bytes: usize,
     /// Gossip keys that are kept: a rotation needs two.
     pub gossip_keys: usize,
-    /// Revocations over all apps; every node keeps all of them in memory.
+    /// Revocations of an app, or of all apps below level 5; every node keeps all of them in memory.
     pub revocations: usize,
 }
 

@@ -86,7 +86,8 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     if timeout(PLACEMENT_TIMEOUT, core.placement_known()).await.is_err() {
         return Err(Reason::Unavailable.with("no broker has told this gateway the cluster's placement"));
     }
-    let caller = core.keys().verify(&hello.token, core.wall_ms() / 1_000)?;
+    let mut caller = core.verify(&hello.token)?;
+    caller.name_device("device", hello.device.as_bytes())?;
     if caller.guest {
         let mut session = guests::open(core, caller, server)?;
         session.out.push(welcome(core, &session.who, &greeting, SessionNo(0)));
@@ -95,7 +96,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
         return Ok(session);
     }
     let Some(device) = caller.device.clone() else {
-        return Err(Reason::Unauthenticated.with("the token names no device"));
+        return Err(Reason::Unauthenticated.with("the token names no device in `dev`, and the client names none"));
     };
     let (who, admin) = (Who { app: caller.app.clone(), user: caller.user.clone(), device }, caller.admin);
     core.may_open(&who).map_err(Reason::refusal)?;

@@ -117,7 +117,7 @@ admin_table! { |api, node, admin, metadata, request|
     inspect_user(InspectUser) => inspect::user(api, &admin, request).await,
     get_app_config(GetAppConfig) via other_meta_leader => app_config::get(node, &admin.app).await,
     set_app_config(SetAppConfig) via other_meta_leader =>
-        app_config::set(api, &admin.app, request.config.unwrap_or_default()).await,
+        app_config::set(api, &metadata, &admin.app, request.config.unwrap_or_default()).await,
     list_connected(ListConnected) => Ok(inspect::connected(api, &admin)),
 }
 

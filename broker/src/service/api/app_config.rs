@@ -6,8 +6,9 @@ use stentor_proto::{
     reason::Reason,
     v1::{AppConfig, Refusal},
 };
+use tonic::metadata::MetadataMap;
 
-use super::Api;
+use super::{Api, token_rules};
 use crate::{
     node::{Node, router},
     query::reader::{self, NotRead},
@@ -29,8 +30,14 @@ pub(super) async fn get(node: &Node, app: &AppId) -> Result<AppConfig, Refusal> 
 }
 
 /// Replaces the sections that are set, and returns the result.
-pub(super) async fn set(api: &Api, app: &AppId, config: AppConfig) -> Result<AppConfig, Refusal> {
+pub(super) async fn set(
+    api: &Api,
+    metadata: &MetadataMap,
+    app: &AppId,
+    mut config: AppConfig,
+) -> Result<AppConfig, Refusal> {
     api.handlers().check_level(LEVEL_5)?;
+    config.tokens = config.tokens.map(|rules| token_rules::checked(&api.node, metadata, app, rules)).transpose()?;
     let made = command::put_app_config(app, config);
     command::validate(&made)?;
     router::propose(&api.node, META_SHARD, command::encode(&made)).await?.into_result()?;

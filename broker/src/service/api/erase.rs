@@ -8,9 +8,9 @@ use stentor_proto::{
     ids::{META_SHARD, ShardId, UserId},
     internal::{ErasurePlace, Lookup, UserData, erasure_place::Stage, lookup, lookup_done},
     reason::Reason,
-    v1::{EraseUserRequest, EraseUserResponse, Refusal, RevokeRequest},
+    v1::{EraseUserRequest, EraseUserResponse, Refusal},
 };
-use stentor_transport::{erased_name, token::Claims};
+use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
 use super::revoke;
@@ -27,8 +27,7 @@ pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -
     }
     let erasure = Erasure { node, app: admin.app.as_str(), user: user.as_str() };
     let mut place = if asked.after.is_empty() {
-        let user = erased_name(erasure.app, erasure.user);
-        revoke::revoke(node, admin, RevokeRequest { user, ..RevokeRequest::default() }).await?;
+        revoke::erased(node, admin, &user).await?;
         erasure.behind(META_SHARD)?
     } else {
         let place = ErasurePlace::decode(asked.after).ok().filter(|place| erasure.is_place(place));

@@ -12,6 +12,7 @@ mod remove_app;
 mod revoke;
 mod scrub;
 mod status;
+mod token_rules;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -85,7 +86,7 @@ impl Cluster for Api {
     fn caller(&self, bearer: &str) -> Result<Caller, Refusal> {
         let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
         let (token, target) = ForApp::split(bearer)?;
-        let mut caller = view.keys.verify(token, self.node.host.wall_ms() / 1_000)?;
+        let mut caller = self.node.unknown_keys.verify(&view.keys, token, self.node.host.wall_ms())?;
         if let Some(target) = target {
             if target.app != caller.app {
                 let has_operator_key = self.node.operator_keys.lock().iter().any(|key| caller.is_signed_by(key));

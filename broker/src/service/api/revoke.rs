@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stentor_engine::command;
+use stentor_engine::{command, rules::LEVEL_5};
 use stentor_proto::{
     Bytes,
     ids::{DeviceId, META_SHARD, UserId},
@@ -10,22 +10,62 @@ use stentor_proto::{
     reason::Reason,
     v1::{Refusal, RevokeRequest, RevokeResponse},
 };
-use stentor_transport::token::Claims;
+use stentor_transport::{
+    erased_name,
+    token::{Claims, ISSUED_AHEAD_MS},
+};
 
 use crate::node::{Node, router};
 
-/// How long tokens of a user or a device stay revoked: the tokens of an app must not be good for longer.
-const KEPT: Duration = Duration::from_secs(31 * 24 * 3_600);
+/// The end of a revocation whose tokens can have any lifetime: the last second of the year 9999.
+const FOREVER_MS: u64 = 253_402_300_799_000;
+/// The shortest life of an erased user's revocation, by which a restore knows of the erasure.
+const ERASURE_KEPT_MS: u64 = 31 * 24 * 3_600 * 1_000;
 
-/// Refuses what the caller asks for, and tells until when.
+/// Revokes tokens, and returns when the revocation ends.
 pub(super) async fn revoke(node: &Node, admin: &Claims, asked: RevokeRequest) -> Result<RevokeResponse, Refusal> {
-    let revoke = checked(node, admin, &asked)?;
-    let (until_ms, made) = (revoke.until_ms, command::revoke(revoke));
+    if asked.issued_upto_ms > 0 && node.levels.active() < LEVEL_5 {
+        return Err(Reason::NotBuilt.with("`issuedUptoMs` needs all brokers to be upgraded"));
+    }
+    commit(node, checked(node, admin, &asked)?).await
+}
+
+/// Revokes the tokens of a user who is being erased, under a hash of the name.
+pub(super) async fn erased(node: &Node, admin: &Claims, user: &UserId) -> Result<(), Refusal> {
+    let asked = RevokeRequest { user: erased_name(admin.app.as_str(), user.as_str()), ..RevokeRequest::default() };
+    let mut revoke = checked(node, admin, &asked)?;
+    revoke.until_ms = revoke.until_ms.max(revoke.issued_ms + ERASURE_KEPT_MS);
+    if node.levels.active() >= LEVEL_5 {
+        revoke.replaces_user = Bytes::copy_from_slice(user.as_str().as_bytes());
+    }
+    commit(node, revoke).await.map(drop)
+}
+
+async fn commit(node: &Node, revoke: Revoke) -> Result<RevokeResponse, Refusal> {
+    let (issued_ms, until_ms) = (revoke.issued_ms, revoke.until_ms);
+    let made = command::revoke(revoke);
     command::validate(&made)?;
     if command::since(&made) > node.levels.active() {
         return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
     }
-    router::propose(node, META_SHARD, command::encode(&made)).await?.into_result().map(|_| RevokeResponse { until_ms })
+    router::propose(node, META_SHARD, command::encode(&made)).await?.into_result()?;
+    // Most issuers round `iat` down to seconds. A token issued after the response must fall into a later one.
+    let now_ms = node.wall_ms();
+    if now_ms / 1_000 == issued_ms / 1_000 {
+        tokio::time::sleep(Duration::from_millis(1_000 - now_ms % 1_000)).await;
+    }
+    Ok(RevokeResponse { until_ms })
+}
+
+/// The revocation of a user's tokens, without the names.
+fn of_issued(max_lifetime_s: u32, issued_ms: u64, now_ms: u64) -> Revoke {
+    if max_lifetime_s == 0 {
+        return Revoke { issued_ms, until_ms: FOREVER_MS, ..Revoke::default() };
+    }
+    // The margin is for nodes whose clocks are behind.
+    let lasts_ms = u64::from(max_lifetime_s) * 1_000 + ISSUED_AHEAD_MS;
+    let lapsed_ms = now_ms.saturating_sub(lasts_ms.max(ERASURE_KEPT_MS));
+    Revoke { issued_ms, until_ms: issued_ms + lasts_ms, lapsed_ms, ..Revoke::default() }
 }
 
 fn checked(node: &Node, admin: &Claims, asked: &RevokeRequest) -> Result<Revoke, Refusal> {
@@ -34,16 +74,23 @@ fn checked(node: &Node, admin: &Claims, asked: &RevokeRequest) -> Result<Revoke,
     if of_user != asked.token.is_empty() {
         return Err(Reason::Malformed.with("expected either `token`, or `user` with or without `device`"));
     }
+    if asked.issued_upto_ms > 0 && !of_user {
+        return Err(Reason::Malformed.with("`issuedUptoMs` cannot be combined with `token`"));
+    }
+    if asked.issued_upto_ms > now_ms + ISSUED_AHEAD_MS {
+        return Err(Reason::BadTime.invalid("issuedUptoMs", asked.issued_upto_ms, "a time at most 60 s ahead"));
+    }
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     if of_user {
         UserId::check_field("user", asked.user.as_bytes())?;
         if !asked.device.is_empty() {
             DeviceId::check_field("device", asked.device.as_bytes())?;
         }
         let (user, device) = (asked.user.clone().into(), asked.device.clone().into());
-        let until_ms = now_ms + KEPT.as_millis() as u64;
-        return Ok(Revoke { app, user, device, issued_ms: now_ms, until_ms, ..Revoke::default() });
+        let issued_ms = if asked.issued_upto_ms > 0 { asked.issued_upto_ms } else { now_ms };
+        let max_lifetime_s = view.keys.config(&admin.app).tokens.as_ref().map_or(0, |rules| rules.max_lifetime_s);
+        return Ok(Revoke { app, user, device, ..of_issued(max_lifetime_s, issued_ms, now_ms) });
     }
-    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let unknown = |_| Reason::Malformed.with("`token` is not signed by a key of the app");
     let owner = view.keys.owner(&asked.token, now_ms / 1_000).map_err(unknown)?;
     if owner.app != admin.app {

@@ -176,7 +176,11 @@ fn read_only() -> Status {
 /// Only for methods that treat a guest as an outsider.
 fn caller_or_guest(cluster: &dyn Cluster, metadata: &MetadataMap) -> Result<Caller, Status> {
     let token = bearer(metadata).ok_or_else(|| from_refusal(&Reason::Unauthenticated.refusal()))?;
-    cluster.caller(token).map_err(|refusal| from_refusal(&refusal))
+    let mut caller = cluster.caller(token).map_err(|refusal| from_refusal(&refusal))?;
+    if let Some(device) = metadata.get(stentor_transport::token::DEVICE_HEADER) {
+        caller.name_device_by_header(device.as_encoded_bytes()).map_err(|refusal| from_refusal(&refusal))?;
+    }
+    Ok(caller)
 }
 
 fn bearer(metadata: &MetadataMap) -> Option<&str> {

@@ -1,7 +1,5 @@
 //! `stentor admin backup erase` and `remove`.
 
-use std::time::Duration;
-
 use serde_json::json;
 use stentor_backup::{BackupError, Revocation, Subject};
 use stentor_cli_core::{failure::Failure, output::Output, unix_time};
@@ -10,8 +8,8 @@ use stentor_transport::erased_name;
 
 use super::{about, announce, args::PlaceArgs, failed, open, sentence};
 
-/// How long an erased user's tokens stay revoked, as in a cluster.
-const REVOKED_FOR: Duration = Duration::from_secs(31 * 24 * 3_600);
+/// When an erased user's revocation ends: in the year 9999, since a backup's tokens can have any lifetime.
+const REVOKED_UNTIL_MS: u64 = 253_402_300_799_000;
 
 /// Removes a conversation or a user from all backups.
 pub(super) async fn subject(
@@ -26,7 +24,7 @@ pub(super) async fn subject(
     } else {
         ConversationId::new(&id).map(drop)?
     }
-    let (issued_ms, until_ms) = (unix_time().as_millis() as u64, (unix_time() + REVOKED_FOR).as_millis() as u64);
+    let (issued_ms, until_ms) = (unix_time().as_millis() as u64, REVOKED_UNTIL_MS);
     let revocation =
         is_user.then(|| Revocation { user: erased_name(&app, &id), issued_ms, until_ms, ..Default::default() });
     let subject = Subject { app, id, is_user, revocation };

@@ -146,6 +146,12 @@ pub(crate) struct RemoteArgs {
     /// The app whose key it is; its data is not touched
     #[arg(long, value_name = "APP", env = "STENTOR_APP")]
     pub(crate) app: Option<String>,
+    /// With --server: the `aud` of all tokens, also those of the temporary app
+    #[arg(long, value_name = "NAME", env = "STENTOR_AUDIENCE")]
+    pub(crate) audience: Option<String>,
+    /// With --server: the `iss` of the tokens of --app
+    #[arg(long, value_name = "NAME", env = "STENTOR_ISSUER")]
+    pub(crate) issuer: Option<String>,
 }
 
 /// Options of `bench clean`.

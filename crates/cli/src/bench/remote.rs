@@ -38,7 +38,7 @@ use stentor_proto::{
 use stentor_transport::{
     Address,
     tls::ClientTls,
-    token::{self, Claims},
+    token::{self, Claims, Envelope},
 };
 use tokio::time::{Instant, sleep};
 
@@ -64,6 +64,8 @@ pub(super) struct Operator {
     gateways: Arc<OnceLock<Vec<Address>>>,
     context: ApiContext,
     key_pem: String,
+    /// Of the tokens of temporary apps.
+    envelope: Envelope,
 }
 
 /// A name for the app of a new run.
@@ -73,18 +75,29 @@ pub(super) fn new_app() -> String {
 
 impl Operator {
     pub(super) fn new(args: &RemoteArgs, dir: Option<&Path>, output: Output) -> Result<Self, Failure> {
-        let RemoteArgs { server, ca, signing_key, app } = args.clone();
+        let RemoteArgs { server, ca, signing_key, app, audience, issuer } = args.clone();
+        let envelope = Envelope { issuer: None, audience: audience.clone() };
         let Some(server) = server else { return Err(Failure::misuse("say which cluster: --server HOST:PORT")) };
         if signing_key.is_none() && dir.is_none() {
             return Err(Failure::misuse("--server needs --signing-key and --app, with which the run creates its app"));
         }
         let (dir, json) = (dir.map(Path::to_owned), output.json());
-        let args = ContextArgs { server: Some(server.clone()), dir, ca, signing_key, app, json, ..Default::default() };
+        let args = ContextArgs {
+            server: Some(server.clone()),
+            dir,
+            ca,
+            signing_key,
+            app,
+            audience,
+            issuer,
+            json,
+            ..Default::default()
+        };
         let context = context::admin(&args)?;
         let Credential::Key(signer) = &context.credential else {
             return Err(Failure::misuse("the folder has no signing key: name one with --signing-key"));
         };
-        Ok(Self { server, gateways: Arc::default(), key_pem: signer.private_key_pem().to_owned(), context })
+        Ok(Self { server, gateways: Arc::default(), key_pem: signer.private_key_pem().to_owned(), context, envelope })
     }
 
     /// The certificate with which coordinator and workers authenticate each other.
@@ -122,7 +135,7 @@ impl Operator {
         if !app.starts_with(APP_PREFIX) {
             return Err(Failure::misuse("worker and coordinator must both have --server, or both --dir"));
         }
-        remote.target(app, self.app_key(app)?.0).map_err(failure)
+        remote.target(app, self.app_key(app)?.0, self.envelope.clone()).map_err(failure)
     }
 
     /// The private and the public key of a temporary app.
@@ -150,7 +163,8 @@ impl Operator {
     fn api_of(&self, app: &str, apis: Vec<Address>) -> Result<Api, Failure> {
         let (user, expires_s) = (UserId::new("admin")?, (unix_time() + ADMIN_TOKEN_LIFETIME).as_secs());
         let claims = Claims { app: AppId::new(app)?, user, device: None, admin: true, expires_s };
-        let token = token::mint(&self.app_key(app)?.0, ADMIN_KID, &claims).map_err(Failure::failed)?;
+        let token =
+            token::mint_with(&self.app_key(app)?.0, ADMIN_KID, &claims, &self.envelope).map_err(Failure::failed)?;
         let credential = Credential::Token(token);
         Api::new(&ApiContext { apis, credential, ..self.context.clone() })
     }

@@ -78,7 +78,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::App => AppRow::default().into(),
         Kind::Broker => BrokerRow::default().into(),
         Kind::Placement => PlacementRow::default().into(),
-        Kind::Revoked => RevokedRow { revoked: vec![Revoke { user, ..Default::default() }] }.into(),
+        Kind::Revoked | Kind::AppRevoked => RevokedRow { revoked: vec![Revoke { user, ..Default::default() }] }.into(),
         Kind::Retention => RetentionRow::default().into(),
         Kind::AppConfig => AppConfigRow::default().into(),
         Kind::Applied => AppliedRow::default().into(),

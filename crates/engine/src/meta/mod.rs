@@ -58,6 +58,11 @@ pub fn revoked_key() -> RowKey {
     Entity::meta().key(Kind::Revoked, &[])
 }
 
+/// The row of an app's revoked tokens, from level 5.
+pub fn app_revoked_key(app: &str) -> RowKey {
+    Entity::meta().key(Kind::AppRevoked, &[app.as_bytes()])
+}
+
 /// The placement's row.
 pub fn placement_key() -> RowKey {
     Entity::meta().key(Kind::Placement, &[])

@@ -1,4 +1,5 @@
-//! Revokes tokens. A revocation is kept until the tokens it covers have expired.
+//! Revokes tokens. A revocation is kept until the tokens it covers have expired. From level 5, each app has its own
+//! row and its own limit.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, DeviceId, UserId},
@@ -6,14 +7,14 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::revoked_key;
+use super::{app_revoked_key, revoked_key};
 use crate::{
     apply::Txn,
     command,
     effect::Outcome,
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
@@ -29,6 +30,10 @@ impl Operation for Revoke {
     const SCOPE: Scope = Scope::Meta;
     const SINCE: ApplyLevel = LEVEL_4;
 
+    fn since(&self) -> ApplyLevel {
+        if self.lapsed_ms > 0 || !self.replaces_user.is_empty() { LEVEL_5 } else { Self::SINCE }
+    }
+
     fn check(&self, _command: &Command, _rules: &Rules) -> Result<(), Reason> {
         id(AppId::check(&self.app))?;
         if !self.token.is_empty() {
@@ -40,25 +45,50 @@ impl Operation for Revoke {
     }
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
-        let (key, now_ms) = (revoked_key(), txn.ctx.shown().0);
-        let mut row = state::read::<RevokedRow>(txn.rows, &key)?.cloned().unwrap_or_default();
-        if row.revoked.iter().any(|old| covers(old, self)) {
+        let (now_ms, limit) = (txn.ctx.shown().0, txn.rules().revocations);
+        let mut shared = state::read::<RevokedRow>(txn.rows, &revoked_key())?.cloned().unwrap_or_default();
+        if txn.ctx.level < LEVEL_5 {
+            if add(&mut shared.revoked, self, now_ms, limit)? {
+                txn.rows.put(revoked_key(), shared.into());
+            }
             return Ok(Outcome::Done);
         }
-        row.revoked.retain(|old| old.until_ms > now_ms && !covers(self, old));
-        if row.revoked.len() >= txn.rules().revocations {
-            return Err(Reason::TooManyRevocations.into());
+        let key = app_revoked_key(command::text(&self.app));
+        let own = state::read::<RevokedRow>(txn.rows, &key)?.cloned().unwrap_or_default();
+        // The app's entries move out of the row that older levels wrote.
+        let (mut revoked, others): (Vec<_>, Vec<_>) = shared.revoked.into_iter().partition(|old| old.app == self.app);
+        let has_moved = !revoked.is_empty();
+        revoked.extend(own.revoked);
+        let is_obsolete = |old: &Revoke| old.issued_ms < self.lapsed_ms || old.user == self.replaces_user;
+        revoked.retain(|old| !old.token.is_empty() || !is_obsolete(old));
+        add(&mut revoked, self, now_ms, limit)?;
+        if has_moved {
+            txn.rows.put(revoked_key(), RevokedRow { revoked: others }.into());
         }
-        row.revoked.push(Revoke {
-            app: state::own(&self.app),
-            token: state::own(&self.token),
-            user: state::own(&self.user),
-            device: state::own(&self.device),
-            ..*self
-        });
-        txn.rows.put(key, row.into());
+        txn.rows.put(key, RevokedRow { revoked }.into());
         Ok(Outcome::Done)
     }
+}
+
+/// Adds a revocation, and drops those that it covers or that have ended. False: an older one covers it.
+fn add(revoked: &mut Vec<Revoke>, new: &Revoke, now_ms: u64, limit: usize) -> Result<bool, Reason> {
+    if revoked.iter().any(|old| covers(old, new)) {
+        return Ok(false);
+    }
+    revoked.retain(|old| old.until_ms > now_ms && !covers(new, old));
+    if revoked.len() >= limit {
+        return Err(Reason::TooManyRevocations);
+    }
+    revoked.push(Revoke {
+        app: state::own(&new.app),
+        token: state::own(&new.token),
+        user: state::own(&new.user),
+        device: state::own(&new.device),
+        issued_ms: new.issued_ms,
+        until_ms: new.until_ms,
+        ..Revoke::default()
+    });
+    Ok(true)
 }
 
 /// Whether whatever `other` refuses is refused by `one` too, and for as long.
@@ -86,17 +116,45 @@ mod tests {
     }
 
     fn apply(rows: &mut MemoryRows, at_ms: u64, what: Revoke) -> Outcome {
-        let ctx = Context { stamp: StampMs(at_ms), level: LEVEL, time_ms: 0 };
+        apply_at(LEVEL, rows, at_ms, what)
+    }
+
+    fn apply_at(level: ApplyLevel, rows: &mut MemoryRows, at_ms: u64, what: Revoke) -> Outcome {
+        let ctx = Context { stamp: StampMs(at_ms), level, time_ms: 0 };
         let mut out = Applied::default();
         apply_command(rows, &ctx, &command::encode(&revoke(what)), &mut BytesMut::new(), &mut out).unwrap();
         out.outcomes.remove(0)
     }
 
     fn kept(rows: &MemoryRows) -> Vec<Revoke> {
-        match rows.rows.get(&revoked_key()) {
-            Some(Row::Revoked(row)) => row.revoked.clone(),
-            _ => Vec::new(),
-        }
+        let lists = rows.rows.values().filter_map(|row| if let Row::Revoked(row) = row { Some(row) } else { None });
+        lists.flat_map(|row| row.revoked.clone()).collect()
+    }
+
+    #[test]
+    fn a_full_app_takes_nothing_from_another() {
+        let mut rows = MemoryRows::default();
+        let user = |n: usize| Revoke { user: n.to_string().into(), until_ms: u64::MAX, ..of_user("", "", 5) };
+        let limit = Rules::at(LEVEL).revocations;
+        rows.put(revoked_key(), RevokedRow { revoked: (0..limit).map(user).collect() }.into());
+        let (foreign, full) = (Revoke { app: "b".into(), ..user(0) }, Outcome::refused(Reason::TooManyRevocations));
+        assert_eq!(apply_at(LEVEL_4, &mut rows, 9, foreign.clone()), full);
+        assert_eq!(apply(&mut rows, 9, foreign.clone()), Outcome::Done);
+        assert_eq!(apply(&mut rows, 9, Revoke { lapsed_ms: 5, ..user(limit) }), full);
+        assert_eq!(kept(&rows).len(), limit + 1);
+        // A maximum token lifetime makes room.
+        assert_eq!(apply(&mut rows, 9, Revoke { lapsed_ms: 6, ..of_user("ann", "", 9) }), Outcome::Done);
+        assert_eq!(kept(&rows), [of_user("ann", "", 9), foreign]);
+    }
+
+    #[test]
+    fn an_erasure_replaces_the_revocations_that_name_the_user() {
+        let mut rows = MemoryRows::default();
+        apply_at(LEVEL_4, &mut rows, 1, of_user("ann", "phone", 1));
+        apply_at(LEVEL_4, &mut rows, 1, of_user("bob", "", 1));
+        apply(&mut rows, 2, of_user("ann", "laptop", 2));
+        apply(&mut rows, 3, Revoke { replaces_user: "ann".into(), ..of_user("hash", "", 3) });
+        assert_eq!(kept(&rows), [of_user("bob", "", 1), of_user("hash", "", 3)]);
     }
 
     #[test]

@@ -41,6 +41,8 @@ use crate::limits;
 pub struct Config {
     /// What the device calls itself, for the gateway's log.
     pub agent: String,
+    /// The device's id, for a token that names none.
+    pub device: String,
     /// False: also every conversation of the user that was not subscribed to, from the cursor that the server keeps.
     pub only_listed: bool,
     /// Event bytes that may wait for the application: beyond it the gateway holds them back.
@@ -63,6 +65,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             agent: String::new(),
+            device: String::new(),
             only_listed: true,
             credit_bytes: limits::SESSION_CREDIT_BYTES,
             cursor_interval_ms: 200,

@@ -4,7 +4,6 @@
 //! The app is part of the credential instead of a header of its own. A node that does not know this form then refuses
 //! the call, where it would ignore a header and act on the token's own app.
 
-use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use stentor_proto::{
     ids::{AppId, UserId},
@@ -12,7 +11,10 @@ use stentor_proto::{
     v1::Refusal,
 };
 
-use crate::token::{BadToken, Caller, Claims};
+use crate::{
+    auth::jwt::Jwt,
+    token::{BadToken, Caller, Claims},
+};
 
 /// The app whose admins may act on every app, where the brokers' configuration names it.
 pub const OPERATOR_APP: &str = "operator";
@@ -69,8 +71,12 @@ impl Caller {
 
 /// The app that a token claims. The signature is not checked: a client uses this to name the app in its output.
 pub fn claimed_app(token: &str) -> Option<AppId> {
-    let payload = BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-    AppId::new(serde_json::from_slice::<serde_json::Value>(&payload).ok()?.get("app")?.as_str()?).ok()
+    AppId::new(Jwt::parse(token).ok()?.string("app")?).ok()
+}
+
+/// The device that a token claims, without a check of the signature.
+pub fn claimed_device(token: &str) -> Option<String> {
+    Jwt::parse(token).ok()?.string("dev").map(str::to_owned)
 }
 
 #[cfg(test)]

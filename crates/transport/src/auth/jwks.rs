@@ -52,6 +52,27 @@ pub fn of_set(json: &[u8]) -> Option<Vec<SigningKey>> {
     Some(keys)
 }
 
+/// The part of a provider's OpenID configuration that leads to its keys.
+#[derive(Debug, Deserialize)]
+pub struct Discovered {
+    /// The `iss` of its tokens.
+    pub issuer: String,
+    /// The URL of its key set.
+    pub jwks_uri: String,
+}
+
+impl Discovered {
+    /// The URL of an issuer's configuration (OpenID Connect Discovery, section 4).
+    pub fn url(issuer: &str) -> String {
+        format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'))
+    }
+
+    /// Parses the document at that URL.
+    pub fn parse(json: &[u8]) -> Option<Self> {
+        serde_json::from_slice(json).ok()
+    }
+}
+
 /// The public key of a PEM file. `None`: it has none with which tokens can be verified.
 pub fn of_pem(kid: &str, pem: &str) -> Option<SigningKey> {
     let key = |algorithm: &'static str| SigningKey {

@@ -1,8 +1,13 @@
 //! Authentication of callers: JWTs, their keys and revocations, and the tokens of join links.
 
+mod bad_token;
 pub mod for_app;
 pub mod join_token;
 pub mod jwks;
+mod jwt;
+mod mint;
 pub(crate) mod revoked;
 mod signed;
 pub mod token;
+pub mod token_rules;
+mod unknown_keys;

@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ring::digest::{SHA256, digest};
+use rsa::BigUint;
 use stentor_proto::internal::Revoke;
 
-use crate::token::Caller;
+use crate::{auth::signed::Signed, token::Caller};
 
 const ERASED: &str = "erased:";
+/// The order of the curve P-256, in hexadecimal.
+const P256_ORDER: &[u8] = b"ffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551";
 
 /// The name under which the tokens of an erased user are revoked: his own is kept nowhere.
 pub fn erased_name(app: &str, user: &str) -> String {
@@ -16,35 +19,49 @@ pub fn erased_name(app: &str, user: &str) -> String {
     format!("{ERASED}{}", URL_SAFE_NO_PAD.encode(hash))
 }
 
+/// The SHA-256 of an ES256 token with the signature (r, n - s) in place of (r, s). Anybody can make it from the token.
+///
+/// Revocations store the hash of a whole token, which nodes and backups of 0.2.0 understand. This is the only other
+/// encoding that verifies: base64 must be canonical, and RS256 and EdDSA signatures cannot be altered.
+pub(crate) fn twin_digest(token: &str) -> Option<[u8; 32]> {
+    let (message, signature) = token.rsplit_once('.')?;
+    let signature = URL_SAFE_NO_PAD.decode(signature).ok().filter(|signature| signature.len() == 64)?;
+    let (r, s) = signature.split_at(32);
+    let (order, s) = (BigUint::parse_bytes(P256_ORDER, 16)?, BigUint::from_bytes_be(s));
+    let negated = (s < order).then(|| (&order - &s).to_bytes_be())?;
+    let mut twin = r.to_vec();
+    twin.resize(64 - negated.len(), 0);
+    twin.extend(negated);
+    Some(Signed::digest(&format!("{message}.{}", URL_SAFE_NO_PAD.encode(twin))))
+}
+
 /// What the cluster has revoked.
 #[derive(Debug, Default)]
 pub(crate) struct Revoked {
     /// What it was made of.
     list: Vec<Revoke>,
-    /// Tokens of a user or of one of his devices, by `app/user/device`: the last moment whose tokens are refused, and the end
-    /// of that.
-    issued: BTreeMap<String, (u64, u64)>,
-    /// The SHA-256 of tokens.
-    tokens: BTreeSet<Vec<u8>>,
+    /// The `issued_ms` and `until_ms` of revocations by `app/user/device`. A later one may end sooner, so all count.
+    issued: BTreeMap<String, Vec<(u64, u64)>>,
+    /// The SHA-256 of tokens, by app.
+    tokens: BTreeMap<String, BTreeSet<Vec<u8>>>,
     /// Some users are known by [`erased_name`] alone.
     has_erased: bool,
 }
 
 impl Revoked {
     pub(crate) fn new(list: Vec<Revoke>) -> Self {
-        let (mut issued, mut tokens) = (BTreeMap::new(), BTreeSet::new());
+        let mut revoked = Self::default();
+        let text = |id: &[u8]| String::from_utf8_lossy(id).into_owned();
         for revoke in &list {
             if !revoke.token.is_empty() {
-                tokens.insert(revoke.token.to_vec());
+                revoked.tokens.entry(text(&revoke.app)).or_default().insert(revoke.token.to_vec());
                 continue;
             }
-            let text = |id| String::from_utf8_lossy(id).into_owned();
             let key = key(&text(&revoke.app), &text(&revoke.user), &text(&revoke.device));
-            let last = issued.entry(key).or_insert((0, 0));
-            *last = (*last).max((revoke.issued_ms, revoke.until_ms));
+            revoked.issued.entry(key).or_default().push((revoke.issued_ms, revoke.until_ms));
+            revoked.has_erased |= revoke.user.starts_with(ERASED.as_bytes());
         }
-        let has_erased = list.iter().any(|revoke| revoke.user.starts_with(ERASED.as_bytes()));
-        Self { list, issued, tokens, has_erased }
+        Self { list, ..revoked }
     }
 
     pub(crate) fn is_of(&self, list: &[Revoke]) -> bool {
@@ -58,15 +75,22 @@ impl Revoked {
         }
         let mark = &caller.mark;
         let (app, user) = (caller.app.as_str(), caller.user.as_str());
-        let is_revoked = |user: &str, device: &str| {
-            let last = self.issued.get(&key(app, user, device));
-            last.is_some_and(|(issued_ms, until_ms)| mark.issued_ms <= *issued_ms && now_ms < *until_ms)
+        let hits = |times: &Vec<(u64, u64)>| {
+            times.iter().any(|&(issued_ms, until_ms)| mark.issued_ms <= issued_ms && now_ms < until_ms)
         };
-        let device = caller.device.as_ref();
+        let is_revoked = |user: &str, device: &str| self.issued.get(&key(app, user, device)).is_some_and(hits);
+        let has_revoked_device = || {
+            let prefix = key(app, user, "");
+            let of_user = self.issued.range(prefix.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
+            of_user.map(|(_, times)| times).any(hits)
+        };
+        let has_digest = |digest: &[u8; 32]| self.tokens.get(app).is_some_and(|tokens| tokens.contains(&digest[..]));
         is_revoked(user, "")
             || self.has_erased && is_revoked(&erased_name(app, user), "")
-            || device.is_some_and(|device| is_revoked(user, device.as_str()))
-            || self.tokens.contains(&mark.token[..])
+            || caller.device.as_ref().is_some_and(|device| is_revoked(user, device.as_str()))
+            || mark.fits_any_device && has_revoked_device()
+            || has_digest(&mark.token)
+            || mark.twin.as_ref().is_some_and(has_digest)
     }
 }
 

@@ -7,87 +7,40 @@ use std::{
     sync::Arc,
 };
 
-use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
-use ed25519_dalek::pkcs8::KeypairBytes;
-use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header};
-use rsa::pkcs8::{self, EncodePrivateKey, EncodePublicKey, LineEnding::LF};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
+use jsonwebtoken::{Algorithm, DecodingKey};
 use stentor_proto::{
     ids::{AppId, DeviceId, UserId},
     internal::{AppInfo, Revoke, SigningKey},
-    reason::Reason,
-    v1::{AppConfig, Refusal},
+    v1::{AppConfig, Refusal, TokenRules},
 };
-use thiserror::Error;
 
-use crate::{Host, auth::revoked::Revoked, auth::signed::Signed};
+pub use super::{
+    bad_token::{BadToken, Claim},
+    mint::{Envelope, KeyError, derive_key, generate_key, key_of_seed, mint, mint_at, mint_with},
+    unknown_keys::UnknownKeys,
+};
+use super::{
+    jwt::Jwt,
+    revoked::{self, Revoked},
+    signed::Signed,
+    token_rules::RulesByApp,
+};
 
-/// No honest token is longer; a longer one is refused before anything is decoded.
-pub const MAX_TOKEN_BYTES: usize = 4 * 1024;
+/// The longest token. With the other headers of a call it fits the 16 KiB that HTTP/2 servers accept.
+pub const MAX_TOKEN_BYTES: usize = 12 * 1024;
+/// The header in which a call names its device, percent-encoded, if its token names none.
+pub const DEVICE_HEADER: &str = "stentor-device";
 
 /// How much earlier than its `nbf` a token is taken, in seconds: who issues tokens has a clock of his own, and often writes
 /// the present moment there.
 const NOT_BEFORE_LEEWAY_S: u64 = 60;
 /// An `iat` that lies further ahead, in ms, does not say when the token was issued.
-const ISSUED_AHEAD_MS: u64 = 60_000;
+pub const ISSUED_AHEAD_MS: u64 = 60_000;
 const ED25519_KEY_BYTES: RangeInclusive<usize> = 32..=32;
 /// An uncompressed point on P-256.
 const P256_KEY_BYTES: RangeInclusive<usize> = 65..=65;
 /// Modulus and exponent in PKCS#1, of 2,048 to 4,096 bits.
 const RSA_KEY_BYTES: RangeInclusive<usize> = 268..=526;
-
-/// A key that tokens cannot be made with: its owner's fault.
-#[derive(Debug, Error)]
-pub enum KeyError {
-    /// No PEM of a private Ed25519 or P-256 key in PKCS#8.
-    #[error("not a private Ed25519 or P-256 key in PEM (PKCS#8)")]
-    NotAKey,
-    /// The system gave no randomness, or a library refused.
-    #[error("cannot make a key or a token: {0}")]
-    Failed(String),
-}
-
-/// Why a token is not taken.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub enum BadToken {
-    /// It is no token, or none that a known key has signed.
-    #[error("{}", Reason::Unauthenticated.text())]
-    Unverified,
-    /// Its `exp` has come.
-    #[error("{}", Reason::TokenExpired.text())]
-    Expired,
-    /// Its `nbf` has not come.
-    #[error("the token is not valid yet: its `nbf` lies in the future")]
-    NotYet,
-    /// Another app's key has signed it.
-    #[error("{}", Reason::WrongApp.text())]
-    WrongApp,
-    /// Its `aud` does not name this cluster.
-    #[error("the token's `aud` does not name the audience of this cluster")]
-    WrongAudience,
-    /// It was good, and somebody has revoked it.
-    #[error("{}", Reason::TokenRevoked.text())]
-    Revoked,
-    /// It was good, and its app does not have the key any more that signed it.
-    #[error("the key that signed the token was removed")]
-    KeyRemoved,
-    /// It is a guest's, and its app accepts no guests.
-    #[error("the token has the guest claim, and the app's policy does not accept guests")]
-    NoGuests,
-}
-
-impl From<BadToken> for Refusal {
-    fn from(bad: BadToken) -> Self {
-        let reason = match bad {
-            BadToken::Unverified | BadToken::NotYet | BadToken::WrongAudience => Reason::Unauthenticated,
-            BadToken::NoGuests => Reason::Unauthenticated,
-            BadToken::Expired => Reason::TokenExpired,
-            BadToken::Revoked | BadToken::KeyRemoved => Reason::TokenRevoked,
-            BadToken::WrongApp => Reason::WrongApp,
-        };
-        reason.with(bad.to_string())
-    }
-}
 
 /// Who calls, as a verified token says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -124,6 +77,12 @@ pub(crate) struct Mark {
     pub(crate) issued_ms: u64,
     /// The token's SHA-256.
     pub(crate) token: [u8; 32],
+    /// The SHA-256 of an ES256 token with the other encoding of its signature.
+    pub(crate) twin: Option<[u8; 32]>,
+    /// The token of an issuer names no device, so its bearer can pose as any of the user's.
+    pub(crate) fits_any_device: bool,
+    /// The rules under which it was verified.
+    rules: Arc<TokenRules>,
     /// The name and the bytes of the app's key that has signed it.
     kid: String,
     key: Arc<[u8]>,
@@ -143,68 +102,28 @@ impl Caller {
         &self.mark.token
     }
 
+    /// Takes the device that the client names in `field`, unless the token names one.
+    pub fn name_device(&mut self, field: &str, device: &[u8]) -> Result<(), Refusal> {
+        if self.claims.device.is_none() && !device.is_empty() {
+            self.claims.device = Some(DeviceId::from_field(field, device)?);
+        }
+        Ok(())
+    }
+
+    /// As [`Self::name_device`], with the value of [`DEVICE_HEADER`].
+    pub fn name_device_by_header(&mut self, value: &[u8]) -> Result<(), Refusal> {
+        self.name_device(DEVICE_HEADER, &percent_encoding::percent_decode(value).collect::<Vec<u8>>())
+    }
+
     /// Whether this key has signed the token.
     pub fn is_signed_by(&self, key: &SigningKey) -> bool {
         public_key(key).is_some_and(|key| key.bytes == self.mark.key)
     }
 }
 
-/// What of a token's header counts.
-#[derive(Deserialize)]
-struct Head {
-    alg: String,
-    kid: String,
-}
-
-/// What stands in the token.
-#[derive(Serialize, Deserialize)]
-struct Payload {
-    app: String,
-    sub: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    dev: Option<String>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    adm: bool,
-    #[serde(default, skip_serializing)]
-    gst: bool,
-    #[serde(default, skip_serializing)]
-    dvk: Option<String>,
-    /// In ms.
-    #[serde(default, rename = "iat", deserialize_with = "millis", serialize_with = "to_seconds")]
-    issued_ms: u64,
-    #[serde(default, deserialize_with = "seconds_if_any", skip_serializing)]
-    nbf: u64,
-    #[serde(deserialize_with = "seconds")]
-    exp: u64,
-    /// A text or a list of them; of no concern to a cluster without an audience.
-    #[serde(default, skip_serializing)]
-    aud: serde_json::Value,
-}
-
-/// Whole seconds since the Unix epoch, of a number that may have a fraction (RFC 7519, NumericDate).
-fn seconds<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
-    // What lies before the epoch becomes 0.
-    f64::deserialize(from).map(|seconds| seconds as u64)
-}
-
-fn millis<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
-    f64::deserialize(from).map(|seconds| (seconds * 1_000.0) as u64)
-}
-
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
-fn to_seconds<S: Serializer>(ms: &u64, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_u64(ms / 1_000)
-}
-
-/// The same; a token without one may say `null`.
-fn seconds_if_any<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
-    Option::<f64>::deserialize(from).map(|seconds| seconds.unwrap_or_default() as u64)
-}
-
-impl Payload {
-    fn names(&self, audience: &str) -> bool {
-        self.aud == audience || self.aud.as_array().is_some_and(|all| all.iter().any(|one| one == audience))
-    }
+/// The value of [`DEVICE_HEADER`] for a device.
+pub fn device_header(device: &DeviceId) -> String {
+    percent_encoding::utf8_percent_encode(device.as_str(), percent_encoding::NON_ALPHANUMERIC).to_string()
 }
 
 /// The public keys of all apps, and the tokens that were revoked.
@@ -217,6 +136,7 @@ pub struct Keys {
     /// By app. An app without an entry has the defaults.
     configs: Arc<BTreeMap<String, Arc<AppConfig>>>,
     default_config: Arc<AppConfig>,
+    rules: Arc<RulesByApp>,
     /// Devices come back with the token that they had, and to check it again was a tenth of what that costs a gateway.
     signed: Arc<Signed>,
     revoked: Arc<Revoked>,
@@ -256,7 +176,8 @@ impl Keys {
             }
         }
         let configs = apps.iter().filter_map(|app| Some((app.app.clone(), Arc::new(app.config.clone()?)))).collect();
-        Self { apps, keys: Arc::new(keys), configs: Arc::new(configs), development, ..Self::default() }
+        let rules = Arc::new(RulesByApp::new(&apps));
+        Self { apps, keys: Arc::new(keys), configs: Arc::new(configs), rules, development, ..Self::default() }
     }
 
     /// The configuration of an app.
@@ -264,7 +185,7 @@ impl Keys {
         self.configs.get(app.as_str()).unwrap_or(&self.default_config).clone()
     }
 
-    /// Takes only tokens whose `aud` names this audience; with `None` it does not count.
+    /// Requires this audience of the tokens of apps that have none of their own.
     #[must_use]
     pub fn for_audience(self, audience: Option<String>) -> Self {
         Self { audience, ..self }
@@ -289,6 +210,7 @@ impl Keys {
                 apps,
                 keys: self.keys.clone(),
                 configs: self.configs.clone(),
+                rules: self.rules.clone(),
                 signed: self.signed.clone(),
                 ..Self::default()
             },
@@ -300,16 +222,16 @@ impl Keys {
 
     /// Who the token's bearer is. `now_s` is the wall clock in seconds since the Unix epoch.
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Caller, BadToken> {
-        let (caller, payload) = self.read(token, now_s)?;
-        if payload.exp <= now_s {
+        let jwt = Jwt::parse(token)?;
+        let caller = self.read(&jwt, now_s)?;
+        if caller.expires_s <= now_s {
             return Err(BadToken::Expired);
         }
-        if payload.nbf > now_s.saturating_add(NOT_BEFORE_LEEWAY_S) {
+        let not_before_s = jwt.seconds("nbf", Claim::NotBefore)?.unwrap_or_default() as u64;
+        if not_before_s > now_s.saturating_add(NOT_BEFORE_LEEWAY_S) {
             return Err(BadToken::NotYet);
         }
-        if self.audience.as_ref().is_some_and(|audience| !payload.names(audience)) {
-            return Err(BadToken::WrongAudience);
-        }
+        self.check_rules(&jwt, &caller)?;
         self.check_guest(&caller)?;
         if self.is_revoked(&caller, now_s) { Err(BadToken::Revoked) } else { Ok(caller) }
     }
@@ -325,7 +247,36 @@ impl Keys {
         if key.is_none_or(|key| key.bytes != caller.mark.key) {
             return Err(BadToken::KeyRemoved);
         }
-        if self.is_revoked(caller, now_s) { Err(BadToken::Revoked) } else { Ok(()) }
+        if self.is_revoked(caller, now_s) {
+            return Err(BadToken::Revoked);
+        }
+        if *self.rules.of(caller.app.as_str()) == caller.mark.rules { Ok(()) } else { Err(BadToken::RulesChanged) }
+    }
+
+    fn check_rules(&self, jwt: &Jwt<'_>, caller: &Caller) -> Result<(), BadToken> {
+        let Mark { rules, issued_ms, .. } = &caller.mark;
+        if !rules.issuer.is_empty() && jwt.string("iss") != Some(rules.issuer.as_str()) {
+            return Err(BadToken::WrongIssuer);
+        }
+        if !self.accepts_audience(rules, jwt) {
+            return Err(BadToken::WrongAudience);
+        }
+        if rules.max_lifetime_s > 0 {
+            if *issued_ms == 0 {
+                return Err(BadToken::Invalid(Claim::IssuedAt));
+            }
+            if caller.expires_s.saturating_sub(issued_ms / 1_000) > u64::from(rules.max_lifetime_s) {
+                return Err(BadToken::LastsTooLong);
+            }
+        }
+        if caller.admin && rules.admins == Some(false) { Err(BadToken::NoAdmins) } else { Ok(()) }
+    }
+
+    fn accepts_audience(&self, rules: &TokenRules, jwt: &Jwt<'_>) -> bool {
+        match &rules.audiences[..] {
+            [] => self.audience.as_ref().is_none_or(|audience| jwt.has_audience(audience)),
+            audiences => audiences.iter().any(|audience| jwt.has_audience(audience)),
+        }
     }
 
     fn check_guest(&self, caller: &Caller) -> Result<(), BadToken> {
@@ -342,67 +293,103 @@ impl Keys {
     /// # Errors
     /// No key that is known here has signed it.
     pub fn owner(&self, token: &str, now_s: u64) -> Result<Caller, BadToken> {
-        self.read(token, now_s).map(|(caller, _)| caller)
+        self.read(&Jwt::parse(token)?, now_s)
     }
 
-    /// What a token says, if a key of the app that it names has signed it.
-    fn read(&self, token: &str, now_s: u64) -> Result<(Caller, Payload), BadToken> {
-        if token.len() > MAX_TOKEN_BYTES {
-            return Err(BadToken::Unverified);
+    /// The apps that a token claims to belong to: that of `app`, or else those of its issuer and audience.
+    pub(crate) fn apps_of<'a>(&'a self, jwt: &'a Jwt<'_>) -> Vec<&'a str> {
+        if let Some(app) = jwt.string("app") {
+            return vec![app];
         }
-        let (head, payload) = parts(token).ok_or(BadToken::Unverified)?;
-        // Not believed before the signature is checked: it only says whose key to check with.
-        let (head, claimed): (Head, Payload) = part(head).zip(part(payload)).ok_or(BadToken::Unverified)?;
-        let Some(key) = self.keys.get(&(claimed.app.clone(), head.kid.clone())) else {
-            return Err(self.foreign(token, &head));
+        let sharing = || self.rules.apps_of(jwt.string("iss").unwrap_or_default());
+        let addressed: Vec<&str> = sharing().filter(|app| self.accepts_audience(self.rules.of(app), jwt)).collect();
+        if addressed.is_empty() { sharing().collect() } else { addressed }
+    }
+
+    /// An app's key and its name. An issuer with a single key need not name it (OpenID Connect Core, section 10.1).
+    fn key(&self, app: &str, kid: Option<&str>) -> Option<(&(String, String), &PublicKey)> {
+        if let Some(kid) = kid {
+            return self.keys.get_key_value(&(app.to_owned(), kid.to_owned()));
+        }
+        let mut keys = self.keys.range((app.to_owned(), String::new())..).take_while(|((of, _), _)| of == app);
+        keys.next().filter(|_| keys.next().is_none() && !self.rules.of(app).issuer.is_empty())
+    }
+
+    /// What a token says, if a key of its app has signed it.
+    fn read(&self, jwt: &Jwt<'_>, now_s: u64) -> Result<Caller, BadToken> {
+        // Until the signature is checked, the claims only choose the key.
+        let apps = self.apps_of(jwt);
+        let Some(((app, kid), key)) = apps.iter().find_map(|app| self.key(app, jwt.head.kid.as_deref())) else {
+            return Err(self.without_key(jwt, &apps, now_s));
         };
-        let digest = Signed::digest(token);
+        let digest = Signed::digest(jwt.text);
         if !self.signed.has(&digest) {
-            if !is_signed(token, &head, key) {
+            if !is_signed(jwt, key) {
                 return Err(BadToken::Unverified);
             }
             self.signed.remember(digest);
         }
-        let id = |_| BadToken::Unverified;
-        let claims = Claims {
-            app: AppId::new(&claimed.app).map_err(id)?,
-            user: UserId::new(&claimed.sub).map_err(id)?,
-            device: claimed.dev.as_ref().map(DeviceId::new).transpose().map_err(id)?,
-            admin: claimed.adm && !claimed.gst,
-            expires_s: claimed.exp,
+        if apps.len() > 1 {
+            return Err(BadToken::AmbiguousAudience);
+        }
+        let rules = self.rules.of(app);
+        let claims = claims(jwt, app, rules)?;
+        // A time before the epoch becomes 0.
+        let issued_ms = (jwt.seconds("iat", Claim::IssuedAt)?.unwrap_or_default() * 1_000.0).round() as u64;
+        let is_plausible = issued_ms <= now_s.saturating_mul(1_000).saturating_add(ISSUED_AHEAD_MS);
+        let mark = Mark {
+            issued_ms: if is_plausible { issued_ms } else { 0 },
+            token: digest,
+            twin: (key.algorithm == Algorithm::ES256).then(|| revoked::twin_digest(jwt.text)).flatten(),
+            fits_any_device: claims.device.is_none() && !rules.issuer.is_empty(),
+            rules: rules.clone(),
+            kid: kid.clone(),
+            key: key.bytes.clone(),
         };
-        let is_told = claimed.issued_ms <= now_s.saturating_mul(1_000).saturating_add(ISSUED_AHEAD_MS);
-        let issued_ms = if is_told { claimed.issued_ms } else { 0 };
-        let mark = Mark { issued_ms, token: digest, kid: head.kid, key: key.bytes.clone() };
-        Ok((Caller { claims, guest: claimed.gst, device_kind: claimed.dvk.clone(), backend: None, mark }, claimed))
+        let guest = jwt.flag(name_or(&rules.guest_claim, "gst"), Claim::Guest)?;
+        let device_kind = jwt.id(name_or(&rules.device_kind_claim, "dvk"), Claim::DeviceKind)?;
+        let claims = Claims { admin: claims.admin && !guest, ..claims };
+        Ok(Caller { claims, guest, device_kind, backend: None, mark })
     }
 
-    /// A token that another app's key really signed is a mix-up worth naming; anything else is nobody's.
-    fn foreign(&self, token: &str, head: &Head) -> BadToken {
-        let mut candidates = self.keys.iter().filter(|((_, kid), _)| *kid == head.kid).take(MAX_CANDIDATES);
-        match candidates.any(|(_, key)| is_signed(token, head, key)) {
+    /// Why none of `apps` has the token's key. A mix-up is named only if a key of some other app has signed the token.
+    fn without_key(&self, jwt: &Jwt<'_>, apps: &[&str], now_s: u64) -> BadToken {
+        let Some(wanted) = &jwt.head.kid else { return BadToken::Unverified };
+        if apps.iter().any(|app| self.rules.of(app).keys_by_url) {
+            // Providers drop a key when its tokens have expired. The client needs a new token, and no fetch helps.
+            let has_expired = matches!(jwt.seconds("exp", Claim::Expiry), Ok(Some(exp)) if exp as u64 <= now_s);
+            return if has_expired { BadToken::Expired } else { BadToken::UnknownKey };
+        }
+        let mut candidates = self.keys.iter().filter(|((_, kid), _)| kid == wanted).take(MAX_CANDIDATES);
+        match candidates.any(|(_, key)| is_signed(jwt, key)) {
+            true if apps.is_empty() => BadToken::NoApp,
             true => BadToken::WrongApp,
             false => BadToken::Unverified,
         }
     }
 }
 
+fn name_or<'a>(name: &'a str, default: &'a str) -> &'a str {
+    if name.is_empty() { default } else { name }
+}
+
+fn claims(jwt: &Jwt<'_>, app: &str, rules: &TokenRules) -> Result<Claims, BadToken> {
+    let user = jwt.id(name_or(&rules.user_claim, "sub"), Claim::User)?.unwrap_or_default();
+    let device = jwt.id(name_or(&rules.device_claim, "dev"), Claim::Device)?;
+    Ok(Claims {
+        app: AppId::new(app).map_err(|_| BadToken::Unverified)?,
+        user: UserId::new(user).map_err(|_| BadToken::Invalid(Claim::User))?,
+        device: device.map(DeviceId::new).transpose().map_err(|_| BadToken::Invalid(Claim::Device))?,
+        admin: jwt.flag(name_or(&rules.admin_claim, "adm"), Claim::Admin)?,
+        expires_s: jwt.seconds("exp", Claim::Expiry)?.ok_or(BadToken::Invalid(Claim::Expiry))? as u64,
+    })
+}
+
 /// Forged tokens must not buy a signature check per app.
 const MAX_CANDIDATES: usize = 4;
 
-/// A token's header and payload; `None` if it has not three parts.
-fn parts(token: &str) -> Option<(&str, &str)> {
-    let mut parts = token.split('.');
-    let (head, payload, _signature) = (parts.next()?, parts.next()?, parts.next()?);
-    parts.next().is_none().then_some((head, payload))
-}
-
-fn part<T: DeserializeOwned>(encoded: &str) -> Option<T> {
-    serde_json::from_slice(&BASE64_URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()
-}
-
 /// The key's own algorithm and no other: a public key is no secret, and HS256 would take it for one.
-fn is_signed(token: &str, head: &Head, PublicKey { algorithm, key, .. }: &PublicKey) -> bool {
+fn is_signed(Jwt { text: token, head, .. }: &Jwt<'_>, PublicKey { algorithm, key, .. }: &PublicKey) -> bool {
     // RFC 9864 gives the one curve that we know a name of its own.
     let is_named = match algorithm {
         Algorithm::EdDSA => ["EdDSA", "Ed25519"].contains(&head.alg.as_str()),
@@ -431,60 +418,10 @@ fn public_key(key: &SigningKey) -> Option<PublicKey> {
     bytes.contains(&bytes_of_key.len()).then_some(PublicKey { algorithm, key: public, bytes: bytes_of_key })
 }
 
-/// Makes a token for `claims`, issued now, with a private key in PEM (PKCS#8; Ed25519 or P-256).
-pub fn mint(private_key_pem: &str, kid: &str, claims: &Claims) -> Result<String, KeyError> {
-    mint_at(private_key_pem, kid, claims, Host::real().wall_ms() / 1_000)
-}
-
-/// The same, issued at `now_s` seconds since the Unix epoch.
-pub fn mint_at(private_key_pem: &str, kid: &str, claims: &Claims, now_s: u64) -> Result<String, KeyError> {
-    let pem = private_key_pem.as_bytes();
-    let (algorithm, key) = match (EncodingKey::from_ed_pem(pem), EncodingKey::from_ec_pem(pem)) {
-        (Ok(key), _) => (Algorithm::EdDSA, key),
-        (_, Ok(key)) => (Algorithm::ES256, key),
-        _ => return Err(KeyError::NotAKey),
-    };
-    let payload = Payload {
-        app: claims.app.as_str().into(),
-        sub: claims.user.as_str().into(),
-        dev: claims.device.as_ref().map(|d| d.as_str().into()),
-        adm: claims.admin,
-        gst: false,
-        dvk: None,
-        issued_ms: now_s.min(claims.expires_s).saturating_mul(1_000),
-        nbf: 0,
-        exp: claims.expires_s,
-        aud: serde_json::Value::Null,
-    };
-    let header = Header { kid: Some(kid.into()), ..Header::new(algorithm) };
-    jsonwebtoken::encode(&header, &payload, &key).map_err(|e| KeyError::Failed(e.to_string()))
-}
-
-/// A new Ed25519 key: (private PEM in PKCS#8, public PEM).
-pub fn generate_key() -> Result<(String, String), KeyError> {
-    let seed: [u8; 32] = ring::rand::generate(&ring::rand::SystemRandom::new())
-        .map_err(|_| KeyError::Failed("no randomness".into()))?
-        .expose();
-    key_of_seed(seed)
-}
-
-/// The Ed25519 key that a private key yields for one purpose: (private PEM, public PEM). It reveals nothing about the
-/// original key or the keys of other purposes. White space in the PEM text does not matter.
-pub fn derive_key(private_key_pem: &str, purpose: &str) -> Result<(String, String), KeyError> {
-    let secret: Vec<u8> = private_key_pem.bytes().filter(|byte| !byte.is_ascii_whitespace()).collect();
-    let tag = ring::hmac::sign(&ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &secret), purpose.as_bytes());
-    key_of_seed(tag.as_ref().try_into().map_err(|_| KeyError::NotAKey)?)
-}
-
-/// The Ed25519 key that a seed stands for: (private PEM in PKCS#8, public PEM). Who knows the seed has the key.
-pub fn key_of_seed(seed: [u8; 32]) -> Result<(String, String), KeyError> {
-    let failed = |error: pkcs8::Error| KeyError::Failed(error.to_string());
-    // Without the public key this is PKCS#8 version 1. Some JWT libraries cannot read version 2.
-    let private = KeypairBytes { secret_key: seed, public_key: None }.to_pkcs8_pem(LF).map_err(failed)?;
-    let public = ed25519_dalek::SigningKey::from_bytes(&seed).verifying_key().to_public_key_pem(LF);
-    Ok((private.to_string(), public.map_err(|error| failed(error.into()))?))
-}
-
 #[cfg(test)]
 #[path = "token_tests.rs"]
 mod tests;
+
+#[cfg(test)]
+#[path = "rules_tests.rs"]
+mod rules_tests;

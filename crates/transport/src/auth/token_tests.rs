@@ -1,7 +1,10 @@
 //! Tests of token verification and expiry.
 
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
+use jsonwebtoken::{EncodingKey, Header};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use serde_json::json;
+use stentor_proto::reason::Reason;
 
 use super::*;
 
@@ -99,8 +102,9 @@ fn tokens_are_taken_as_the_standards_allow_them() {
     assert_eq!(verify("EdDSA", json!({ "nbf": NOW_S + 3_600 })), Err(BadToken::NotYet));
     assert_eq!(verify("EdDSA", json!({ "exp": NOW_S as f64 - 0.5 })), Err(BadToken::Expired));
     assert_eq!(verify("EdDSA", json!({ "exp": -1 })), Err(BadToken::Expired));
-    for (alg, odd) in [("ES256", json!({})), ("none", json!({})), ("EdDSA", json!({ "exp": "tomorrow" }))] {
-        assert_eq!(verify(alg, odd), Err(BadToken::Unverified), "{alg}");
+    assert_eq!(verify("EdDSA", json!({ "exp": "tomorrow" })), Err(BadToken::Invalid(Claim::Expiry)));
+    for alg in ["ES256", "none"] {
+        assert_eq!(verify(alg, json!({})), Err(BadToken::Unverified), "{alg}");
     }
 }
 
@@ -181,7 +185,7 @@ fn every_changed_byte_is_found() {
         assert!(keys.who(&changed, NOW_S).is_err(), "byte {at}");
         assert!(keys.who(&token[..at], NOW_S).is_err(), "cut at {at}");
     }
-    assert_eq!(keys.who(&token.repeat(100), NOW_S), Err(BadToken::Unverified));
+    assert_eq!(keys.who(&token.repeat(100), NOW_S), Err(BadToken::TooLong));
 }
 
 #[test]

@@ -119,7 +119,8 @@ impl Origins {
         let origins = self.clone();
         let allowed = AllowOrigin::predicate(move |_, it| origins.allow(host(&it.uri, &it.headers), &it.headers));
         let connect =
-            ["connect-protocol-version", "connect-timeout-ms", "connect-content-encoding"].map(HeaderName::from_static);
+            ["connect-protocol-version", "connect-timeout-ms", "connect-content-encoding", crate::token::DEVICE_HEADER]
+                .map(HeaderName::from_static);
         let cors = CorsLayer::new()
             .allow_origin(allowed)
             .allow_methods([Method::GET, Method::POST])

@@ -115,7 +115,7 @@ fn code(reason: Reason) -> Code {
     use Reason::*;
     match reason {
         Internal => Code::Internal,
-        Unavailable | Draining => Code::Unavailable,
+        Unavailable | Draining | UnknownKey => Code::Unavailable,
         OutcomeUnknown => Code::DeadlineExceeded,
         Overloaded | RateLimited | TooManyParticipants | TooManyConversations | TooManyDevices | TooManyStays
         | TooManySubscriptions | TooManyOpenSends | TooManyRevocations | BodyTooLarge | FrameTooLarge | SlowMode

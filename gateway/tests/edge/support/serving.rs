@@ -88,6 +88,13 @@ type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 impl Service for Serving {
     type WatchPlacementStream = Answers<PlacementView>;
 
+    async fn fetch_keys(
+        &self,
+        _: Request<stentor_proto::internal::FetchKeysRequest>,
+    ) -> Result<Response<stentor_proto::internal::FetchKeysResponse>, Status> {
+        Err(Status::unimplemented("these brokers fetch no keys"))
+    }
+
     async fn watch_placement(
         &self,
         _: Request<WatchPlacementRequest>,

@@ -131,7 +131,15 @@ pub(crate) async fn restore_settings(
 
 fn revoke(app: &AppId, Revocation { token, user, device, issued_ms, until_ms }: Revocation) -> Command {
     let app = Bytes::copy_from_slice(app.as_str().as_bytes());
-    command::revoke(Revoke { app, token, user: user.into(), device: device.into(), issued_ms, until_ms })
+    command::revoke(Revoke {
+        app,
+        token,
+        user: user.into(),
+        device: device.into(),
+        issued_ms,
+        until_ms,
+        ..Revoke::default()
+    })
 }
 
 async fn has_conversations(api: &Api, admin: &Claims, app: &AppId) -> Result<bool, Refusal> {

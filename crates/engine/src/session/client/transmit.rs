@@ -34,6 +34,7 @@ impl<S, R> DeviceSession<S, R> {
             agent: self.config.agent.clone(),
             max_frame_bytes: limits::MAX_CLIENT_FRAME_BYTES as u32,
             with_deleted: true,
+            device: self.config.device.clone(),
         };
         self.control.push_back(hello.into());
     }
