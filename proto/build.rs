@@ -36,6 +36,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.Create.setup")
         .boxed(".stentor.internal.v1.RunItem.after")
         .boxed(".stentor.v1.Event.details")
+        .boxed(".stentor.v1.Event.erasure")
         .boxed(".stentor.v1.Conversation.details")
         .boxed(".stentor.internal.v1.LookupDone.result.user_data")
         .boxed(".stentor.internal.v1.LookupDone.result.show")

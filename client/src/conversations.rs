@@ -171,6 +171,7 @@ impl Client {
             linearizable: which.linearizable,
             at_least_seq: which.at_least_seq.0,
             with_deleted: true,
+            with_erasures: true,
             thread,
             ..default()
         };

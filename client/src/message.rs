@@ -11,8 +11,8 @@ use stentor_proto::{
 };
 
 use crate::{
-    AccessChange, ConversationKind, ConversationView, Details, EventKind, Extras, HiddenReason, PollResult, Reaction,
-    ReceivedPosition, Refusal, Role, StoreError, TextEntity, UserPresence, extras, released::list,
+    AccessChange, ConversationKind, ConversationView, Details, Erasure, EventKind, Extras, HiddenReason, PollResult,
+    Reaction, ReceivedPosition, Refusal, Role, StoreError, TextEntity, UserPresence, extras, released::list,
 };
 
 /// A message to send.
@@ -252,6 +252,8 @@ pub enum About {
     Details(Box<Details>),
     /// Permissions, restrictions, links or join requests changed. [`Event::subject`] is the affected user.
     Access(Box<AccessChange>),
+    /// A user was erased. Drop what it names from all copies of earlier events.
+    Erasure(Box<Erasure>),
 }
 
 impl About {
@@ -272,6 +274,7 @@ impl About {
             Relation::Opened => {
                 Some(Self::Opened { from: Seq(header.from_seq), to: seq, vanish: StampMs(header.vanishes_ms) })
             }
+            Relation::Erased => Erasure::decode(event.body.clone()).map(|erasure| Self::Erasure(Box::new(erasure))),
             Relation::Details => {
                 Details::decode(event.body.clone()).ok().map(|details| Self::Details(Box::new(details)))
             }
@@ -430,6 +433,13 @@ pub enum Incoming {
         conversation: ConversationId,
         /// The new view.
         view: ConversationView,
+    },
+    /// Retention has removed the events before `first`: drop their copies. A hint, which every start of the stream repeats.
+    Expired {
+        /// The conversation.
+        conversation: ConversationId,
+        /// The first event that stays.
+        first: Seq,
     },
     /// The presence of the users that [`crate::Client::watch_presence`] selects: all of them at first and after a reconnect,
     /// and then those who changed.

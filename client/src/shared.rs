@@ -190,6 +190,7 @@ impl Shared {
                 | Incoming::CursorsMoved { .. }
                 | Incoming::Signal { .. }
                 | Incoming::Received { .. }
+                | Incoming::Expired { .. }
                 | Incoming::ViewChanged { .. }
                 | Incoming::StoreFailed(_)
                     if crowded =>

@@ -473,7 +473,7 @@ fn encode(conversation: &str, records: &[Bytes], run: PushRun, before: Seq, fram
     let frame = frame_of(records.iter().map(|r| v1::Item { item: Some(item::Item::Record(r.clone())) }).collect());
     let short = (frame.len() > frame_bytes).then(|| frame_of(vec![stretch(run.first, run.last)]));
     let credit_bytes = records.iter().map(|r| r.len() as u64).sum();
-    let records = if run.removals.is_empty() { Vec::new() } else { records.to_vec() };
+    let records = if run.restricted.is_empty() { Vec::new() } else { records.to_vec() };
     Push { frame, credit_bytes, short, run, before, records, _traced: Vec::new() }
 }
 

@@ -34,7 +34,7 @@ pub(crate) struct Push {
     pub(crate) run: PushRun,
     /// Where streams that rest stand when they get it.
     pub(crate) before: Seq,
-    /// The records, kept only when somebody was removed in this push and may get just a part of it.
+    /// The records, kept only when some are no messages: a reader may get just a part of them.
     pub(crate) records: Vec<Bytes>,
     /// Of the messages in it that are traced; they end with it.
     pub(crate) _traced: Vec<Delivery>,
@@ -270,7 +270,13 @@ mod tests {
     const OTHER: Place = Place::new(0, 2);
 
     fn push(last: u64, bytes: usize) -> Arc<Push> {
-        let run = PushRun { first: Seq(last), last: Seq(last), removals: Vec::new(), access_changes: Vec::new() };
+        let run = PushRun {
+            first: Seq(last),
+            last: Seq(last),
+            removals: Vec::new(),
+            access_changes: Vec::new(),
+            restricted: Vec::new(),
+        };
         let (frame, before) = (vec![0; bytes].into(), Seq(last - 1));
         Arc::new(Push {
             frame,

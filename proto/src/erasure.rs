@@ -1,6 +1,14 @@
-//! Accumulates the partial reports of a user's erasure.
+//! Accumulates the partial reports of a user's erasure, and reads the events that announce one.
 
-use crate::v1::EraseUserResponse;
+use crate::v1::{EraseUserResponse, Erasure};
+
+impl Erasure {
+    /// The lowest and the highest seq that it names; `None` if it names none.
+    pub fn span(&self) -> Option<(u64, u64)> {
+        let seqs = || self.contents.iter().chain(&self.senders).chain(&self.subjects).copied();
+        seqs().min().zip(seqs().max())
+    }
+}
 
 impl EraseUserResponse {
     /// Adds the results of a later call.

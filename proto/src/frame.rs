@@ -130,6 +130,7 @@ frames!(
         PresenceChanged = 193,
         Received = 194,
         ViewChanged = 200,
+        Expired = 210,
     }
 );
 

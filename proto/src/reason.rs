@@ -125,6 +125,7 @@ reasons! {
     TooManyBlocks = 101, "TOO_MANY_BLOCKS", false, "the user has reached the limit of 10,000 blocked users";
     TooManySaved = 102, "TOO_MANY_SAVED", false, "the user has reached the limit of 500 saved messages in this conversation";
     UnknownKey = 110, "UNKNOWN_KEY", true, "the token's `kid` is unknown, and the app's keys are being fetched";
+    RecipientErased = 150, "RECIPIENT_ERASED", false, "the other user of the direct conversation was erased; create it again to reach a new user with that id";
     BadFields = 170, "BAD_FIELDS", false, "a custom field is invalid, or there are more than 32, or more than 2 KiB of `fields` and `entities`";
     MentionDenied = 171, "MENTION_DENIED", false, "the app's policy does not allow the user's role to mention everybody";
     GuestReadOnly = 172, "GUEST_READ_ONLY", false, "a guest can only list, show and read public conversations";

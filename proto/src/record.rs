@@ -158,7 +158,10 @@ fn key_crc_of(record: &[u8]) -> Result<u32, BadRecord> {
 }
 
 /// Encodes a replacement for `record`, with the same key checksum.
-fn again(record: &[u8], header: &EventHeader, body: &[u8]) -> Result<Vec<u8>, BadRecord> {
+///
+/// # Errors
+/// The record is invalid.
+pub fn again(record: &[u8], header: &EventHeader, body: &[u8]) -> Result<Vec<u8>, BadRecord> {
     let mut out = Vec::with_capacity(record.len());
     encode(header, body, key_crc_of(record)?, crc32fast::hash(body), &mut out);
     Ok(out)

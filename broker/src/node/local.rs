@@ -78,9 +78,19 @@ fn led(replicas: &Replicas, shard: u32) -> Result<Arc<HostedShard>, NotRead> {
     replicas.get(ShardId(shard)).ok_or(NotRead::NotLeader { leader: None, retry_here: false })
 }
 
+fn circumstances(node: &Node, app: &str) -> crate::query::screen::Circumstances {
+    let app = stentor_proto::ids::AppId::new(app).ok();
+    let config = node.meta.view().zip(app).map(|(view, app)| view.keys.config(&app));
+    let list_subscribers = config.and_then(|config| Some(config.policy.as_ref()?.list_subscribers()));
+    crate::query::screen::Circumstances {
+        now: StampMs(node.wall_ms()),
+        list_subscribers: list_subscribers.unwrap_or_default(),
+    }
+}
+
 async fn page(node: &Node, read: Read) -> ReadDone {
     let page = match led(&node.replicas, read.shard) {
-        Ok(hosted) => dispatch::page(&hosted, &read, StampMs(node.wall_ms())).await,
+        Ok(hosted) => dispatch::page(&hosted, &read, circumstances(node, &read.app)).await,
         Err(e) => Err(e),
     };
     node.metrics.pages.inc();
@@ -113,7 +123,7 @@ async fn states(node: &Node, heads: Heads) -> HeadsDone {
 
 async fn look(node: &Node, lookup: Lookup) -> LookupDone {
     let found = match led(&node.replicas, lookup.shard) {
-        Ok(hosted) => dispatch::lookup(&hosted, &lookup, StampMs(node.wall_ms())).await,
+        Ok(hosted) => dispatch::lookup(&hosted, &lookup, circumstances(node, &lookup.app)).await,
         Err(e) => Err(e),
     };
     let version = node.meta.view().map_or(0, |view| view.version());

@@ -1,7 +1,7 @@
 //! Who may run a query. Each type is one rule, and a value of it shows that the caller has passed that rule.
 
 use stentor_engine::{
-    access::{self, View},
+    access::{self, View, sight},
     key::Entity,
     rights::Rights,
     rows::Row,
@@ -9,12 +9,13 @@ use stentor_engine::{
 use stentor_proto::{
     ids::{ConversationId, UserId},
     reason::Reason,
-    v1::{Permission, Role},
+    v1::{ConversationKind, Permission, Role},
 };
 
 use super::{
     Context,
     reader::{NotRead, Reader, bad_id},
+    screen::check_listing,
 };
 use crate::replica::shard::HostedShard;
 
@@ -44,7 +45,7 @@ pub(super) struct Manager(pub(super) Entity);
 impl Access for Manager {
     async fn check(cx: Context<'_>, target: &str) -> Result<Self, NotRead> {
         let caller = Standing::check(cx, target).await?;
-        caller.check_manager()?;
+        caller.check_manager(cx)?;
         Ok(Self(caller.entity))
     }
 }
@@ -56,6 +57,7 @@ impl Access for Inviter {
     async fn check(cx: Context<'_>, target: &str) -> Result<Self, NotRead> {
         let caller = Standing::check(cx, target).await?;
         caller.rights.may(Permission::Invite, cx.now).map_err(|denied| NotRead::Refused(denied.refusal()))?;
+        caller.check_listing(cx)?;
         Ok(Self(caller.entity))
     }
 }
@@ -64,13 +66,16 @@ impl Access for Inviter {
 pub(super) struct Standing {
     entity: Entity,
     pub(super) rights: Rights,
+    kind: ConversationKind,
     /// When the user's ban ends; 0 if there is none.
     pub(super) banned_until_ms: u64,
 }
 
 impl Access for Standing {
     async fn check(Context { hosted, lookup, .. }: Context<'_>, target: &str) -> Result<Self, NotRead> {
-        Self::read(hosted, (&lookup.app, target), &lookup.user, lookup.admin).await
+        let caller = Self::read(hosted, (&lookup.app, target), &lookup.user, lookup.admin).await?;
+        let is_foreign = caller.kind == ConversationKind::Direct && caller.rights.role().is_none();
+        if is_foreign { Err(Reason::UnknownConversation.into()) } else { Ok(caller) }
     }
 }
 
@@ -96,11 +101,16 @@ impl Standing {
         let participant = if let Some(Row::Participant(row)) = participant { Some(row) } else { None };
         let access = if let Some(Row::Access(row)) = access { Some(row) } else { None };
         let banned_until_ms = if let Some(Row::Ban(row)) = ban { row.until_ms } else { 0 };
-        Ok(Self { rights: Rights::new(head, participant, access, admin), entity, banned_until_ms })
+        Ok(Self { rights: Rights::new(head, participant, access, admin), kind: head.kind(), entity, banned_until_ms })
     }
 
-    pub(super) fn check_manager(&self) -> Result<(), Reason> {
-        access::may_change(self.rights.role(), Role::Reader)
+    pub(super) fn check_manager(&self, cx: Context<'_>) -> Result<(), NotRead> {
+        access::may_change(self.rights.role(), Role::Reader)?;
+        self.check_listing(cx)
+    }
+
+    fn check_listing(&self, cx: Context<'_>) -> Result<(), NotRead> {
+        check_listing(sight::conceals(self.kind, self.rights.role(), cx.list_subscribers))
     }
 }
 

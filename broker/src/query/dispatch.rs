@@ -13,7 +13,9 @@ use super::{
     Context, deleted,
     public::{self, Visitor},
     reader::{NotRead, bad_id, conversation_of, may_answer, participant_of},
-    related, run, run_public, threads,
+    related, run, run_public,
+    screen::{self, Circumstances},
+    threads,
 };
 use crate::replica::shard::HostedShard;
 
@@ -28,12 +30,13 @@ fn may_go_on(view: &View, read: &Read) -> Result<(), Reason> {
 }
 
 /// One page of a conversation.
-pub(crate) async fn page(hosted: &HostedShard, read: &Read, now: StampMs) -> Result<HistoryResponse, NotRead> {
+pub(crate) async fn page(hosted: &HostedShard, read: &Read, at: Circumstances) -> Result<HistoryResponse, NotRead> {
     let request: &HistoryRequest = read.request.as_ref().ok_or(Reason::Malformed)?;
     ConversationId::check(request.conversation.as_bytes()).map_err(bad_id)?;
     UserId::check(read.user.as_bytes()).map_err(bad_id)?;
     may_answer(hosted, request.linearizable).await?;
-    let visitor = Visitor { app: &read.app, user: &read.user, admin: read.admin, audience: read.audience(), now };
+    let visitor =
+        Visitor { app: &read.app, user: &read.user, admin: read.admin, audience: read.audience(), now: at.now };
     let mut reader = visitor.open(hosted, &request.conversation).await?;
     // Own reactions, votes and read positions belong to participants.
     let (outsider, user) = if reader.view.is_outsider() { (true, "") } else { (false, read.user.as_str()) };
@@ -63,6 +66,10 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read, now: StampMs) -> Res
         // Without either, the last ones (docs/internals/protocol.md, "History").
         (None, before) => reader.backward(Seq(before.unwrap_or(u64::MAX)), limit, max_bytes).await?,
     };
+    let mut screen = screen::of(hosted, (&reader.entity, &reader.view), &read.user, at).await?;
+    screen.with_erasures = request.with_erasures;
+    page.items = screen.page(&reader.view, page.items).map_err(|_| Reason::Damaged)?;
+    page.sight = read.upto_removal.then(|| screen.sight.bits());
     if reader.view.has_erased() && !request.with_deleted && !reader.held {
         deleted::hide(&mut page)?;
     }
@@ -126,8 +133,12 @@ fn head_state(
     let told = participant.as_ref().map(receive::position);
     let told = told.map(|(delivered, read)| ReceivedPosition { user: String::new(), delivered, read });
     let view = View::new(row, participant);
+    if view.is_foreign_direct() {
+        return Ok(refused_state(conversation, Reason::UnknownConversation));
+    }
     let mut state =
         ConversationState { conversation: conversation.to_owned(), head: view.head().0, told, ..Default::default() };
+    (state.sight, state.first_seq) = (Some(view.sight().bits()), view.expired_before());
     if let Err(reason) = view.may_read() {
         state.refusal = Some(reason.refusal());
     }
@@ -137,10 +148,10 @@ fn head_state(
     Ok(state)
 }
 
-/// Runs the query in a lookup. `now` is the wall clock.
-pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, now: StampMs) -> Result<Done, NotRead> {
+/// Runs the query in a lookup.
+pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, at: Circumstances) -> Result<Done, NotRead> {
     UserId::check(lookup.user.as_bytes()).map_err(bad_id)?;
-    let cx = Context { hosted, lookup, now };
+    let cx = Context { hosted, lookup, now: at.now, list_subscribers: at.list_subscribers };
     Ok(match lookup.what.as_ref().ok_or(Reason::Malformed)? {
         // Nodes use these themselves, so they have typed fields.
         What::Show(query) => Done::Show(run(cx, Some(&query.conversation), query).await?.into()),

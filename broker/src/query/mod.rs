@@ -21,6 +21,7 @@ pub(crate) mod reader;
 mod receipts;
 mod related;
 mod scheduled;
+pub(crate) mod screen;
 mod threads;
 mod unread;
 mod user_data;
@@ -76,6 +77,8 @@ struct Context<'a> {
     lookup: &'a Lookup,
     /// The wall clock.
     now: StampMs,
+    /// The policy of the caller's app.
+    list_subscribers: stentor_proto::v1::Role,
 }
 
 /// A read of one shard, implemented on its request message.

@@ -23,6 +23,7 @@ impl Query for ListParticipantsRequest {
     type Access = Member;
 
     async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
+        super::screen::check_listing(caller.view.conceals(cx.list_subscribers))?;
         let limit = limit(self.limit);
         let of = caller.entity.key(Kind::Participant, &[]);
         let mut after = (!self.after.is_empty()).then(|| caller.entity.participant(&self.after));

@@ -55,7 +55,7 @@ impl Query for ExplainRequest {
         let subject = if is_own {
             caller
         } else {
-            caller.check_manager()?;
+            caller.check_manager(cx)?;
             Standing::read(cx.hosted, (&cx.lookup.app, &self.conversation), user, false).await?
         };
         Ok(ExplainResponse { user: user.clone(), ..subject.rights.explain(subject.banned_until_ms, cx.now) })

@@ -51,7 +51,7 @@ impl Visitor<'_> {
 pub(super) struct Viewer(pub(super) Member);
 
 impl Access for Viewer {
-    async fn check(Context { hosted, lookup, now }: Context<'_>, target: &str) -> Result<Self, NotRead> {
+    async fn check(Context { hosted, lookup, now, .. }: Context<'_>, target: &str) -> Result<Self, NotRead> {
         ConversationId::check(target.as_bytes()).map_err(bad_id)?;
         let (app, user) = (lookup.app.as_str(), lookup.user.as_str());
         let visitor = Visitor { app, user, admin: lookup.admin, audience: lookup.audience(), now };
@@ -88,6 +88,7 @@ pub(super) async fn admit_outsiders(
             Ok(Reader { view, .. }) if view.may_read().is_ok() => {
                 (state.head, state.outsider) = (view.head().0, view.is_outsider());
                 (state.refusal, state.told) = (None, None);
+                (state.sight, state.first_seq) = (Some(view.sight().bits()), view.expired_before());
             }
             Ok(_) => {}
             Err(NotRead::Refused(refusal)) if !refusal.retryable => state.refusal = Some(refusal),

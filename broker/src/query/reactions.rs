@@ -19,6 +19,7 @@ impl Query for ListReactionsRequest {
     type Access = Member;
 
     async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
+        super::screen::check_listing(caller.view.conceals(cx.list_subscribers))?;
         let seq = Seq(self.seq);
         let unknown =
             || NotRead::Refused(Reason::UnknownEvent.with(format!("`seq` {seq} is hidden, deleted or missing")));

@@ -134,6 +134,9 @@ impl<'a> Reader<'a> {
             true => View::admin(row),
             false => View::new(row, participant_of(hosted.reader.row(&entity.participant(user)).await?)?),
         };
+        if view.is_foreign_direct() {
+            return Err(Reason::UnknownConversation.into());
+        }
         let view = view.with_gaps(if let Some(Row::Gaps(gaps)) = gaps { Some(gaps) } else { None });
         Ok(Reader { hosted, entity, view, held: false })
     }

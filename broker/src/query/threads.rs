@@ -23,14 +23,13 @@ pub(crate) async fn page(
     max_bytes: usize,
 ) -> Result<HistoryResponse, NotRead> {
     let (entity, view) = (&reader.entity, &reader.view);
-    if !view.sees(Seq(request.thread)) {
+    let row = hosted.reader.row(&entity.related(Seq(request.thread))).await?;
+    let mut replies = if let Some(Row::Related(row)) = row { row.replies } else { Vec::new() };
+    if !view.sees_thread(request.thread, &replies) {
         return Err(Reason::UnknownEvent.into());
     }
     let mut page = HistoryResponse { head: view.head().0, ..HistoryResponse::default() };
-    let Some(Row::Related(row)) = hosted.reader.row(&entity.related(Seq(request.thread))).await? else {
-        return Ok(page);
-    };
-    let (mut replies, is_backward) = (row.replies, request.after_seq.is_none());
+    let is_backward = request.after_seq.is_none();
     replies.retain(|&seq| seq > request.after_seq() && request.before_seq.is_none_or(|before| seq < before));
     if is_backward {
         replies.reverse();

@@ -71,6 +71,8 @@ async fn mentions(
     (user, after): (&str, Seq),
 ) -> Result<Vec<u64>, NotRead> {
     let rows = hosted.reader.rows(vec![entity.mentions(user), entity.mentions("")]).await?;
+    let joined = if let Some(Some(Row::Mentions(own))) = rows.first() { Seq(own.joined_seq) } else { Seq(0) };
+    let after = after.max(joined);
     let seqs = rows.into_iter().flat_map(|row| if let Some(Row::Mentions(row)) = row { row.seqs } else { Vec::new() });
     let seqs: BTreeSet<Seq> = seqs.map(Seq).filter(|&seq| seq > after && view.sees(seq)).collect();
     let mut unread = Vec::new();

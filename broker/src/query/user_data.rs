@@ -66,8 +66,7 @@ impl Search<'_> {
             shard: self.hosted.shard.0,
             stage: stage.into(),
             conversation: id.to_string(),
-            seq: 0,
-            row: None,
+            ..ErasurePlace::default()
         }
     }
 
@@ -88,12 +87,18 @@ impl Search<'_> {
         let Some(id) = reader.next_conversation_of(self.app.as_str(), user, after.as_ref()).await? else {
             return Ok(UserData::default());
         };
-        // A conversation that is being restored has no kind yet, and accepts no erasure.
-        if !matches!(reader.row(&self.entity(&id).head()).await?, Some(Row::Conversation(head)) if head.kind != 0) {
-            return Ok(UserData { next: Some(self.place(Stage::Search, &id)), ..UserData::default() });
+        let skip_to = |stage| Ok(UserData { next: Some(self.place(stage, &id)), ..UserData::default() });
+        match reader.row(&self.entity(&id).head()).await? {
+            Some(Row::Conversation(head)) if head.kind != 0 => {}
+            // A conversation that is being restored has no kind yet, and accepts no erasure.
+            Some(_) => return skip_to(Stage::Search),
+            // Refused sends have left their numbers.
+            None => return skip_to(Stage::Rows),
         }
+        let held = reader.row(&self.entity(&id).hold()).await?.map(|_| id.to_string()).into_iter().collect();
         let direct = id.direct_users().filter(|(a, b)| [*a, *b].contains(&user)).map(|_| id.to_string());
-        let found = EraseUserResponse { conversations: 1, direct: direct.into_iter().collect(), ..Default::default() };
+        let found =
+            EraseUserResponse { conversations: 1, held, direct: direct.into_iter().collect(), ..Default::default() };
         let leave = Step::Leave(ForgetParticipant { heir: self.heir(&id).await? });
         Ok(self.response(&id, Some(leave), found, self.place(Stage::Events, &id)))
     }

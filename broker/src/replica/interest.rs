@@ -16,7 +16,7 @@ use stentor_engine::{effect::Effect, limits};
 use stentor_proto::{
     Bytes, Message,
     ids::ShardId,
-    internal::{BrokerFrame, HeadHint, Live, Position, Received, ShardBeat, Signal, broker_frame::Frame},
+    internal::{BrokerFrame, Expired, HeadHint, Live, Position, Received, ShardBeat, Signal, broker_frame::Frame},
     v1,
 };
 
@@ -296,6 +296,10 @@ impl ShardInterest {
                     }
                     continue;
                 }
+                Effect::Expired { app, conversation, first } => {
+                    self.expired(&state, Topic::conversation(app, conversation), first.0);
+                    continue;
+                }
                 _ => continue,
             };
             let topic = Topic::conversation(app, conversation);
@@ -337,6 +341,17 @@ impl ShardInterest {
             let frame = BrokerFrame { frame: Some(Frame::Received(received.clone())) };
             // Without room it is lost, as it may be anywhere on its way.
             let _ = interested.stream.queue.try_push(frame, bytes);
+        }
+    }
+
+    /// Announces expired events. Without room it is lost, and the next start of each stream has it.
+    fn expired(&self, state: &InterestState, topic: Topic<'_>, first_seq: u64) {
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        for interested in state.topics.get(&topic).into_iter().flatten() {
+            let expired = Some(v1::Expired { conversation: text(topic.id), first_seq });
+            let expired = Expired { shard: self.shard.0, app: text(topic.app), expired };
+            let bytes = expired.encoded_len() + FRAME_BYTES;
+            let _ = interested.stream.queue.try_push(BrokerFrame { frame: Some(Frame::Expired(expired)) }, bytes);
         }
     }
 

@@ -60,6 +60,7 @@ impl Driver {
                 Output::ViewChanged { conversation, view } => {
                     self.notify(Incoming::ViewChanged { conversation, view: view.into() });
                 }
+                Output::Expired { conversation, first } => self.notify(Incoming::Expired { conversation, first }),
                 Output::Signaled { conversation, signaled } => {
                     self.notify(Incoming::Signal { conversation, signal: signaled.into() });
                 }

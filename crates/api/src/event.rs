@@ -6,7 +6,7 @@ use stentor_proto::{
     reason::Reason,
     record,
     v1::{
-        AccessChange, Details, Event, EventKind, Hidden, HistoryResponse, Item, Refusal, Related, Relation,
+        AccessChange, Details, Erasure, Event, EventKind, Hidden, HistoryResponse, Item, Refusal, Related, Relation,
         event::Content, item,
     },
 };
@@ -76,6 +76,8 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         (header.relation() == Relation::Details).then(|| Details::decode(body.clone()).unwrap_or_default().into());
     let access =
         header.relation().tells_access().then(|| AccessChange::decode(body.clone()).unwrap_or_default().into());
+    let erasure =
+        (header.relation() == Relation::Erased).then(|| Erasure::decode(body.clone()).unwrap_or_default().into());
     let (device, mut client_id) = (text(&header.device), text(&header.client_id));
     if client_id.is_empty() && header.send_no > 0 {
         client_id = format!("{device}-{}", header.send_no);
@@ -108,6 +110,7 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         choices: header.choices,
         details,
         access,
+        erasure,
         vanishes_ms: header.vanishes_ms,
         vanish_after_read_ms: header.vanish_after_read_ms,
         from_seq: header.from_seq,

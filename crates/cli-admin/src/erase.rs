@@ -1,4 +1,4 @@
-//! `stentor admin erase-user`. An erasure fails while a legal hold keeps any of the user's data.
+//! `stentor admin erase-user`. It reports a failure while a legal hold keeps any of the user's data on disk.
 
 mod preview;
 
@@ -46,7 +46,7 @@ pub(super) async fn user(
     output.flush()?;
     match report.held.is_empty() {
         true => Ok(()),
-        false => Err(Failure::Refused(Reason::LegalHold.with("erase the user again when the holds have ended"))),
+        false => Err(Failure::Refused(Reason::LegalHold.with("the user's events stay on disk until the holds end"))),
     }
 }
 

@@ -34,7 +34,7 @@ impl<'a> Pages<'a> {
         }
         let (conversation, after_seq) = (self.conversation.to_owned(), Some(self.after));
         let of = HistoryRequest { conversation, after_seq, ..HistoryRequest::default() };
-        let request = HistoryRequest { held: self.held, with_deleted: true, ..of };
+        let request = HistoryRequest { held: self.held, with_deleted: true, with_erasures: true, ..of };
         let page = Box::pin(self.api.call::<messages::History>(request)).await?;
         for item in &page.items {
             self.after = if let Some(item::Item::Hidden(hidden)) = item.item { hidden.to } else { self.after + 1 };

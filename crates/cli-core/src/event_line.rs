@@ -96,6 +96,11 @@ fn about(about: &About) -> BTreeMap<&'static str, Value> {
         }
         About::Details(changed) => [("details", details(&(**changed).clone().into()))].into(),
         About::Access(changed) => access(changed),
+        About::Erasure(erasure) => {
+            let lists = [&erasure.contents, &erasure.senders, &erasure.subjects];
+            let [contents, senders, subjects] = lists.map(|seqs| seqs.iter().map(|seq| seq.0).collect::<Vec<_>>());
+            [("erases", json!({ "contents": contents, "senders": senders, "subjects": subjects }))].into()
+        }
         _ => BTreeMap::new(),
     }
 }
@@ -277,6 +282,7 @@ pub fn done(about: &About, subject: &str) -> String {
             None => "changed the conversation's details".to_owned(),
         },
         About::Access(changed) => access_done(changed, &one_line(words::name(subject))),
+        About::Erasure(_) => "was removed from earlier events".to_owned(),
         _ => "did something that this version does not know".to_owned(),
     }
 }

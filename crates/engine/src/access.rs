@@ -10,6 +10,9 @@ use stentor_proto::{
 
 use crate::rights::Rights;
 
+pub mod screen;
+pub mod sight;
+
 /// One step of a reader's dense stream. Both ends are included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Segment {

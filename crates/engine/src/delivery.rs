@@ -10,6 +10,8 @@ use stentor_proto::{
     v1::{EventHeader, EventKind, Item, Relation, item},
 };
 
+use crate::access::screen::Restricted;
+
 /// What to do with what was just put in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Deliver {
@@ -344,6 +346,8 @@ pub struct PushRun {
     pub removals: Vec<(Bytes, Seq)>,
     /// Users who were added or restricted, and an empty name for a change of permissions; nearly always empty.
     pub access_changes: Vec<Bytes>,
+    /// The events that are no messages, which some readers may not get.
+    pub restricted: Vec<Restricted>,
 }
 
 impl PushRun {
@@ -370,6 +374,7 @@ pub fn run_of_records(records: &[Bytes]) -> Result<PushRun, BadRun> {
             last: Seq(seq.0.saturating_sub(1)),
             removals: Vec::new(),
             access_changes: Vec::new(),
+            restricted: Vec::new(),
         });
         if seq.0 == 0 || seq.0 == u64::MAX || seq.0 != run.last.0 + 1 {
             return Err(BadRun::NotDense(run.last));
@@ -379,6 +384,7 @@ pub fn run_of_records(records: &[Bytes]) -> Result<PushRun, BadRun> {
         if is_restriction || header.kind() == EventKind::ParticipantAdded {
             run.access_changes.push(header.subject.clone());
         }
+        run.restricted.extend(Restricted::of(&header, record));
         if let Some((user, true)) = removal(&header) {
             run.removals.push((user, seq));
         }

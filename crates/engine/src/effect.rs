@@ -227,6 +227,15 @@ pub enum Effect {
         /// The new positions of those who moved.
         positions: Vec<internal::Position>,
     },
+    /// Retention has removed events: notify the gateways with interest in the conversation.
+    Expired {
+        /// The app. This and the next field share the entry's memory.
+        app: Bytes,
+        /// The conversation.
+        conversation: Bytes,
+        /// The first event that stays.
+        first: Seq,
+    },
     /// A user is at or near a limit. `apply` cannot scan rows, so the leader should look for some to evict.
     Crowded {
         /// The tenant.

@@ -23,6 +23,10 @@ pub enum Bug {
     StaleRead,
     /// Timers, blocks, expiry and erasure are answered, but change no conversation.
     DroppedBackgroundWork,
+    /// Edits and other changes reach readers from whom the message is hidden.
+    EditReachesLateJoiner,
+    /// An erasure leaves the join links of the user in force.
+    ErasedUserKeepsLinks,
 }
 
 thread_local! {

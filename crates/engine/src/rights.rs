@@ -206,6 +206,12 @@ impl Rights {
         if self.role() >= Some(role) { Ok(()) } else { Err(Reason::PermissionDenied.into()) }
     }
 
+    /// A refusal to add another user, without the ban as its cause unless the caller may list bans.
+    pub(crate) fn without_ban(&self, denied: Denied, level: ApplyLevel) -> Denied {
+        let is_secret = denied.reason == Reason::Banned && self.role() < Some(Role::Admin);
+        if is_secret && level >= crate::rules::LEVEL_5 { Reason::PermissionDenied.into() } else { denied }
+    }
+
     /// Whether he leads the conversation, and may change what concerns this role.
     ///
     /// # Errors

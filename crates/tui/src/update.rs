@@ -135,6 +135,9 @@ impl Model {
             Incoming::Hidden { conversation, hidden } => {
                 self.came(&conversation, Row::hidden(&hidden), false, effects);
             }
+            Incoming::Expired { conversation, first } => {
+                self.conversations.get_mut(conversation.as_str()).into_iter().for_each(|c| c.expired(first));
+            }
             Incoming::State { conversation, head, delivered, read } => {
                 if let Some(c) = self.known(&conversation, effects) {
                     let is_first = !c.has_begun();

@@ -49,6 +49,7 @@ impl Session {
             admin: false,
             frame_bytes: limits::MAX_CLIENT_FRAME_BYTES,
             with_deleted: false,
+            with_erasures: false,
             server,
             credit: Credit::default(),
             cursors: Cursors::default(),
@@ -112,6 +113,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     (session.out, session.admin) = (out, admin);
     session.frame_bytes = frames::longest(&hello, core.config.limits.max_frame_bytes);
     session.with_deleted = hello.with_deleted;
+    session.with_erasures = hello.with_erasures;
     session.appear(status);
     Ok(session)
 }

@@ -72,6 +72,8 @@ struct Session {
     frame_bytes: usize,
     /// It takes deleted messages as events without content.
     with_deleted: bool,
+    /// It takes the notices of erased and expired events.
+    with_erasures: bool,
     server: Server,
     credit: Credit,
     cursors: Cursors,

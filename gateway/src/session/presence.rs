@@ -57,7 +57,9 @@ impl Session {
     /// The device has connected, and its user has set this.
     pub(super) fn appear(&mut self, status: Option<Box<UserStatus>>) {
         self.here = Some(Here { activity: Activity::new(self.core.now_ms()), since_ms: self.core.wall_ms() });
-        if let Some(status) = status {
+        // Without a status, this node may still have that of an erased user. The erasure has published an empty one.
+        let published = || self.core.gossip.see(self.who.app.as_str(), self.who.user.as_str())?.status.map(Box::new);
+        if let Some(status) = status.or_else(published) {
             self.core.gossip.set(self.who.app.as_str(), self.who.user.as_str(), &status);
         }
         self.tell_presence();

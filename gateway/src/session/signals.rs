@@ -79,6 +79,9 @@ impl Session {
 
     /// Another device's signal, or how far participants have come, as a whole frame.
     pub(super) fn hint_came(&mut self, place: Place, frame: &Bytes) {
+        if self.screen_hint(place, frame) {
+            return;
+        }
         // Events and pages come first: these fill a quarter of the queue at most.
         let room = (limits::SESSION_QUEUE_BYTES / 4).saturating_sub(self.out.bytes());
         if self.reads_at(place) && !self.streams.outside.contains(&place) && frame.len() <= room {

@@ -16,6 +16,7 @@ use super::Session;
 use crate::fanout::{Place, Topic, grow};
 
 mod deliver;
+mod screen;
 
 /// Where a stream begins.
 #[derive(Debug, Clone, Copy)]
@@ -76,6 +77,7 @@ pub(super) struct Streams {
     resting: Vec<Place>,
     /// Public conversations that the user follows as an outsider.
     pub(super) outside: BTreeSet<Place>,
+    sights: screen::Sights,
     /// Streams that may rest from now on.
     tired: Vec<u32>,
     /// Conversations whose stream ended and is to begin once more, when the news of this turn are through.
@@ -377,6 +379,7 @@ impl Session {
 
     fn unwatch(&mut self, place: Place) {
         self.streams.outside.remove(&place);
+        self.streams.sights.forget(place);
         self.core.unwatch(place, self.place, &self.inbox);
         self.core.metrics.subscriptions.dec();
     }

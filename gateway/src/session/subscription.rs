@@ -49,6 +49,7 @@ pub(crate) fn subscribe(
     core.may_open(&who).map_err(Reason::refusal)?;
     let mut session = Session::new(core, who, greeted()?, Arc::new(Inbox::of(caller.clone())));
     session.with_deleted = request.with_deleted;
+    session.with_erasures = request.with_erasures;
     session.resume_for_caller(request);
     let (output, frames) = mpsc::channel(CHUNKS);
     let (credit, input) = mpsc::channel(CHUNKS);
@@ -130,6 +131,9 @@ impl Subscription {
             }
             ServerFrame::ViewChanged(v1::ViewChanged { conversation, view }) => {
                 SubscribeResponse { conversation, view, ..Default::default() }
+            }
+            ServerFrame::Expired(v1::Expired { conversation, first_seq }) => {
+                SubscribeResponse { conversation, first_seq, ..Default::default() }
             }
             ServerFrame::UpToDate(_) => SubscribeResponse { up_to_date: true, ..Default::default() },
             ServerFrame::GoAway(_) => return Err(Reason::Draining.refusal()),

@@ -112,6 +112,14 @@ impl Shard {
         }
     }
 
+    /// Retention has removed events of a conversation.
+    pub(super) fn expired(&self, expired: internal::Expired, around: &Around<'_>) {
+        let internal::Expired { app, expired: Some(expired), .. } = expired else { return };
+        if let Some(slot) = self.fanout.find(&app, Topic::Conversation(&expired.conversation)) {
+            self.fanout.hint(slot, None, &expired.into(), around);
+        }
+    }
+
     pub(super) fn register_all(&mut self, around: &Around<'_>) {
         self.epoch += 1;
         self.register_later.clear();

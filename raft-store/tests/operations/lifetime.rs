@@ -175,16 +175,13 @@ impl Play {
     async fn erase(&mut self, user: &'static str) {
         let op = |step| Op::Forget(Forget { user: bytes(user), step: Some(step) });
         let heir = bytes(self.read.keys().find(|&&other| other != user).unwrap_or(&""));
-        assert_eq!(self.apply(op(Step::Leave(ForgetParticipant { heir }))).await != Outcome::Done, self.is_held);
+        assert_eq!(self.apply(op(Step::Leave(ForgetParticipant { heir }))).await, Outcome::Done);
         let mut events = ForgetEvents::default();
         self.events().await.iter().for_each(|event| forget::note(&mut events, event, user));
         self.apply(op(Step::Events(events))).await;
         let keys = self.rows().await.into_iter().map(|(key, _)| key);
         let rows = keys.filter(|key| forget::KINDS.contains(&key.kind().unwrap())).map(|key| key.name()).collect();
         self.apply(op(Step::Rows(ForgetRows { rows }))).await;
-        if self.is_held {
-            return;
-        }
         self.messages.values_mut().filter(|it| it.by == user).for_each(|it| *it = Message::default());
         self.scheduled.retain(|_, it| it.by != user);
         self.threads.retain(|(reader, _), _| *reader != user);
@@ -234,7 +231,9 @@ async fn play(seed: u64, place: fn() -> Place) -> BTreeSet<&'static str> {
         Play { replicas, random, now_ms: 1_000, messages, read, threads, scheduled, is_held: false, reached };
     let (kind, owner) = (ConversationKind::Group.into(), || actor(USERS[0]));
     play.apply(Op::Create(Create { actor: owner(), kind, history_full: true, ..Create::default() })).await;
-    play.apply(Op::ChangeLink(ChangeLink { actor: owner(), hash: LINK[..].into(), ..ChangeLink::default() })).await;
+    // The link of an erased user would end.
+    play.apply(Op::ChangeLink(ChangeLink { actor: actor("admin"), hash: LINK[..].into(), ..ChangeLink::default() }))
+        .await;
     let details = Some(Details { open_to: Some("space".into()), ..Details::default() });
     play.apply(Op::ChangeDetails(ChangeDetails { actor: owner(), details, ..ChangeDetails::default() })).await;
     for _ in 0..80 {

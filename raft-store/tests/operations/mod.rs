@@ -2,6 +2,7 @@
 //! readers see. A failing seed prints a minimized list of commands; `STENTOR_SEED=N` runs one seed.
 
 mod draw;
+mod erasure;
 mod guard;
 mod lifetime;
 mod naive;
@@ -9,6 +10,8 @@ mod replicas;
 mod rescued;
 mod rules;
 mod seen;
+mod visibility;
+mod world;
 
 use std::{
     collections::BTreeSet,

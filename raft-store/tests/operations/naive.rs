@@ -211,6 +211,15 @@ impl Naive {
     /// One answer, or one for each send of a run.
     pub(super) fn apply(&mut self, command: &Command) -> Vec<Answer> {
         let id = text(&command.target);
+        // Others' direct conversations do not exist for a user.
+        if let Some(there) = self.conversations.get(&id).filter(|there| there.shown.kind == ConversationKind::Direct)
+            && super::visibility::actor(command).is_some_and(|actor| there.role(actor).is_none())
+            && let Some(there) = self.conversations.remove(&id)
+        {
+            let answers = self.apply(command);
+            self.conversations.insert(id, there);
+            return answers;
+        }
         let one = match command.op.as_ref().unwrap() {
             Op::SendRun(run) => return (0..run.items.len()).map(|at| self.send(&id, run, at)).collect(),
             Op::Create(op) => self.create(&id, op),

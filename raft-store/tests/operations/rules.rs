@@ -77,12 +77,13 @@ impl Naive {
                 _ => !is_last || role == Role::Owner,
             };
             let wrong_version = op.expect_version.is_some_and(|version| version != shown.version);
+            let for_ban = if there.role(actor) < Some(Role::Admin) { Reason::PermissionDenied } else { Reason::Banned };
             for (speaks_against, reason) in [
                 (shown.kind == ConversationKind::Direct, Reason::DirectIsFixed),
                 (wrong_version, Reason::WrongVersion),
                 (there.role(actor).is_none(), Reason::NotAParticipant),
                 (op.change() == Change::Add && there.role(actor) < Some(role), Reason::PermissionDenied),
-                (op.change() == Change::Add && there.is_banned(&user, now), Reason::Banned),
+                (op.change() == Change::Add && there.is_banned(&user, now), for_ban),
                 (op.change() == Change::Add && has.is_some(), Reason::AlreadyParticipant),
                 (op.change() != Change::Add && has.is_none(), Reason::NotAParticipant),
                 (op.change() != Change::Add && !keeps_owner, Reason::LastOwner),
@@ -142,7 +143,10 @@ impl Naive {
             let wrong_version = item.expect_version.is_some_and(|version| version != there.shown.version);
             against.extend(wrong_version.then_some(Reason::WrongVersion));
             let answers = item.reply_to;
-            against.extend((answers > 0 && !there.sees(actor, answers)).then_some(Reason::UnknownEvent));
+            let is_reply =
+                |event: &Event| event.relation == Relation::Reply && event.about == answers && !event.deleted;
+            let sees_reply = (1..).zip(&there.shown.events).any(|(seq, it)| is_reply(it) && there.sees(actor, seq));
+            against.extend((answers > 0 && !there.sees(actor, answers) && !sees_reply).then_some(Reason::UnknownEvent));
             if !against.is_empty() {
                 return refused(against);
             }

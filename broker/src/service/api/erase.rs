@@ -6,7 +6,7 @@ use stentor_engine::effect::Outcome;
 use stentor_proto::{
     Message,
     ids::{META_SHARD, ShardId, UserId},
-    internal::{ErasurePlace, Lookup, UserData, erasure_place::Stage, lookup, lookup_done},
+    internal::{ErasurePlace, Lookup, UserData, UserStatus, erasure_place::Stage, lookup, lookup_done},
     reason::Reason,
     v1::{EraseUserRequest, EraseUserResponse, Refusal},
 };
@@ -18,6 +18,10 @@ use crate::node::{Node, router};
 
 /// One call begins no further step after this time.
 const WORK: Duration = Duration::from_secs(1);
+
+/// Passes over all shards. Commands that were under way when the tokens were revoked can arrive behind a pass, so one that
+/// finds data is followed by another.
+const PASSES: u32 = 4;
 
 /// Goes on with an erasure for a while.
 pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -> Result<EraseUserResponse, Refusal> {
@@ -40,6 +44,9 @@ pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -
             break;
         }
         place = next;
+    }
+    if report.next.is_empty() {
+        erasure.clear_status();
     }
     Ok(report)
 }
@@ -72,9 +79,17 @@ impl Erasure<'_> {
         Ok(ErasurePlace { shard: shard.0, stage: stage.into(), ..ErasurePlace::default() })
     }
 
+    /// Replaces the status that nodes remember of the user with an empty one.
+    fn clear_status(&self) {
+        if let Some(known) = self.node.gossip.see(self.app, self.user).and_then(|seen| seen.status) {
+            let empty = UserStatus { version: known.version.saturating_add(1), ..UserStatus::default() };
+            self.node.gossip.set(self.app, self.user, &empty);
+        }
+    }
+
     /// Removes what is found at one place; the next place.
     async fn step(&self, place: ErasurePlace, report: &mut EraseUserResponse) -> Result<Option<ErasurePlace>, Refusal> {
-        let (shard, stage) = (ShardId(place.shard), place.stage());
+        let (shard, stage, pass, mut has_found) = (ShardId(place.shard), place.stage(), place.pass, place.found);
         let (app, user, what) = (self.app.into(), self.user.into(), Some(lookup::What::UserData(place)));
         let asked = Lookup { shard: shard.0, app, user, what, ..Lookup::default() };
         let lookup_done::Result::UserData(user_data) = router::lookup(self.node, asked).await? else {
@@ -84,13 +99,27 @@ impl Erasure<'_> {
         let outcome =
             if command.is_empty() { Outcome::Done } else { router::propose(self.node, shard, command).await? };
         match (outcome, &mut next) {
-            (Outcome::Done, _) => report.add(found.unwrap_or_default()),
+            (Outcome::Done, _) => {
+                let found = found.unwrap_or_default();
+                has_found |= found != EraseUserResponse::default();
+                report.add(found);
+            }
+            // Below level 5.
             (Outcome::Refused { reason: Reason::LegalHold, .. }, Some(next)) => {
-                report.held.push(next.conversation.clone());
+                report.held.extend((pass == 0).then(|| next.conversation.clone()));
                 next.set_stage(Stage::Search);
             }
+            (Outcome::Refused { reason: Reason::UnknownConversation, .. }, Some(next)) => next.set_stage(Stage::Search),
             (other, _) => return Err(other.refusal().unwrap_or_else(|| Reason::Internal.refusal())),
         }
-        if next.is_some() || stage == Stage::User { Ok(next) } else { self.behind(shard).map(Some) }
+        let next = match next {
+            Some(next) => next,
+            None if stage != Stage::User => self.behind(shard)?,
+            None if has_found && pass < PASSES - 1 => {
+                return Ok(Some(ErasurePlace { pass: pass + 1, ..self.behind(META_SHARD)? }));
+            }
+            None => return Ok(None),
+        };
+        Ok(Some(ErasurePlace { pass, found: has_found, ..next }))
     }
 }

@@ -12,6 +12,7 @@ mod public;
 pub(crate) mod query;
 mod relations;
 mod schedule;
+mod subscribers;
 mod users;
 mod views;
 mod watch;
@@ -67,6 +68,7 @@ impl Handlers {
 
     /// Checks and proposes a conversation's command; refusals of `apply` are errors here.
     async fn propose(&self, app: &AppId, conversation: &ConversationId, made: &Command) -> Result<Outcome, Refusal> {
+        self.check_subscribers(app, conversation, made).await?;
         self.submit(app, conversation.as_str(), made).await?.into_result()
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::{command, effect::Outcome, gossip::Seen};
+use stentor_engine::{access::sight, command, effect::Outcome, gossip::Seen};
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, UserId},
@@ -23,7 +23,7 @@ use super::{Handlers, user_id};
 /// Users of one call: more than any screen shows.
 pub(crate) const MOST_USERS: usize = 500;
 /// Conversations of one call.
-const MOST_CONVERSATIONS: usize = 16;
+pub(super) const MOST_CONVERSATIONS: usize = 16;
 /// Characters of the text beside a name.
 const TEXT_CHARS: usize = 140;
 /// Questions to shards at a time.
@@ -105,7 +105,11 @@ impl Handlers {
     async fn members(&self, claims: &Claims, id: &ConversationId) -> Result<Option<Vec<UserId>>, Refusal> {
         if !claims.admin {
             let show = ShowRequest { conversation: id.to_string(), linearizable: false };
-            if self.describe(claims, show, None).await?.participants as usize > MOST_USERS {
+            let shown = self.describe(claims, show, None).await?;
+            if sight::conceals(shown.kind(), Some(shown.role()), self.list_subscribers(&claims.app)) {
+                return Err(sight::concealed());
+            }
+            if shown.participants as usize > MOST_USERS {
                 return Ok(None);
             }
         }
@@ -197,6 +201,10 @@ impl Handlers {
 
 /// Adds what the user's shard has kept.
 fn remember(seen: &mut Seen, last: LastPresenceDone) {
+    if last == LastPresenceDone::default() {
+        // The shard knows no such user, so what the nodes remember is of an erased one.
+        *seen = Seen::default();
+    }
     seen.last_ms = seen.last_ms.max(last.seen_ms);
     let known = seen.status.as_ref().map_or(0, |status| status.version);
     if let Some(status) = last.status.filter(|status| status.version > known) {

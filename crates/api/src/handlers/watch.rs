@@ -1,6 +1,7 @@
 //! Streams presence changes. They are coalesced, so a burst delays updates instead of multiplying them.
 //!
-//! Visibility is checked again every minute, which bounds how long a caller hears of a user they may no longer see.
+//! Visibility is checked again every minute, and within 10 s of a change to a watched conversation. That bounds how long a
+//! caller misses a new participant, or hears of a user they may no longer see.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,18 +14,21 @@ use stentor_engine::gossip::user_key;
 use stentor_gossip::Watch;
 use stentor_proto::{
     ids::UserId,
-    v1::{GetPresenceRequest, GetPresenceResponse, Refusal, UserPresence},
+    v1::{GetPresenceRequest, GetPresenceResponse, Refusal, ShowRequest, UserPresence},
 };
 use stentor_transport::token::Claims;
 use tokio::time::{Instant, sleep_until};
 
-use super::Handlers;
+use super::{Handlers, presence::MOST_CONVERSATIONS};
 
 /// What is told at a time, and how long nothing more is told after it.
 const USERS_AT_ONCE: usize = 50;
 const PAUSE: Duration = Duration::from_millis(100);
 /// How often it is looked whom the caller may see.
 const LOOK_AGAIN: Duration = Duration::from_secs(60);
+
+/// How often the versions of the watched conversations are compared.
+const VERSION_POLL: Duration = Duration::from_secs(10);
 
 /// Everybody at first, then who has changed. It ends with the refusal that ended it.
 pub type PresenceChanges = Pin<Box<dyn Stream<Item = Result<GetPresenceResponse, Refusal>> + Send>>;
@@ -41,6 +45,9 @@ struct Watching {
     /// What users have set ends by itself.
     ends_ms: BTreeMap<String, u64>,
     look_at: Instant,
+    /// Of the request's conversations, read before their participants. `None`: it was refused.
+    versions: Vec<Option<u64>>,
+    poll_at: Instant,
     tell_at: Instant,
 }
 
@@ -58,6 +65,8 @@ impl Handlers {
             waiting: BTreeSet::new(),
             ends_ms: BTreeMap::new(),
             look_at: now,
+            versions: Vec::new(),
+            poll_at: now,
             tell_at: now,
         };
         Box::pin(stream::unfold(Some((watching, true)), async |state: Option<(Watching, bool)>| {
@@ -71,6 +80,7 @@ impl Handlers {
 
 impl Watching {
     async fn all(&mut self) -> Result<GetPresenceResponse, Refusal> {
+        self.has_changed().await;
         self.look().await?;
         self.waiting.clear();
         let users = self.tell(self.users.clone()).await?;
@@ -101,7 +111,7 @@ impl Watching {
             .values()
             .min()
             .map(|end| Instant::now() + Duration::from_millis(end.saturating_sub(now_ms) + 1));
-        let due = end.map_or(self.look_at, |end| end.min(self.look_at));
+        let due = end.map_or(self.poll_at, |end| end.min(self.poll_at));
         let changed = tokio::select! {
             changed = self.watch.changed() => changed,
             () = sleep_until(due) => BTreeSet::new(),
@@ -115,10 +125,21 @@ impl Watching {
             self.ends_ms.remove(&user);
             self.waiting.extend(UserId::new(user));
         }
-        if Instant::now() >= self.look_at {
+        if Instant::now() >= self.poll_at && (self.has_changed().await || Instant::now() >= self.look_at) {
             self.look().await?;
         }
         Ok(())
+    }
+
+    /// Whether a watched conversation has another version than at the last call.
+    async fn has_changed(&mut self) -> bool {
+        self.poll_at = Instant::now() + VERSION_POLL;
+        let mut versions = Vec::new();
+        for conversation in self.request.conversations.iter().take(MOST_CONVERSATIONS) {
+            let show = ShowRequest { conversation: conversation.clone(), ..ShowRequest::default() };
+            versions.push(self.handlers.describe(&self.claims, show, None).await.ok().map(|shown| shown.version));
+        }
+        std::mem::replace(&mut self.versions, versions) != self.versions
     }
 
     /// Finds out whom the request is about now.
@@ -127,7 +148,10 @@ impl Watching {
         let users = match self.handlers.visible(&self.claims, &self.request).await {
             Ok(users) => users,
             // For now it stays as it was, unless it has not begun.
-            Err(refusal) if refusal.retryable && !self.users.is_empty() => return Ok(()),
+            Err(refusal) if refusal.retryable && !self.users.is_empty() => {
+                self.look_at = Instant::now();
+                return Ok(());
+            }
             Err(refusal) => return Err(refusal),
         };
         self.watch.set(users.iter().map(|user| user_key(self.claims.app.as_str(), user.as_str())).collect());

@@ -43,7 +43,7 @@ pub(super) async fn run(scope: &Scope, user: &str, output: Output) -> Result<(),
     });
     let text = format!(
         "would erase `{user}` from the app `{app}`: {} and {} in {}, {}, their profile, drafts and tokens\n\
-         conversations that the user has left are erased too, and not counted here; those under a legal hold are kept",
+         conversations that the user has left are erased too, and not counted here; a legal hold keeps its events on disk",
         count(messages, "message"),
         count(events, "other event"),
         count(conversations, "conversation"),

@@ -209,7 +209,11 @@ impl Conversation {
         if is_access && AccessChange::decode(body.clone()).map_err(|_| Reason::Malformed)? == AccessChange::default() {
             return if body.is_empty() { Ok(0) } else { Err(Reason::Malformed) };
         }
-        if is_access || matches!(header.kind(), EventKind::Message | EventKind::Action) {
+        let is_erasure = header.relation() == Relation::Erased;
+        if is_erasure {
+            stentor_proto::v1::Erasure::decode(body.clone()).map_err(|_| Reason::Malformed)?;
+        }
+        if is_access || is_erasure || matches!(header.kind(), EventKind::Message | EventKind::Action) {
             let item =
                 command::checked_item(RunItem { kind, content_type, body, ..RunItem::default() }, MAX_BODY_BYTES);
             return Reason::from_number(item.refused).map_or(Ok(item.body_crc), Err);

@@ -126,7 +126,8 @@ impl EventLine {
         } else {
             None
         };
-        let text = std::str::from_utf8(&event.body).ok().filter(|_| details.is_none() && !relation.tells_access());
+        let is_binary = relation.tells_access() || relation == Relation::Erased;
+        let text = std::str::from_utf8(&event.body).ok().filter(|_| details.is_none() && !is_binary);
         let name = |is_any: bool, name: &str, prefix: &str| if is_any { short(name, prefix) } else { String::new() };
         let counts = related.into_iter().flat_map(|related| &related.reactions);
         let kind = header.conversation_kind();

@@ -50,9 +50,12 @@ fn nothing_of_an_erased_user_is_left_and_all_of_the_others() {
     let ended = cluster.run(&["admin", "erase-user", NAME, "--json"], b"");
     assert_eq!((ended.code, &ended.error()["reason"]), (3, &json!("LEGAL_HOLD")), "{}", ended.stderr);
     let report = ended.rows().remove(0);
-    assert_eq!(json!([report["conversations"], report["messages"], report["held"]]), json!([4, 4, ["held"]]));
+    assert_eq!(json!([report["conversations"], report["messages"], report["held"]]), json!([5, 5, ["held"]]));
     cluster.until_on_disk(GONE, false);
-    assert_eq!(cluster.messages("held")[0].1, HELD);
+    let shown = cluster.run(&["history", "held"], b"").well().stdout;
+    assert!(!shown.contains(HELD), "{shown}");
+    assert!(cluster.says("admin held held").iter().any(|event| event["body"] == HELD && event["sender"] == NAME));
+    cluster.until_on_disk(HELD, true);
     eventually("his token is refused", || {
         let ended = cluster.run(&["conversation", "list", "--token", token.trim(), "--json"], b"");
         (ended.error()["reason"] == "TOKEN_REVOKED").then_some(())
@@ -66,9 +69,9 @@ fn nothing_of_an_erased_user_is_left_and_all_of_the_others() {
     assert_eq!(json!([his["role"], his["participants"], his["details"]["title"]]), json!(["owner", 1, "Ours"]));
 
     cluster.says("admin hold held --release");
-    assert_eq!(cluster.says(&format!("admin erase-user {NAME}"))[0]["conversations"], 1);
-    cluster.says(&format!("admin erase-user {NAME}2"));
     cluster.until_on_disk(HELD, false);
+    assert_eq!(cluster.says(&format!("admin erase-user {NAME}"))[0]["conversations"], 0);
+    cluster.says(&format!("admin erase-user {NAME}2"));
     // RocksDB's MANIFEST has the first and the last key of old tables, until it is written anew at a start.
     let has_name = |path: std::path::PathBuf| !path.to_string_lossy().contains("MANIFEST") && super::has(&path, NAME);
     let files = || BROKERS.iter().flat_map(|broker| super::files(&cluster.data_dir(broker)));

@@ -163,7 +163,7 @@ fn judge<R: Rows>(
                 role => role,
             };
             rights.may_admit(role, now)?;
-            judge_add(txn, head, subject)?;
+            judge_add(txn, head, subject).map_err(|denied| rights.without_ban(denied, txn.ctx.level))?;
             Ok(role)
         }
         Change::Remove => {
@@ -263,6 +263,7 @@ fn write_subject<R: Rows>(
     let joined = Stay { from: public::first_seen(first, subject.public_from, head, &subject.stays).0, to: 0 };
     if change.change() == Change::Add {
         subject.gate.open(txn, entity, user);
+        super::mentions::joined(txn, entity, user, (head, joined));
     }
     if !subject.known {
         let row = ParticipantRow { role: role as i32, stays: vec![joined], ..ParticipantRow::default() };

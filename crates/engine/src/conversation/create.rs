@@ -85,8 +85,11 @@ impl Operation for Create {
         let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         if let Some(head) = head(txn, &head_key)? {
             if head.kind() == ConversationKind::Direct && head.participants < 2 {
-                let users = setup::has_actor(self).then_some(std::slice::from_ref(&actor.user));
-                come_back(txn, &entity, (actor, &head), users.unwrap_or(&self.participants))?;
+                // Below level 5 only the caller returns.
+                let others = if txn.ctx.level >= LEVEL_5 { &self.participants[..] } else { &[] };
+                let own = setup::has_actor(self).then_some(&actor.user);
+                let users: Vec<Bytes> = own.into_iter().chain(others).cloned().collect();
+                come_back(txn, &entity, (actor, &head), &users)?;
             }
             return Ok(existing(self, &head, &key, txn.ctx.level));
         }
@@ -142,7 +145,7 @@ fn check_direct(command: &Command, actor: &Actor, create: &Create) -> Result<(),
     if command.target == expected { Ok(()) } else { Err(wrong()) }
 }
 
-/// The id of an erased user was given again. Its new user sees nothing of what was.
+/// The id of an erased user was given again. Its new user sees nothing of the past.
 fn come_back<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,

@@ -15,12 +15,12 @@ use super::{
 use crate::{
     apply::Txn,
     command,
-    effect::Outcome,
+    effect::{Effect, Outcome},
     key::{Entity, Kind, RowKey},
     kinds::Expiry,
     operation::{Operation, Scope, Stop},
     rows::{Row, Rows},
-    rules::LEVEL_4,
+    rules::{LEVEL_4, LEVEL_5},
     state,
 };
 
@@ -115,6 +115,10 @@ impl Operation for Expire {
         txn.rows.put(entity.head(), head.into());
         txn.rows.expire_events(&entity, first, count);
         txn.rows.scrub(&entity);
+        if txn.ctx.level >= LEVEL_5 {
+            let (app, conversation) = (txn.command.app.clone(), txn.command.target.clone());
+            txn.effects.push(Effect::Expired { app, conversation, first });
+        }
         Ok(Outcome::Done)
     }
 }

@@ -1,5 +1,5 @@
 //! Erases a user from one conversation in steps: leave, strip content and user id from events, remove the user's rows.
-//! Other users' content is untouched, and so is a conversation under a legal hold.
+//! Other users' content is untouched. A legal hold refuses it below level 5; since then it only keeps the events on disk.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,18 +11,19 @@ use stentor_proto::{
     Message,
     ids::{AppId, ApplyLevel, ConversationId, Seq, UserId},
     internal::{
-        Actor, ChangeParticipant, ClientScopeRow, Command, ConversationRow, DetailsRow, Forget, ForgetEvents, ReplyRow,
-        RowName, change_participant::Change, command::Op, forget::Step,
+        Actor, ChangeParticipant, ClientScopeRow, Command, ConversationRow, DetailsRow, Forget, ForgetEvents, LinksRow,
+        ReplyRow, RowName, change_participant::Change, command::Op, forget::Step,
     },
     reason::Reason,
     record::Event,
-    v1::{AccessChange, EventHeader, EventKind, Relation, Role},
+    v1::{self, AccessChange, EventHeader, EventKind, Relation, Role},
 };
 
 use super::{
     change_participant::{self, Subject, judge_remove},
-    erase, load, outbox_key,
+    erase, load, next_header, outbox_key,
     relate::is_empty,
+    send::crc_of,
 };
 use crate::{
     access,
@@ -33,7 +34,7 @@ use crate::{
     kinds::{Erasure, Sub},
     operation::{Operation, Scope, Stop, id},
     rows::{Row, Rows},
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
     state,
 };
 
@@ -184,14 +185,26 @@ impl Operation for Forget {
     }
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
-        let (entity, head) = load(txn)?;
-        if txn.rows.get(&entity.hold())?.is_some() {
+        let entity = Entity::conversation(txn.app(), txn.target());
+        if let (Some(Step::Rows(named)), true) = (&self.step, txn.ctx.level >= LEVEL_5) {
+            // A send to a conversation that does not exist leaves its number, too.
+            rows(txn, &entity, command::text(&self.user), &named.rows)?;
+            txn.rows.scrub(&entity);
+            return Ok(Outcome::Done);
+        }
+        let (_, head) = load(txn)?;
+        if txn.ctx.level < LEVEL_5 && txn.rows.get(&entity.hold())?.is_some() {
             return Err(Reason::LegalHold.into());
         }
         match &self.step {
-            Some(Step::Leave(step)) => leave(txn, &entity, head, (&self.user, &step.heir))?,
+            Some(Step::Leave(step)) => {
+                let links = links_of_others(txn, &entity, &self.user)?;
+                leave(txn, &entity, head, (&self.user, &step.heir))?;
+                links.into_iter().for_each(|row| txn.rows.put(entity.links(), row.into()));
+            }
             Some(Step::Events(events)) if seqs(events).into_iter().flatten().all(|&seq| seq < head.next_seq) => {
                 erase::many(txn, &entity, &head, events)?;
+                announce(txn, &entity, events)?;
             }
             Some(Step::Rows(named)) => rows(txn, &entity, command::text(&self.user), &named.rows)?,
             _ => return Err(Reason::Malformed.into()),
@@ -199,6 +212,40 @@ impl Operation for Forget {
         txn.rows.scrub(&entity);
         Ok(Outcome::Done)
     }
+}
+
+/// The join links without those that the user has created; `None` if there are no such links.
+fn links_of_others<R: Rows>(
+    txn: &mut Txn<'_, R>,
+    entity: &Entity,
+    user: &Bytes,
+) -> Result<Option<LinksRow>, ApplyError> {
+    #[cfg(feature = "planted")]
+    if crate::planted::is_planted(crate::planted::Bug::ErasedUserKeepsLinks) {
+        return Ok(None);
+    }
+    if txn.ctx.level < LEVEL_5 {
+        return Ok(None);
+    }
+    let row = state::read::<LinksRow>(txn.rows, &entity.links())?;
+    let mut row = row.filter(|row| row.links.iter().any(|link| link.by == user)).cloned();
+    row.iter_mut().for_each(|row| row.links.retain(|link| link.by != user));
+    Ok(row)
+}
+
+/// Appends the event that tells readers what to drop. It names nobody.
+fn announce<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, events: &ForgetEvents) -> Result<(), ApplyError> {
+    let [contents, senders, subjects] = seqs(events).map(Vec::clone);
+    let erasure = v1::Erasure { contents, senders, subjects };
+    let Some((from_seq, about_seq)) = erasure.span().filter(|_| txn.ctx.level >= LEVEL_5) else { return Ok(()) };
+    let head = *state::change::<ConversationRow>(txn.rows, &entity.head())?;
+    let (relation, body) = (Relation::Erased as i32, erasure.encode_to_vec());
+    let header = EventHeader { relation, from_seq, about_seq, ..next_header(txn, &head, &Actor::default()) };
+    let record_bytes = txn.append(entity, &header, (&body, crc_of(&body)));
+    let head = state::change::<ConversationRow>(txn.rows, &entity.head())?;
+    head.next_seq += 1;
+    head.event_bytes += record_bytes as u64;
+    Ok(())
 }
 
 /// He leaves as if by himself, a direct conversation too. The last owner hands over first.

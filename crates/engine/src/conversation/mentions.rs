@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use stentor_proto::{
     ids::Seq,
-    internal::{MentionsRow, ParticipantRow, RunItem},
+    internal::{ConversationRow, MentionsRow, ParticipantRow, RunItem, Stay},
     v1::EntityKind,
 };
 
@@ -13,11 +13,25 @@ use crate::{
     apply::{ApplyError, Txn},
     key::Entity,
     rows::Rows,
+    rules::LEVEL_5,
     state,
 };
 
 /// Mentions that are kept of one user, and of everybody. Frozen: another value needs a new apply level.
 const KEPT: usize = 100;
+
+/// A user's first stay begins with the conversation's next event. If it includes earlier history, the mentions of everybody
+/// in that history are not for this user.
+pub(super) fn joined<R: Rows>(
+    txn: &mut Txn<'_, R>,
+    entity: &Entity,
+    user: &str,
+    (head, stay): (&ConversationRow, Stay),
+) {
+    if txn.ctx.level >= LEVEL_5 && head.mentions && stay.from < head.next_seq {
+        txn.rows.put(entity.mentions(user), MentionsRow { joined_seq: head.next_seq, ..MentionsRow::default() }.into());
+    }
+}
 
 /// The rows of those whom a run of sends mentions, by name, with whether they have changed.
 pub(super) struct Mentioned(BTreeMap<String, (MentionsRow, bool)>);

@@ -5,6 +5,7 @@ pub(crate) mod blocked;
 pub mod change_details;
 pub(crate) mod change_participant;
 pub(crate) mod create;
+mod direct;
 pub(crate) mod due;
 pub mod erase;
 pub mod expire;
@@ -84,7 +85,10 @@ fn prefetch_actor(entity: &Entity, actor: Option<&Actor>, key: Option<&ClientKey
 
 /// A conversation's header row, by value: it is small and has no memory of its own.
 fn head<R: Rows>(txn: &mut Txn<'_, R>, key: &RowKey) -> Result<Option<ConversationRow>, ApplyError> {
-    Ok(state::read::<ConversationRow>(txn.rows, key)?.cloned().filter(|head| !restore::is_under_way(head)))
+    match state::read::<ConversationRow>(txn.rows, key)?.copied() {
+        Some(head) if !restore::is_under_way(&head) && !direct::is_hidden(txn, &head)? => Ok(Some(head)),
+        _ => Ok(None),
+    }
 }
 
 /// The command's conversation with its head row; refuses the command if there is none.

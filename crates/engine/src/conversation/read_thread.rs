@@ -18,7 +18,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor},
     related,
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
@@ -46,11 +46,13 @@ impl Operation for ReadThread {
         let (entity, head) = load(txn)?;
         let view = view(txn, &entity, actor, &head)?;
         view.may_read()?;
-        if !view.sees(Seq(self.seq)) {
+        let key = entity.related(Seq(self.seq));
+        let row = state::read::<RelatedRow>(txn.rows, &key)?;
+        let replies = row.filter(|_| txn.ctx.level >= LEVEL_5).map_or(&[][..], |row| &row.replies);
+        if !view.sees_thread(self.seq, replies) {
             return Err(Reason::UnknownEvent.into());
         }
-        let key = entity.related(Seq(self.seq));
-        let Some(row) = state::read::<RelatedRow>(txn.rows, &key)? else { return Ok(Outcome::Done) };
+        let Some(row) = row else { return Ok(Outcome::Done) };
         let unread = related::unread_replies(row, command::text(&actor.user));
         if let Some(&last) = unread.iter().rfind(|&&seq| self.upto_seq == 0 || seq <= self.upto_seq) {
             reply::has_read(state::change::<RelatedRow>(txn.rows, &key)?, &actor.user, last);

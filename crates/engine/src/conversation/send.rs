@@ -340,6 +340,7 @@ pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<
     for (place, claim) in &fresh {
         let Some(item) = run.items.get(*place) else { continue };
         let may_send = voice.may_send(txn.ctx.shown()).and_then(|()| voice.may_use(item, actor, head.as_ref()));
+        let may_send = may_send.and(super::direct::check_recipient(txn, head.as_ref()));
         let outcome = match decide(item, head.as_mut(), may_send, (&key, &beside.answers), rules) {
             Ok(Decision::Append(head)) => {
                 voice.has_sent(txn.ctx.shown());

@@ -10,6 +10,9 @@ use twox_hash::XxHash3_64;
 /// Devices of one user that one node tells of; of more, those that came last.
 pub(super) const DEVICES: usize = 8;
 
+/// Connections that are closer together are ordered by their session numbers, since clocks differ.
+const ID_REUSE_MS: u64 = 250;
+
 /// A device as a node knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Device {
@@ -29,6 +32,14 @@ impl Device {
     /// Whether it is connected.
     pub fn is_here(&self) -> bool {
         self.state != PresenceState::Offline
+    }
+
+    /// Whether this is later news of the device than `other`. Session numbers begin again after an erasure, so a
+    /// connection that began after the other one had ended is later whatever its number.
+    pub(super) fn is_after(&self, other: &Self) -> bool {
+        let ended_before =
+            |a: &Self, b: &Self| !a.is_here() && a.seen_ms > a.since_ms && a.seen_ms + ID_REUSE_MS < b.since_ms;
+        ended_before(other, self) || !ended_before(self, other) && self.rank() > other.rank()
     }
 
     /// Which of two nodes knows better: the newer session, or the newer connection of the same one.
@@ -59,7 +70,7 @@ impl Entry {
         let mut devices = std::mem::take(&mut self.devices).into_vec();
         let known = devices.iter().position(|known| known.id == device.id);
         let changes = match known {
-            Some(at) if devices[at] == device || devices[at].rank() > device.rank() => false,
+            Some(at) if devices[at] == device || devices[at].is_after(&device) => false,
             Some(at) => {
                 devices[at] = device;
                 true

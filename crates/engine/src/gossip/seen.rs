@@ -26,7 +26,7 @@ impl Seen {
         let (mut devices, mut status) = (BTreeMap::<u64, Device>::new(), None::<&UserStatus>);
         for (device, of) in told {
             let known = devices.entry(device.id).or_insert(device);
-            if device.rank() > known.rank() {
+            if device.is_after(known) {
                 *known = device;
             }
             status = [status, of].into_iter().flatten().max_by_key(|status| status.version);

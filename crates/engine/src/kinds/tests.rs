@@ -64,7 +64,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Links => LinksRow { links: vec![LinkRow { by: user, ..Default::default() }] }.into(),
         Kind::Applicant => ApplicantRow::default().into(),
         Kind::Due => DueRow { actor: Some(Actor { user, ..Default::default() }), vanish: old, ..Default::default() }.into(),
-        Kind::Mentions => MentionsRow { seqs: vec![OLD] }.into(),
+        Kind::Mentions => MentionsRow { seqs: vec![OLD], ..Default::default() }.into(),
         Kind::Unopened => UnopenedRow { parts: vec![Unopened { from: OLD, to: OLD, sender: user, ..Default::default() }] }.into(),
         Kind::Tally => TallyRow { steps: vec![TallyStep { seq: OLD, ..Default::default() }], forgotten_upto: 0 }.into(),
         Kind::User => UserRow { next_session_no: 4, ..Default::default() }.into(),
@@ -116,11 +116,13 @@ fn apply(rows: &mut MemoryRows, command: &Command) -> Outcome {
     out.outcomes.remove(0)
 }
 
-/// All samples after these commands. A legal hold refuses them, so it is put back afterwards.
+/// All samples after these commands. A legal hold refuses retention, so it is put back afterwards.
 fn after(commands: impl Fn(&MemoryRows) -> Vec<Command>) -> MemoryRows {
     let mut rows = MemoryRows { rows: samples().map(|(kind, row)| (key(kind), row)).collect(), ..Default::default() };
     let commands = commands(&rows);
-    assert_eq!(apply(&mut rows, &commands[0]), Outcome::refused(Reason::LegalHold));
+    let is_erasure = matches!(commands[0].op, Some(internal::command::Op::Forget(_)));
+    let under_hold = if is_erasure { Outcome::Done } else { Outcome::refused(Reason::LegalHold) };
+    assert_eq!(apply(&mut rows.clone(), &commands[0]), under_hold);
     let hold = rows.rows.remove_entry(&key(Kind::Hold));
     commands.iter().for_each(|command| assert_eq!(apply(&mut rows, command), Outcome::Done));
     rows.rows.extend(hold);

@@ -69,7 +69,7 @@ impl Operation for Block {
         user.untold += u32::from(before.is_none_or(|before| before.told));
         status.blocks = user.blocks > 0;
         // Whoever watches him looks again.
-        status.version += 1;
+        status.version = super::set_status::next_version(txn.ctx, status.version);
         wake_runner(txn, &user);
         txn.rows.put(key, BlockedRow { seq, lifted: self.lift, told: false }.into());
         txn.rows.put(user_key, UserRow { status: Some(status.clone()), ..user }.into());

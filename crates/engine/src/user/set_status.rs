@@ -9,19 +9,25 @@ use stentor_proto::{
 
 use super::user_key;
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::{ApplyError, Context, Txn},
     command,
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
 /// Sets a user's status.
 pub fn set_status(app: &AppId, user: &UserId, status: SetStatus) -> Command {
     command::of(app, user.as_str(), Op::SetStatus(status))
+}
+
+/// The version of a changed status. Since level 5 it follows the clock: nodes still remember the status of an erased user,
+/// and that of the next user of the id must be newer.
+pub(super) fn next_version(ctx: &Context, before: u64) -> u64 {
+    before.saturating_add(1).max(if ctx.level >= LEVEL_5 { ctx.stamp.0 } else { 0 })
 }
 
 impl Operation for SetStatus {
@@ -39,7 +45,8 @@ impl Operation for SetStatus {
     }
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let key = user_key(&Entity::user(txn.app(), txn.target()));
+        let entity = Entity::user(txn.app(), txn.target());
+        let key = user_key(&entity);
         let user = state::read::<UserRow>(txn.rows, &key)?.cloned().unwrap_or_default();
         let before = user.status.clone().unwrap_or_default();
         let status = Box::new(UserStatus {
@@ -48,9 +55,12 @@ impl Operation for SetStatus {
             until_ms: self.until_ms,
             hidden: self.hidden.unwrap_or(before.hidden),
             last_seen_hidden: self.last_seen_hidden.unwrap_or(before.last_seen_hidden),
-            version: before.version + 1,
+            version: next_version(txn.ctx, before.version),
             blocks: before.blocks,
         });
+        if !before.text.is_empty() && before.text != status.text {
+            txn.rows.scrub(&entity);
+        }
         txn.rows.put(key, UserRow { status: Some(status.clone()), ..user }.into());
         Ok(Outcome::StatusSet(status))
     }

@@ -73,6 +73,7 @@ impl Operation for SetView {
         let draft = self.draft.as_ref().map(|draft| command::text(draft));
         let written = state::read::<DraftRow>(txn.rows, &draft_key)?.map_or("", |row| &row.text);
         let has_new_words = draft.is_some_and(|draft| draft != written);
+        let replaces_draft = has_new_words && !written.is_empty();
         let before = listed.view.unwrap_or_default();
         let view = changed(&before, self);
         if view.saved.len() > SAVED {
@@ -82,6 +83,9 @@ impl Operation for SetView {
             return Ok(Outcome::Done);
         }
         // From here on nothing is read.
+        if replaces_draft {
+            txn.rows.scrub(&entity);
+        }
         match draft.filter(|_| has_new_words) {
             Some("") => txn.rows.remove(&draft_key),
             Some(text) => txn.rows.put(draft_key, DraftRow { text: text.to_owned() }.into()),

@@ -55,12 +55,17 @@ impl Operation for UpdateProfile {
         let Some(change) = &self.profile else { return Err(Reason::Malformed.into()) };
         let key = profile_key(&Entity::user(txn.app(), txn.target()));
         let mut row = state::read::<ProfileRow>(txn.rows, &key)?.cloned().unwrap_or_default();
+        let before = row.profile.clone();
         let now = row.profile.get_or_insert_default();
         change_text(&mut now.name, &change.name);
         change_text(&mut now.picture, &change.picture);
         change_fields(&mut now.fields, &change.fields);
         if now.fields.len() > FIELDS || now.encoded_len() > BYTES {
             return Err(Reason::BadProfile.into());
+        }
+        if before.is_some_and(|before| before != *now) {
+            let user = Entity::user(txn.app(), txn.target());
+            txn.rows.scrub(&user);
         }
         if *now == Profile::default() {
             txn.rows.remove(&key)

@@ -77,6 +77,9 @@ impl Operation for UserConversation {
         if let Some(view) = view.as_ref().filter(|_| self.removed) {
             user.marked = user.marked.saturating_sub(u32::from(view.unread));
             txn.rows.remove(&draft_key(&entity, command::text(&self.conversation)));
+            if view.draft {
+                txn.rows.scrub(&entity);
+            }
         }
         let view = view.filter(|_| is_in);
         txn.rows.put(

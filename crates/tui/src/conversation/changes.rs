@@ -1,6 +1,6 @@
 //! Applies later events and expiry to rows. Counts come from the server, and deleted content never reappears.
 
-use stentor_client::About;
+use stentor_client::{About, Erasure, Seq};
 
 use super::{Conversation, Row};
 
@@ -19,8 +19,32 @@ impl Conversation {
             | About::Unpin(seq)
             | About::Vote(seq, _)
             | About::PollEnd(seq) => self.mark_stale(seq.0),
+            About::Erasure(ref erasure) => self.erased(erasure),
             _ => {}
         }
+    }
+
+    /// Rows lose what an erased user wrote at once. Those that name or count the user are asked for again.
+    fn erased(&mut self, erasure: &Erasure) {
+        for row in self.rows.iter_mut().chain(&mut self.preview) {
+            if erasure.senders.binary_search(&Seq(row.from)).is_ok() {
+                row.sender = stentor_cli_core::event_line::words::name("").to_owned();
+            }
+            if erasure.contents.binary_search(&Seq(row.from)).is_ok() {
+                row.vanishes_ms = Some(0);
+            }
+        }
+        self.bytes = self.rows.iter().map(Row::bytes).sum();
+        self.vanish(0);
+        self.stale.extend(self.rows.iter().map(|row| row.from));
+    }
+
+    /// Retention has removed the events before `first`.
+    pub(crate) fn expired(&mut self, first: Seq) {
+        for row in self.rows.iter_mut().chain(&mut self.preview).filter(|row| row.to < first.0) {
+            row.vanishes_ms = Some(0);
+        }
+        self.vanish(0);
     }
 
     /// A row is to be asked for again.

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use hashbrown::HashMap;
 use stentor_engine::{
+    access::{screen::Live, sight::Sight},
     delivery::{Deliver, Delivery, HeadNews, Next, Step, run_of_items},
     limits,
     session::{client::credit_cost, frames::fitting},
@@ -131,7 +132,11 @@ impl Session {
         state.delivered = state.delivered.max(stream.kept.0);
         state.read = state.read.max(stream.kept.1);
         state.after_seq = after.0;
+        self.streams.sights.set(stream.place, Sight::from_wire(state.sight.take()));
+        let first_seq = std::mem::take(&mut state.first_seq);
+        let expired = (self.with_erasures && first_seq > 0).then(|| state.conversation.clone());
         self.out.push(state);
+        expired.into_iter().for_each(|conversation| self.out.push(v1::Expired { conversation, first_seq }));
         self.carry_out(id, step, None);
     }
 
@@ -139,16 +144,17 @@ impl Session {
     pub(in crate::session) fn live(&mut self, place: Place, push: &Arc<Push>) {
         let (frame, _) = push.for_device(self.frame_bytes);
         let fits = frame.len() <= self.room_bytes() || self.out.bytes() == 0;
+        let screened = self.screen_push(place, push);
         let run = push.run.for_user(self.who.user.as_str());
         let is_outside = self.streams.outside.contains(&place);
         // An outsider reads such events as a page, for which the broker checks access again.
         let must_pull = is_outside && (push.run.changes_access_of(self.who.user.as_str()) || run.removed_at.is_some());
-        let has_room = fits && self.credit.left() > 0 && !must_pull;
+        let has_room = fits && self.credit.left() > 0 && !must_pull && screened != Live::Pull;
         let id = match self.streams.at(place) {
             Some(Followed::Awake(id)) => id,
             Some(Followed::Resting(_)) => {
                 let step = Delivery::live_at(push.before).live(run, has_room);
-                if step.next == Next::Wait {
+                if step.next == Next::Wait && screened == Live::Shared {
                     return if step.deliver == Deliver::All {
                         self.hand_on(push)
                     };
@@ -161,16 +167,18 @@ impl Session {
         let Some(stream) = self.streams.streams.get_mut(&id) else { return };
         let was_live = stream.delivery.is_live();
         let step = stream.delivery.live(run, has_room);
-        if was_live && step.deliver == Deliver::Nothing && step.next == Next::Hungry {
+        if was_live && step.deliver == Deliver::Nothing && step.next == Next::Hungry && screened != Live::Pull {
             self.core.metrics.dropped_pushes.inc();
         }
-        match step.deliver {
-            Deliver::Nothing => {}
-            Deliver::All => self.hand_on(push),
-            Deliver::UpTo(last) => {
+        match (step.deliver, screened) {
+            (Deliver::Nothing, _) => {}
+            (Deliver::All, Live::Shared) => self.hand_on(push),
+            (deliver, screened) => {
+                let last = if let Deliver::UpTo(last) = deliver { last } else { run.last };
                 let count = (last.0 + 1).saturating_sub(run.first.0) as usize;
-                let records = push.records.iter().take(count);
-                let items = records.map(|r| Item { item: Some(item::Item::Record(r.clone())) }).collect();
+                let records = push.records.iter().map(|r| Item { item: Some(item::Item::Record(r.clone())) });
+                let mut items = if let Live::Own(items) = screened { items } else { records.collect() };
+                items.truncate(count);
                 let conversation = stream.conversation.as_str().to_owned();
                 self.push_items(conversation, items);
                 self.core.metrics.delivered_events.inc_by(count as u64);
@@ -207,6 +215,7 @@ impl Session {
                 conversation: stream.conversation.as_str().into(),
                 after_seq: Some(pull.after_seq.0),
                 with_deleted: self.with_deleted,
+                with_erasures: self.with_erasures,
                 ..Default::default()
             };
             let shard = stream.shard;
@@ -240,6 +249,7 @@ impl Session {
                 return self.carry_out(id, step, None);
             }
         };
+        self.streams.sights.set(stream.place, Sight::from_wire(page.sight));
         if !page.outsider {
             self.streams.outside.remove(&stream.place);
         }

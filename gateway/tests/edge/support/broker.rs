@@ -548,7 +548,7 @@ impl State {
             .collect();
         let end = request.after_seq.unwrap_or(0) as usize + taken.len();
         let items = taken.into_iter().map(|r| Item { item: Some(item::Item::Record(r.clone())) }).collect();
-        Ok(HistoryResponse { items, head, more: (end as u64) < head, ..Default::default() })
+        Ok(HistoryResponse { items, head, more: (end as u64) < head, sight: Some(0), ..Default::default() })
     }
 
     fn heads(&self, heads: &internal::Heads, leads: bool) -> Out {
@@ -563,7 +563,7 @@ impl State {
     }
 
     fn state(&self, name: &str, user: &str, device: &str) -> ConversationState {
-        let mut state = ConversationState { conversation: name.into(), ..Default::default() };
+        let mut state = ConversationState { conversation: name.into(), sight: Some(0), ..Default::default() };
         match self.conversations.get(name) {
             None => state.refusal = Some(Reason::UnknownConversation.refusal()),
             Some(found) if !found.participants.contains(user) => {

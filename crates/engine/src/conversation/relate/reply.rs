@@ -49,8 +49,9 @@ impl Answered {
         for seq in seqs {
             // What comes before it in the run is his own.
             let is_there = head.is_some_and(|head| seq < head.next_seq);
-            hidden.extend(view.as_ref().is_some_and(|view| is_there && !view.sees(Seq(seq))).then_some(seq));
             let row = state::read::<RelatedRow>(txn.rows, &entity.related(Seq(seq)))?;
+            let replies = row.filter(|_| txn.ctx.level >= crate::rules::LEVEL_5).map_or(&[][..], |row| &row.replies);
+            hidden.extend(view.as_ref().is_some_and(|view| is_there && !view.sees_thread(seq, replies)).then_some(seq));
             answered
                 .entry(seq)
                 .or_insert_with(|| Counted { row: row.cloned().unwrap_or_default(), has_changed: false });

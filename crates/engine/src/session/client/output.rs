@@ -109,6 +109,13 @@ pub enum Output<S, R> {
         /// How he keeps it from now on.
         view: v1::ConversationView,
     },
+    /// Retention has removed events.
+    Expired {
+        /// Which conversation.
+        conversation: ConversationId,
+        /// The first event that stays.
+        first: Seq,
+    },
     /// Watched users: everybody at first, then who has changed.
     Presence(Vec<v1::UserPresence>),
     /// They are watched no more, and why.

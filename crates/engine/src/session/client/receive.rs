@@ -46,6 +46,10 @@ impl<S, R> DeviceSession<S, R> {
             (Phase::Open, ServerFrame::ViewChanged(v1::ViewChanged { conversation, view })) => {
                 self.view_changed(&conversation, view.unwrap_or_default());
             }
+            (Phase::Open, ServerFrame::Expired(v1::Expired { conversation, first_seq })) => {
+                let (conversation, first) = (ConversationId::new(&conversation), Seq(first_seq));
+                self.outputs.extend(conversation.map(|conversation| Output::Expired { conversation, first }));
+            }
             (Phase::Open, ServerFrame::PresenceChanged(told)) => self.outputs.push_back(Output::Presence(told.users)),
             _ => return Err(Violation::UnexpectedFrame(kind)),
         }

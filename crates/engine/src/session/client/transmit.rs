@@ -35,6 +35,7 @@ impl<S, R> DeviceSession<S, R> {
             max_frame_bytes: limits::MAX_CLIENT_FRAME_BYTES as u32,
             with_deleted: true,
             device: self.config.device.clone(),
+            with_erasures: true,
         };
         self.control.push_back(hello.into());
     }

@@ -1,0 +1,96 @@
+//! Keeps the sight of each stream, and applies the engine's screen to live pushes and hints. A push of messages alone never
+//! gets here.
+
+use stentor_engine::{
+    access::{
+        screen::{Live, Screen},
+        sight::Sight,
+    },
+    limits,
+    rules::LEVEL_5,
+};
+use stentor_proto::{
+    Bytes,
+    frame::{PREFIX_BYTES, ServerFrame},
+    v1::{self, Role},
+};
+
+use super::{Followed, Session};
+use crate::{
+    fanout::{Place, grow},
+    inbox::Push,
+};
+
+/// The sights of a session's streams, sorted by place. [`Sight::PLAIN`] takes no entry, any other 12 bytes.
+#[derive(Debug, Default)]
+pub(super) struct Sights(Vec<(Place, Sight)>);
+
+impl Sights {
+    fn find(&self, place: Place) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&place, |entry| entry.0)
+    }
+
+    fn get(&self, place: Place) -> Sight {
+        self.find(place).map_or(Sight::PLAIN, |at| self.0[at].1)
+    }
+
+    pub(super) fn set(&mut self, place: Place, sight: Sight) {
+        match (self.find(place), sight == Sight::PLAIN) {
+            (Ok(at), true) => _ = self.0.remove(at),
+            (Ok(at), false) => self.0[at].1 = sight,
+            (Err(_), true) => {}
+            (Err(at), false) => {
+                grow(&mut self.0);
+                self.0.insert(at, (place, sight));
+            }
+        }
+    }
+
+    pub(super) fn forget(&mut self, place: Place) {
+        self.set(place, Sight::PLAIN);
+    }
+}
+
+impl Session {
+    /// How this session gets a push.
+    pub(super) fn screen_push(&self, place: Place, push: &Push) -> Live {
+        if push.run.restricted.is_empty() {
+            return Live::Shared;
+        }
+        let sight = self.streams.sights.get(place);
+        // A broker of an earlier release would not screen the page either.
+        if sight == Sight::UNKNOWN && self.core.level() < LEVEL_5 {
+            return Live::Shared;
+        }
+        let (user, list_subscribers) = (self.who.user.as_str(), self.list_subscribers(sight));
+        let screen = Screen { user, sight, list_subscribers, with_erasures: self.with_erasures };
+        screen.live(push.run.first, &push.records, &push.run.restricted)
+    }
+
+    fn list_subscribers(&self, sight: Sight) -> Role {
+        let config = sight.may_be_channel().then(|| self.core.keys().config(&self.who.app));
+        config.and_then(|config| Some(config.policy.as_ref()?.list_subscribers())).unwrap_or_default()
+    }
+
+    /// Handles the hints that not every reader gets: expiry, and receipts in a channel. False for all others.
+    pub(in crate::session) fn screen_hint(&mut self, place: Place, frame: &Bytes) -> bool {
+        let is = |like: ServerFrame| frame.get(PREFIX_BYTES - 1) == Some(&like.kind());
+        if is(v1::Expired::default().into()) {
+            let has_room = self.out.bytes() < 2 * limits::SESSION_QUEUE_BYTES;
+            if self.with_erasures && has_room && self.is_running(place) {
+                self.out.push_shared(frame.clone());
+            }
+            return true;
+        }
+        let sight = self.streams.sights.get(place);
+        is(v1::Received::default().into()) && sight.conceals(self.list_subscribers(sight))
+    }
+
+    /// Whether the stream has passed the check of access.
+    fn is_running(&self, place: Place) -> bool {
+        match self.streams.at(place) {
+            Some(Followed::Awake(id)) => self.streams.streams.get(&id).is_some_and(|it| it.delivery.is_running()),
+            followed => followed.is_some(),
+        }
+    }
+}
