@@ -125,6 +125,10 @@ reasons! {
     TooManyBlocks = 101, "TOO_MANY_BLOCKS", false, "the user has reached the limit of 10,000 blocked users";
     TooManySaved = 102, "TOO_MANY_SAVED", false, "the user has reached the limit of 500 saved messages in this conversation";
     UnknownKey = 110, "UNKNOWN_KEY", true, "the token's `kid` is unknown, and the app's keys are being fetched";
+    OperatorOnly = 120, "OPERATOR_ONLY", false, "only the cluster's operator may do this";
+    UserSuspended = 121, "USER_SUSPENDED", false, "the user is suspended";
+    TooManySuspensions = 122, "TOO_MANY_SUSPENSIONS", false, "the app has reached the limit of 10,000 suspended users";
+    NoOperator = 123, "NO_OPERATOR", false, "the brokers have no key of the app `operator`, so nobody could administer the cluster";
     RecipientErased = 150, "RECIPIENT_ERASED", false, "the other user of the direct conversation was erased; create it again to reach a new user with that id";
     BadFields = 170, "BAD_FIELDS", false, "a custom field is invalid, or there are more than 32, or more than 2 KiB of `fields` and `entities`";
     MentionDenied = 171, "MENTION_DENIED", false, "the app's policy does not allow the user's role to mention everybody";

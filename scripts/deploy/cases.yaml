@@ -128,6 +128,11 @@ upgrades:
     cluster: []
     has: ["bootstrap.toml: |", "--record=demo-stentor-broker-volumes", "/run/stentor/broker.toml]", "maxReplicas: 2"]
     lacks: ["helm.sh/hook", "  replicas: 2"]
+  a new cluster gets the safeguards that are not turned off:
+    values: { gitOps: true, cluster: { peopleRates: false } }
+    cluster: []
+    has: ["isolate_apps = true", "people_rates = false"]
+    lacks: ["people_rates = true"]
   the first upgrade keeps the init container, and restarts no broker:
     values: {}
     cluster:
@@ -141,7 +146,7 @@ upgrades:
     values: { image: { tag: 0.2.0 } }
     cluster: []
     has: ["[bootstrap]"]
-    lacks: ["bootstrap.toml", "demo-stentor-ports"]
+    lacks: ["bootstrap.toml", "demo-stentor-ports", "isolate_apps"]
   the same ports need no Job:
     values: {}
     cluster: &service

@@ -16,6 +16,7 @@ use stentor_telemetry::TracesConfig;
 use stentor_transport::{
     Address,
     config::{self, NodeConfig, Written, broker_number},
+    for_app::OPERATOR_APP,
     role::{Allowed, Role},
     tls::TlsFiles,
 };
@@ -161,6 +162,12 @@ pub struct Bootstrap {
     /// How many data shards; fixed until shards can be split.
     #[serde(default = "shards")]
     pub shards: u32,
+    /// Only the operator administers the new cluster. Needs the app `operator` in `[[apps]]`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub isolate_apps: bool,
+    /// User tokens of the new cluster have the rates of the preset for people.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub people_rates: bool,
     /// The first apps and their keys.
     #[serde(default)]
     pub apps: Vec<AppConfig>,
@@ -271,6 +278,11 @@ impl BrokerConfig {
         config::zone(self.zone.as_deref(), self.zone_file.as_deref())
     }
 
+    /// Whether `[[apps]]` names the operator's keys.
+    pub(crate) fn has_operator(&self) -> bool {
+        self.apps.iter().any(|configured| configured.app == OPERATOR_APP)
+    }
+
     /// What is wrong with `[[apps]]`.
     fn wrong_apps(&self) -> Vec<String> {
         let mut names = BTreeSet::new();
@@ -340,6 +352,10 @@ impl NodeConfig for BrokerConfig {
             self.bootstrap.as_ref().is_none_or(|b| b.shards > 0 && !b.cluster_id.is_empty()),
             "`bootstrap` needs a cluster id and at least one shard",
         );
+        unless(
+            self.bootstrap.as_ref().is_none_or(|b| !b.isolate_apps) || self.has_operator(),
+            "`isolate_apps` needs the app `operator` in `[[apps]]`, or nobody could administer the cluster",
+        );
         let keys = self.bootstrap.iter().flat_map(|b| &b.apps).flat_map(|app| &app.keys);
         for KeyConfig { kid, .. } in keys.filter(|key| key.dev && !self.development) {
             unless(false, &format!("`bootstrap` has the development key `{kid}`, but `development` is not true"));
@@ -407,6 +423,13 @@ peers = [{ broker = 1, name = "broker-1", peer_addr = "127.0.0.1:7411", api_addr
         assert!(matches!(apps("http://login.example/jwks"), Err(ConfigError::Contradiction(_))));
         let twice = "\n[[apps]]\napp = \"a\"\nkeys = \"x\"".repeat(2);
         assert!(matches!(BrokerConfig::from_toml(&format!("{GOOD}{twice}")), Err(ConfigError::Contradiction(_))));
+    }
+
+    #[test]
+    fn isolation_needs_an_operator() {
+        let isolated = format!("{GOOD}\n[bootstrap]\ncluster_id = \"c\"\nisolate_apps = true\n");
+        assert!(matches!(BrokerConfig::from_toml(&isolated), Err(ConfigError::Contradiction(_))));
+        assert!(BrokerConfig::from_toml(&format!("{isolated}[[apps]]\napp = \"operator\"\nkeys = \"k\"")).is_ok());
     }
 
     #[test]

@@ -12,10 +12,11 @@ use stentor_engine::{
     health::NEWS,
     key::{Entity, Kind, Parts, RowKey},
     limits,
-    meta::FIRST_INCARNATION,
+    meta::{FIRST_INCARNATION, cluster_key},
     placement::{self, SlotMap},
     planner,
     rows::Row,
+    rules::LEVEL_5,
     upgrade,
 };
 use stentor_proto::{
@@ -23,9 +24,10 @@ use stentor_proto::{
     ids::{AppId, BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::{self, AppInfo, BrokerInfo, BrokerState, SigningKey},
     reason::Reason,
+    v1::SetSafeguardsRequest,
 };
 use stentor_raft_store::{ReadError, ShardReader};
-use stentor_transport::{Address, token::Keys};
+use stentor_transport::{Address, suspended, token::Keys};
 use thiserror::Error;
 
 use super::{
@@ -59,7 +61,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
     let (entity, position) = (Entity::meta(), reader.applied().borrow().map_or(0, |id| id.index));
     let (mut cluster, mut placement, mut brokers, mut apps) = (None, None, Vec::new(), Vec::new());
     let (mut revoked, mut retentions, mut configs) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-    let (mut all, mut removed) = (BTreeMap::new(), BTreeSet::new());
+    let (mut all, mut removed, mut suspensions) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
     let mut after: Option<RowKey> = None;
     loop {
         let rows = reader.scan(entity.as_bytes(), after.as_ref(), SCAN_ROWS).await?;
@@ -81,7 +83,8 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
                     }
                 }
                 Row::App(row) => apps.extend(app_info(&key, row.keys)),
-                Row::AppConfig(row) => drop(configs.insert(key.name().sub, row.config)),
+                Row::AppConfig(row) => drop(configs.insert(key.name().sub, row.config.unwrap_or_default())),
+                Row::Suspended(row) => drop(suspensions.insert(key.name().sub, row.suspensions)),
                 Row::Revoked(row) => revoked.extend(row.revoked),
                 Row::Retention(row) => drop(retentions.insert(key.name().sub, row.retention_ms)),
                 _ => {}
@@ -93,7 +96,8 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
     }
     let (Some(cluster), Some(placement)) = (cluster, placement) else { return Ok(None) };
     for app in &mut apps {
-        app.config = configs.remove(app.app.as_bytes()).flatten();
+        app.config = configs.get(app.app.as_bytes()).cloned();
+        app.suspended = suspensions.get(app.app.as_bytes()).map(|all| suspended::pack(all)).unwrap_or_default();
     }
     let slots = SlotMap::from_row(&placement)?;
     let ids = brokers.iter().map(|info| BrokerId(info.broker));
@@ -122,6 +126,8 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         rescues: cluster.rescues,
         revoked,
         retentions,
+        configs,
+        suspensions,
     }))
 }
 
@@ -143,7 +149,7 @@ fn relocate(broker: &mut BrokerInfo, config: &BrokerConfig) {
 
 fn app_info(key: &RowKey, keys: Vec<SigningKey>) -> Option<AppInfo> {
     let parts = Parts::of(key.as_bytes()).filter(|parts| parts.kind == Kind::App)?;
-    Some(AppInfo { app: text(parts.sub), keys, config: None })
+    Some(AppInfo { app: text(parts.sub), keys, ..AppInfo::default() })
 }
 
 /// Keeps the picture up to date and the replicas open, until the broker stops.
@@ -281,6 +287,7 @@ async fn write_rows(node: &Node, meta: &HostedShard, bootstrap: &Bootstrap) -> R
         if place == 1 {
             // The cluster has its name. With its placement it is there, and should follow the newest rules by then.
             upgrade_task::step(node, meta).await;
+            write_safeguards(meta, bootstrap).await?;
         }
         match meta.proposer.call(command::encode(&command), 1).await.as_deref() {
             Ok([Outcome::Refused { reason: Reason::WrongVersion | Reason::AlreadyExists, .. }]) => {}
@@ -290,6 +297,23 @@ async fn write_rows(node: &Node, meta: &HostedShard, bootstrap: &Bootstrap) -> R
         }
     }
     Ok(())
+}
+
+/// Must succeed before the placement is written: from then on, brokers serve calls.
+async fn write_safeguards(meta: &HostedShard, bootstrap: &Bootstrap) -> Result<(), String> {
+    if !bootstrap.isolate_apps && !bootstrap.people_rates {
+        return Ok(());
+    }
+    let cluster = meta.reader.row(&cluster_key()).await.map_err(|error| error.to_string())?;
+    if !matches!(cluster, Some(Row::Cluster(row)) if row.level >= LEVEL_5.0) {
+        return Err("its safeguards need apply level 5, and so an answer from every broker".into());
+    }
+    let (isolate_apps, people_rates) = (Some(bootstrap.isolate_apps), Some(bootstrap.people_rates));
+    let command = command::put_safeguards(SetSafeguardsRequest { isolate_apps, people_rates });
+    match meta.proposer.call_at(LEVEL_5, command::encode(&command)).await.as_deref() {
+        Ok([Outcome::Done]) => Ok(()),
+        other => Err(format!("{other:?}")),
+    }
 }
 
 fn founding_commands(config: &BrokerConfig, bootstrap: &Bootstrap) -> Result<Vec<internal::Command>, String> {

@@ -5,7 +5,12 @@ use std::{
     sync::Arc,
 };
 
-use stentor_engine::{membership::Goal, meta::numbers, placement::SlotMap, rescue::Fences};
+use stentor_engine::{
+    membership::Goal,
+    meta::{find_suspension, numbers},
+    placement::SlotMap,
+    rescue::Fences,
+};
 use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
@@ -13,7 +18,7 @@ use stentor_proto::{
         AppInfo, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, PlacementRow, PlacementView, Revoke, Revoked,
     },
     reason::Reason,
-    v1::{Refusal, Safeguards},
+    v1::{AppConfig, Refusal, Safeguards, Suspension},
 };
 use stentor_transport::token::Keys;
 use tokio::sync::watch;
@@ -72,12 +77,21 @@ pub(crate) struct MetaView {
     pub(crate) revoked: Vec<Revoke>,
     /// The age in ms at which events are removed, by app.
     pub(crate) retentions: BTreeMap<Bytes, u64>,
+    /// By app, including restored apps that have no keys.
+    pub(crate) configs: BTreeMap<Bytes, AppConfig>,
+    /// By app, each ordered by user. Some may have ended.
+    pub(crate) suspensions: BTreeMap<Bytes, Vec<Suspension>>,
 }
 
 impl MetaView {
     /// The retention of an app; 0: it has none.
     pub(crate) fn retention_ms(&self, app: &[u8]) -> u64 {
         self.retentions.get(app).copied().unwrap_or_default()
+    }
+
+    /// A user's suspension, if one is in force.
+    pub(crate) fn suspension(&self, app: &str, user: &str, now_ms: u64) -> Option<&Suspension> {
+        find_suspension(self.suspensions.get(app.as_bytes())?, user, now_ms)
     }
 
     /// The placement's version, that fences callers.

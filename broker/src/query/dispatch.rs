@@ -157,6 +157,8 @@ pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, at: Circumstan
         What::Show(query) => Done::Show(run(cx, Some(&query.conversation), query).await?.into()),
         What::Conversations(query) => Done::Conversations(run(cx, None, query).await?),
         What::Directory(query) => Done::Conversations(run(cx, None, query).await?),
+        What::Users(query) => Done::Users(Box::pin(run(cx, None, query)).await?),
+        What::Hold(query) => Done::Hold(Box::pin(run(cx, None, query)).await?),
         What::AppData(query) => Done::AppData(Box::pin(run(cx, None, query)).await?),
         What::Presence(query) => Done::Presence(run(cx, None, query).await?),
         What::UserData(query) => Done::UserData(Box::pin(run(cx, None, query)).await?.into()),

@@ -11,6 +11,7 @@ mod details;
 mod devices;
 mod directory;
 pub(crate) mod dispatch;
+mod hold;
 mod lists;
 mod paging;
 mod participants;
@@ -25,6 +26,7 @@ pub(crate) mod screen;
 mod threads;
 mod unread;
 mod user_data;
+mod user_directory;
 
 use stentor_proto::{
     Bytes, Message,

@@ -94,6 +94,8 @@ impl Cluster {
         let bootstrap = Bootstrap {
             cluster_id: "test-cluster".into(),
             shards,
+            isolate_apps: false,
+            people_rates: false,
             apps: vec![AppConfig { app: APP.into(), keys: vec![signing] }],
         };
         let peers: Vec<PeerConfig> = (1..=brokers)

@@ -161,6 +161,7 @@ fn group() -> Vec<Op> {
         op!(SendRun { actor: ann(), send_no: 1, items: vec![RunItem { reply_to: 3, vanish_after_ms: 5_000, ..item() }, item()] }),
         op!(Schedule { actor: ann(), item: Some(item()), at_ms: 4_500, no: 1 }),
         op!(Due { at_ms: 4_500, no: 1 }),
+        op!(Due { at_ms: 4_500, no: 1, suspended: true }),
         op!(Relate { actor: ann(), seq: 3, relation: v1::Relation::ReactionAdded as i32, reaction: "+".into(), author: "bob".into() }),
         op!(ReadThread { actor: actor("bob"), seq: 3, upto_seq: 4 }),
         op!(Receive { positions: vec![message!(Position { user: "bob".into(), delivered: 4, read: 4 })] }),
@@ -237,6 +238,9 @@ fn meta() -> Vec<Op> {
         op!(NoteBackup { begun_ms: 1 }),
         op!(SetRestoreState { source: 1 }),
         op!(PutAppConfig { app: "a".into(), config: Some(Box::default()) }),
+        op!(PutAppConfig { app: "b".into(), config: Some(Box::default()), restored: true }),
+        op!(PutSafeguards { isolate_apps: Some(true) }),
+        op!(Suspend { app: "a".into(), suspension: Some(stentor_proto::v1::Suspension { user: "bob".into(), since_ms: 1, until_ms: 0 }) }),
         op!(PutRetention { app: "a".into(), retention_ms: 5_000 }),
         op!(RemoveApp { app: "b".into() }),
     ]

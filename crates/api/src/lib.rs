@@ -18,7 +18,7 @@ mod table;
 
 pub use cluster::{Cluster, Subscription, until_disowned};
 pub use event::{named, of_page};
-pub use grpc::{Answers, caller, while_good};
+pub use grpc::{Answers, bearer, caller, while_good};
 pub use handlers::{Handlers, PresenceChanges};
 pub use names::{check_new_user, clean_user};
 pub use receipts::{Receipts, tell_receipts};

@@ -58,6 +58,8 @@ pub struct About {
     pub backup_ms: u64,
     /// Its apps.
     pub apps: Vec<App>,
+    /// The names of its safeguards that are on.
+    pub safeguards: Vec<String>,
     /// Its data shards.
     pub shards: Vec<Shard>,
     /// The shards without a leader, which may include the meta shard.
@@ -145,6 +147,7 @@ pub async fn create<S: Leaders>(
     let reading = Reading { source, store, base: &base, read_bytes: &read_bytes, now_ms };
 
     let mut manifest = Manifest::new(about.cluster_id, now_ms);
+    manifest.safeguards = about.safeguards;
     (manifest.apps, manifest.shards, manifest.lineage) = (about.apps, about.shards, Some(lineage));
     manifest.encrypted = place.key.is_some();
     reading.shards(&mut manifest, options.partial.then_some(about.leaderless)).await?;

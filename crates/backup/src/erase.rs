@@ -74,7 +74,8 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
         let had_rows = erasure.backup(store, &mut manifest).await?;
         // A backup from before the user's first message must not accept their tokens either.
         let is_revoked_now = subject.revoke(&mut manifest, had_rows);
-        if had_rows || is_revoked_now {
+        let was_suspended = subject.lift_suspension(&mut manifest);
+        if had_rows || is_revoked_now || was_suspended {
             seen.insert(place.put_manifest(&manifest).await?);
             place.delete(&at).await?;
         }
@@ -90,6 +91,16 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
 }
 
 impl Subject {
+    /// Takes a user's suspension out of a manifest. Returns whether it had one.
+    fn lift_suspension(&self, manifest: &mut Manifest) -> bool {
+        let Some(app) = manifest.apps.iter_mut().find(|known| self.is_user && known.app == self.app) else {
+            return false;
+        };
+        let count = app.suspensions.len();
+        app.suspensions.retain(|suspension| suspension.user != self.id);
+        app.suspensions.len() < count
+    }
+
     /// Puts the revocation of the user's tokens into a manifest that has the app or `had_rows` of it, in place of an
     /// earlier one. Returns whether that has changed the manifest.
     fn revoke(&self, manifest: &mut Manifest, had_rows: bool) -> bool {

@@ -29,7 +29,7 @@ pub use create::{About, Created, Leaders, Options, Pages, create, lineage};
 pub use encryption::Key;
 pub use erase::{Erased, Subject, erase};
 pub use lineage::Lineage;
-pub use manifest::{App, AppKey, Hex, Manifest, Piece, Revocation, Shard, Totals, What};
+pub use manifest::{App, AppKey, Hex, Manifest, Piece, Revocation, Shard, Suspension, Totals, What};
 pub use place::{BackupError, Place};
 pub use prune::{Pruned, prune, remove};
 pub use restore::{PART_BYTES, Part, Restored, Target, restore};

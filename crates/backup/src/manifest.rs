@@ -24,6 +24,9 @@ pub struct Manifest {
     pub done_ms: u64,
     /// The apps and their settings.
     pub apps: Vec<App>,
+    /// The names of the safeguards that were on. A restore does not change those of its target.
+    #[serde(default)]
+    pub safeguards: Vec<String>,
     /// The cluster's shards as they were.
     pub shards: Vec<Shard>,
     /// How much there is.
@@ -89,6 +92,23 @@ pub struct App {
     /// Its revoked tokens.
     #[serde(default)]
     pub revocations: Vec<Revocation>,
+    /// Its `stentor.v1.AppConfig`, encoded.
+    #[serde(default)]
+    pub config: Hex,
+    /// Its suspended users.
+    #[serde(default)]
+    pub suspensions: Vec<Suspension>,
+}
+
+/// A suspended user.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Suspension {
+    /// The user.
+    pub user: String,
+    /// When the suspension began.
+    pub since_ms: u64,
+    /// When it ends; 0: when it is lifted.
+    pub until_ms: u64,
 }
 
 /// A revoked token, or the revoked tokens of a user or a device.

@@ -136,6 +136,7 @@ fn about(lineage: Lineage) -> About {
         end_slot,
     });
     About {
+        safeguards: Vec::new(),
         cluster_id: "c".into(),
         lineage: Some(lineage),
         shards: shards.into(),

@@ -6,9 +6,12 @@ use clap::{Args, Subcommand};
 use stentor_cli_core::args::{ContextArgs, InArgs, retention};
 
 use crate::{
+    app_config::ConfigVerb,
     backup::args::{BackupVerb, RestoreArgs},
     rescue::RescueArgs,
+    safeguards::SafeguardsArgs,
     transfer::ImportArgs,
+    users::{SuspendArgs, UsersArgs},
 };
 
 /// An admin command.
@@ -77,6 +80,27 @@ pub enum AdminVerb {
         #[arg(long)]
         dry_run: bool,
     },
+    /// List the apps and the ids of their signing keys
+    Apps(ContextArgs),
+    /// Permanently remove an app with its conversations, users and settings
+    RemoveApp {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The app: the caller's own, or any for the operator
+        #[arg(value_name = "APP")]
+        removed: String,
+    },
+    /// Show or change the policy, token rules and limits of the app
+    #[command(subcommand)]
+    Config(ConfigVerb),
+    /// Show or change the stricter rules of the whole cluster
+    Safeguards(SafeguardsArgs),
+    /// List the users of the app
+    Users(UsersArgs),
+    /// Refuse all tokens of a user, old and new, and close their connections; their data stays
+    Suspend(SuspendArgs),
+    /// List the suspended users of the app
+    Suspensions(ContextArgs),
     /// Show or set the age at which all events of the app are removed
     Retention {
         #[command(flatten)]
@@ -106,6 +130,9 @@ pub enum AdminVerb {
         /// End the hold: what was deleted since leaves all disks
         #[arg(long)]
         release: bool,
+        /// Only show whether the conversation is held
+        #[arg(long, conflicts_with_all = ["release", "dry_run"])]
+        status: bool,
         /// Only show what would change
         #[arg(long)]
         dry_run: bool,

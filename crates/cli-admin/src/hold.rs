@@ -6,7 +6,7 @@ use stentor_proto::{
     ids::{ConversationId, key_crc},
     method::{admin, conversations},
     record,
-    v1::{HoldRequest, ShowRequest, item},
+    v1::{GetHoldRequest, HoldRequest, ShowRequest, item},
 };
 
 use super::{pages::Pages, scope::Scope};
@@ -38,6 +38,25 @@ pub(super) async fn hold(
         output.news(&format!("removing {kept}"));
     }
     output.result(&value, if release { "released" } else { "held" })
+}
+
+/// Prints whether a conversation is held.
+pub(super) async fn status(
+    InArgs { context, conversation }: InArgs,
+    for_app: Option<&str>,
+    output: Output,
+) -> Result<(), Failure> {
+    ConversationId::new(&conversation)?;
+    let scope = Scope::open(&context, for_app, output).await?;
+    let hold = scope.api.call::<admin::GetHold>(GetHoldRequest { conversation: conversation.clone() }).await?;
+    let value = serde_json::json!({
+        "app": scope.app.as_str(), "conversation": conversation, "held": hold.held,
+        "since_ms": hold.held.then_some(hold.since_ms), "by": hold.held.then_some(&hold.by),
+    });
+    match hold.held {
+        true => output.result(&value, &format!("held since {}, by {}", event_line::moment(hold.since_ms), hold.by)),
+        false => output.result(&value, "not held"),
+    }
 }
 
 /// Prints a conversation as it was written, with what a hold keeps.

@@ -1,6 +1,8 @@
 //! `stentor admin` and `stentor kubernetes`. This file dispatches the admin commands and prints the cluster's status,
 //! which always includes unreachable nodes.
 
+mod app_config;
+mod apps;
 mod args;
 mod backup;
 mod erase;
@@ -12,11 +14,13 @@ mod placement;
 mod rescue;
 mod retention;
 mod revoke;
+pub mod safeguards;
 mod scope;
 mod scrub;
 mod top;
 mod transfer;
 mod upgrade;
+mod users;
 mod verify;
 mod words;
 
@@ -76,8 +80,16 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
             let (least, prefix) = (ordinals_from.unwrap_or_default(), prefix.unwrap_or_default());
             placement::remove_from(&context, &prefix, least, output).await
         }
+        AdminVerb::Apps(args) => apps::list(&api(&args)?, output).await,
+        AdminVerb::RemoveApp { context, removed } => apps::remove(&api(&context)?, removed, output).await,
+        AdminVerb::Config(verb) => Box::pin(app_config::run(verb, for_app, output)).await,
+        AdminVerb::Safeguards(args) => safeguards::run(args, output).await,
+        AdminVerb::Users(args) => users::list(args, for_app, output).await,
+        AdminVerb::Suspend(args) => users::suspend(args, for_app, output).await,
+        AdminVerb::Suspensions(args) => users::suspensions(&args, for_app, output).await,
         AdminVerb::Rescue(args) => rescue::run(args, output).await,
-        AdminVerb::Hold { at, release, dry_run } => hold::hold(at, for_app, release, dry_run, output).await,
+        AdminVerb::Hold { at, status: true, .. } => hold::status(at, for_app, output).await,
+        AdminVerb::Hold { at, release, dry_run, .. } => hold::hold(at, for_app, release, dry_run, output).await,
         AdminVerb::Retention { context, time, dry_run } => {
             retention::run(&scope::Scope::open(&context, for_app, output).await?, time, dry_run, output).await
         }

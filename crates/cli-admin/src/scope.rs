@@ -15,6 +15,8 @@ use stentor_proto::{
 };
 use stentor_transport::for_app::ForApp;
 
+use crate::backup::cluster::Cluster;
+
 /// An app, and the means to call the cluster for it.
 pub(crate) struct Scope {
     pub(crate) app: AppId,
@@ -62,6 +64,16 @@ impl Scope {
         }
         let user = args.user.as_deref().ok_or_else(|| Failure::misuse("say who acts: --user U"))?;
         self.at_brokers(Some(UserId::new(user)?)).await
+    }
+
+    /// Connects to the brokers for a command that reads or writes rows. `action` completes the refusal for an app's admin.
+    pub(crate) async fn cluster(&self, action: &str) -> Result<Cluster, Failure> {
+        Cluster::connect(&self.own).await.map_err(|failure| match failure {
+            Failure::Refused(refusal) if refusal.reason == Reason::OperatorOnly.code() => Failure::Refused(
+                Reason::OperatorOnly.with(format!("this cluster isolates its apps, so only its operator may {action}")),
+            ),
+            other => other,
+        })
     }
 
     /// Only brokers accept a call for another app, and a gateway forwards nothing but `Admin` to them.

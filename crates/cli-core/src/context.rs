@@ -175,9 +175,12 @@ pub fn admin(args: &ContextArgs) -> Result<ApiContext, Failure> {
     })
 }
 
-/// For admin calls to the development cluster of this file.
+/// For admin calls to the development cluster of this file, as its operator if it has one.
 pub fn admin_of(file: &ClusterFile, output: Output) -> Result<ApiContext, Failure> {
-    let credential = Credential::Token(mint_admin(&file.signing_key, &file.app)?);
+    let credential = Credential::Token(match crate::keys::operator_key(&file.signing_key) {
+        Some(key) => mint_admin(&key, stentor_transport::for_app::OPERATOR_APP)?,
+        None => mint_admin(&file.signing_key, &file.app)?,
+    });
     let apis = file.apis().into_iter().map(Address::from).collect();
     Ok(ApiContext { apis, ca: Some(file.ca.clone()), credential, device: None, output })
 }

@@ -36,6 +36,9 @@ pub(crate) struct DevArgs {
     /// How many data shards a new cluster gets [default: 16]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(crate) shards: Option<u32>,
+    /// Found a new cluster with all safeguards, and with the operator's key in keys/operator.key
+    #[arg(long)]
+    pub(crate) safeguards: bool,
 }
 
 /// Runs until Ctrl-C, or with `--exit` until the demo is done.
@@ -43,6 +46,9 @@ pub(crate) async fn run(args: DevArgs, output: Output) -> Result<(), Failure> {
     // Before anything is started: a path that has no conversations is found out at once.
     let plan = args.demo.as_ref().map(|path| demo::load(path.as_deref(), output)).transpose()?;
     let home = Home::open(args.dir.as_deref())?;
+    if args.safeguards {
+        crate::layout::safeguards::turn_on(home.dir(), output)?;
+    }
     output.news(&format!("starting a cluster in {}", home.dir().display()));
     let bar = output.progress(0, "starting");
     bar.enable_steady_tick(std::time::Duration::from_millis(200));

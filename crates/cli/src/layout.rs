@@ -6,6 +6,7 @@
 //! ```
 
 mod files;
+pub(crate) mod safeguards;
 
 use std::{
     fs,
@@ -144,7 +145,14 @@ pub(crate) fn plan(dir: &Path, size: Size, before: Option<&ClusterFile>, ports: 
     let app_key = KeyConfig { kid: signing_key.kid.clone(), algorithm: "EdDSA".into(), public_key_pem, dev: true };
     let apps = vec![AppConfig { app: APP.into(), keys: vec![app_key] }];
     let shards = before.map_or(Some(size.shards), |file| file.shards);
-    let bootstrap = Bootstrap { cluster_id: cluster_id.clone(), shards: shards.unwrap_or(size.shards), apps };
+    let (isolate_apps, people_rates) = (safeguards::are_on(dir), safeguards::are_on(dir));
+    let bootstrap = Bootstrap {
+        cluster_id: cluster_id.clone(),
+        shards: shards.unwrap_or(size.shards),
+        isolate_apps,
+        people_rates,
+        apps,
+    };
 
     let user = |user: &str| User { user: user.into(), device: DEVICE.into(), token: String::new(), chat: None };
     let users = before.map_or_else(|| USERS.map(user).to_vec(), |file| file.users.clone());
@@ -347,7 +355,7 @@ fn broker_config(
         peers: peers(file)?,
         tls: issue(dir, pki, node)?,
         development: true,
-        apps: Vec::new(),
+        apps: safeguards::operator(dir).into_iter().collect(),
         token_audience: None,
         zone: node.zone.clone(),
         zone_file: None,

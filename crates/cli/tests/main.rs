@@ -42,6 +42,7 @@ mod revocation;
 mod rotation;
 mod support;
 mod tasks;
+mod tenants;
 mod traces;
 mod transfer;
 mod upgrade;

@@ -62,7 +62,7 @@ fn with_token<T>(message: T, token: &str) -> Request<T> {
 }
 
 /// All that a user can have open at a gateway.
-async fn open(cluster: &Processes, gateway: &str, user: &str) -> Vec<Open> {
+pub(crate) async fn open(cluster: &Processes, gateway: &str, user: &str) -> Vec<Open> {
     let (at, tls) = (cluster.quic(gateway), &cluster.tls);
     let mut all: Vec<Open> = Vec::new();
     for (way, mut device) in [
@@ -90,7 +90,7 @@ async fn open(cluster: &Processes, gateway: &str, user: &str) -> Vec<Open> {
 }
 
 /// A device that has said hello, and what it was answered.
-async fn greeted(cluster: &Processes, gateway: &str, token: String) -> (Device, Result<u64, String>) {
+pub(crate) async fn greeted(cluster: &Processes, gateway: &str, token: String) -> (Device, Result<u64, String>) {
     let mut device = Device::connect(cluster.quic(gateway), &cluster.tls, "nobody").await;
     device.send(hello(token, [8; 16])).await;
     let answer = device.welcome().await;
@@ -109,7 +109,7 @@ async fn refused(channel: Channel, token: String) -> String {
 }
 
 /// Waits for the end of all, and says how long the last one took.
-async fn ended(what: &str, all: Vec<Open>, since: Instant, expected: &str) {
+pub(crate) async fn ended(what: &str, all: Vec<Open>, since: Instant, expected: &str) {
     let each = all.into_iter().map(|(way, end)| async move {
         let reason = tokio::time::timeout(3 * WITHIN, end).await.unwrap_or_else(|_| panic!("{way} goes on"));
         assert_eq!(reason, expected, "{way}");

@@ -78,6 +78,8 @@ pub enum Erasure {
     Marked,
     /// The user owns it, and it is removed. Other users' rows can still name the user.
     Owned,
+    /// The user's entry is removed by lifting the suspension.
+    Lifted,
     /// Known gap: it can name a user, and it stays.
     Stays,
 }
@@ -305,6 +307,8 @@ row_kinds! {
     0x47 AppConfig: AppConfig(AppConfigRow, Box),                  5 Id        NoName    Never   Manifest Refused;
     /// An app's revoked tokens. Sub key: app.
     0x48 AppRevoked = Revoked,                                     5 Id        Stays     Never   Manifest Refused;
+    /// An app's suspended users. Sub key: app.
+    0x4a Suspended: Suspended(SuspendedRow),                       5 Id        Lifted    Never   Manifest Refused;
     /// How far a replica has applied its log.
     0x61 Applied: Applied(AppliedRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// Keys of erased data that a replica's files may still hold. Removed once they are rewritten.

@@ -192,7 +192,7 @@ operations! {
     SetPermissions Restrict ChangeLink Join
     RemoveConversation RemoveApp
     ReadThread Forget ForgetUser PutRetention
-    PutAppConfig
+    PutAppConfig PutSafeguards Suspend
 }
 
 /// Validates a command's app and target, then its operation.

@@ -20,6 +20,9 @@ cluster:
   # Whether the cluster exists. null: brokers create it on their first volumes only. true: they never create it. false: they
   # create it on any empty volumes, for a restore.
   founded: null
+  # Safeguards of a new cluster (docs/tenants.md). An existing cluster keeps its own: `admin safeguards` changes them.
+  isolateApps: true # only the operator administers the cluster
+  peopleRates: true # user tokens have the rates of the preset for people
 
 # Options of every pod. `broker`, `gateway`, `canary`, `backup` and `jobs` take the same keys except `fixedUser`: their lists are
 # appended to these, and their other entries win.

@@ -5,6 +5,7 @@ mod app_keys;
 mod conversations;
 mod events;
 mod tasks;
+mod users;
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},

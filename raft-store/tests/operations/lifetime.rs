@@ -155,7 +155,7 @@ impl Play {
         }
         let timers = self.replicas.reader().due_tasks(stentor_engine::task::TaskKind::Timer, None, self.now_ms, 1_000);
         for key in timers.await.unwrap().into_iter().map(|task| task.key) {
-            self.apply(Op::Due(Due { at_ms: self.now_ms, no: key.name().sub[15].into() })).await;
+            self.apply(Op::Due(Due { at_ms: self.now_ms, no: key.name().sub[15].into(), ..Due::default() })).await;
         }
         self.messages.values_mut().filter(|it| it.vanishes_ms == Some(self.now_ms)).for_each(|it| it.text.clear());
     }

@@ -17,13 +17,14 @@ use stentor_proto::{
     },
 };
 use stentor_raft_store::ReadError;
-use stentor_transport::{Address, for_app::OPERATOR_APP, grpc};
+use stentor_transport::{Address, grpc};
 use tonic::{
     Request, Response, Status,
     metadata::{MetadataMap, MetadataValue},
 };
 
 use super::{Api, app_config, apps, backup, because, erase, inspect, placement, refused, revoke, scrub};
+use super::{levels::Level, list_users, safeguards, suspend};
 use crate::{
     cluster::{gossip_key, moves, parking, upgrade},
     node::Node,
@@ -40,11 +41,11 @@ const FORWARDED: &str = "stentor-forwarded";
 /// The longest that a verification waits for a position.
 const VERIFY_WAIT: Duration = Duration::from_secs(60);
 
-/// Implements the service from a table, so that every method checks for an admin token first. With `via`, the request
+/// Implements the service from a table, so that every method checks the caller's [`Level`] first. With `via`, the request
 /// goes to the broker that the named function returns, if there is one.
 macro_rules! admin_table {
     (|$api:ident, $node:ident, $admin:ident, $metadata:ident, $request:ident|
-     $($name:ident($method:ident) $(via $other:ident)? => $handle:expr,)*) => {
+     $($name:ident($method:ident) $(for $level:ident)? $(via $other:ident)? => $handle:expr,)*) => {
         #[tonic::async_trait]
         #[allow(unused_variables, unused_mut, reason = "no method needs all of the arguments")]
         impl Admin for Api {
@@ -52,7 +53,9 @@ macro_rules! admin_table {
                 &self,
                 request: Request<<admin::$method as Method>::Request>,
             ) -> Result<Response<<admin::$method as Method>::Response>, Status> {
-                let ($api, $node, $admin) = (self, &self.node, self.admin(&request)?);
+                let level = [$(Level::$level,)? Level::Operator][0];
+                let $admin = self.admin(request.metadata(), level, stringify!($method))?;
+                let ($api, $node) = (self, &self.node);
                 let (mut $metadata, _, $request) = request.into_parts();
                 $(if let Some(mut other) = self.$other(&mut $metadata)? {
                     return other.$name(Request::from_parts($metadata, Default::default(), $request)).await;
@@ -64,7 +67,7 @@ macro_rules! admin_table {
             type ReadShardStream = backup::Rows;
 
             async fn read_shard(&self, request: Request<ReadShardRequest>) -> Result<Response<backup::Rows>, Status> {
-                self.admin(&request)?;
+                self.admin(request.metadata(), Level::Operator, "ReadShard")?;
                 let mut caller = caller(self, request.metadata())?;
                 // A large shard may take longer than a token lasts. Only a revocation ends it.
                 caller.claims.expires_s = u64::MAX;
@@ -76,49 +79,61 @@ macro_rules! admin_table {
 }
 
 admin_table! { |api, node, admin, metadata, request|
-    status(Status) => Ok(api.cluster_status(&metadata).await?),
-    shards(Shards) => Ok(api.local_report().await?),
-    transfer_leader(TransferLeader) => Ok(api.transfer(metadata, request).await?),
-    verify_local(VerifyLocal) => Ok(api.verify(request).await),
-    scrub(Scrub) => Ok(scrub::all(api, &metadata, request).await?),
-    upgrade(Upgrade) => change_upgrade(node, request.action()).await,
-    list_apps(ListApps) => api.apps(metadata).await,
-    put_app(PutApp) via other_meta_leader =>
-        apps::put(node, &admin, request.app.unwrap_or_default()).await.map(|()| v1::PutAppResponse {}),
-    remove_app(RemoveApp) => super::remove_app::run(api, &admin, request).await,
-    revoke(Revoke) => revoke::revoke(node, &admin, request).await,
-    rotate_gossip_key(RotateGossipKey) =>
-        gossip_key::rotate_key(node, &request.client_id).await.map(|()| v1::RotateGossipKeyResponse {}),
-    rebalance(Rebalance) via other_meta_leader => placement::rebalance(node, &request).await,
-    move_replica(MoveReplica) via other_meta_leader =>
-        moves::move_one(node, ShardId(request.shard), &request.from, &request.to).await.map(|()| v1::MoveReplicaResponse {}),
-    change_broker(ChangeBroker) via other_meta_leader => placement::change_broker(node, &request).await,
-    rescue(Rescue) => crate::cluster::rescue::run(node, &request).await,
-    preview(Preview) => Ok(api.preview_at_leader(metadata, request).await?),
-    restore(Restore) => backup::restore(node, request.parts).await.map(|taken| v1::RestoreResponse { taken }),
-    note_backup(NoteBackup) => backup::note(node, request).await.map(|()| v1::NoteBackupResponse {}),
-    get_backup_state(GetBackupState) => backup::state::get(node),
-    set_restore_state(SetRestoreState) => backup::state::set_restore(api, &admin, request).await,
-    restore_settings(RestoreSettings) via other_meta_leader => {
-        let is_operator = api.is_operator(&metadata)?;
-        backup::state::restore_settings(api, &admin, is_operator, request.settings.unwrap_or_default()).await
+    status(Status) for Operator => Ok(api.cluster_status(&metadata).await?),
+    shards(Shards) for Operator => Ok(api.local_report().await?),
+    transfer_leader(TransferLeader) for Operator => Ok(api.transfer(metadata, request).await?),
+    verify_local(VerifyLocal) for Operator => Ok(api.verify(request).await),
+    scrub(Scrub) for Operator => Ok(scrub::all(api, &metadata, request).await?),
+    upgrade(Upgrade) for Operator => change_upgrade(node, request.action()).await,
+    list_apps(ListApps) for AppAdmin => {
+        let is_confined = api.is_confined(&metadata);
+        let mut listed = api.apps(metadata).await.map_err(refused)?;
+        listed.apps.retain(|known| !is_confined || known.app == admin.app.as_str());
+        Ok(listed)
     },
-    hold(Hold) => api.handlers().hold(&admin, request).await,
-    retention(Retention) => {
+    put_app(PutApp) for AppAdmin via other_meta_leader =>
+        apps::put(node, &admin, api.is_confined(&metadata), request.app.unwrap_or_default()).await.map(|()| v1::PutAppResponse {}),
+    remove_app(RemoveApp) for AppAdmin => super::remove_app::run(api, &admin, api.is_operator(&metadata), request).await,
+    revoke(Revoke) for AppAdmin => revoke::revoke(node, &admin, request).await,
+    rotate_gossip_key(RotateGossipKey) for Operator =>
+        gossip_key::rotate_key(node, &request.client_id).await.map(|()| v1::RotateGossipKeyResponse {}),
+    rebalance(Rebalance) for Operator via other_meta_leader => placement::rebalance(node, &request).await,
+    move_replica(MoveReplica) for Operator via other_meta_leader =>
+        moves::move_one(node, ShardId(request.shard), &request.from, &request.to).await.map(|()| v1::MoveReplicaResponse {}),
+    change_broker(ChangeBroker) for Operator via other_meta_leader => placement::change_broker(node, &request).await,
+    rescue(Rescue) for Operator => crate::cluster::rescue::run(node, &request).await,
+    preview(Preview) for Operator => Ok(api.preview_at_leader(metadata, request).await?),
+    restore(Restore) for Operator => backup::restore(node, request.parts).await.map(|taken| v1::RestoreResponse { taken }),
+    note_backup(NoteBackup) for Operator => backup::note(node, request).await.map(|()| v1::NoteBackupResponse {}),
+    get_backup_state(GetBackupState) for Operator => backup::state::get(node),
+    set_restore_state(SetRestoreState) for Operator => backup::state::set_restore(api, &admin, request).await,
+    restore_settings(RestoreSettings) for Operator via other_meta_leader =>
+        backup::state::restore_settings(api, &admin, &metadata, request.settings.unwrap_or_default()).await,
+    hold(Hold) for AppAdmin => api.handlers().hold(&admin, request).await,
+    retention(Retention) for AppAdmin => {
         api.handlers().check_level(LEVEL_4).map_err(refused)?;
         apps::retention(node, &admin.app, request.retention_ms).await.map(|ms| v1::RetentionResponse { retention_ms: ms })
     },
-    erase_user(EraseUser) => {
+    erase_user(EraseUser) for AppAdmin => {
         api.handlers().check_level(LEVEL_4).map_err(refused)?;
         erase::user(node, &admin, request).await
     },
-    find_conversations(FindConversations) => inspect::find(api, &admin, request).await,
-    inspect_conversation(InspectConversation) => inspect::conversation(api, &admin, &metadata, &request).await,
-    inspect_user(InspectUser) => inspect::user(api, &admin, request).await,
-    get_app_config(GetAppConfig) via other_meta_leader => app_config::get(node, &admin.app).await,
-    set_app_config(SetAppConfig) via other_meta_leader =>
+    find_conversations(FindConversations) for AppAdmin => inspect::find(api, &admin, request).await,
+    inspect_conversation(InspectConversation) for Operator => inspect::conversation(api, &admin, &metadata, &request).await,
+    inspect_user(InspectUser) for AppAdmin => {
+        let user = inspect::user(api, &admin, request).await;
+        if api.is_confined(&metadata) { user.map(inspect::without_topology) } else { user }
+    },
+    get_safeguards(GetSafeguards) for Operator via other_meta_leader => safeguards::get(node).await,
+    set_safeguards(SetSafeguards) for Operator via other_meta_leader => safeguards::set(api, request).await,
+    suspend_user(SuspendUser) for AppAdmin => suspend::set(api, &metadata, &admin, request).await,
+    list_suspensions(ListSuspensions) for AppAdmin via other_meta_leader => suspend::list(node, &admin.app, request).await,
+    list_users(ListUsers) for AppAdmin => list_users::page(api, &admin, request).await,
+    get_hold(GetHold) for AppAdmin => inspect::hold(api, &admin, request).await,
+    get_app_config(GetAppConfig) for AppAdmin via other_meta_leader => app_config::get(node, &admin.app).await,
+    set_app_config(SetAppConfig) for AppAdmin via other_meta_leader =>
         app_config::set(api, &metadata, &admin.app, request.config.unwrap_or_default()).await,
-    list_connected(ListConnected) => Ok(inspect::connected(api, &admin)),
+    list_connected(ListConnected) for AppAdmin => Ok(inspect::connected(api, &admin)),
 }
 
 async fn change_upgrade(node: &Node, action: UpgradeAction) -> Result<v1::UpgradeResponse, Refusal> {
@@ -131,13 +146,6 @@ async fn change_upgrade(node: &Node, action: UpgradeAction) -> Result<v1::Upgrad
 }
 
 impl Api {
-    /// Whether an admin has the operator's right to act on other apps.
-    fn is_operator(&self, metadata: &MetadataMap) -> Result<bool, Status> {
-        let caller = caller(self, metadata)?;
-        let has_operator_key = self.node.operator_keys.lock().iter().any(|key| caller.is_signed_by(key));
-        Ok(has_operator_key && caller.claims.app.as_str() == OPERATOR_APP)
-    }
-
     async fn transfer(
         &self,
         metadata: MetadataMap,

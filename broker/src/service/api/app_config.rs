@@ -2,30 +2,19 @@
 
 use stentor_engine::{command, meta::app_config_key, rows::Row, rules::LEVEL_5};
 use stentor_proto::{
-    ids::{AppId, META_SHARD},
-    reason::Reason,
+    ids::AppId,
     v1::{AppConfig, Refusal},
 };
 use tonic::metadata::MetadataMap;
 
-use super::{Api, token_rules};
-use crate::{
-    node::{Node, router},
-    query::reader::{self, NotRead},
-};
+use super::{Api, levels::operator_only, meta, token_rules};
+use crate::node::Node;
 
 /// The stored configuration, by a linearizable read.
 pub(super) async fn get(node: &Node, app: &AppId) -> Result<AppConfig, Refusal> {
-    let row = async {
-        let hosted = node.replicas.get(META_SHARD).ok_or(Reason::Unavailable)?;
-        reader::may_answer(&hosted, true).await?;
-        Ok::<_, NotRead>(hosted.reader.row(&app_config_key(app.as_str())).await?)
-    };
-    match row.await {
-        Ok(Some(Row::AppConfig(row))) => Ok(row.config.unwrap_or_default()),
-        Ok(_) => Ok(AppConfig::default()),
-        Err(NotRead::Refused(refusal)) => Err(refusal),
-        Err(NotRead::NotLeader { .. }) => Err(Reason::Unavailable.refusal()),
+    match meta::read(node, app_config_key(app.as_str())).await? {
+        Some(Row::AppConfig(row)) => Ok(row.config.unwrap_or_default()),
+        _ => Ok(AppConfig::default()),
     }
 }
 
@@ -37,9 +26,14 @@ pub(super) async fn set(
     mut config: AppConfig,
 ) -> Result<AppConfig, Refusal> {
     api.handlers().check_level(LEVEL_5)?;
-    config.tokens = config.tokens.map(|rules| token_rules::checked(&api.node, metadata, app, rules)).transpose()?;
-    let made = command::put_app_config(app, config);
-    command::validate(&made)?;
-    router::propose(&api.node, META_SHARD, command::encode(&made)).await?.into_result()?;
+    config.tokens = config.tokens.map(|rules| token_rules::checked(api, metadata, app, rules)).transpose()?;
+    // An app's admin may send back the limits that GetAppConfig has returned.
+    if !api.may_set_limits(metadata)
+        && let Some(limits) = config.limits.take()
+        && limits != get(&api.node, app).await?.limits.unwrap_or_default()
+    {
+        return Err(operator_only("change `limits`"));
+    }
+    meta::write(&api.node, command::put_app_config(app, config)).await?;
     get(&api.node, app).await
 }

@@ -14,10 +14,8 @@ use stentor_transport::{
     token::{self, Claims},
 };
 
-use crate::{
-    node::{Node, router},
-    query::reader::{self, NotRead},
-};
+use super::{levels::operator_only, meta};
+use crate::node::{Node, router};
 
 /// An app as callers see it.
 pub(super) fn told(app: &AppInfo) -> App {
@@ -33,7 +31,7 @@ pub(super) fn told(app: &AppInfo) -> App {
 
 /// Creates an app, or replaces the keys of the caller's own. This broker leads the meta shard: only there it is certain that
 /// an app is new.
-pub(super) async fn put(node: &Node, claims: &Claims, app: App) -> Result<(), Refusal> {
+pub(super) async fn put(node: &Node, claims: &Claims, is_confined: bool, app: App) -> Result<(), Refusal> {
     let name = AppId::from_field("app", &app.app)?;
     let mut keys = checked(app.keys)?;
     // A development key that stays must not become one that a production cluster accepts.
@@ -42,16 +40,12 @@ pub(super) async fn put(node: &Node, claims: &Claims, app: App) -> Result<(), Re
     for key in &mut keys {
         key.dev = before().any(|known| known.dev && known.kid == key.kid && known.public_key_pem == key.public_key_pem);
     }
-    let known = async {
-        let hosted = node.replicas.get(META_SHARD).ok_or(Reason::Unavailable)?;
-        reader::may_answer(&hosted, true).await?;
-        Ok::<_, NotRead>(hosted.reader.row(&app_key(name.as_str())).await?)
-    };
-    let known = known.await.map_err(|why| match why {
-        NotRead::Refused(refusal) => refusal,
-        NotRead::NotLeader { .. } => Reason::Unavailable.refusal(),
-    })?;
+    let known = meta::read(node, app_key(name.as_str())).await?;
     let is_new = known.is_none();
+    // One refusal for both cases, so that it does not reveal which apps exist.
+    if is_confined && (is_new || name != claims.app) {
+        return Err(operator_only("create an app or change the keys of another one"));
+    }
     if name != claims.app && !is_new {
         // A repeat of the call that created the app changes nothing, and `ListApps` shows these keys to every admin.
         if matches!(&known, Some(Row::App(app)) if app.keys == keys) {

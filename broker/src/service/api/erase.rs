@@ -13,7 +13,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
-use super::revoke;
+use super::{revoke, suspend};
 use crate::node::{Node, router};
 
 /// One call begins no further step after this time.
@@ -47,6 +47,7 @@ pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -
     }
     if report.next.is_empty() {
         erasure.clear_status();
+        suspend::forget(node, &admin.app, &user).await?;
     }
     Ok(report)
 }

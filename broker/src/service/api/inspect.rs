@@ -2,15 +2,18 @@
 
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use stentor_api::Cluster;
-use stentor_engine::{gossip::device_hash, rules::LEVEL_4};
+use stentor_engine::{
+    gossip::device_hash,
+    rules::{LEVEL_4, LEVEL_5},
+};
 use stentor_proto::{
     ids::{BrokerId, ConversationId, META_SHARD, ShardId, Slot, UserId},
     internal::{Lookup, UserState, lookup, lookup_done},
     reason::Reason,
     v1::{
-        DeviceSession, FindConversationsRequest, FindConversationsResponse, InspectConversationRequest,
-        InspectConversationResponse, InspectUserRequest, InspectUserResponse, ListConnectedResponse,
-        ListDevicesRequest, ListRequest, Refusal, ReplicaHead, ShowRequest,
+        DeviceSession, FindConversationsRequest, FindConversationsResponse, GetHoldRequest, GetHoldResponse,
+        InspectConversationRequest, InspectConversationResponse, InspectUserRequest, InspectUserResponse,
+        ListConnectedResponse, ListDevicesRequest, ListRequest, Refusal, ReplicaHead, ShowRequest,
     },
 };
 use stentor_transport::token::Claims;
@@ -24,7 +27,7 @@ const PAGE: u32 = 100;
 /// Questions to shards that one call has open.
 const AT_ONCE: usize = 8;
 
-fn question(admin: &Claims, shard: ShardId, what: lookup::What) -> Lookup {
+pub(super) fn question(admin: &Claims, shard: ShardId, what: lookup::What) -> Lookup {
     let (app, user) = (admin.app.to_string(), admin.user.to_string());
     Lookup { shard: shard.0, app, user, admin: true, what: Some(what), ..Lookup::default() }
 }
@@ -137,6 +140,24 @@ pub(super) async fn user(api: &Api, admin: &Claims, asked: InspectUserRequest) -
     let UserState { conversations, next, .. } = listed(api, list).await?;
     let conversations = conversations.into_iter().filter(|found| !found.removed).map(|found| found.conversation);
     Ok(InspectUserResponse { shard: shard.0, devices, conversations: conversations.collect(), next })
+}
+
+/// Takes the cluster's topology out of the response, for an admin who must stay inside the app.
+pub(super) fn without_topology(mut user: InspectUserResponse) -> InspectUserResponse {
+    // An empty name would mean that the device is not connected.
+    user.devices.iter_mut().filter(|it| !it.gateway.is_empty()).for_each(|it| it.gateway = "gateway".into());
+    InspectUserResponse { shard: 0, ..user }
+}
+
+/// Whether a conversation is under a legal hold.
+pub(super) async fn hold(api: &Api, admin: &Claims, request: GetHoldRequest) -> Result<GetHoldResponse, Refusal> {
+    api.handlers().check_level(LEVEL_5)?;
+    ConversationId::check_field("conversation", request.conversation.as_bytes())?;
+    let shard = api.shard_of(&admin.app, &request.conversation).map_err(Reason::refusal)?;
+    match api.lookup(question(admin, shard, lookup::What::Hold(request))).await? {
+        lookup_done::Result::Hold(hold) => Ok(hold),
+        _ => Err(Reason::Internal.refusal()),
+    }
 }
 
 /// Some of the app's users who are connected.

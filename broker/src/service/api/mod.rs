@@ -6,17 +6,22 @@ mod apps;
 mod backup;
 mod erase;
 mod inspect;
+mod levels;
+mod list_users;
+mod meta;
 mod operator;
 mod placement;
 mod remove_app;
 mod revoke;
+mod safeguards;
 mod scrub;
 mod status;
+mod suspend;
 mod token_rules;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use stentor_api::{Cluster, Handlers, Receipts, Subscription, caller, until_disowned};
+use stentor_api::{Cluster, Handlers, Receipts, Subscription, until_disowned};
 use stentor_engine::{effect::Outcome, limits};
 use stentor_gossip::Gossip;
 use stentor_proto::{
@@ -26,13 +31,9 @@ use stentor_proto::{
     reason::Reason,
     v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
-use stentor_transport::{
-    Host,
-    for_app::ForApp,
-    token::{Caller, Claims},
-};
+use stentor_transport::{Host, for_app::ForApp, token::Caller};
 use tokio::time::Instant;
-use tonic::{Request, Status};
+use tonic::Status;
 
 use crate::{
     node::{Node, router},
@@ -60,12 +61,6 @@ impl Api {
 
     pub(crate) fn handlers(&self) -> Handlers {
         Handlers::new(Arc::new(self.clone()))
-    }
-
-    /// Lets those through who show an admin's token.
-    fn admin<T>(&self, request: &Request<T>) -> Result<Claims, Status> {
-        let claims = caller(self, request.metadata())?.claims;
-        if claims.admin { Ok(claims) } else { Err(because(Reason::AdminOnly)) }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Removes an app. Passes over all shards remove its conversations and users, and a pass that finds none removes its keys.
-//! The keys go last, so that the app's admin can continue an interrupted removal.
+//! The keys go last, so that the app's admin can continue an interrupted removal. The operator does not need them, and
+//! withdraws them first, which stops the app's writers.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use stentor_engine::{apply::APP_REMOVAL, command, effect::Outcome};
 use stentor_proto::{
     Bytes, Message,
-    ids::{META_SHARD, ShardId},
+    ids::{AppId, META_SHARD, ShardId},
     internal::{AppData, AppRemovalPlace, Command, Lookup, lookup, lookup_done},
     reason::Reason,
     text::quoted,
@@ -25,8 +26,15 @@ const WORK: Duration = Duration::from_secs(1);
 const MAX_IN_FLIGHT: usize = 64;
 
 /// Continues a pass for a while.
-pub(super) async fn run(api: &Api, admin: &Claims, request: RemoveAppRequest) -> Result<RemoveAppResponse, Refusal> {
+pub(super) async fn run(
+    api: &Api,
+    admin: &Claims,
+    is_operator: bool,
+    request: RemoveAppRequest,
+) -> Result<RemoveAppResponse, Refusal> {
     api.handlers().check_level(APP_REMOVAL)?;
+    let app = if is_operator { AppId::from_field("app", &request.app)? } else { admin.app.clone() };
+    let admin = &Claims { app, ..admin.clone() };
     let node = &api.node;
     let shards = check(node, admin, &request.app)?;
     let place = match request.after.is_empty() {
@@ -34,6 +42,8 @@ pub(super) async fn run(api: &Api, admin: &Claims, request: RemoveAppRequest) ->
         false => AppRemovalPlace::decode(request.after).ok().filter(|place| shards.contains(&place.shard)),
     };
     let mut place = place.ok_or_else(|| Reason::Malformed.with("`after` is not the `next` of an earlier call"))?;
+    // Gateways accept writes until they hear of it, so this pass cannot be the last one.
+    place.found |= is_operator && withdraw_keys(node, &admin.app).await?;
     let (deadline, mut response) = (Instant::now() + WORK, RemoveAppResponse::default());
     loop {
         let data = remove_page(node, admin, &place).await?;
@@ -63,7 +73,9 @@ fn check(node: &Node, admin: &Claims, app: &str) -> Result<Vec<u32>, Refusal> {
         return Err(Reason::WrongApp.with(format!("`app` is {}; expected the caller's app", quoted(app))));
     }
     if node.config.apps.iter().any(|configured| configured.app == app) {
-        return Err(Reason::PermissionDenied.with("the brokers' configuration names this app"));
+        return Err(
+            Reason::PermissionDenied.with("the brokers' configuration names this app; take it out of `[[apps]]` first")
+        );
     }
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     if view.apps.iter().all(|known| known.app == app) {
@@ -72,6 +84,16 @@ fn check(node: &Node, admin: &Claims, app: &str) -> Result<Vec<u32>, Refusal> {
     let mut shards: Vec<u32> = view.slots.shards().map(|(shard, _)| shard.0).filter(|&n| n != META_SHARD.0).collect();
     shards.sort_unstable();
     Ok(shards)
+}
+
+/// Takes all keys from an app, which ends its connections. False if it has none.
+async fn withdraw_keys(node: &Node, app: &AppId) -> Result<bool, Refusal> {
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    let has_keys = view.apps.iter().any(|known| known.app == app.as_str() && !known.keys.is_empty());
+    if has_keys {
+        propose(node, META_SHARD, command::encode(&command::put_app(app, Vec::new()))).await?;
+    }
+    Ok(has_keys)
 }
 
 async fn has_data(node: &Node, admin: &Claims, shards: &[u32]) -> Result<bool, Refusal> {

@@ -10,15 +10,16 @@ use stentor_proto::{
 use stentor_transport::{for_app::ForApp, token::Keys, token_rules};
 use tonic::metadata::MetadataMap;
 
-use crate::node::Node;
+use super::Api;
 
 /// The rules to store for `wanted`. `metadata` has the caller's verified token.
 pub(super) fn checked(
-    node: &Node,
+    api: &Api,
     metadata: &MetadataMap,
     app: &AppId,
     wanted: TokenRules,
 ) -> Result<TokenRules, Refusal> {
+    let node = &api.node;
     token_rules::validate(&wanted)?;
     let wanted = TokenRules { configured: false, keys_by_url: false, ..wanted };
     if let Some(rules) = node.config.apps.iter().find(|of| of.app == app.as_str()).and_then(|of| of.rules()) {
@@ -30,10 +31,9 @@ pub(super) fn checked(
     }
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let header = metadata.get("authorization").and_then(|value| value.to_str().ok()).unwrap_or_default();
-    // Only the operator's token is accepted with another app's name.
-    let (token, target) = ForApp::split(header.split_whitespace().last().unwrap_or_default())?;
+    let (token, _) = ForApp::split(header.split_whitespace().last().unwrap_or_default())?;
     let is_configured = node.config.apps.iter().any(|of| !of.issuer.is_empty() && of.issuer == wanted.issuer);
-    check_issuer(&view.apps, app, &wanted, is_configured, target.is_some())?;
+    check_issuer(&view.apps, app, &wanted, is_configured, api.is_operator(metadata))?;
 
     let now_s = node.wall_ms() / 1_000;
     if view.keys.owner(token, now_s)?.app != *app {

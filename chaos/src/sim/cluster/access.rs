@@ -87,6 +87,8 @@ impl Cluster {
             traces: None,
             bootstrap: (n < founders).then(|| Bootstrap {
                 cluster_id: "simulated".into(),
+                isolate_apps: false,
+                people_rates: false,
                 shards: self.0.shards,
                 apps,
             }),

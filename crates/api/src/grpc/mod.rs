@@ -183,7 +183,8 @@ fn caller_or_guest(cluster: &dyn Cluster, metadata: &MetadataMap) -> Result<Call
     Ok(caller)
 }
 
-fn bearer(metadata: &MetadataMap) -> Option<&str> {
+/// The credential in a call's `authorization` header.
+pub fn bearer(metadata: &MetadataMap) -> Option<&str> {
     let value = metadata.get("authorization")?.to_str().ok()?;
     let (scheme, token) = value.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())

@@ -15,7 +15,7 @@ use stentor_cli_core::{
     failure::Failure,
 };
 use stentor_proto::{
-    ids::META_SHARD,
+    ids::{AppId, META_SHARD},
     method::admin,
     v1::{self, BackupRow, ReadShardRequest, RestorePart, RestoreRequest, StatusResponse, admin_client::AdminClient},
 };
@@ -30,6 +30,8 @@ use crate::ask;
 /// A cluster and the way to each of its brokers.
 pub(crate) struct Cluster {
     api: Api,
+    /// The app of the caller's credential, if that names one.
+    pub(super) own_app: Option<AppId>,
     pub(super) brokers: BTreeMap<String, Channel>,
     /// The last known leader of each shard.
     leaders: Mutex<BTreeMap<u32, String>>,
@@ -45,7 +47,7 @@ impl Cluster {
                 brokers.insert(node.name, grpc::channel(at, &tls).map_err(Failure::failed)?);
             }
         }
-        Ok(Self { api, brokers, leaders: Mutex::default() })
+        Ok(Self { api, own_app: context.credential.app().ok(), brokers, leaders: Mutex::default() })
     }
 
     /// The way to any of its brokers.

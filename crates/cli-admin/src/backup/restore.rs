@@ -11,7 +11,14 @@ use stentor_backup::{
 use stentor_cli_core::{context, failure::Failure, output::Output};
 use stentor_engine::key::Kind;
 
-use super::{apps, args::RestoreArgs, choose, cluster::Cluster, failed, open, sentence, state::State};
+use super::{
+    apps,
+    args::RestoreArgs,
+    choose,
+    cluster::Cluster,
+    failed, open, sentence,
+    state::{State, has_settings},
+};
 use crate::ask;
 
 /// The flags of a restore.
@@ -125,9 +132,20 @@ impl Plan {
         if has_gone_on {
             // An existing app keeps its keys: the others were removed, or the brokers' configuration leaves them out.
             settings.iter_mut().filter(|app| state.has_keys(&app.app)).for_each(|app| app.keys.clear());
-            settings.retain(|app| !app.keys.is_empty() || !app.revocations.is_empty() || app.retention_ms > 0);
+            settings.retain(has_settings);
         }
         Ok(Self { settings, state, shards, before, additions, resumes, has_gone_on })
+    }
+
+    /// Takes out the configuration and the suspensions of the caller's own app. They are restored last, since they may
+    /// refuse the caller's token.
+    fn take_own_rules(&mut self, cluster: &Cluster) -> Option<App> {
+        let own = cluster.own_app.as_ref()?;
+        let app = self.settings.iter_mut().find(|app| app.app == own.as_str())?;
+        let (config, suspensions) = (std::mem::take(&mut app.config), std::mem::take(&mut app.suspensions));
+        let rules = App { app: app.app.clone(), config, suspensions, ..App::default() };
+        self.settings.retain(has_settings);
+        Some(rules)
     }
 
     /// What would be added, in words; empty if nothing.
@@ -189,9 +207,11 @@ fn settings_words(app: &App) -> String {
     let keys = (!app.keys.is_empty()).then(|| format!("{} signing keys", app.keys.len()));
     let revocations = (!app.revocations.is_empty()).then(|| format!("{} revocations", app.revocations.len()));
     let retention = (app.retention_ms > 0).then(|| format!("a retention of {} seconds", app.retention_ms / 1_000));
+    let config = (!app.config.0.is_empty()).then(|| "the configuration".to_owned());
+    let suspensions = (!app.suspensions.is_empty()).then(|| format!("{} suspensions", app.suspensions.len()));
     format!(
         "{} of the app `{}`",
-        [keys, revocations, retention].into_iter().flatten().collect::<Vec<_>>().join(" and "),
+        [keys, revocations, retention, config, suspensions].into_iter().flatten().collect::<Vec<_>>().join(" and "),
         app.app
     )
 }
@@ -204,7 +224,12 @@ pub(super) async fn all(
     mode: Mode,
     output: Output,
 ) -> Result<(), Failure> {
-    let plan = Box::pin(Plan::new(place, manifest, cluster)).await?;
+    let mut plan = Box::pin(Plan::new(place, manifest, cluster)).await?;
+    for name in manifest.safeguards.iter().filter(|name| !plan.state.safeguards.contains(*name)) {
+        output.notice(&format!(
+            "the backup's cluster had the safeguard {name}, and this one has not: see `admin safeguards`"
+        ));
+    }
     for user in &plan.additions.erased {
         output.notice(&format!("{user} was erased and is left out, but added conversations keep their messages"));
     }
@@ -222,6 +247,7 @@ pub(super) async fn all(
         output.notice(&format!("adding {words}"));
     }
     let lacked_keys = plan.state.lacks(manifest).iter().any(|app| !app.keys.is_empty());
+    let own_rules = plan.take_own_rules(cluster);
     let line = output.spinner();
     line.set_message(format!("restoring {}", sentence(manifest)));
     let done = match plan.has_gone_on && !mode.merge && !plan.resumes {
@@ -232,6 +258,14 @@ pub(super) async fn all(
     let (restored, compared) = done?;
     if lacked_keys {
         Box::pin(report_keys(manifest, cluster, output)).await?;
+    }
+    if let Some(app) = own_rules
+        && !cluster.put_rules(&app).await?
+    {
+        output.notice(&format!(
+            "it needs the operator or newer brokers, so the cluster may lack {}",
+            settings_words(&app)
+        ));
     }
     report(manifest, &restored, &compared, output)
 }

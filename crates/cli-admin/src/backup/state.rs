@@ -3,15 +3,16 @@
 
 use std::time::Duration;
 
-use stentor_backup::{About, App, AppKey, Hex, Lineage, Manifest, Revocation, Shard};
+use stentor_backup::{About, App, AppKey, Hex, Lineage, Manifest, Revocation, Shard, Suspension};
 use stentor_cli_core::{api::refusal, failure::Failure, output::Output, unix_time};
 use stentor_engine::command::LINEAGES;
 use stentor_proto::{
+    Message,
     ids::META_SHARD,
     method::admin,
     reason::Reason,
     v1::{
-        self, AppSettings, BackupLineage, GetBackupStateRequest, GetBackupStateResponse, ListAppsRequest,
+        self, AppConfig, AppSettings, BackupLineage, GetBackupStateRequest, GetBackupStateResponse, ListAppsRequest,
         NoteBackupRequest, PutAppRequest, RestoreSettingsRequest, SetRestoreStateRequest, SigningKey, StatusResponse,
         UpgradeRequest,
     },
@@ -39,6 +40,8 @@ pub(super) struct State {
     pub(super) restoring: u64,
     /// False if no broker reports retention and revocations.
     pub(super) is_complete: bool,
+    /// The names of the safeguards that are on.
+    pub(super) safeguards: Vec<String>,
 }
 
 impl State {
@@ -60,9 +63,14 @@ impl State {
             app.revocations
                 .retain(|it| it.until_ms > now_ms && !known.revocations.iter().any(|known| covers(known, it)));
             app.retention_ms = if app.retention_ms == known.retention_ms { 0 } else { app.retention_ms };
+            app.config = missing_sections(&app.config, known.config.as_ref());
+            app.suspensions.retain(|it| {
+                (it.until_ms == 0 || it.until_ms > now_ms)
+                    && known.suspensions.iter().all(|known| known.user != it.user)
+            });
             app
         });
-        lacking.filter(|app| !app.keys.is_empty() || !app.revocations.is_empty() || app.retention_ms > 0).collect()
+        lacking.filter(has_settings).collect()
     }
 
     /// The keys of a backup's apps that the cluster accepts and the backup does not have, as app and key id.
@@ -84,6 +92,22 @@ impl State {
                 .any(|revocation| revocation.issued_ms >= backup.begun_ms && revocation.user == name)
         })
     }
+}
+
+/// Whether there is anything to restore.
+pub(super) fn has_settings(app: &App) -> bool {
+    *app != App { app: app.app.clone(), ..App::default() }
+}
+
+/// The sections of an encoded configuration that `known` does not have. Damaged bytes stay, for `put_settings` to report.
+fn missing_sections(encoded: &Hex, known: Option<&AppConfig>) -> Hex {
+    let (Ok(config), Some(known)) = (AppConfig::decode(&encoded.0[..]), known) else { return encoded.clone() };
+    let missing = AppConfig {
+        policy: config.policy.filter(|_| known.policy.is_none()),
+        tokens: config.tokens.filter(|_| known.tokens.is_none()),
+        limits: config.limits.filter(|_| known.limits.is_none()),
+    };
+    Hex(missing.encode_to_vec())
 }
 
 fn is_same_key(known: &SigningKey, other: &AppKey) -> bool {
@@ -114,15 +138,32 @@ fn signing_keys(app: &App) -> Vec<SigningKey> {
     app.keys.iter().cloned().map(key).collect()
 }
 
+/// The requests that restore an app's suspensions, and then its configuration.
+fn rules(app: &App) -> Result<Vec<AppSettings>, Failure> {
+    let named = AppSettings { app: app.app.clone(), ..AppSettings::default() };
+    let sent = |Suspension { user, since_ms, until_ms }| v1::Suspension { user, since_ms, until_ms };
+    let part =
+        |some: &[Suspension]| AppSettings { suspensions: some.iter().cloned().map(sent).collect(), ..named.clone() };
+    let mut all: Vec<_> = app.suspensions.chunks(REVOCATIONS).map(part).collect();
+    if !app.config.0.is_empty() {
+        let damaged = |error| Failure::failed(format_args!("the configuration of the app `{}`: {error}", app.app));
+        all.push(AppSettings { config: Some(AppConfig::decode(&app.config.0[..]).map_err(damaged)?), ..named });
+    }
+    Ok(all)
+}
+
 fn backed_up(settings: &AppSettings) -> App {
-    let AppSettings { app, keys, retention_ms, revocations } = settings.clone();
+    let AppSettings { app, keys, retention_ms, revocations, config, suspensions } = settings.clone();
     // The private halves of development keys lie on developers' machines.
     let keys = keys.into_iter().filter(|key| !key.development);
     let keys = keys.map(|SigningKey { kid, algorithm, public_key_pem, .. }| AppKey { kid, algorithm, public_key_pem });
     let revocations = revocations.into_iter().map(|v1::Revocation { token, user, device, issued_ms, until_ms }| {
         Revocation { token: Hex(token.into()), user, device, issued_ms, until_ms }
     });
-    App { app, keys: keys.collect(), retention_ms, revocations: revocations.collect() }
+    let suspension = |v1::Suspension { user, since_ms, until_ms }| Suspension { user, since_ms, until_ms };
+    let (config, suspensions) =
+        (Hex(config.unwrap_or_default().encode_to_vec()), suspensions.into_iter().map(suspension).collect());
+    App { app, keys: keys.collect(), retention_ms, revocations: revocations.collect(), config, suspensions }
 }
 
 impl Cluster {
@@ -146,10 +187,11 @@ impl Cluster {
         let mut failure = None;
         for replica in replicas {
             match self.state_of(&replica.broker).await {
-                Ok(Some(GetBackupStateResponse { apps, lineage, restoring })) => {
+                Ok(Some(GetBackupStateResponse { apps, lineage, restoring, safeguards })) => {
+                    let safeguards = crate::safeguards::names(safeguards.unwrap_or_default(), true);
                     let lineage =
                         lineage.map(|BackupLineage { id, series, inherited_ms }| Lineage { id, series, inherited_ms });
-                    return Ok(State { apps, lineage, restoring, is_complete: true });
+                    return Ok(State { apps, lineage, restoring, is_complete: true, safeguards });
                 }
                 Ok(None) => {}
                 Err(error) => failure = Some(error),
@@ -158,7 +200,7 @@ impl Cluster {
         failure.map_or(Ok(()), Err)?;
         let apps = self.api().call::<admin::ListApps>(ListAppsRequest {}).await?.apps.into_iter();
         let apps = apps.map(|v1::App { app, keys }| AppSettings { app, keys, ..AppSettings::default() }).collect();
-        Ok(State { apps, lineage: None, restoring: 0, is_complete: false })
+        Ok(State { apps, lineage: None, restoring: 0, is_complete: false, safeguards: Vec::new() })
     }
 
     /// What a manifest says about the cluster.
@@ -177,6 +219,7 @@ impl Cluster {
             lineage: state.lineage,
             backup_ms: status.backup_ms,
             apps: state.apps.iter().map(backed_up).collect(),
+            safeguards: state.safeguards,
             shards: data_shards(&status).map(shard).collect(),
             leaderless: status.shards.iter().filter(|shard| !shard.quorum).map(|shard| shard.shard).collect(),
         })
@@ -266,12 +309,24 @@ impl Cluster {
         let rest =
             revocations.chunks(REVOCATIONS).map(|some| AppSettings { revocations: some.to_vec(), ..named.clone() });
         // The keys come last: they create the app, which may then refuse another app's admin.
-        let (all, mut is_taken): (Vec<_>, _) = (rest.chain([last]).collect(), true);
+        let (all, mut is_taken): (Vec<_>, _) = (rest.chain(rules(app)?).chain([last]).collect(), true);
         for settings in all {
             match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
                 Err(failure) if is_not_built(&failure) => return self.put_keys(app, state).await.map(|()| false),
                 Err(failure) if is_wrong_app(&failure) => return Ok(false),
-                other => is_taken &= !other?.in_use,
+                other => is_taken &= other.map(|taken| !taken.in_use && !taken.limits_skipped)?,
+            }
+        }
+        Ok(is_taken)
+    }
+
+    /// Adds the configuration and the suspensions of the caller's own app. False if the cluster did not take all of them.
+    pub(super) async fn put_rules(&self, app: &App) -> Result<bool, Failure> {
+        let mut is_taken = true;
+        for settings in rules(app)? {
+            match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
+                Err(failure) if is_not_built(&failure) => return Ok(false),
+                other => is_taken &= !other?.limits_skipped,
             }
         }
         Ok(is_taken)

@@ -64,7 +64,9 @@ pub(crate) async fn run(
     if args.user.is_some() {
         export.of_user(wanted).await?;
     } else {
-        export.of_app(&Cluster::connect(&scope.own).await?, wanted).await?;
+        export
+            .of_app(&scope.cluster("export a whole app; --user exports what one user may read").await?, wanted)
+            .await?;
     }
     let Export { mut out, conversations, events, .. } = export;
     out.line(&Head { end: Some(End { lines: out.lines - 1 }), ..head() })?;

@@ -48,7 +48,7 @@ pub(crate) async fn run(args: ImportArgs, for_app: Option<&str>, output: Output)
     };
     let mut import = Import {
         args: &args,
-        cluster: Cluster::connect(&scope.own).await?,
+        cluster: scope.cluster("import, with --for-app").await?,
         reader: scope.reader().await?,
         app: scope.app,
         retention_ms,

@@ -80,4 +80,7 @@ pub(crate) struct SizeArgs {
     /// The zones of a new cluster's nodes, assigned in turn: a,b,c
     #[arg(long, value_delimiter = ',')]
     pub(crate) zones: Vec<String>,
+    /// Found a new cluster with all safeguards, and with the operator's key in keys/operator.key
+    #[arg(long)]
+    pub(crate) safeguards: bool,
 }

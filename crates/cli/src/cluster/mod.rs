@@ -136,6 +136,9 @@ impl Folder {
         let dir = dir.canonicalize().map_err(failed)?;
         let lock = lock(&dir)?;
         dev::refuse_if_in_use(&dir)?;
+        if asked.safeguards {
+            layout::safeguards::turn_on(&dir, output)?;
+        }
         let before = layout::open(&dir)?;
         if let Some(file) = &before {
             check(&dir, file, asked, output)?;

@@ -8,9 +8,10 @@ use std::{
 use stentor_cli_core::{api::Api, args::ContextArgs, context, failure::Failure, unix_time};
 use stentor_engine::health::in_short;
 use stentor_proto::{
-    ids::ShardId,
+    ids::{META_SHARD, ShardId},
+    method::admin,
     reason::Reason,
-    v1::{NodeStatus, StatusResponse},
+    v1::{GetSafeguardsRequest, NodeStatus, StatusResponse},
 };
 
 use super::finding::{Finding, State};
@@ -44,7 +45,22 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
     findings.extend(cluster.restoring.then(unfinished_restore));
     // It answered somewhere between the two moments.
     findings.push(clocks(&cluster, began + start.elapsed().as_millis() as i64 / 2, start.elapsed()));
+    if cluster.shards.iter().any(|shard| shard.shard == META_SHARD.0 && shard.quorum) {
+        findings.extend(safeguards(&api).await);
+    }
     findings
+}
+
+/// `None` if the brokers are of a release without safeguards.
+async fn safeguards(api: &Api) -> Option<Finding> {
+    let safeguards = api.call::<admin::GetSafeguards>(GetSafeguardsRequest {}).await.ok()?;
+    let off = stentor_cli_admin::safeguards::names(safeguards, false);
+    let figure = if off.is_empty() { "all are on".to_owned() } else { format!("off: {}", off.join(", ")) };
+    let options: Vec<_> = off.iter().map(|name| format!("--{name} on")).collect();
+    Some(Finding::new("safeguards", State::of(false, !off.is_empty()), figure).explained(
+        "Without them, any app's admin can read all apps, and one user can write as fast as a backend.",
+        format!("see in docs/tenants.md what they break, then: stentor admin safeguards {}", options.join(" ")),
+    ))
 }
 
 fn unfinished_restore() -> Finding {
@@ -65,6 +81,12 @@ fn no_answer(api: &Api, failure: Failure) -> Finding {
     if refusal.reason == Reason::TokenExpired.code() && api.renews() {
         return Finding::new("clocks", State::Problem, figure)
             .explained("This machine's clock is behind that of the cluster.", CLOCK_REMEDY);
+    }
+    if refusal.reason == Reason::OperatorOnly.code() {
+        return Finding::new("cluster", State::Problem, figure).explained(
+            "An app's admin cannot check the cluster.",
+            "use --app operator with the operator's --signing-key",
+        );
     }
     Finding::new("cluster", State::Problem, figure)
         .explained("Nobody can look after it.", "start its brokers, or name another --server, --ca or --signing-key")

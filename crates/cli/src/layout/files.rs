@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde::Serialize;
-use stentor_broker::BrokerConfig;
+use stentor_broker::{BrokerConfig, KeySource};
 use stentor_cli_core::{
     cluster_file::{self, ClusterFile, Node, Role},
     failure::Failure,
@@ -55,6 +55,11 @@ impl Config {
         let tls = match self {
             Self::Broker(config) => {
                 detach(folder, &mut config.data_dir);
+                for app in &mut config.apps {
+                    if let KeySource::Path(path) = &mut app.keys {
+                        detach(folder, path);
+                    }
+                }
                 &mut config.tls
             }
             Self::Gateway(config) => {

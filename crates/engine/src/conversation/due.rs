@@ -15,7 +15,7 @@ use crate::{
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop},
     rows::{MOST, Rows},
-    rules::LEVEL_4,
+    rules::{LEVEL_4, LEVEL_5},
     state,
 };
 
@@ -24,12 +24,21 @@ const VANISH: u64 = 256;
 
 /// The time of what has this number has come.
 pub fn due(app: &AppId, conversation: &ConversationId, at_ms: u64, no: u64) -> Command {
-    command::of(app, conversation.as_str(), Op::Due(Due { at_ms, no }))
+    command::of(app, conversation.as_str(), Op::Due(Due { at_ms, no, ..Due::default() }))
+}
+
+/// The time of a scheduled message has come while its author is suspended. It stays, marked as refused.
+pub fn due_while_suspended(app: &AppId, conversation: &ConversationId, at_ms: u64, no: u64) -> Command {
+    command::of(app, conversation.as_str(), Op::Due(Due { at_ms, no, suspended: true }))
 }
 
 impl Operation for Due {
     const SCOPE: Scope = Scope::Conversation;
     const SINCE: ApplyLevel = LEVEL_4;
+
+    fn since(&self) -> ApplyLevel {
+        if self.suspended { LEVEL_5 } else { LEVEL_4 }
+    }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
         visit(entity.head());
@@ -43,7 +52,7 @@ impl Operation for Due {
         let row = state::read::<DueRow>(txn.rows, &key)?.cloned();
         let Some(row) = row.filter(|_| self.at_ms <= txn.ctx.stamp.0) else { return Ok(Outcome::Done) };
         if row.item.is_some() {
-            return Ok(send_now(txn, &entity, self.no, (key, row))?);
+            return Ok(send_now(txn, &entity, self, (key, row))?);
         }
         vanish(txn, &entity, &head, (key, row))?;
         Ok(Outcome::Done)
@@ -54,12 +63,15 @@ impl Operation for Due {
 fn send_now<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,
-    no: u64,
+    &Due { no, suspended, .. }: &Due,
     (key, mut row): (RowKey, DueRow),
 ) -> Result<Outcome, ApplyError> {
     let mut details = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
     let run = SendRun { actor: row.actor.clone(), items: row.item.iter().cloned().collect(), ..SendRun::default() };
-    let outcome = send::apply(txn, &run)?.pop().unwrap_or(Outcome::Done);
+    let outcome = match suspended {
+        true => Outcome::refused(Reason::UserSuspended),
+        false => send::apply(txn, &run)?.pop().unwrap_or(Outcome::Done),
+    };
     // All was read that this needs, so that nothing is sent twice.
     txn.rows.remove(&key);
     match outcome {

@@ -81,6 +81,9 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Revoked | Kind::AppRevoked => RevokedRow { revoked: vec![Revoke { user, ..Default::default() }] }.into(),
         Kind::Retention => RetentionRow::default().into(),
         Kind::AppConfig => AppConfigRow::default().into(),
+        Kind::Suspended => internal::SuspendedRow {
+            suspensions: vec![stentor_proto::v1::Suspension { user: USER.into(), ..Default::default() }]
+        }.into(),
         Kind::Applied => AppliedRow::default().into(),
         Kind::Scrub => ScrubRow { blocks: vec![user], ..Default::default() }.into(),
     })
@@ -155,6 +158,7 @@ fn erasure_follows_the_table() {
             command::forget(&app, &tea, &user, Step::Leave(ForgetParticipant::default())),
             command::forget(&app, &tea, &user, Step::Rows(ForgetRows { rows: rows.collect() })),
             command::forget_user(&app, &user, under(Entity::user("app", USER).as_bytes())),
+            command::lift_suspension(&AppId::new("x").unwrap(), &user),
         ]
     });
     for (kind, row) in samples() {
@@ -166,7 +170,7 @@ fn erasure_follows_the_table() {
         match erasure {
             Erasure::ByKey(_) | Erasure::Owned => assert_eq!(left, None, "{kind:?}"),
             Erasure::NoName | Erasure::OnLeave | Erasure::Stays => assert!(left.is_some(), "{kind:?}"),
-            Erasure::Scan(_) => {}
+            Erasure::Scan(_) | Erasure::Lifted => {}
             Erasure::Marked => panic!("{kind:?} holds no events"),
         }
     }

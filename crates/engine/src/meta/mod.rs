@@ -6,6 +6,7 @@ pub(crate) mod fence_brokers;
 pub(crate) mod join_broker;
 pub(crate) mod mark_initialized;
 pub(crate) mod note_backup;
+mod policy;
 pub(crate) mod put_app;
 pub(crate) mod put_app_config;
 pub(crate) mod put_broker;
@@ -13,16 +14,21 @@ pub(crate) mod put_cluster;
 pub(crate) mod put_gossip_key;
 pub(crate) mod put_placement;
 pub(crate) mod put_retention;
+pub(crate) mod put_safeguards;
 pub(crate) mod raise_level;
 pub(crate) mod remove_app;
 pub(crate) mod revoke;
 pub(crate) mod set_restore_state;
+pub(crate) mod suspend;
+#[cfg(test)]
+mod tenant_tests;
 
 use stentor_proto::{
     ids::{Incarnation, ReplicaId},
     internal::{BrokerRow, ShardPlacement},
 };
 
+pub use self::suspend::{find_suspension, is_in_force};
 use crate::key::{Entity, Kind, RowKey};
 
 /// The directories that found a cluster all have this number.
@@ -46,6 +52,11 @@ pub fn retention_key(app: &str) -> RowKey {
 /// The row of an app's configuration.
 pub fn app_config_key(app: &str) -> RowKey {
     Entity::meta().key(Kind::AppConfig, &[app.as_bytes()])
+}
+
+/// The row of an app's suspended users.
+pub fn suspended_key(app: &str) -> RowKey {
+    Entity::meta().key(Kind::Suspended, &[app.as_bytes()])
 }
 
 /// A broker's row.

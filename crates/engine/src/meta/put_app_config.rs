@@ -3,17 +3,17 @@
 use stentor_proto::{
     Message,
     ids::{AppId, ApplyLevel},
-    internal::{AppConfigRow, Command, PutAppConfig, command::Op},
+    internal::{AppConfigRow, AppRow, Command, PutAppConfig, command::Op},
     reason::Reason,
     v1::{AppConfig, Refusal},
 };
 
-use super::app_config_key;
+use super::{app_config_key, app_key, policy};
 use crate::{
-    apply::{ApplyError, Txn},
+    apply::Txn,
     command,
     effect::Outcome,
-    operation::{Operation, Scope, id},
+    operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_5, Rules},
     state,
@@ -24,8 +24,17 @@ const MAX_CONFIG_BYTES: usize = 16 * 1024;
 
 /// Replaces the sections that are set in `config`.
 pub fn put_app_config(app: &AppId, config: AppConfig) -> Command {
+    of(app, config, false)
+}
+
+/// Adds the sections of a backup that the app lacks.
+pub fn restore_app_config(app: &AppId, config: AppConfig) -> Command {
+    of(app, config, true)
+}
+
+fn of(app: &AppId, config: AppConfig, restored: bool) -> Command {
     let (app, config) = (command::bytes(app.as_str()), Some(Box::new(config)));
-    command::of_meta(Op::PutAppConfig(PutAppConfig { app, config }))
+    command::of_meta(Op::PutAppConfig(PutAppConfig { app, config, restored }))
 }
 
 impl Operation for PutAppConfig {
@@ -38,10 +47,23 @@ impl Operation for PutAppConfig {
         Reason::Malformed.at_most("config", bytes, MAX_CONFIG_BYTES, "bytes")
     }
 
-    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
-        let key = app_config_key(command::text(&self.app));
-        let old = state::read::<AppConfigRow>(txn.rows, &key)?.and_then(|row| row.config.clone()).unwrap_or_default();
+    fn check_content(&self, rules: &Rules) -> Result<(), Refusal> {
+        let policy = self.config.as_ref().and_then(|config| config.policy.as_ref());
+        policy.map_or(Ok(()), |it| policy::check(it, rules))
+    }
+
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let app = command::text(&self.app);
         let new = self.config.as_deref().cloned().unwrap_or_default();
+        // Rules from a backup or from the brokers' configuration come before the keys. Any other row without its app would
+        // belong to the next app of that name.
+        let precedes_keys = self.restored || new.tokens.as_ref().is_some_and(|rules| rules.configured);
+        if !precedes_keys && state::read::<AppRow>(txn.rows, &app_key(app))?.is_none() {
+            return Err(Reason::WrongApp.into());
+        }
+        let key = app_config_key(app);
+        let old = state::read::<AppConfigRow>(txn.rows, &key)?.and_then(|row| row.config.clone()).unwrap_or_default();
+        let (new, old) = if self.restored { (old, new) } else { (new, old) };
         let config = AppConfig {
             policy: new.policy.or(old.policy),
             tokens: new.tokens.or(old.tokens),

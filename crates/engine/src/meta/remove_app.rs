@@ -1,12 +1,13 @@
-//! The last step of an app's removal: removes its keys, retention and configuration. Revocations stay until they expire.
+//! The last step of an app's removal: removes its keys and all its settings, so that the next app of that name inherits
+//! nothing.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel},
-    internal::{Command, RemoveApp, command::Op},
+    internal::{Command, RemoveApp, RevokedRow, command::Op},
     reason::Reason,
 };
 
-use super::{app_config_key, app_key, retention_key};
+use super::{app_config_key, app_key, app_revoked_key, retention_key, revoked_key, suspended_key};
 use crate::{
     apply::{APP_REMOVAL, ApplyError, Txn},
     command,
@@ -14,9 +15,10 @@ use crate::{
     operation::{Operation, Scope, id},
     rows::Rows,
     rules::Rules,
+    state,
 };
 
-/// Removes an app's keys, retention and configuration.
+/// Removes an app's keys, retention, configuration, suspensions and revocations.
 pub fn remove_app(app: &AppId) -> Command {
     command::of_meta(Op::RemoveApp(RemoveApp { app: command::bytes(app.as_str()) }))
 }
@@ -31,6 +33,12 @@ impl Operation for RemoveApp {
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let app = command::text(&self.app);
+        if let Some(mut row) = state::read::<RevokedRow>(txn.rows, &revoked_key())?.cloned() {
+            row.revoked.retain(|revoke| revoke.app != self.app);
+            txn.rows.put(revoked_key(), row.into());
+        }
+        txn.rows.remove(&app_revoked_key(app));
+        txn.rows.remove(&suspended_key(app));
         txn.rows.remove(&app_key(app));
         txn.rows.remove(&retention_key(app));
         txn.rows.remove(&app_config_key(app));

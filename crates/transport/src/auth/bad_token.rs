@@ -59,6 +59,9 @@ pub enum BadToken {
     /// It was valid, and must be verified again under its app's new rules.
     #[error("the app's token rules have changed; connect again")]
     RulesChanged,
+    /// Its user is suspended until this time in ms; 0: until that is lifted.
+    #[error("{}", Reason::UserSuspended.text())]
+    Suspended(u64),
 }
 
 /// The meaning of a claim; an app can rename some.
@@ -96,6 +99,7 @@ impl From<BadToken> for Refusal {
             BadToken::Expired => Reason::TokenExpired,
             BadToken::Revoked | BadToken::KeyRemoved => Reason::TokenRevoked,
             BadToken::WrongApp => Reason::WrongApp,
+            BadToken::Suspended(until_ms) => return Reason::UserSuspended.until(until_ms),
             BadToken::RulesChanged => Reason::Unavailable,
             _ => Reason::Unauthenticated,
         };

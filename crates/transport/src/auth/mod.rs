@@ -8,6 +8,7 @@ mod jwt;
 mod mint;
 pub(crate) mod revoked;
 mod signed;
+pub mod suspended;
 pub mod token;
 pub mod token_rules;
 mod unknown_keys;

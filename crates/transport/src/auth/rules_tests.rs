@@ -22,7 +22,7 @@ impl Provider {
         let key = crate::jwks::of_pem("k", &self.0.public_key_pem()).unwrap();
         let policy = Some(stentor_proto::v1::Policy { guests: true, ..Default::default() });
         let config = Some(AppConfig { tokens: Some(rules), policy, ..AppConfig::default() });
-        AppInfo { app: name.into(), keys: vec![key], config }
+        AppInfo { app: name.into(), keys: vec![key], config, ..AppInfo::default() }
     }
 
     fn keys(&self, rules: TokenRules) -> Keys {

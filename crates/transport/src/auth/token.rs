@@ -233,7 +233,10 @@ impl Keys {
         }
         self.check_rules(&jwt, &caller)?;
         self.check_guest(&caller)?;
-        if self.is_revoked(&caller, now_s) { Err(BadToken::Revoked) } else { Ok(caller) }
+        if self.is_revoked(&caller, now_s) {
+            return Err(BadToken::Revoked);
+        }
+        super::suspended::check(&self.apps, &caller, now_s).map(|()| caller)
     }
 
     /// Whether a token that was good still is.
@@ -250,6 +253,7 @@ impl Keys {
         if self.is_revoked(caller, now_s) {
             return Err(BadToken::Revoked);
         }
+        super::suspended::check(&self.apps, caller, now_s)?;
         if *self.rules.of(caller.app.as_str()) == caller.mark.rules { Ok(()) } else { Err(BadToken::RulesChanged) }
     }
 

@@ -33,7 +33,7 @@ fn app(name: &str, kid: &str, algorithm: &str, public_pem: &str) -> AppInfo {
         public_key_pem: public_pem.to_owned().into(),
         dev: true,
     };
-    AppInfo { app: name.into(), keys: vec![key], config: None }
+    AppInfo { app: name.into(), keys: vec![key], ..AppInfo::default() }
 }
 
 #[test]

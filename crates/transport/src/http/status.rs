@@ -115,6 +115,8 @@ fn code(reason: Reason) -> Code {
     use Reason::*;
     match reason {
         Internal => Code::Internal,
+        OperatorOnly | UserSuspended => Code::PermissionDenied,
+        TooManySuspensions => Code::ResourceExhausted,
         Unavailable | Draining | UnknownKey => Code::Unavailable,
         OutcomeUnknown => Code::DeadlineExceeded,
         Overloaded | RateLimited | TooManyParticipants | TooManyConversations | TooManyDevices | TooManyStays

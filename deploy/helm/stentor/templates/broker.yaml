@@ -26,6 +26,10 @@ data:
     [bootstrap]
     cluster_id = {{ .Values.cluster.id | default (printf "%s-%s" .Release.Namespace .Release.Name) | toJson }}
     shards = {{ int .Values.cluster.shards }}
+    {{- if include "stentor.hasCommands" . }}
+    isolate_apps = {{ dig "isolateApps" true .Values.cluster }}
+    people_rates = {{ dig "peopleRates" true .Values.cluster }}
+    {{- end }}
     {{- end }}
 {{- $rules := list }}
 {{- if $guarded }}

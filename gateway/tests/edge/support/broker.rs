@@ -347,7 +347,7 @@ impl World {
             public_key_pem: state.public_pem.clone().into(),
             dev: true,
         };
-        let app = |app: &str, keys| AppInfo { app: app.into(), keys, config: None };
+        let app = |app: &str, keys| AppInfo { app: app.into(), keys, ..AppInfo::default() };
         let broker = |broker| internal::BrokerInfo { broker, name: format!("broker-{broker}"), ..Default::default() };
         PlacementView {
             safeguards: None,

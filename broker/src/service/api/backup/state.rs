@@ -5,18 +5,19 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::try_join_all;
-use stentor_engine::{command, rescue::floor};
+use stentor_engine::{command, meta::is_in_force, rescue::floor, rules::LEVEL_5};
 use stentor_proto::{
     Bytes,
     ids::{AppId, META_SHARD},
     internal::{Command, Lineage, Revoke, SigningKey},
     reason::Reason,
     v1::{
-        AppSettings, BackupLineage, FindConversationsRequest, GetBackupStateResponse, Refusal, RestoreSettingsResponse,
-        Revocation, SetRestoreStateRequest, SetRestoreStateResponse,
+        AppConfig, AppSettings, BackupLineage, FindConversationsRequest, GetBackupStateResponse, Refusal,
+        RestoreSettingsResponse, Revocation, SetRestoreStateRequest, SetRestoreStateResponse,
     },
 };
 use stentor_transport::{for_app::OPERATOR_APP, token::Claims};
+use tonic::metadata::MetadataMap;
 
 use crate::{
     node::{
@@ -27,7 +28,7 @@ use crate::{
     service::api::{Api, apps, inspect},
 };
 
-/// Revocations of one call.
+/// Revocations of one call, and suspensions.
 const MAX_REVOCATIONS: usize = 256;
 
 pub(super) fn stored(BackupLineage { id, series, inherited_ms }: BackupLineage) -> Lineage {
@@ -39,9 +40,10 @@ pub(crate) fn get(node: &Node) -> Result<GetBackupStateResponse, Refusal> {
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let mut names: BTreeSet<String> = view.apps.iter().map(|app| app.app.clone()).collect();
     names.extend(view.retentions.keys().chain(view.revoked.iter().map(|revoke| &revoke.app)).map(|app| text(app)));
+    names.extend(view.configs.keys().chain(view.suspensions.keys()).map(|app| text(app)));
     let lineage = view.lineage.map(|Lineage { id, series, inherited_ms }| BackupLineage { id, series, inherited_ms });
     let apps = names.into_iter().map(|app| settings(&view, app, node.wall_ms())).collect();
-    Ok(GetBackupStateResponse { apps, lineage, restoring: view.restoring })
+    Ok(GetBackupStateResponse { apps, lineage, restoring: view.restoring, safeguards: Some(view.safeguards) })
 }
 
 fn settings(view: &MetaView, app: String, now_ms: u64) -> AppSettings {
@@ -55,7 +57,10 @@ fn settings(view: &MetaView, app: String, now_ms: u64) -> AppSettings {
         until_ms: revoke.until_ms,
     });
     let (revocations, retention_ms) = (revocations.collect(), view.retention_ms(app.as_bytes()));
-    AppSettings { app, keys, retention_ms, revocations }
+    let suspensions = view.suspensions.get(app.as_bytes()).into_iter().flatten();
+    let suspensions = suspensions.filter(|it| is_in_force(it, now_ms)).cloned().collect();
+    let config = view.configs.get(app.as_bytes()).cloned();
+    AppSettings { app, keys, retention_ms, revocations, config, suspensions }
 }
 
 /// Starts or ends a restore. A start is refused in a cluster that is in use, whose timers must not stop.
@@ -95,11 +100,18 @@ async fn skip_seqs(node: &Node, view: &MetaView) -> Result<(), Refusal> {
 pub(crate) async fn restore_settings(
     api: &Api,
     admin: &Claims,
-    is_operator: bool,
+    metadata: &MetadataMap,
     settings: AppSettings,
 ) -> Result<RestoreSettingsResponse, Refusal> {
     let (node, app) = (&api.node, AppId::from_field("app", &settings.app)?);
     Reason::Malformed.at_most("revocations", settings.revocations.len(), MAX_REVOCATIONS, "entries")?;
+    Reason::Malformed.at_most("suspensions", settings.suspensions.len(), MAX_REVOCATIONS, "entries")?;
+    if settings.config.is_some() || !settings.suspensions.is_empty() {
+        api.handlers().check_level(LEVEL_5)?;
+    }
+    let (is_operator, mut config) = (api.is_operator(metadata), settings.config.unwrap_or_default());
+    config.tokens.iter().try_for_each(stentor_transport::token_rules::validate)?;
+    let limits_skipped = !api.may_set_limits(metadata) && config.limits.take().is_some();
     let in_use = has_conversations(api, admin, &app).await?;
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let exists = view.apps.iter().any(|known| known.app == app.as_str());
@@ -123,10 +135,19 @@ pub(crate) async fn restore_settings(
     }
     if !in_use || app == admin.app || is_operator {
         commands.extend(settings.revocations.into_iter().map(|revocation| revoke(&app, revocation)));
+        commands.extend(settings.suspensions.into_iter().map(|it| command::restore_suspension(&app, it)));
+        commands.extend(sections(config).map(|section| command::restore_app_config(&app, section)));
     }
     commands.iter().try_for_each(command::validate)?;
     try_join_all(commands.into_iter().map(|command| propose(node, command))).await?;
-    Ok(RestoreSettingsResponse { in_use })
+    Ok(RestoreSettingsResponse { in_use, limits_skipped })
+}
+
+/// Each section by itself: together they may exceed the size of one command.
+fn sections(AppConfig { policy, tokens, limits }: AppConfig) -> impl Iterator<Item = AppConfig> {
+    let none = AppConfig::default;
+    let all = [AppConfig { policy, ..none() }, AppConfig { tokens, ..none() }, AppConfig { limits, ..none() }];
+    all.into_iter().filter(move |section| *section != none())
 }
 
 fn revoke(app: &AppId, Revocation { token, user, device, issued_ms, until_ms }: Revocation) -> Command {

@@ -1,0 +1,31 @@
+//! Reads and changes the cluster's safeguards. Both run on the leader of the meta shard.
+
+use stentor_engine::{command, meta::cluster_key, rows::Row, rules::LEVEL_5};
+use stentor_proto::{
+    reason::Reason,
+    v1::{Refusal, Safeguards, SetSafeguardsRequest},
+};
+
+use super::{Api, meta};
+use crate::node::Node;
+
+/// The stored safeguards, by a linearizable read.
+pub(super) async fn get(node: &Node) -> Result<Safeguards, Refusal> {
+    match meta::read(node, cluster_key()).await? {
+        Some(Row::Cluster(row)) => Ok(row.safeguards.unwrap_or_default()),
+        _ => Err(Reason::Unavailable.refusal()),
+    }
+}
+
+/// Changes those that are set, and returns the result.
+pub(super) async fn set(api: &Api, request: SetSafeguardsRequest) -> Result<Safeguards, Refusal> {
+    api.handlers().check_level(LEVEL_5)?;
+    if request.isolate_apps == Some(true) && api.node.operator_keys.lock().is_empty() {
+        return Err(Reason::NoOperator.with(
+            "`isolateApps` would lock out every admin: first name a readable key of the app `operator` in `[[apps]]` of \
+             all brokers",
+        ));
+    }
+    meta::write(&api.node, command::put_safeguards(request)).await?;
+    get(&api.node).await
+}

@@ -1,0 +1,53 @@
+//! `stentor admin apps` and `remove-app`.
+
+use std::time::Duration;
+
+use serde_json::json;
+use stentor_cli_core::{api::Api, failure::Failure, output::Output};
+use stentor_proto::{
+    ids::AppId,
+    method::admin,
+    reason::Reason,
+    v1::{App, ListAppsRequest, RemoveAppRequest},
+};
+
+/// Passes over all shards before a removal gives up.
+const MAX_PASSES: u32 = 20;
+/// Between two passes: gateways hear of withdrawn keys, and writes that are under way arrive.
+const PASS_DELAY: Duration = Duration::from_secs(1);
+
+/// Prints the apps that the caller may see.
+pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
+    let apps = api.call::<admin::ListApps>(ListAppsRequest {}).await?.apps;
+    let kids = |app: &App| app.keys.iter().map(|key| key.kid.clone()).collect::<Vec<_>>();
+    if output.json() {
+        return apps.iter().try_for_each(|app| output.value(&json!({ "app": app.app, "keys": kids(app) })));
+    }
+    output.table(&["app", "keys"], apps.iter().map(|app| vec![app.app.clone(), kids(app).join(" ")]))
+}
+
+/// Repeats passes until the app is gone.
+pub(super) async fn remove(api: &Api, app: String, output: Output) -> Result<(), Failure> {
+    AppId::new(&app)?;
+    // The call itself takes a misspelled app for one that is gone already.
+    if api.call::<admin::ListApps>(ListAppsRequest {}).await?.apps.iter().all(|known| known.app != app) {
+        return Err(Failure::Refused(Reason::WrongApp.with(format!("`admin apps` lists no app `{app}`"))));
+    }
+    output.news(&format!("removing the app `{app}` with its conversations, users and settings"));
+    let mut request = RemoveAppRequest { app, ..RemoveAppRequest::default() };
+    let (mut conversations, mut users, mut passes) = (0_u64, 0_u64, 0);
+    while passes < MAX_PASSES {
+        let part = api.call::<admin::RemoveApp>(request.clone()).await?;
+        (conversations, users) = (conversations + part.conversations, users + part.users);
+        if part.removed {
+            let value = json!({ "app": request.app, "removed": true, "conversations": conversations, "users": users });
+            return output.result(&value, &format!("removed {conversations} conversations and {users} users"));
+        }
+        request.after = part.next;
+        if request.after.is_empty() {
+            passes += 1;
+            tokio::time::sleep(PASS_DELAY).await;
+        }
+    }
+    Err(Failure::failed(format_args!("the app still receives data after {MAX_PASSES} passes: stop its writers first")))
+}

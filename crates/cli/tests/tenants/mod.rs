@@ -1,0 +1,104 @@
+//! Tests the three levels of callers, the safeguards, and what an admin does to an app and its users.
+
+mod isolation;
+mod removal;
+mod settings;
+mod suspension;
+
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
+
+use serde_json::{Value, json};
+use stentor_transport::{grpc, token};
+
+use crate::{
+    api::ways::{Answer, Way},
+    support::{DEADLINE, Ended, brokers::eventually, processes::Processes},
+};
+
+/// A cluster that is founded with all safeguards. It returns once the operator's key is accepted.
+fn isolated(brokers: &str) -> Processes {
+    let cluster = Processes::with(&["--safeguards", "--brokers", brokers, "--shards", "2"]);
+    eventually("the operator's key is accepted", || {
+        (signed(&cluster, "operator", "admin status").code == 0).then_some(())
+    });
+    cluster
+}
+
+/// Runs a command for the app `demo`. Its words have no blanks.
+fn run(cluster: &Processes, command: &str) -> Ended {
+    cluster.run(&command.split(' ').collect::<Vec<_>>(), b"")
+}
+
+/// Runs a command with the key of another app.
+fn signed(cluster: &Processes, app: &str, command: &str) -> Ended {
+    run(cluster, &format!("{command} --app {app} --signing-key {}/keys/{app}.key", cluster.dir.display()))
+}
+
+/// A token of an app; `who` has options of `stentor token`.
+fn token_of(cluster: &Processes, app: &str, who: &str) -> String {
+    signed(cluster, app, &format!("token {who}")).well().stdout.trim().to_owned()
+}
+
+/// Calls through the first gateway.
+fn way(cluster: &Processes, token: String) -> Way {
+    Way::Http(grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), token)
+}
+
+fn refused(reason: &str) -> Answer {
+    Err(reason.to_owned())
+}
+
+/// Repeats a call until its answer is as wanted: nodes follow the meta shard a moment later.
+async fn until(way: &Way, call: &str, request: Value, wanted: impl Fn(&Answer) -> bool) -> Answer {
+    let deadline = Instant::now() + DEADLINE;
+    loop {
+        let answer = way.call(call, &request).await;
+        if wanted(&answer) {
+            return answer;
+        }
+        assert!(Instant::now() < deadline, "{call} stays at {answer:?}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// The request of `PutApp` for an app. Its key is created in the cluster's folder at the first use.
+fn put_app(cluster: &Processes, app: &str) -> Value {
+    let file = |extension: &str| cluster.dir.join(format!("keys/{app}.{extension}"));
+    if !file("pub").exists() {
+        let (private, public) = token::generate_key().unwrap();
+        fs::write(file("key"), private).unwrap();
+        fs::write(file("pub"), public).unwrap();
+    }
+    let key = json!({ "kid": app, "algorithm": "EdDSA", "publicKeyPem": fs::read_to_string(file("pub")).unwrap() });
+    json!({ "app": { "app": app, "keys": [key] } })
+}
+
+/// Creates an app as the operator, and returns its admin once all nodes know it.
+async fn create_app(cluster: &Processes, app: &str) -> Way {
+    let operator = way(cluster, token_of(cluster, "operator", "--admin"));
+    assert_eq!(operator.call("Admin/PutApp", &put_app(cluster, app)).await, Ok(json!({})));
+    let token = token_of(cluster, app, "--admin");
+    for node in cluster.nodes() {
+        let name = node["name"].as_str().unwrap();
+        let at = if name.starts_with("broker") { cluster.api(name) } else { cluster.quic(name) };
+        let there = Way::Grpc(grpc::channel(at, &cluster.tls).unwrap(), token.clone());
+        until(&there, "Conversations/List", json!({}), Result::is_ok).await.unwrap();
+    }
+    way(cluster, token)
+}
+
+/// The ids that `admin users --json` has printed, sorted.
+fn user_ids(ended: Ended) -> Vec<String> {
+    let mut ids: Vec<_> = ended.well().rows().iter().map(|row| row["user"].as_str().unwrap().to_owned()).collect();
+    ids.sort_unstable();
+    ids
+}
+
+/// The finding of `doctor --json` about the safeguards.
+fn safeguards_finding(doctor: &Ended) -> Value {
+    let found = doctor.rows().into_iter().find(|finding| finding["check"] == "safeguards");
+    found.unwrap_or_else(|| panic!("{}{}", doctor.stdout, doctor.stderr))
+}

@@ -1,0 +1,93 @@
+//! Suspends a user of an app, or lifts the suspension. Each change drops the app's suspensions that have ended.
+
+use stentor_proto::{
+    ids::{AppId, ApplyLevel, UserId},
+    internal::{AppRow, Command, Suspend, SuspendedRow, command::Op},
+    reason::Reason,
+    v1::{Refusal, Suspension},
+};
+
+use super::{app_key, suspended_key};
+use crate::{
+    apply::Txn,
+    command,
+    effect::Outcome,
+    operation::{Operation, Scope, Stop, id},
+    rows::Rows,
+    rules::{LEVEL_5, Rules},
+    state,
+};
+
+/// Suspended users of one app. Every gateway gets all of them. Frozen: another value needs a new apply level.
+pub(super) const MAX_SUSPENSIONS: usize = 10_000;
+
+/// Suspends a user, replacing an earlier suspension.
+pub fn suspend(app: &AppId, suspension: Suspension) -> Command {
+    of(app, Suspend { suspension: Some(suspension), ..Suspend::default() })
+}
+
+/// Adds a suspension from a backup, unless the user has one.
+pub fn restore_suspension(app: &AppId, suspension: Suspension) -> Command {
+    of(app, Suspend { suspension: Some(suspension), restored: true, ..Suspend::default() })
+}
+
+/// Ends a user's suspension, if there is one.
+pub fn lift_suspension(app: &AppId, user: &UserId) -> Command {
+    let suspension = Some(Suspension { user: user.to_string(), ..Suspension::default() });
+    of(app, Suspend { suspension, lift: true, ..Suspend::default() })
+}
+
+fn of(app: &AppId, suspend: Suspend) -> Command {
+    command::of_meta(Op::Suspend(Suspend { app: command::bytes(app.as_str()), ..suspend }))
+}
+
+/// Whether a suspension has not ended yet.
+pub fn is_in_force(suspension: &Suspension, now_ms: u64) -> bool {
+    suspension.until_ms == 0 || now_ms < suspension.until_ms
+}
+
+/// The user's suspension among those of a row, if it is in force.
+pub fn find_suspension<'a>(all: &'a [Suspension], user: &str, now_ms: u64) -> Option<&'a Suspension> {
+    all.get(position(all, user).ok()?).filter(|found| is_in_force(found, now_ms))
+}
+
+fn position(all: &[Suspension], user: &str) -> Result<usize, usize> {
+    all.binary_search_by(|it| it.user.as_str().cmp(user))
+}
+
+impl Operation for Suspend {
+    const SCOPE: Scope = Scope::Meta;
+    const SINCE: ApplyLevel = LEVEL_5;
+
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
+        id(AppId::check(&self.app))?;
+        let suspension = self.suspension.as_ref().ok_or(Reason::Malformed)?;
+        UserId::check_field("user", suspension.user.as_bytes()).map(drop)
+    }
+
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let (app, now_ms) = (command::text(&self.app), txn.ctx.shown().0);
+        let new = self.suspension.as_ref().ok_or(Reason::Malformed)?;
+        // A row that outlives its app would belong to the next app of that name.
+        if !self.lift && !self.restored && state::read::<AppRow>(txn.rows, &app_key(app))?.is_none() {
+            return Err(Reason::WrongApp.into());
+        }
+        let key = suspended_key(app);
+        let mut all = state::read::<SuspendedRow>(txn.rows, &key)?.cloned().unwrap_or_default().suspensions;
+        all.retain(|old| is_in_force(old, now_ms));
+        match position(&all, &new.user) {
+            Ok(at) if self.lift => drop(all.remove(at)),
+            Ok(_) if self.restored => {}
+            Ok(at) => all[at] = new.clone(),
+            Err(_) if self.lift => {}
+            Err(_) if all.len() >= MAX_SUSPENSIONS => return Err(Reason::TooManySuspensions.into()),
+            Err(at) => all.insert(at, new.clone()),
+        }
+        if all.is_empty() {
+            txn.rows.remove(&key);
+        } else {
+            txn.rows.put(key, SuspendedRow { suspensions: all }.into());
+        }
+        Ok(Outcome::Done)
+    }
+}

@@ -1,0 +1,121 @@
+//! Tests the settings of an app in the meta shard: suspensions, configuration, and their removal with the app.
+
+use bytes::BytesMut;
+use stentor_proto::{
+    ids::{AppId, StampMs, UserId},
+    internal::{Command, SuspendedRow},
+    reason::Reason,
+    v1::{AppConfig, AppLimits, Policy, Suspension},
+};
+
+use super::{app_config_key, suspend::MAX_SUSPENSIONS, suspended_key};
+use crate::{
+    apply::{Context, LEVEL, apply_command},
+    command,
+    effect::{Applied, Outcome},
+    rows::{MemoryRows, Row, Rows},
+};
+
+fn app(name: &str) -> AppId {
+    AppId::new(name).unwrap()
+}
+
+fn apply(rows: &mut MemoryRows, at_ms: u64, command: &Command) -> Outcome {
+    let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(at_ms), level: LEVEL, time_ms: 0 });
+    apply_command(rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
+    out.outcomes.remove(0)
+}
+
+/// The apps `a` and `b`.
+fn two_apps() -> MemoryRows {
+    let mut rows = MemoryRows::default();
+    for name in ["a", "b"] {
+        assert_eq!(apply(&mut rows, 1, &command::put_app(&app(name), Vec::new())), Outcome::Done);
+    }
+    rows
+}
+
+fn suspension(user: &str, until_ms: u64) -> Suspension {
+    Suspension { user: user.into(), since_ms: 1, until_ms }
+}
+
+fn suspended(rows: &MemoryRows) -> Vec<(&str, u64)> {
+    match rows.rows.get(&suspended_key("a")) {
+        Some(Row::Suspended(row)) => row.suspensions.iter().map(|it| (it.user.as_str(), it.until_ms)).collect(),
+        _ => Vec::new(),
+    }
+}
+
+#[test]
+fn a_suspension_is_replaced_lifted_and_dropped_when_it_has_ended() {
+    let (mut rows, a) = (two_apps(), app("a"));
+    for (at_ms, command, expected) in [
+        (1, command::suspend(&a, suspension("bob", 0)), vec![("bob", 0)]),
+        (2, command::suspend(&a, suspension("ann", 50)), vec![("ann", 50), ("bob", 0)]),
+        (3, command::suspend(&a, suspension("ann", 9)), vec![("ann", 9), ("bob", 0)]),
+        (4, command::restore_suspension(&a, suspension("bob", 7)), vec![("ann", 9), ("bob", 0)]),
+        (9, command::lift_suspension(&a, &UserId::new("eve").unwrap()), vec![("bob", 0)]),
+        (9, command::lift_suspension(&a, &UserId::new("bob").unwrap()), vec![]),
+    ] {
+        assert_eq!(apply(&mut rows, at_ms, &command), Outcome::Done);
+        assert_eq!(suspended(&rows), expected);
+    }
+}
+
+#[test]
+fn suspensions_are_counted_per_app() {
+    let mut rows = two_apps();
+    let suspensions = (0..MAX_SUSPENSIONS).map(|n| suspension(&format!("{n:05}"), 9)).collect();
+    rows.put(suspended_key("a"), SuspendedRow { suspensions }.into());
+    let mut suspend = |at_ms, name, user| apply(&mut rows, at_ms, &command::suspend(&app(name), suspension(user, 0)));
+    assert_eq!(suspend(1, "a", "ann"), Outcome::refused(Reason::TooManySuspensions));
+    assert_eq!(suspend(1, "a", "00007"), Outcome::Done, "it has a place already");
+    assert_eq!(suspend(1, "b", "ann"), Outcome::Done);
+    assert_eq!(suspend(9, "a", "ann"), Outcome::Done, "the others have ended");
+}
+
+#[test]
+fn a_removed_app_leaves_no_settings_and_gets_no_late_ones() {
+    let (mut rows, a) = (two_apps(), app("a"));
+    let changes = [command::suspend(&a, suspension("bob", 0)), command::put_app_config(&a, AppConfig::default())];
+    changes.iter().for_each(|change| assert_eq!(apply(&mut rows, 1, change), Outcome::Done));
+    assert_eq!(apply(&mut rows, 2, &command::remove_app(&a)), Outcome::Done);
+    changes.iter().for_each(|late| assert_eq!(apply(&mut rows, 3, late), Outcome::refused(Reason::WrongApp)));
+    assert_eq!(rows.rows.keys().collect::<Vec<_>>(), [&super::app_key("b")]);
+}
+
+#[test]
+fn a_restore_adds_only_the_sections_that_are_missing() {
+    let (mut rows, a) = (two_apps(), app("a"));
+    let policy = |guests| AppConfig { policy: Some(Policy { guests, ..Policy::default() }), ..AppConfig::default() };
+    let with_limits = |config: AppConfig| AppConfig { limits: Some(AppLimits::default()), ..config };
+    apply(&mut rows, 1, &command::put_app_config(&a, policy(false)));
+    apply(&mut rows, 2, &command::restore_app_config(&a, with_limits(policy(true))));
+    let Some(Row::AppConfig(row)) = rows.rows.get(&app_config_key("a")) else { panic!("no row") };
+    assert_eq!(row.config, Some(with_limits(policy(false))));
+}
+
+#[test]
+fn an_invalid_policy_is_refused_with_its_field() {
+    let validate = |policy| {
+        command::validate(&command::put_app_config(
+            &app("a"),
+            AppConfig { policy: Some(policy), ..AppConfig::default() },
+        ))
+    };
+    let devices = |count| Policy { devices_per_kind: [("mobile".into(), count)].into(), ..Policy::default() };
+    assert_eq!(validate(devices(512)), Ok(()));
+    for (field, policy) in [
+        ("addUsers", Policy { add_users: 9, ..Policy::default() }),
+        ("directMessages", Policy { direct_messages: -1, ..Policy::default() }),
+        ("listSubscribers", Policy { list_subscribers: 5, ..Policy::default() }),
+        ("mentionEverybody", Policy { mention_everybody: 5, ..Policy::default() }),
+        ("backendWrittenFields", Policy { backend_written_fields: vec![String::new()], ..Policy::default() }),
+        ("backendOnlyFields", Policy { backend_only_fields: vec!["x".into(); 65], ..Policy::default() }),
+        ("devicesPerKind", devices(0)),
+        ("devicesPerKind", devices(513)),
+    ] {
+        let refusal = validate(policy).unwrap_err();
+        assert!(refusal.reason == "MALFORMED" && refusal.message.contains(field), "{field}: {refusal:?}");
+    }
+}
