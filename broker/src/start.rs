@@ -179,6 +179,7 @@ fn begin(
     node.run(health::run(node.clone()));
     node.run(readiness::catch_up(node.clone(), is_new));
     node.run(space::run(node.clone()));
+    node.run(crate::cluster::quota::run(node.clone()));
     node.run(upgrade::run(node.clone()));
     node.run(gossip_key::keep_key(node.clone()));
     node.run(app_keys::run(node.clone()));

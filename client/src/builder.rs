@@ -120,6 +120,13 @@ impl Builder {
         self
     }
 
+    /// Sets the kind of device, such as `mobile`, for the app's limit on signed-in devices. A kind in the token takes
+    /// precedence.
+    pub fn device_kind(mut self, kind: impl Into<String>) -> Self {
+        self.config.device_kind = kind.into();
+        self
+    }
+
     /// Sets where cursors are stored between runs. By default they are kept in memory.
     pub fn cursors(mut self, cursors: impl CursorStore) -> Self {
         self.cursors = Arc::new(cursors);

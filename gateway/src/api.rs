@@ -2,7 +2,7 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use stentor_api::{Cluster, Receipts, Subscription, until_disowned};
+use stentor_api::{Cluster, RateLimiter, Receipts, Subscription, until_disowned};
 use stentor_engine::effect::Outcome;
 use stentor_gossip::Gossip;
 use stentor_proto::{
@@ -49,7 +49,6 @@ impl Cluster for Core {
         }
         let (token, target) = ForApp::split(bearer)?;
         let caller = self.verify(token)?;
-        self.may_call(&caller.app, &caller.user).map_err(Reason::refusal)?;
         match target {
             None => Ok(caller),
             Some(target) if caller.admin && target.app != caller.app => {
@@ -82,6 +81,14 @@ impl Cluster for Core {
 
     fn safeguards(&self) -> Safeguards {
         Core::safeguards(self)
+    }
+
+    fn rate_limiter(&self) -> &RateLimiter {
+        &self.rates
+    }
+
+    fn rate_limited(&self) {
+        self.metrics.rate_limited.inc();
     }
 
     fn max_body_bytes(&self) -> usize {

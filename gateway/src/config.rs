@@ -6,8 +6,11 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use stentor_engine::limits;
 pub use stentor_engine::rate::Rate as RateLimit;
+use stentor_engine::{
+    limits,
+    rate::{Meter, Rates},
+};
 use stentor_gossip::GossipConfig;
 use stentor_proto::{frame, ids::BrokerId};
 use stentor_telemetry::TracesConfig;
@@ -123,11 +126,11 @@ pub struct GatewayLimits {
     pub max_body_bytes: usize,
     /// How long devices may take to reconnect elsewhere while this gateway drains, in ms.
     pub drain_ms: u32,
-    /// Sends of one device.
+    /// Sends, signals and other writes of one user.
     pub sends: RateLimit,
-    /// Bytes of these frames.
+    /// Their bytes.
     pub send_bytes: RateLimit,
-    /// Calls, subscriptions and cursor moves of one connection, in frames.
+    /// Calls, subscriptions and cursor moves of one user.
     pub calls: RateLimit,
     /// Sessions that one user opens.
     pub sessions: RateLimit,
@@ -146,6 +149,14 @@ impl Default for GatewayLimits {
             calls: limits::CONNECTION_CALLS,
             sessions: limits::USER_SESSIONS,
         }
+    }
+}
+
+impl GatewayLimits {
+    /// The rates of each user at this gateway.
+    pub(crate) fn rates(&self) -> Rates {
+        let sends = Rates::default().with(Meter::Sends, self.sends).with(Meter::SendBytes, self.send_bytes);
+        sends.with(Meter::Calls, self.calls).with(Meter::Sessions, self.sessions)
     }
 }
 

@@ -12,13 +12,11 @@ use std::{
 use arc_swap::ArcSwap;
 use hashbrown::{HashMap, hash_map::Entry};
 use parking_lot::Mutex;
-use stentor_api::Receipts;
+use stentor_api::{RateLimiter, Receipts};
 use stentor_engine::{
     command,
     gossip::{self, Device},
-    limits,
     placement::SlotMap,
-    rate::{Bucket, Buckets},
 };
 use stentor_gossip::Gossip;
 use stentor_proto::{
@@ -36,7 +34,7 @@ use stentor_transport::{
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
-    config::{GatewayConfig, GatewayLimits},
+    config::GatewayConfig,
     fanout::{Place, Topic},
     inbox::{Inbox, Purpose},
     link::Links,
@@ -91,27 +89,6 @@ pub(crate) struct Who {
     pub(crate) device: DeviceId,
 }
 
-/// What devices and users have spent of their rates lately.
-struct Rates {
-    sessions: Buckets<(AppId, UserId)>,
-    sends: Buckets<Who>,
-    send_bytes: Buckets<Who>,
-    /// Calls without a device's connection.
-    calls: Buckets<(AppId, UserId)>,
-}
-
-impl Rates {
-    fn new(limits: &GatewayLimits) -> Self {
-        let most = limits::RATES_REMEMBERED;
-        Self {
-            sessions: Buckets::new(limits.sessions, most),
-            sends: Buckets::new(limits.sends, most),
-            send_bytes: Buckets::new(limits.send_bytes, most),
-            calls: Buckets::new(limits.calls, most),
-        }
-    }
-}
-
 pub(crate) struct Core {
     pub(crate) config: GatewayConfig,
     pub(crate) host: Host,
@@ -133,7 +110,7 @@ pub(crate) struct Core {
     keys: watch::Sender<Arc<Keys>>,
     placed: watch::Sender<bool>,
     sessions: Mutex<HashMap<Who, (SessionNo, Arc<Inbox>)>>,
-    rates: Mutex<Rates>,
+    pub(crate) rates: RateLimiter,
     /// Devices that have gone, each with the moment from which on that is certain.
     left: Mutex<VecDeque<(u64, Departure)>>,
     started: Instant,
@@ -149,7 +126,7 @@ impl Core {
     ) -> Self {
         let keys = Keys::new(Vec::new(), config.development).for_audience(config.token_audience.clone());
         Self {
-            rates: Mutex::new(Rates::new(&config.limits)),
+            rates: RateLimiter::new(config.limits.rates()),
             config,
             host,
             metrics,
@@ -405,38 +382,6 @@ impl Core {
     /// Whether no proposal waits for an answer.
     pub(crate) fn is_idle(&self) -> bool {
         self.view.load().shards.values().all(|shard| shard.lock().is_idle())
-    }
-
-    /// Whether a user may open one more session here now.
-    pub(crate) fn may_open(&self, who: &Who) -> Result<(), Reason> {
-        let user = (who.app.clone(), who.user.clone());
-        if self.rates.lock().sessions.take(user, 1, self.now_ms()) {
-            return Ok(());
-        }
-        self.metrics.rate_limited.inc();
-        Err(Reason::RateLimited)
-    }
-
-    /// Whether a user may make one more call here now.
-    pub(crate) fn may_call(&self, app: &AppId, user: &UserId) -> Result<(), Reason> {
-        if self.rates.lock().calls.take((app.clone(), user.clone()), 1, self.now_ms()) {
-            return Ok(());
-        }
-        self.metrics.rate_limited.inc();
-        Err(Reason::RateLimited)
-    }
-
-    /// What a device has left of its sends and their bytes, for its session to keep.
-    pub(crate) fn lend_rates(&self, who: &Who) -> (Bucket, Bucket) {
-        let (mut rates, now_ms) = (self.rates.lock(), self.now_ms());
-        (rates.sends.lend(who, now_ms), rates.send_bytes.lend(who, now_ms))
-    }
-
-    /// Takes back what [`Self::lend_rates`] gave.
-    pub(crate) fn return_rates(&self, who: &Who, sends: Bucket, send_bytes: Bucket) {
-        let (mut rates, now_ms) = (self.rates.lock(), self.now_ms());
-        rates.sends.give_back(who.clone(), sends, now_ms);
-        rates.send_bytes.give_back(who.clone(), send_bytes, now_ms);
     }
 
     /// A session was opened: it ends an older one of its device on this gateway. Refused when it is the older one.

@@ -74,6 +74,8 @@ pub(crate) enum Purpose {
     Start { shard: ShardId, streams: Vec<u32> },
     /// Whether the user may write where he signals.
     Signal { signal: v1::Signal },
+    /// Whether the device is still signed in.
+    SignIn,
     /// A page of the user's conversations, for a resume.
     Conversations,
 }

@@ -129,6 +129,9 @@ reasons! {
     UserSuspended = 121, "USER_SUSPENDED", false, "the user is suspended";
     TooManySuspensions = 122, "TOO_MANY_SUSPENSIONS", false, "the app has reached the limit of 10,000 suspended users";
     NoOperator = 123, "NO_OPERATOR", false, "the brokers have no key of the app `operator`, so nobody could administer the cluster";
+    TooManyConnections = 130, "TOO_MANY_CONNECTIONS", true, "the user or the app has reached its limit of connections at this gateway";
+    StorageQuota = 131, "STORAGE_QUOTA", true, "the app has reached its storage quota; new data is refused until there is space";
+    DeviceSignedOut = 132, "DEVICE_SIGNED_OUT", false, "this device was signed out because the user signed in on another device of its kind";
     RecipientErased = 150, "RECIPIENT_ERASED", false, "the other user of the direct conversation was erased; create it again to reach a new user with that id";
     BadFields = 170, "BAD_FIELDS", false, "a custom field is invalid, or there are more than 32, or more than 2 KiB of `fields` and `entities`";
     MentionDenied = 171, "MENTION_DENIED", false, "the app's policy does not allow the user's role to mention everybody";

@@ -16,6 +16,7 @@ pub(crate) mod moves;
 pub(crate) mod open_replicas;
 pub(crate) mod parking;
 pub(crate) mod peers;
+pub(crate) mod quota;
 pub(crate) mod readiness;
 pub(crate) mod remove_replicas;
 pub(crate) mod replication;

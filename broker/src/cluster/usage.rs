@@ -43,7 +43,7 @@ pub(crate) async fn collect(node: &Node, max_age: Duration) -> Usage {
     if is_old || !reached.iter().all(|peer| was_asked(node, *peer)) {
         let answers = reached.iter().map(|&peer| async move {
             let mut client = PeerClient::new(node.links.channel(peer)?);
-            let answer = tokio::time::timeout(REQUEST_TIMEOUT, client.disk_usage(DiskUsageRequest {})).await;
+            let answer = tokio::time::timeout(REQUEST_TIMEOUT, client.disk_usage(DiskUsageRequest::default())).await;
             Some((peer, answer.ok()?.ok()?.into_inner()))
         });
         let answers = join_all(answers.collect::<Vec<_>>()).await;

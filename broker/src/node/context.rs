@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Durat
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use stentor_api::Receipts;
+use stentor_api::{RateLimiter, Receipts};
 use stentor_engine::health::{Health, NEWS};
 use stentor_gossip::Gossip;
 use stentor_proto::{
@@ -20,7 +20,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{meta_view::Meta, move_state::Moves, space::LowBrokers};
+use super::{meta_view::Meta, move_state::Moves, quota::AppBytes, space::LowBrokers};
 use crate::{
     base::{
         clocks::Clocks, config::BrokerConfig, environment::Environment, levels::Levels, metrics::Metrics, raft::LEASE,
@@ -49,6 +49,9 @@ pub(crate) struct Node {
     pub(crate) unknown_keys: UnknownKeys,
     pub(crate) moves: Moves,
     pub(crate) low_brokers: LowBrokers,
+    pub(crate) app_bytes: AppBytes,
+    /// Of callers at this broker's API port.
+    pub(crate) rates: RateLimiter,
     /// Held while a replica is removed: nobody opens one meanwhile.
     pub(crate) removing: RwLock<()>,
     pub(crate) gossip: Gossip,
@@ -124,6 +127,8 @@ impl Node {
             unknown_keys: UnknownKeys::default(),
             moves: Moves::default(),
             low_brokers: LowBrokers::default(),
+            app_bytes: AppBytes::default(),
+            rates: RateLimiter::default(),
             removing: RwLock::default(),
             gossip,
             receipts: Receipts::default(),

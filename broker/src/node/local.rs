@@ -14,7 +14,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{Node, space};
+use super::{Node, quota, space};
 use crate::{
     query::{dispatch, reader::NotRead},
     replica::{batcher::not_leader, replicas::Replicas, shard::HostedShard},
@@ -57,6 +57,9 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     if space::refuses(node, &hosted, &decoded, command.len()) {
         node.metrics.disk_full_refusals.inc();
         return Err(Unfit::Refused(Reason::DiskFull));
+    }
+    if quota::refuses(node, &decoded) {
+        return Err(Unfit::Refused(Reason::StorageQuota));
     }
     let outcomes = command::outcomes(&decoded);
     let open = matches!(decoded.op, Some(Op::OpenSession(_))).then_some(decoded);

@@ -4,6 +4,7 @@ pub(crate) mod context;
 pub(crate) mod local;
 pub(crate) mod meta_view;
 pub(crate) mod move_state;
+pub(crate) mod quota;
 pub(crate) mod refusals;
 pub(crate) mod router;
 pub(crate) mod space;

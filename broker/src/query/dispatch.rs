@@ -172,9 +172,13 @@ pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, at: Circumstan
 /// The session that a command would open, if that goes on: its device has connected again, and nothing is to be written.
 /// `None` if it is new, or if this replica cannot say.
 pub(crate) async fn running_session(hosted: &HostedShard, command: &Command) -> Option<Outcome> {
-    let (user, device, nonce) = user::opened(command)?;
-    let running = async || match &hosted.reader.rows(vec![user.clone(), device.clone()]).await.ok()?[..] {
-        [user, Some(Row::Device(row))] if row.nonce == nonce => {
+    let (keys, open) = user::opened(command)?;
+    let running = async || match &hosted.reader.rows(keys.clone()).await.ok()?[..] {
+        [user, Some(Row::Device(row)), rest @ ..] if row.nonce == open.nonce => {
+            let limits = if let [Some(Row::UserLimits(limits))] = rest { Some(limits) } else { None };
+            if !user::sign_in::is_settled(open, row, limits) {
+                return None;
+            }
             let status = if let Some(Row::User(user)) = user { user.status.clone() } else { None };
             Some(Outcome::SessionOpened { session_no: SessionNo(row.session_no), status })
         }

@@ -51,19 +51,30 @@ impl Query for ListRequest {
         }
         let mut rows: VecDeque<Option<Row>> = cx.hosted.reader.rows(keys).await?.into();
         let mut next_row = || rows.pop_front().flatten();
-        let session_no = device.map(|_| match next_row() {
-            Some(Row::Device(row)) => row.session_no,
-            _ => 0,
-        });
+        let (session_no, signed_out) = match device.map(|_| next_row()) {
+            Some(Some(Row::Device(row))) => (Some(row.session_no), row.signed_out.is_some()),
+            other => (other.map(|_| 0), false),
+        };
+        let total = row.conversations;
         let state = |(conversation, row): (String, UserConversationRow)| UserConversationState {
             conversation,
             read: cursor(next_row()),
             delivered: device.map_or(0, |_| cursor(next_row())),
             removed: row.removed,
             seq: row.seq,
+            adder: row.adder,
+            user_seq: row.user_seq,
             view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), cx.now.0)),
         };
-        Ok(UserState { conversations: listed.into_iter().map(state).collect(), next, head, session_no, lost_sessions })
+        Ok(UserState {
+            conversations: listed.into_iter().map(state).collect(),
+            next,
+            head,
+            session_no,
+            lost_sessions,
+            signed_out,
+            total,
+        })
     }
 }
 

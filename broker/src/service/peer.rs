@@ -110,8 +110,11 @@ impl Peer for PeerService {
         Ok(Response::new(ReportSpaceResponse {}))
     }
 
-    async fn disk_usage(&self, _: Request<DiskUsageRequest>) -> Result<Response<DiskUsageResponse>, Status> {
-        Ok(Response::new(usage::local(&self.node).await))
+    async fn disk_usage(&self, request: Request<DiskUsageRequest>) -> Result<Response<DiskUsageResponse>, Status> {
+        Ok(Response::new(match request.into_inner().app.as_str() {
+            "" => usage::local(&self.node).await,
+            app => crate::cluster::quota::local(&self.node, app).await,
+        }))
     }
 
     async fn identify(&self, request: Request<IdentifyRequest>) -> Result<Response<IdentifyResponse>, Status> {

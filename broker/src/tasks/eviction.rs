@@ -10,10 +10,10 @@ use stentor_engine::{
     key::{Entity, Kind, Parts, RowKey},
     limits,
     rows::Row,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
 };
 use stentor_proto::{
-    ids::{AppId, ConversationId, DeviceId, UserId},
+    ids::{AppId, ApplyLevel, ConversationId, DeviceId, UserId},
     internal::Command,
 };
 use stentor_raft_store::ReadError;
@@ -42,7 +42,13 @@ pub(crate) async fn run(node: Arc<Node>) {
         if !hosted.ready() {
             continue;
         }
-        let crowded = CrowdedUser { hosted: &hosted, entity: Entity::user(app.as_str(), user.as_str()), app, user };
+        let crowded = CrowdedUser {
+            hosted: &hosted,
+            entity: Entity::user(app.as_str(), user.as_str()),
+            app,
+            user,
+            level: node.levels.active(),
+        };
         if let Err(error) = crowded.make_room(with).await {
             tracing::debug!(%shard, %error, "no room was made for a user");
         }
@@ -54,12 +60,17 @@ struct CrowdedUser<'a> {
     entity: Entity,
     app: AppId,
     user: UserId,
+    level: ApplyLevel,
 }
 
 impl CrowdedUser<'_> {
     async fn make_room(&self, with: Crowd) -> Result<(), ReadError> {
         let devices = self.devices().await?;
-        let forgotten = if with == Crowd::Devices { 0 } else { self.forget_left(&devices).await? };
+        let mut forgotten = if with == Crowd::Devices { 0 } else { self.forget_left(&devices, false).await? };
+        if with == Crowd::Cursors && forgotten == 0 && self.level >= LEVEL_5 {
+            // Otherwise a stranger who adds and removes the user often enough would cost the user a device.
+            forgotten = self.forget_left(&devices, true).await?;
+        }
         let surplus = devices.len().saturating_sub(Rules::at(apply::LEVEL).devices_kept as usize);
         // Cursors of conversations that he is in go only with a device.
         let needed = usize::from(with == Crowd::Cursors && forgotten == 0);
@@ -97,22 +108,20 @@ impl CrowdedUser<'_> {
         }
     }
 
-    /// Forgets conversations that he has left long ago; how many.
-    async fn forget_left(&self, devices: &[DeviceId]) -> Result<usize, ReadError> {
+    /// Forgets conversations that the user left long ago, or only the cursors in all that the user has left; how many.
+    async fn forget_left(&self, devices: &[DeviceId], cursors_only: bool) -> Result<usize, ReadError> {
         let of = self.entity.key(Kind::UserConversation, &[]);
         let kept_ms = Rules::at(apply::LEVEL).left_kept_ms;
         let long_ago = self.hosted.reader.last_stamp().0.saturating_sub(kept_ms);
         let (mut after, mut forgotten): (Option<RowKey>, _) = (None, 0);
         while forgotten < FORGOTTEN_AT_ONCE {
             let rows = self.hosted.reader.scan(of.as_bytes(), after.as_ref(), SCAN_ROWS).await?;
-            let is_left =
-                |row: &Row| matches!(row, Row::UserConversation(row) if row.removed && row.left_ms <= long_ago);
+            let is_left = |row: &Row| matches!(row, Row::UserConversation(row) if row.removed && (cursors_only || row.left_ms <= long_ago));
             let left = rows.iter().filter(|(_, row)| is_left(row));
             let left: Vec<_> = left.filter_map(|(key, _)| ConversationId::new(sub(key)?).ok()).collect();
             for some in left.chunks(LOOKED_AT_ONCE) {
-                self.forget(some, devices).await?;
+                forgotten += self.forget(some, devices, cursors_only).await?;
             }
-            forgotten += left.len();
             if rows.len() < SCAN_ROWS {
                 break;
             }
@@ -121,20 +130,26 @@ impl CrowdedUser<'_> {
         Ok(forgotten)
     }
 
-    async fn forget(&self, left: &[ConversationId], devices: &[DeviceId]) -> Result<(), ReadError> {
+    async fn forget(
+        &self,
+        left: &[ConversationId],
+        devices: &[DeviceId],
+        cursors_only: bool,
+    ) -> Result<usize, ReadError> {
         let cursor = |conversation: &ConversationId, device: &DeviceId| {
             self.entity.delivered(device.as_str(), conversation.as_str())
         };
         let keys = left.iter().flat_map(|of| devices.iter().map(move |device| cursor(of, device)));
         let mut cursors = self.hosted.reader.rows(keys.collect()).await?.into_iter();
-        let forget = left.iter().map(|conversation| {
+        let make = if cursors_only { command::forget_cursors } else { command::forget_conversation };
+        let forget = left.iter().filter_map(|conversation| {
             let with_cursor = devices.iter().filter(|_| cursors.next().flatten().is_some());
             let with_cursor: Vec<DeviceId> = with_cursor.cloned().collect();
-            self.propose(command::forget_conversation(&self.app, &self.user, conversation, &with_cursor))
+            let has_work = !cursors_only || !with_cursor.is_empty();
+            has_work.then(|| self.propose(make(&self.app, &self.user, conversation, &with_cursor)))
         });
         // They share an entry.
-        join_all(forget).await;
-        Ok(())
+        Ok(join_all(forget).await.len())
     }
 
     /// What comes of it shows when somebody looks again.

@@ -23,7 +23,8 @@ pub(super) async fn run(batch: &Batch<'_>) -> Option<()> {
 async fn report(batch: &Batch<'_>, conversation: &ConversationId, (sub, row): (Bytes, Row)) -> Option<(Seq, UserId)> {
     let (Row::Outbox(row), Some((seq, user))) = (row, sub.split_first_chunk()) else { return None };
     let (app, seq, user) = (&batch.app, Seq(u64::from_be_bytes(*seq)), UserId::new(user).ok()?);
-    let outcome = batch.propose(command::user_conversation(app, &user, conversation, seq, row.removed)).await?;
+    let outcome =
+        batch.propose(command::user_conversation_by(app, &user, conversation, (seq, row.removed), row.adder)).await?;
     if let Outcome::Refused { reason, .. } = outcome {
         // The refusal is final: keeping the item would only fill the outbox.
         tracing::warn!(event = "list_full", %app, %user, %conversation, reason = reason.code(), "a user's list is full");

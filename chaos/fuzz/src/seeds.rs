@@ -205,6 +205,13 @@ fn user() -> Vec<Op> {
     vec![
         op!(OpenSession { device: "d".into(), nonce: "0123456789abcdef".into() }),
         op!(UserConversation { conversation: "c".into(), seq: 1 }),
+        op!(UserConversation { conversation: "added".into(), seq: 2, adder: 7 }),
+        op!(ForgetConversation { conversation: "added".into(), cursors_only: true }),
+        op!(OpenSession {
+            device: "e".into(),
+            nonce: "0123456789abcdef".into(),
+            sign_in: Some(stentor_proto::internal::SignIn { kind: "*".into(), limit: 1, issued_ms: 1, token: 1 })
+        }),
         op!(MoveCursors { device: "d".into(), session_no: 1, delivered: moved(), read: moved() }),
         op!(SetStatus { text: "away".into() }),
         op!(SetView { conversation: "c".into(), archived: Some(true), draft: Some("x".into()) }),

@@ -15,6 +15,8 @@ export interface ClientOptions {
   token: string | (() => string | Promise<string>);
   /** Only this transport, instead of a race of both. */
   transport?: Transport;
+  /** The kind of device, such as `mobile`, for the app's limit on signed-in devices. The token's takes precedence. */
+  deviceKind?: string;
   /** Streams only what `subscribe` names, instead of all conversations of the user. */
   onlySubscribed?: boolean;
   /** A stream that is more events behind goes on from its head, and tells `skipped`. Without it nothing is skipped. */

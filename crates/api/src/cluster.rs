@@ -18,7 +18,7 @@ use stentor_transport::{
 };
 use tokio::{sync::watch, time::Instant};
 
-use crate::Receipts;
+use crate::{RateLimiter, Receipts};
 
 /// Events as they happen. It ends with the refusal that ended it.
 pub type Subscription = Pin<Box<dyn Stream<Item = Result<SubscribeResponse, Refusal>> + Send>>;
@@ -55,6 +55,12 @@ pub trait Cluster: Send + Sync + 'static {
 
     /// The stricter rules that are on in this cluster.
     fn safeguards(&self) -> Safeguards;
+
+    /// The token buckets of this node.
+    fn rate_limiter(&self) -> &RateLimiter;
+
+    /// A request was over a rate.
+    fn rate_limited(&self) {}
 
     /// The longest body of a send.
     fn max_body_bytes(&self) -> usize;

@@ -7,11 +7,13 @@
 #![forbid(unsafe_code)]
 
 mod cluster;
+pub mod cost;
 mod event;
 mod grpc;
 mod handlers;
 mod names;
 mod poll;
+mod rates;
 mod receipts;
 mod routes;
 mod table;
@@ -21,5 +23,6 @@ pub use event::{named, of_page};
 pub use grpc::{Answers, bearer, caller, while_good};
 pub use handlers::{Handlers, PresenceChanges};
 pub use names::{check_new_user, clean_user};
+pub use rates::{Budget, RateLimiter};
 pub use receipts::{Receipts, tell_receipts};
 pub use routes::{BadServices, Health, routes};

@@ -180,7 +180,11 @@ fn forward<'a, M: Method>(h: &'a Handlers, claims: &'a Claims, call: Call, _: Vi
 async fn send(h: &Handlers, claims: &Claims, request: v1::Send, via: Via) -> Result<Sent, Refusal> {
     match via {
         Via::Frame(_) => Err(Reason::Malformed.with("`rpc.method` is `Messages/Send`; a device uses the `Send` frame")),
-        Via::Grpc | Via::Json => h.send(claims, request).await,
+        Via::Grpc | Via::Json => {
+            let (send_no, result) = (request.send_no, h.send(claims, request).await);
+            crate::rates::charge_stranger(h, claims, send_no, &result);
+            result
+        }
     }
 }
 

@@ -233,7 +233,7 @@ impl<'a, T: Target> Copying<'a, T> {
             head.participants += 1;
             present.insert(user.clone());
             head.owners += u32::from(row.role() == Role::Owner);
-            let item = OutboxRow { user: user.clone(), seq: last.seq, removed: false };
+            let item = OutboxRow { user: user.clone(), seq: last.seq, ..OutboxRow::default() };
             let key = [&last.seq.to_be_bytes()[..], &user].concat();
             self.add(Kind::Participant, user, row.into()).await?;
             self.add(Kind::Outbox, key.into(), item.into()).await?;

@@ -27,6 +27,7 @@ mod folders;
 mod for_app;
 mod handover;
 mod kubernetes;
+mod limits;
 mod message;
 mod node;
 mod outage;

@@ -57,16 +57,16 @@ pub use crate::{
     rescue::floor::raise_seq_floor,
     user::{
         block::{block, block_told},
-        forget_conversation::forget_conversation,
+        forget_conversation::{forget_conversation, forget_cursors},
         forget_user::forget_user,
         move_cursors::move_cursors,
-        open_session::open_session,
+        open_session::{open_session, sign_in},
         remove_device::remove_device,
         restore_user::restore_user,
         set_status::set_status,
         set_view::set_view,
         update_profile::update_profile,
-        user_conversation::user_conversation,
+        user_conversation::{user_conversation, user_conversation_by},
     },
 };
 

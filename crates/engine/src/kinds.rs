@@ -291,6 +291,8 @@ row_kinds! {
     0x27 Draft: Draft(DraftRow),                                   4 Id        Owned     Never   Rows     IfAbsent;
     /// A block of another user. Sub key: that user.
     0x28 Blocked: Blocked(BlockedRow),                             4 Id        Owned     Never   Rows     IfAbsent;
+    /// The user's signed-in devices, and the overflow of a full conversation list.
+    0x2b UserLimits: UserLimits(UserLimitsRow),                    5 Empty     Owned     Never   Rows     IfAbsent;
     /// Cluster id, apply level and gossip keys.
     0x41 Cluster: Cluster(ClusterRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// An app's signing keys. Sub key: app.

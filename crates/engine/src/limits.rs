@@ -17,21 +17,25 @@ pub const SESSION_SENDS_HELD: usize = 4 * SESSION_SENDS_IN_FLIGHT;
 pub const STUCK_SHARD_MS: u64 = 1_000;
 /// Conversations whose sends a gateway holds back after a retryable refusal; beyond that, `apply` detects the gap.
 pub const SESSION_HELD_BACK: usize = 1_024;
-/// Send rate per device. Far above any human use, and about what a bulk sender can get from one shard.
+/// A gateway's default send rate per user. Far above any human use, and about what a bulk sender can get from one shard.
 pub const DEVICE_SENDS: Rate = Rate { per_s: 50_000, burst: 100_000 };
-/// Send bytes per device. With 256-byte messages, [`DEVICE_SENDS`] uses a fifth of it.
+/// Send bytes per user. With 256-byte messages, [`DEVICE_SENDS`] uses a fifth of it.
 pub const DEVICE_SEND_BYTES: Rate = Rate { per_s: 64 * 1024 * 1024, burst: 64 * 1024 * 1024 };
 /// The extra cost, in sends, of a send by a non-participant or to an unknown conversation, since it leaves a small
 /// permanent row. With [`DEVICE_SENDS`], that allows 100 a second.
 pub const STRANGERS_SEND_COST: u64 = 500;
-/// Requests, subscriptions and cursor moves per connection, in frames. The burst is twice a session's subscriptions,
+/// Requests, subscriptions and cursor moves per user, in frames. The burst is twice a session's subscriptions,
 /// and the rate is about as many reads as one connection can make.
 pub const CONNECTION_CALLS: Rate = Rate { per_s: 10_000, burst: 20_000 };
 /// New sessions per user and gateway; each costs a log entry. The burst lets all of a user's devices reconnect several
 /// times in a row.
 pub const USER_SESSIONS: Rate = Rate { per_s: 50, burst: 1_000 };
-/// Recently active callers whose token buckets a gateway keeps.
+/// Recently active callers per app whose token buckets a node keeps.
 pub const RATES_REMEMBERED: usize = 100_000;
+/// A gateway stops reading a connection for [`RATE_PAUSE_MS`] after so many of its requests were over a rate.
+pub const RATE_PAUSE_REFUSALS: usize = 64;
+/// The length of that pause, and the longest delay of an API call's `RATE_LIMITED`.
+pub const RATE_PAUSE_MS: u64 = 100;
 /// The longest interval between checks of a token's expiry, since the wall clock can jump.
 pub const TOKEN_CHECK_MS: u64 = 60 * 60 * 1_000;
 /// How long a device has to read the final frame after its session ends.
@@ -62,6 +66,8 @@ pub const SIGNAL_RIGHTS: usize = 8;
 pub const SIGNAL_RIGHT_MS: u64 = 60_000;
 /// Conversations of one session: as many as a `Resume` frame can name.
 pub const SESSION_SUBSCRIPTIONS: usize = 10_000;
+/// Further conversations that a device can use while it follows all of its user's.
+pub const DEVICE_SPARE_CONVERSATIONS: usize = 1_000;
 /// How long cursor moves are coalesced.
 pub const CURSOR_COALESCE_MS: u64 = 250;
 /// How often a connected device is marked as used even if it moves no cursor, so that it is not evicted.

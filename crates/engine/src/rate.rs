@@ -1,7 +1,15 @@
 //! Token buckets for rate limiting. Time is an argument, in ms of a monotonic clock; even if it jumps back, a bucket
 //! allows no more than its rate plus its burst.
 
-use std::collections::BTreeMap;
+cfg_if::cfg_if! {
+    if #[cfg(feature = "server")] {
+        mod limiter;
+        mod terms;
+
+        pub use limiter::{Class, Connection, Layer, Limited, Limiter, Payer};
+        pub use terms::{Cost, Meter, Rates, Terms, check_config};
+    }
+}
 
 /// A caller may spend `per_s` a second in the long run, and `burst` at once after a rest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,6 +36,9 @@ fn milli(amount: u64) -> i64 {
 }
 
 impl Bucket {
+    /// Full at any rate.
+    pub const FULL: Self = Self { level: i64::MAX, at_ms: 0 };
+
     /// A full one.
     pub fn new(rate: Rate, now_ms: u64) -> Self {
         Self { level: milli(rate.burst), at_ms: now_ms }
@@ -49,10 +60,17 @@ impl Bucket {
         self.level = self.level.saturating_sub(milli(cost)).max(-milli(rate.burst));
     }
 
-    /// Whether it is as good as a new one.
-    pub fn is_full(&mut self, rate: Rate, now_ms: u64) -> bool {
+    /// Spends `cost`, and owes all that the bucket lacks.
+    pub fn spend(&mut self, rate: Rate, cost: u64, now_ms: u64) {
         self.refill(rate, now_ms);
-        self.level == milli(rate.burst)
+        self.level = self.level.saturating_sub(milli(cost));
+    }
+
+    /// The time until it holds `cost`, or until it is full if `cost` exceeds the burst.
+    pub fn wait_ms(&mut self, rate: Rate, cost: u64, now_ms: u64) -> u64 {
+        self.refill(rate, now_ms);
+        let lacking = milli(cost.min(rate.burst)).saturating_sub(self.level).max(0);
+        lacking.unsigned_abs().div_ceil(rate.per_s.max(1))
     }
 
     fn refill(&mut self, rate: Rate, now_ms: u64) {
@@ -61,71 +79,6 @@ impl Bucket {
         // Per second and in thousandths: as many in a ms.
         let more = i64::try_from(u128::from(elapsed_ms) * u128::from(rate.per_s)).unwrap_or(i64::MAX);
         self.level = self.level.saturating_add(more).min(milli(rate.burst));
-    }
-}
-
-/// Buckets by caller. One that is full says nothing and is forgotten; at most `most` are kept.
-#[derive(Debug)]
-pub struct Buckets<K> {
-    rate: Rate,
-    most: usize,
-    buckets: BTreeMap<K, Bucket>,
-    /// Look for full ones when there are so many.
-    sweep_at: usize,
-}
-
-/// Fewer buckets are not looked through.
-const SWEEP_AT: usize = 64;
-
-impl<K: Ord> Buckets<K> {
-    /// None yet.
-    pub fn new(rate: Rate, most: usize) -> Self {
-        Self { rate, most, buckets: BTreeMap::new(), sweep_at: SWEEP_AT }
-    }
-
-    /// Spends `cost` of a caller's bucket if that holds it. When too many callers are remembered, a new one is let
-    /// through and not remembered: the bound of memory stands before the rate.
-    pub fn take(&mut self, key: K, cost: u64, now_ms: u64) -> bool {
-        let rate = self.rate;
-        if let Some(bucket) = self.buckets.get_mut(&key) {
-            return bucket.take(rate, cost, now_ms);
-        }
-        self.sweep(now_ms);
-        let mut bucket = Bucket::new(rate, now_ms);
-        let is_enough = bucket.take(rate, cost, now_ms);
-        if self.buckets.len() < self.most {
-            self.buckets.insert(key, bucket);
-        }
-        is_enough
-    }
-
-    /// Takes a caller's bucket out, for one who keeps it himself for a while.
-    pub fn lend(&mut self, key: &K, now_ms: u64) -> Bucket {
-        self.buckets.remove(key).unwrap_or_else(|| Bucket::new(self.rate, now_ms))
-    }
-
-    /// Takes back what was lent; forgets it at once if it says nothing, or too many are remembered. Of two of one caller
-    /// the emptier counts.
-    pub fn give_back(&mut self, key: K, mut bucket: Bucket, now_ms: u64) {
-        self.sweep(now_ms);
-        if bucket.is_full(self.rate, now_ms) {
-            return;
-        }
-        if let Some(known) = self.buckets.get_mut(&key) {
-            if known.level > bucket.level {
-                *known = bucket;
-            }
-        } else if self.buckets.len() < self.most {
-            self.buckets.insert(key, bucket);
-        }
-    }
-
-    fn sweep(&mut self, now_ms: u64) {
-        if self.buckets.len() >= self.sweep_at {
-            let rate = self.rate;
-            self.buckets.retain(|_, bucket| !bucket.is_full(rate, now_ms));
-            self.sweep_at = (self.buckets.len() * 2).max(SWEEP_AT);
-        }
     }
 }
 
@@ -205,27 +158,5 @@ mod tests {
         assert!(!bucket.take(rate, 1, 50), "a clock that goes back gives nothing");
         assert!(bucket.take(rate, 1, 110));
         assert!(!bucket.take(rate, 1, 110));
-    }
-
-    #[test]
-    fn callers_that_rested_are_forgotten_and_the_others_bounded() {
-        let rate = Rate { per_s: 10, burst: 10 };
-        let mut buckets = Buckets::new(rate, 1_000);
-        for n in 0..100_000u64 {
-            assert!(buckets.take(n, 1, n));
-        }
-        assert!(buckets.buckets.len() <= 2 * 100 + SWEEP_AT, "{} remembered, 100 are not full", buckets.buckets.len());
-        let mut buckets = Buckets::new(rate, 100);
-        for n in 0..1_000 {
-            assert!(buckets.take(n, 10, 0), "a new caller is let through when there are too many");
-        }
-        assert_eq!(buckets.buckets.len(), 100);
-        assert!(!buckets.take(5, 1, 0), "who is remembered is held");
-        let mut spent = buckets.lend(&5, 0);
-        assert!(!spent.take(rate, 1, 0) && buckets.take(5, 1, 0), "what is lent is not here");
-        buckets.give_back(5, spent, 0);
-        assert!(!buckets.take(5, 1, 0));
-        buckets.give_back(6, Bucket::new(rate, 0), 0);
-        assert_eq!(buckets.buckets.len(), 100, "a full one is not kept");
     }
 }

@@ -21,9 +21,9 @@ impl Session {
     /// Cursors may not pass what the conversation has: what was handed on of a followed one is certain, otherwise its head is
     /// asked for first.
     pub(super) fn move_cursors(&mut self, moves: &v1::MoveCursors) {
-        if let Err(reason) = self.may_call() {
+        if let Err(refusal) = self.charge_cursors() {
             let all = moves.delivered.iter().chain(&moves.read);
-            return self.tell_refused(all.map(|c| refused_cursor(&c.conversation, reason.refusal())).collect());
+            return self.tell_refused(all.map(|c| refused_cursor(&c.conversation, refusal.clone())).collect());
         }
         let mut refused = Vec::new();
         let mut unknown: BTreeMap<ShardId, Vec<(CursorKind, ConversationId, Seq)>> = BTreeMap::new();
@@ -124,7 +124,11 @@ impl Session {
             }
             // Another session of the device took over, the user has removed it, or a rescue has lost the session.
             Ok(Reply::Outcome(Outcome::Refused {
-                reason: reason @ (Reason::SessionSuperseded | Reason::UnknownDevice | Reason::Unavailable),
+                reason:
+                    reason @ (Reason::SessionSuperseded
+                    | Reason::UnknownDevice
+                    | Reason::DeviceSignedOut
+                    | Reason::Unavailable),
                 ..
             })) => return self.fatal(reason.refusal()),
             Ok(Reply::Outcome(outcome)) => outcome.refusal().unwrap_or_else(|| Reason::Internal.refusal()),

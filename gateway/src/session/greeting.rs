@@ -17,7 +17,7 @@ use stentor_engine::{
 use stentor_proto::{
     frame::{ClientFrame, MAX_RESUME_BYTES},
     ids::SessionNo,
-    internal::UserStatus,
+    internal::{SignIn, UserStatus},
     reason::Reason,
     v1::{self, Refusal},
 };
@@ -35,7 +35,7 @@ const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Session {
     /// A session that has not said anything, without a right beyond its user's. The inbox has its caller.
-    pub(super) fn new(core: &Arc<Core>, who: Who, server: Server, inbox: Arc<Inbox>) -> Box<Self> {
+    pub(super) fn new(core: &Arc<Core>, who: Who, server: Server, inbox: Arc<Inbox>, rates: Rates) -> Box<Self> {
         let (place, token_ends_s) = (core.places.enter(&inbox), inbox.caller().map_or(0, |caller| caller.expires_s));
         // What was revoked since its token was looked at did not find it.
         core.judge(&inbox);
@@ -43,7 +43,8 @@ impl Session {
             core: core.clone(),
             place,
             inbox,
-            rates: Rates::of(core, &who),
+            rates,
+            sign_in: None,
             lifetime: Lifetime::new(token_ends_s),
             who,
             admin: false,
@@ -100,21 +101,26 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
         return Err(Reason::Unauthenticated.with("the token names no device in `dev`, and the client names none"));
     };
     let (who, admin) = (Who { app: caller.app.clone(), user: caller.user.clone(), device }, caller.admin);
-    core.may_open(&who).map_err(Reason::refusal)?;
+    let rates = Rates::open(core, &who, &caller)?;
+    let sign_in = super::sign_in::of(core, &caller, &hello.device_kind)?;
+    let is_limited = sign_in.is_some();
     Handlers::new(core.clone()).check_new_users(&who.app, &[who.user.as_str()]).await?;
-    let (session_no, status) = open(core, &who, &greeting).await?;
+    let (session_no, status) = open(core, &who, &greeting, sign_in).await?;
     let inbox = Arc::new(Inbox::of(caller));
     core.enter(&who, session_no, &inbox).map_err(Reason::refusal)?;
     server.opened(session_no);
     reader.set_max_resume_bytes(MAX_RESUME_BYTES);
     let mut out = Outgoing::default();
     out.push(welcome(core, &who, &greeting, session_no));
-    let mut session = Session::new(core, who, server, inbox);
+    let mut session = Session::new(core, who, server, inbox, rates);
     (session.out, session.admin) = (out, admin);
     session.frame_bytes = frames::longest(&hello, core.config.limits.max_frame_bytes);
     session.with_deleted = hello.with_deleted;
     session.with_erasures = hello.with_erasures;
     session.appear(status);
+    if is_limited {
+        session.watch_sign_in();
+    }
     Ok(session)
 }
 
@@ -137,8 +143,13 @@ async fn hello(core: &Core, server: &mut Server, reader: &mut FrameReader) -> Re
 
 /// Asks the user's shard for the fencing number, and for what he has set. The same nonce gets the same number, so that this may
 /// be repeated.
-async fn open(core: &Core, who: &Who, greeting: &Greeting) -> Result<(SessionNo, Option<Box<UserStatus>>), Refusal> {
-    let command = command::open_session(&who.app, &who.user, &who.device, &greeting.nonce);
+async fn open(
+    core: &Core,
+    who: &Who,
+    greeting: &Greeting,
+    sign_in: Option<SignIn>,
+) -> Result<(SessionNo, Option<Box<UserStatus>>), Refusal> {
+    let command = command::sign_in(&who.app, &who.user, &who.device, &greeting.nonce, sign_in);
     command::check(&command).map_err(Reason::refusal)?;
     let shard = core.shard_of(&who.app, who.user.as_str()).map_err(Reason::refusal)?;
     match answer_to(|ticket| core.propose(&mut vec![(shard, command::encode(&command), ticket)])).await {

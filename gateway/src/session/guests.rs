@@ -26,9 +26,9 @@ const DEVICE: &str = "guest";
 pub(super) fn open(core: &Arc<Core>, caller: Caller, mut server: Server) -> Result<Box<Session>, Refusal> {
     let device = caller.device.clone().map_or_else(|| DeviceId::from_field("device", DEVICE), Ok)?;
     let who = Who { app: caller.app.clone(), user: caller.user.clone(), device };
-    core.may_open(&who).map_err(Reason::refusal)?;
+    let rates = super::Rates::open(core, &who, &caller)?;
     server.opened(SessionNo(0));
-    Ok(Session::new(core, who, server, Arc::new(Inbox::of(caller))))
+    Ok(Session::new(core, who, server, Arc::new(Inbox::of(caller)), rates))
 }
 
 impl Session {

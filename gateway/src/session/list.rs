@@ -26,13 +26,18 @@ impl Session {
         if self.is_guest() {
             return self.listed();
         }
-        if let Ok(shard) = self.core.shard_of(&self.who.app, self.who.user.as_str()) {
+        self.watch_user();
+        let ask = self.streams.list.begin();
+        self.ask_list(ask);
+    }
+
+    /// Watches the head of the user's own stream, unless the session already does.
+    pub(super) fn watch_user(&mut self) {
+        if let (None, Ok(shard)) = (self.streams.user, self.core.shard_of(&self.who.app, self.who.user.as_str())) {
             let topic = Topic::User(self.who.user.as_str());
             // Without a place the list is only read once: the session lives on.
             self.streams.user = self.core.watch(shard, &self.who.app, topic, self.place, &self.inbox);
         }
-        let ask = self.streams.list.begin();
-        self.ask_list(ask);
     }
 
     pub(super) fn unfollow_user(&mut self) {
@@ -43,6 +48,7 @@ impl Session {
 
     /// The head of the user's own stream was heard of.
     pub(super) fn user_head(&mut self, head: u64) {
+        self.sign_in_head(head);
         if let Some(ask) = self.streams.list.head(head) {
             self.ask_list(ask);
         }
@@ -60,7 +66,7 @@ impl Session {
     }
 
     /// Why this session is over, if the newest one of its device is another; 0: the user has removed the device.
-    fn is_over(&self, state: &internal::UserState) -> Option<Reason> {
+    pub(super) fn is_over(&self, state: &internal::UserState) -> Option<Reason> {
         match (state.session_no?, self.server.session_no().0) {
             // A caller without a device.
             (_, 0) => None,
@@ -68,6 +74,7 @@ impl Session {
             // Retryable: the device reconnects, which opens its session again.
             (newest, own) if newest < own && floor::is_lost(state.lost_sessions, own) => Some(Reason::Unavailable),
             (0, _) => Some(Reason::UnknownDevice),
+            _ if state.signed_out => Some(Reason::DeviceSignedOut),
             _ => None,
         }
     }
@@ -89,7 +96,7 @@ impl Session {
         resuming || !self.is_full() || page.conversations.iter().all(|listed| listed.view.is_none())
     }
 
-    fn is_full(&self) -> bool {
+    pub(super) fn is_full(&self) -> bool {
         self.out.bytes() >= limits::SESSION_QUEUE_BYTES
     }
 
@@ -114,15 +121,19 @@ impl Session {
                 if let Some(reason) = self.is_over(&state) {
                     return self.fatal(reason.refusal());
                 }
-                let (resuming, mut all) = (!self.streams.list.is_whole(), true);
+                if self.becomes_crowded(&state) {
+                    let ask = self.streams.list.restart();
+                    return self.ask_list(ask);
+                }
+                let resuming = !self.streams.list.is_whole();
+                let all = self.follow_page(&state, resuming);
                 for listed in state.conversations.iter().filter(|listed| !listed.removed) {
-                    all &= self.follow(listed, resuming);
                     self.tell_view(listed, resuming);
                 }
                 if !all {
                     self.streams.list.failed(now_ms);
                 } else if let Listed::Ask(ask) = self.streams.list.page(state.head, &state.next, now_ms) {
-                    self.ask_list(ask);
+                    self.ask_next_page(ask);
                 }
             }
             // Whatever the reason: without its list the session is not up to date.

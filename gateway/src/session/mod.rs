@@ -11,6 +11,7 @@ mod presence;
 mod rates;
 mod requests;
 mod sends;
+mod sign_in;
 mod signals;
 mod streams;
 pub(crate) mod subscription;
@@ -23,6 +24,7 @@ use stentor_engine::{
     limits,
     session::{
         lifetime::Lifetime,
+        listing::Listing,
         server::{Credit, Cursors, Server},
     },
 };
@@ -83,6 +85,8 @@ struct Session {
     streams: Streams,
     calls: Waiting,
     rates: Rates,
+    /// Set if the app limits devices per kind: reads whether this one was signed out.
+    sign_in: Option<Box<Listing>>,
     rights: Rights,
     lifetime: Lifetime,
     /// A device that others see; callers without one are not seen.
@@ -218,6 +222,7 @@ impl Session {
     fn wants_frames(&self) -> bool {
         !self.lifetime.is_ending()
             && self.server.wants_frames(self.core.now_ms())
+            && self.rates.paused_until_ms(self.core.now_ms()).is_none()
             && self.out.bytes() < 2 * limits::SESSION_QUEUE_BYTES
     }
 
@@ -306,6 +311,7 @@ impl Session {
             Purpose::Pull { stream } => self.page(stream, result),
             Purpose::Start { shard, streams } => self.heads(shard, streams, result),
             Purpose::Conversations => self.conversations(result),
+            Purpose::SignIn => self.sign_in_answered(result),
             Purpose::Signal { signal } => self.signal_answered(signal, result),
         }
     }
@@ -317,6 +323,7 @@ impl Session {
         }
         if !self.lifetime.is_ending() {
             self.rest_streams();
+            self.ask_deferred_page();
             self.ask_heads();
             self.grant_pulls();
         }
@@ -326,7 +333,8 @@ impl Session {
         let room_at_ms = self.server.room_at_ms(self.core.now_ms());
         let activity = self.activity_due_ms();
         let dates = [self.cursors.due_ms(), self.streams.due_ms(), room_at_ms, activity, Some(self.use_due_ms)];
-        dates.into_iter().flatten().fold(self.lifetime.due_ms(), u64::min)
+        let limits = [self.rates.paused_until_ms(self.core.now_ms()), self.sign_in_due_ms()];
+        dates.into_iter().chain(limits).flatten().fold(self.lifetime.due_ms(), u64::min)
     }
 
     fn time(&mut self) {
@@ -340,6 +348,7 @@ impl Session {
         }
         self.activity_time(now_ms);
         self.retry_streams(now_ms);
+        self.retry_sign_in(now_ms);
         if let Some(reason) = self.lifetime.time(now_ms, self.core.wall_ms()) {
             self.fatal(reason.refusal());
         }
@@ -374,7 +383,6 @@ impl Session {
         self.inbox.close();
         self.disappear();
         self.end_streams();
-        self.return_rates();
         self.core.leave(&self.who, &self.inbox);
         self.core.places.leave(self.place);
     }

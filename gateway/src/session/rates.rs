@@ -1,92 +1,132 @@
 //! Rate limits of a session. A send over the limit also holds back the later sends of its conversation. The refusal is
 //! always retryable, so it consumes no send number.
 
-use stentor_engine::{limits, rate::Bucket, session::server::HeldBack};
-use stentor_proto::{ids::ShardId, reason::Reason};
+use std::sync::Arc;
+
+use stentor_api::Budget;
+use stentor_engine::{
+    limits,
+    rate::{Class, Connection, Cost, Layer, Meter, Payer},
+    session::server::HeldBack,
+};
+use stentor_proto::{ids::ShardId, reason::Reason, v1::Refusal};
+use stentor_transport::token::Caller;
 
 use super::Session;
 use crate::core::{Core, Who};
 
-/// What a session has left to spend.
+/// A session's share of the rates. It counts as a connection of its user and its app until it is dropped.
 pub(super) struct Rates {
-    sends: Bucket,
-    bytes: Bucket,
-    calls: Bucket,
+    core: Arc<Core>,
+    connection: Option<Connection>,
+    class: Class,
     held_back: HeldBack,
+    /// Requests that were refused since the last pause.
+    refused: usize,
+    /// No frame is read before this time.
+    paused_until_ms: u64,
+    /// When the last refused send is within the rates, by the wall clock.
+    retry_at_ms: u64,
 }
 
 impl Rates {
-    /// Those of a device that may have been here a moment ago.
-    pub(super) fn of(core: &Core, who: &Who) -> Self {
-        let now_ms = core.now_ms();
-        let (sends, bytes) = core.lend_rates(who);
-        let calls = Bucket::new(core.config.limits.calls, now_ms);
-        Self { sends, bytes, calls, held_back: HeldBack::default() }
+    /// Admits a new session.
+    pub(super) fn open(core: &Arc<Core>, who: &Who, caller: &Caller) -> Result<Self, Refusal> {
+        let class = Budget::class_of(caller);
+        let budget = budget(core, who, class);
+        budget.admit(Cost::of(Meter::Sessions, 1))?;
+        let (connection, held_back) = (Some(budget.connect()?), HeldBack::default());
+        Ok(Self { core: core.clone(), connection, class, held_back, refused: 0, paused_until_ms: 0, retry_at_ms: 0 })
+    }
+
+    /// The end of the present pause.
+    pub(super) fn paused_until_ms(&self, now_ms: u64) -> Option<u64> {
+        Some(self.paused_until_ms).filter(|&until_ms| until_ms > now_ms)
+    }
+
+    /// A device that ignores refusals is read more slowly, so that refusing it costs little.
+    fn note_refused(&mut self, count: usize) {
+        self.refused += count;
+        if self.refused >= limits::RATE_PAUSE_REFUSALS {
+            self.pause();
+        }
+    }
+
+    fn pause(&mut self) {
+        (self.refused, self.paused_until_ms) = (0, self.core.now_ms() + limits::RATE_PAUSE_MS);
     }
 }
 
+impl Drop for Rates {
+    fn drop(&mut self) {
+        if let Some(connection) = self.connection.take() {
+            self.core.rates.disconnect(connection);
+        }
+    }
+}
+
+fn budget<'a>(core: &'a Core, who: &'a Who, class: Class) -> Budget<'a> {
+    Budget::of_device(core, Payer { app: &who.app, user: &who.user, class })
+}
+
 impl Session {
-    /// Which of these sends in a row, with the bytes of each, go on now: so many, and why the others do not. What is behind
-    /// a refused one is refused as well.
+    fn budget(&self) -> Budget<'_> {
+        budget(&self.core, &self.who, self.rates.class)
+    }
+
+    /// How many of these consecutive sends, with the bytes of each, are admitted now, and why the others are not.
     pub(super) fn admit(
         &mut self,
         shard: ShardId,
         (conversation, send_no): (&str, u64),
         sizes: &[usize],
-    ) -> (usize, Result<(), Reason>) {
-        let now_ms = self.core.now_ms();
-        let Rates { sends, bytes, held_back, .. } = &mut self.rates;
-        if let Some(reason) = held_back.is_behind(conversation, send_no) {
-            return (0, Err(reason));
-        }
-        let allowed = &self.core.config.limits;
-        let (mut count, mut refused) = (0, self.server.is_stuck(shard, now_ms).then_some(Reason::Unavailable));
-        for &size in sizes {
-            if refused.is_some() {
-                break;
+    ) -> (usize, Result<(), Refusal>) {
+        if let Some(reason) = self.rates.held_back.is_behind(conversation, send_no) {
+            if reason != Reason::RateLimited {
+                return (0, Err(reason.refusal()));
             }
-            if sends.take(allowed.sends, 1, now_ms) && bytes.take(allowed.send_bytes, size as u64, now_ms) {
-                count += 1;
-            } else {
-                self.core.metrics.rate_limited.inc();
-                refused = Some(Reason::RateLimited);
-            }
+            self.rates.note_refused(sizes.len());
+            return (0, Err(Refusal { until_ms: self.rates.retry_at_ms, ..reason.refusal() }));
         }
+        if self.server.is_stuck(shard, self.core.now_ms()) {
+            self.rates.held_back.refused(conversation, send_no, Reason::Unavailable);
+            return (0, Err(Reason::Unavailable.refusal()));
+        }
+        let (count, limited) = self.budget().admit_each(sizes.iter().map(|&size| Cost::send(size)));
         if count > 0 {
-            held_back.admitted(conversation);
+            self.rates.held_back.admitted(conversation);
         }
-        let Some(reason) = refused else { return (count, Ok(())) };
-        held_back.refused(conversation, send_no + count as u64, reason);
-        (count, Err(reason))
+        let Some(limited) = limited else { return (count, Ok(())) };
+        let refusal = limited.refusal(self.core.wall_ms());
+        self.rates.held_back.refused(conversation, send_no + count as u64, Reason::RateLimited);
+        self.rates.retry_at_ms = refusal.until_ms;
+        self.rates.note_refused(sizes.len() - count);
+        (count, Err(refusal))
     }
 
-    /// A send was refused because its sender has no access: it has left a row.
-    pub(super) fn charge_stranger(&mut self) {
-        self.rates.sends.charge(self.core.config.limits.sends, limits::STRANGERS_SEND_COST, self.core.now_ms());
+    /// Sends were refused because their sender has no access: each has left a row.
+    pub(super) fn charge_stranger(&self, sends: usize) {
+        self.budget().charge_stranger(sends);
     }
 
-    /// Whether one more call, subscription or frame of cursor moves may be carried out now.
-    pub(super) fn may_call(&mut self) -> Result<(), Reason> {
-        if self.rates.calls.take(self.core.config.limits.calls, 1, self.core.now_ms()) {
-            return Ok(());
+    /// Charges a call, a subscription or a signal.
+    pub(super) fn charge(&mut self, cost: Cost) -> Result<(), Refusal> {
+        let admitted = self.budget().admit(cost);
+        admitted.inspect_err(|_| self.rates.note_refused(1))
+    }
+
+    /// Charges a frame of cursor moves. The SDKs do not repeat a refused move, so above the user's or the app's rate
+    /// the frame is accepted and the connection pauses instead.
+    pub(super) fn charge_cursors(&mut self) -> Result<(), Refusal> {
+        let admitted = self.budget().try_admit(Cost::of(Meter::Calls, 1));
+        match admitted {
+            Ok(()) => {}
+            Err(limited) if limited.layer == Layer::Node => {
+                self.rates.note_refused(1);
+                return Err(limited.refusal(self.core.wall_ms()));
+            }
+            Err(_) => self.rates.pause(),
         }
-        self.core.metrics.rate_limited.inc();
-        Err(Reason::RateLimited)
-    }
-
-    /// Whether one more signal may go on now: it costs what a send does.
-    pub(super) fn may_signal(&mut self, bytes: usize) -> bool {
-        let (allowed, now_ms) = (&self.core.config.limits, self.core.now_ms());
-        let Rates { sends, bytes: sent, .. } = &mut self.rates;
-        let may = sends.take(allowed.sends, 1, now_ms) && sent.take(allowed.send_bytes, bytes as u64, now_ms);
-        if !may {
-            self.core.metrics.rate_limited.inc();
-        }
-        may
-    }
-
-    /// What the device has spent goes with it to its next session here.
-    pub(super) fn return_rates(&self) {
-        self.core.return_rates(&self.who, self.rates.sends, self.rates.bytes);
+        Ok(())
     }
 }

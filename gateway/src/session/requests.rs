@@ -49,8 +49,8 @@ impl Session {
         self.server.call_started();
         self.core.metrics.calls.inc();
         let v1::Request { id, call } = request;
-        if let Err(reason) = self.may_call() {
-            return self.respond(id, response::Result::Refusal(reason.refusal()));
+        if let Err(refusal) = self.charge(stentor_api::cost::of_frame(call.as_ref())) {
+            return self.respond(id, response::Result::Refusal(refusal));
         }
         if let Some(v1::request::Call::WatchPresence(watched)) = call {
             return self.watch_presence(id, watched);

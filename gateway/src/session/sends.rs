@@ -79,10 +79,10 @@ impl Session {
                 self.propose_sends(shard, &conversation, head, items)?;
                 (admitted, refused)
             }
-            Err(reason) => (0, Err(reason)),
+            Err(reason) => (0, Err(reason.refusal())),
         };
-        if let Err(reason) = refused {
-            self.refuse_sends(conversation.as_str(), send_no, admitted..count, &reason.refusal());
+        if let Err(refusal) = refused {
+            self.refuse_sends(conversation.as_str(), send_no, admitted..count, &refusal);
         }
         Ok(())
     }
@@ -203,7 +203,7 @@ impl Session {
             }),
             Some(Outcome::Refused { reason, last }) => {
                 if matches!(reason, Reason::NotAParticipant | Reason::UnknownConversation) {
-                    places.clone().for_each(|_| self.charge_stranger());
+                    self.charge_stranger(places.len());
                 }
                 for place in places {
                     let detailed = invalid.iter().find(|(at, refusal)| *at == place && refusal.reason == reason.code());

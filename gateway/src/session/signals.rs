@@ -1,7 +1,7 @@
 //! Signals: ephemeral messages to a conversation's current followers. The sender must be allowed to write and each
 //! receiver to read; when in doubt, or when a queue is full, the signal is dropped.
 
-use stentor_engine::{limits, rights};
+use stentor_engine::{limits, rate::Cost, rights};
 use stentor_proto::{
     Bytes,
     ids::ConversationId,
@@ -43,7 +43,7 @@ impl Session {
     pub(super) fn signal(&mut self, signal: v1::Signal) {
         let bytes = signal.content_type.len() + signal.body.len();
         // What comes to nothing costs its sender as much.
-        let may = self.may_signal(bytes) && bytes <= limits::SIGNAL_BYTES;
+        let may = self.charge(Cost::signal(bytes)).is_ok() && bytes <= limits::SIGNAL_BYTES;
         let Some(place) = self.reads(&signal.conversation).filter(|_| may) else { return self.drop_signal() };
         if self.rights.has(&signal.conversation, self.core.now_ms()) {
             return self.core.signal(place, self.place, self.signaled(signal));

@@ -4,7 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hashbrown::HashMap;
-use stentor_engine::{delivery::Delivery, limits, session::listing::Listing};
+use stentor_engine::{
+    delivery::Delivery,
+    limits,
+    rate::{Cost, Meter},
+    session::listing::Listing,
+};
 use stentor_proto::{
     ids::{ConversationId, Seq, ShardId},
     internal,
@@ -15,6 +20,7 @@ use stentor_proto::{
 use super::Session;
 use crate::fanout::{Place, Topic, grow};
 
+mod crowd;
 mod deliver;
 mod screen;
 
@@ -96,6 +102,7 @@ pub(super) struct Streams {
     /// (when, stream), in order; every pause is of the same length.
     later: VecDeque<(u64, u32)>,
     pub(super) list: Listing,
+    crowd: Option<Box<crowd::Crowd>>,
     resume: Option<Resume>,
     /// Conversations of the list that have no cursor begin at their heads, as long as the list is new.
     from_head: bool,
@@ -205,10 +212,11 @@ impl Session {
     pub(super) fn subscribe(&mut self, subscribe: &v1::Subscribe) {
         let from = if subscribe.from_head { From::Head } else { From::After(Seq(subscribe.after_seq)) };
         self.unsubscribe(&subscribe.conversation);
-        match self.may_call() {
-            Ok(()) => self.begin(&subscribe.conversation, from, false, (0, 0)),
-            Err(reason) => self.out.push(refused_state(&subscribe.conversation, reason.refusal())),
+        if let Err(refusal) = self.charge(Cost::of(Meter::Calls, 1)) {
+            return self.out.push(refused_state(&subscribe.conversation, refusal));
         }
+        self.make_room_for(&subscribe.conversation);
+        self.begin(&subscribe.conversation, from, false, (0, 0));
     }
 
     pub(super) fn unsubscribe(&mut self, conversation: &str) {

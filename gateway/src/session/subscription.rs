@@ -16,7 +16,7 @@ use stentor_proto::{
 use stentor_transport::{quic::piped, token::Caller};
 use tokio::sync::mpsc;
 
-use super::Session;
+use super::{Rates, Session};
 use crate::{
     core::{Core, Who},
     inbox::Inbox,
@@ -46,8 +46,8 @@ pub(crate) fn subscribe(
     let device =
         DeviceId::new(format!("{:032x}", core.host.random::<u128>())).map_err(|_| Reason::Internal.refusal())?;
     let who = Who { app: caller.app.clone(), user: caller.user.clone(), device };
-    core.may_open(&who).map_err(Reason::refusal)?;
-    let mut session = Session::new(core, who, greeted()?, Arc::new(Inbox::of(caller.clone())));
+    let rates = Rates::open(core, &who, caller)?;
+    let mut session = Session::new(core, who, greeted()?, Arc::new(Inbox::of(caller.clone())), rates);
     session.with_deleted = request.with_deleted;
     session.with_erasures = request.with_erasures;
     session.resume_for_caller(request);

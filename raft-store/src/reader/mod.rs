@@ -1,6 +1,7 @@
 //! Reads a shard's applied state: dirty and frozen rows over RocksDB, as one consistent view. Checksums are verified
 //! before anything is returned.
 
+mod app_bytes;
 mod app_keys;
 mod conversations;
 mod events;

@@ -150,8 +150,12 @@ impl World {
     fn of_user(&mut self, user: &str) -> Op {
         let (conversation, text) = (bytes("general"), self.text(user));
         match self.below(6) {
-            0 => Op::OpenSession(OpenSession { device: bytes("desk"), nonce: vec![self.now_ms as u8; 16].into() }),
-            1 => Op::UserConversation(UserConversation { conversation, seq: self.now_ms, removed: false }),
+            0 => Op::OpenSession(OpenSession {
+                device: bytes("desk"),
+                nonce: vec![self.now_ms as u8; 16].into(),
+                sign_in: None,
+            }),
+            1 => Op::UserConversation(UserConversation { conversation, seq: self.now_ms, removed: false, adder: 0 }),
             2 => Op::SetView(SetView { conversation, draft: Some(text.into()), ..SetView::default() }),
             3 => Op::UpdateProfile(UpdateProfile { profile: Some(Profile { name: Some(text), ..Profile::default() }) }),
             4 => Op::SetStatus(SetStatus { text: text.into(), ..SetStatus::default() }),

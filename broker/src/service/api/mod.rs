@@ -21,7 +21,7 @@ mod token_rules;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use stentor_api::{Cluster, Handlers, Receipts, Subscription, until_disowned};
+use stentor_api::{Cluster, Handlers, RateLimiter, Receipts, Subscription, until_disowned};
 use stentor_engine::{effect::Outcome, limits};
 use stentor_gossip::Gossip;
 use stentor_proto::{
@@ -117,6 +117,10 @@ impl Cluster for Api {
 
     fn safeguards(&self) -> Safeguards {
         self.node.meta.view().map(|view| view.safeguards).unwrap_or_default()
+    }
+
+    fn rate_limiter(&self) -> &RateLimiter {
+        &self.node.rates
     }
 
     fn max_body_bytes(&self) -> usize {

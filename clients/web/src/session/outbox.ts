@@ -13,7 +13,15 @@ import type { SendAnswer } from "./types.js";
 
 export const MAX_OPEN_SENDS = 1024;
 /** Retryable refusals after which the send is certainly no event. */
-const NOT_TAKEN = ["OUT_OF_ORDER", "UNAVAILABLE", "OVERLOADED", "DISK_FULL", "RATE_LIMITED", "TOO_MANY_OPEN_SENDS"];
+const NOT_TAKEN = [
+  "OUT_OF_ORDER",
+  "UNAVAILABLE",
+  "OVERLOADED",
+  "DISK_FULL",
+  "STORAGE_QUOTA",
+  "RATE_LIMITED",
+  "TOO_MANY_OPEN_SENDS",
+];
 /** Final refusals that judge the send itself, and so its earlier attempts too. */
 export const JUDGED: string[] = [
   "PERMISSION_DENIED",

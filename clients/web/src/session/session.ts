@@ -25,6 +25,7 @@ const LEAVE_GRACE_MS = 1_000;
 
 export interface SessionConfig {
   agent: string;
+  deviceKind?: string | undefined;
   /** False: also every conversation of the user that was not subscribed to, from the cursor that the server keeps. */
   onlyListed: boolean;
   /** Event bytes that may be on their way. */
@@ -80,7 +81,8 @@ export class Session {
     this.disconnected();
     this.#connection = new Connection(now);
     const takes = { minVersion: VERSION, maxVersion: VERSION, maxFrameBytes: MAX_FRAME_BYTES, withDeleted: true };
-    this.#connection.control.push(encode("hello", { ...takes, token, sessionNonce, agent: this.config.agent }));
+    const { agent, deviceKind = "" } = this.config;
+    this.#connection.control.push(encode("hello", { ...takes, token, sessionNonce, agent, deviceKind }));
   }
 
   disconnected(): void {
@@ -350,7 +352,11 @@ export class Session {
 
   #streamRefused(now: number, connection: Connection, conversation: string, refusal: Refusal): void {
     const stream = this.#streams.get(conversation);
-    if (!stream) return;
+    if (!stream) {
+      const isCrowdedOut = refusal.reason === "TOO_MANY_SUBSCRIPTIONS" && !this.config.onlyListed;
+      if (isCrowdedOut) this.outputs.push({ type: "ended", conversation, refusal });
+      return;
+    }
     if (refusal.retryable) {
       stream.retryAt = now + Math.max(this.#draws.backoff(stream.attempt++), 1);
       connection.wakes.push([stream.retryAt, conversation]);

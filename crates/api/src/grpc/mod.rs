@@ -3,6 +3,7 @@
 
 mod codec;
 mod keep_alive;
+mod rates;
 mod send_stream;
 
 use std::{
@@ -13,6 +14,7 @@ use std::{
 };
 
 use futures_util::{Stream, StreamExt, future::BoxFuture, stream};
+use stentor_engine::rate::{Cost, Meter};
 use stentor_proto::{
     Bytes,
     method::{Method, gateways::Locate},
@@ -31,7 +33,7 @@ use tonic_prost::ProstCodec;
 use tower::{Service, service_fn};
 
 use crate::{
-    Cluster, Handlers,
+    Cluster, Handlers, cost,
     table::{self, Handler, Via},
 };
 
@@ -81,7 +83,7 @@ fn route(
     }
     match request.uri().path() {
         "/stentor.v1.Messages/SendStream" => {
-            serve!(streaming, ProstCodec::default(), |it| ready(send_stream(&handlers, it)))
+            serve!(streaming, ProstCodec::default(), |it| send_stream(&handlers, it))
         }
         "/stentor.v1.Messages/Subscribe" => {
             serve!(server_streaming, ProstCodec::default(), |it| subscribe(&handlers, it))
@@ -94,7 +96,8 @@ fn route(
         path => match table::handler(path) {
             Ok(handler) => {
                 let for_guests = table::guest_handler(path).ok();
-                serve!(unary, codec::Raw, |it| unary(&handlers, (handler, for_guests), it))
+                let path = path.to_owned();
+                serve!(unary, codec::Raw, |it| unary(&handlers, &path, (handler, for_guests), it))
             }
             Err(refusal) => Box::pin(ready(Ok(from_refusal(&refusal).into_http()))),
         },
@@ -103,6 +106,7 @@ fn route(
 
 async fn unary(
     handlers: &Handlers,
+    path: &str,
     (handler, for_guests): (Handler, Option<Handler>),
     request: Request<Bytes>,
 ) -> Result<Response<Bytes>, Status> {
@@ -110,6 +114,7 @@ async fn unary(
     let handler = if caller.guest { for_guests.ok_or_else(read_only)? } else { handler };
     let via = if request.extensions().get::<ReadsJson>().is_some() { Via::Json } else { Via::Grpc };
     let call = v1::request::Call::Rpc(v1::Rpc { method: String::new(), request: request.into_inner() });
+    rates::admit(handlers, &caller, cost::of(path, &call)).await?;
     match handler(handlers, &caller.claims, call, via).await {
         Ok(v1::response::Result::Rpc(response)) => Ok(Response::new(response)),
         Ok(_) => Err(from_refusal(&Reason::Internal.refusal())),
@@ -117,12 +122,15 @@ async fn unary(
     }
 }
 
-fn send_stream(
+async fn send_stream(
     handlers: &Handlers,
     request: Request<Streaming<v1::Send>>,
 ) -> Result<Response<Answers<SendAnswer>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
-    let answers = send_stream::answers(handlers.clone(), caller.claims.clone(), request.into_inner());
+    let sends = request.into_inner();
+    rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1)).await?;
+    let sends = rates::paced(handlers.clone(), caller.clone(), sends);
+    let answers = send_stream::answers(handlers.clone(), caller.claims.clone(), sends);
     Ok(Response::new(while_good(handlers, caller, answers)))
 }
 
@@ -131,6 +139,7 @@ async fn subscribe(
     request: Request<SubscribeRequest>,
 ) -> Result<Response<Answers<SubscribeResponse>>, Status> {
     let caller = caller_or_guest(&*handlers.cluster, request.metadata())?;
+    rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1)).await?;
     let events = handlers.cluster.clone().subscribe(&caller, request.get_ref()).map_err(|it| from_refusal(&it))?;
     Ok(Response::new(keep_alive::add(started(events).await?, request.get_ref().keep_alive)))
 }
@@ -141,6 +150,7 @@ async fn watch(
 ) -> Result<Response<Answers<GetPresenceResponse>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
     let keep_alive = request.get_ref().keep_alive;
+    rates::admit(handlers, &caller, Cost::of(Meter::Calls, cost::WIDE_READ)).await?;
     let changes = started(handlers.watch_presence(&caller, request.into_inner())).await?;
     Ok(Response::new(while_good(handlers, caller, keep_alive::add(changes, keep_alive))))
 }

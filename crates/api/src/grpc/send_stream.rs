@@ -11,10 +11,10 @@ use stentor_proto::{
     v1::{Refusal, Send, SendAnswer, SendRefused, Sent, send_answer::Answer},
 };
 use stentor_transport::token::Claims;
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use super::Answers;
-use crate::{Handlers, handlers::explained};
+use crate::{Handlers, handlers::explained, rates::charge_stranger};
 
 /// Sends that are taken from a stream at a time.
 const SENDS_AT_ONCE: usize = 2 * limits::RUN_SENDS;
@@ -26,7 +26,7 @@ const CONVERSATIONS_AT_ONCE: usize = 64;
 
 /// The answers to a caller's sends, in their order. An error ends the stream; what of the sends that were taken with it
 /// has no answer then may have been accepted.
-pub(super) fn answers(handlers: Handlers, claims: Claims, sends: Streaming<Send>) -> Answers<SendAnswer> {
+pub(super) fn answers(handlers: Handlers, claims: Claims, sends: Answers<Send>) -> Answers<SendAnswer> {
     let state = (handlers, claims, sends, None);
     let batches = stream::unfold(state, async |(handlers, claims, mut sends, ended): (_, _, _, Option<Status>)| {
         if let Some(status) = ended {
@@ -49,11 +49,11 @@ fn is_end(status: &Status) -> bool {
 }
 
 /// At least one send, and what has come with it; why no more will come.
-async fn take(sends: &mut Streaming<Send>) -> (Vec<Send>, Option<Status>) {
+async fn take(sends: &mut Answers<Send>) -> (Vec<Send>, Option<Status>) {
     let (mut taken, mut bytes) = (Vec::new(), 0);
-    let mut next = Some(sends.message().await);
+    let mut next = Some(sends.next().await);
     while let Some(message) = next {
-        match message {
+        match message.transpose() {
             Ok(Some(send)) => {
                 bytes += content_bytes(&send);
                 taken.push(send);
@@ -61,7 +61,7 @@ async fn take(sends: &mut Streaming<Send>) -> (Vec<Send>, Option<Status>) {
             Ok(None) => return (taken, Some(end())),
             Err(status) => return (taken, Some(status)),
         }
-        next = if taken.len() < SENDS_AT_ONCE && bytes < BYTES_AT_ONCE { sends.message().now_or_never() } else { None };
+        next = if taken.len() < SENDS_AT_ONCE && bytes < BYTES_AT_ONCE { sends.next().now_or_never() } else { None };
     }
     (taken, None)
 }
@@ -112,6 +112,7 @@ async fn of_conversation(
             }
         };
         for ((place, send), result) in run.iter().zip(results) {
+            charge_stranger(handlers, claims, send.send_no, &result);
             let result = result.map_err(|refusal| explained(refusal, handlers.item(send.clone(), None).1));
             answers.push((*place, answer(send, result)));
         }

@@ -44,7 +44,7 @@ pub(super) fn details(row: &DetailsRow) -> Option<Told> {
 /// Brings the conversation into the list of somebody who takes part.
 pub(super) fn outbox(user: &UserId, last_seq: u64) -> Told {
     let key = [&last_seq.to_be_bytes()[..], user.as_str().as_bytes()].concat();
-    told(Kind::Outbox, key.into(), OutboxRow { user: id(user), seq: last_seq, removed: false })
+    told(Kind::Outbox, key.into(), OutboxRow { user: id(user), seq: last_seq, ..OutboxRow::default() })
 }
 
 /// A user's row: the conversation is read up to this event.

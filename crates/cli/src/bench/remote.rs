@@ -31,12 +31,13 @@ use stentor_proto::{
     method::{Method, admin, conversations},
     reason::Reason,
     v1::{
-        App, ListAppsRequest, ListRequest, PutAppRequest, RemoveAppRequest, RemoveAppResponse, SigningKey,
-        StatusRequest, UpgradeRequest,
+        App, AppConfig, AppLimits, ListAppsRequest, ListRequest, PutAppRequest, RatePreset, RemoveAppRequest,
+        RemoveAppResponse, SetAppConfigRequest, SigningKey, StatusRequest, UpgradeRequest,
     },
 };
 use stentor_transport::{
     Address,
+    for_app::{ForApp, OPERATOR_APP},
     tls::ClientTls,
     token::{self, Claims, Envelope},
 };
@@ -201,7 +202,23 @@ impl Operator {
         for gateway in gateways {
             call::<conversations::List>(&self.api_of(app, vec![gateway])?, ListRequest::default()).await?;
         }
-        Ok(())
+        self.lift_preset(app).await
+    }
+
+    /// Exempts a temporary app from the cluster's preset for people, which a load exceeds by far.
+    async fn lift_preset(&self, app: &str) -> Result<(), Failure> {
+        if !Api::new(&self.context)?.call::<admin::GetSafeguards>(Default::default()).await?.people_rates {
+            return Ok(());
+        }
+        let api = if self.context.credential.app()?.as_str() == OPERATOR_APP {
+            let credential = self.context.credential.for_app(ForApp { app: AppId::new(app)?, user: None });
+            Api::new(&ApiContext { credential, ..self.context.clone() })?
+        } else {
+            self.api_of(app, self.addresses())?
+        };
+        let limits = AppLimits { preset: RatePreset::None.into(), ..Default::default() };
+        let config = Some(AppConfig { limits: Some(limits), ..Default::default() });
+        call::<admin::SetAppConfig>(&api, SetAppConfigRequest { config }).await.map(drop)
     }
 
     /// Removes a temporary app with all its data, if it exists. Returns what was removed.
@@ -241,7 +258,8 @@ async fn call<M: Method>(api: &Api, request: M::Request) -> Result<M::Response, 
     loop {
         match api.call::<M>(request.clone()).await {
             Err(Failure::Refused(refusal))
-                if refusal.reason == Reason::Unauthenticated.code() && Instant::now() < deadline =>
+                if [Reason::Unauthenticated, Reason::WrongApp].map(Reason::code).contains(&refusal.reason.as_str())
+                    && Instant::now() < deadline =>
             {
                 sleep(POLL_INTERVAL).await;
             }

@@ -5,7 +5,7 @@ mod access;
 mod apps;
 mod cases;
 mod event;
-mod frames;
+pub(crate) mod frames;
 mod live;
 mod presence;
 mod reaction_lists;

@@ -119,7 +119,9 @@ fn client_id(key: Option<&ClientKey>) -> Bytes {
 
 /// The item that tells a user's shard; its key is (seq of the membership event, user).
 fn outbox<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, item: Seq, user: &Bytes, removed: bool) {
-    let row = OutboxRow { user: state::own(user), seq: item.0, removed };
+    let is_noted = !removed && txn.ctx.level >= crate::rules::LEVEL_5;
+    let adder = if is_noted { crate::user::adder::of(txn.command, user) } else { crate::user::adder::UNKNOWN };
+    let row = OutboxRow { user: state::own(user), seq: item.0, removed, adder };
     txn.rows.put(outbox_key(entity, item, user), row.into());
     txn.effects.push(Effect::Tasks);
 }

@@ -49,7 +49,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::ClientScope => ClientScopeRow::default().into(),
         Kind::ClientOrder => ClientOrderRow::default().into(),
         Kind::EventBlock => return None,
-        Kind::Outbox => OutboxRow { user, seq: OLD, removed: false }.into(),
+        Kind::Outbox => OutboxRow { user, seq: OLD, ..Default::default() }.into(),
         Kind::Related => RelatedRow {
             reactions: vec![ReactionRow { reaction: "+".into(), users: vec![user, "ann".into()] }], ..Default::default()
         }.into(),
@@ -74,6 +74,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Profile => ProfileRow { profile: Some(Default::default()) }.into(),
         Kind::Draft => DraftRow { text: "x".into() }.into(),
         Kind::Blocked => BlockedRow { seq: 3, ..Default::default() }.into(),
+        Kind::UserLimits => stentor_proto::internal::UserLimitsRow { overflow: [(7, 1)].into(), ..Default::default() }.into(),
         Kind::Cluster => ClusterRow::default().into(),
         Kind::App => AppRow::default().into(),
         Kind::Broker => BrokerRow::default().into(),

@@ -43,6 +43,8 @@ pub struct Config {
     pub agent: String,
     /// The device's id, for a token that names none.
     pub device: String,
+    /// The kind of device, such as `mobile`; may be empty.
+    pub device_kind: String,
     /// False: also every conversation of the user that was not subscribed to, from the cursor that the server keeps.
     pub only_listed: bool,
     /// Event bytes that may wait for the application: beyond it the gateway holds them back.
@@ -66,6 +68,7 @@ impl Default for Config {
         Self {
             agent: String::new(),
             device: String::new(),
+            device_kind: String::new(),
             only_listed: true,
             credit_bytes: limits::SESSION_CREDIT_BYTES,
             cursor_interval_ms: 200,
@@ -345,10 +348,13 @@ impl<S, R> DeviceSession<S, R> {
     /// that can be asked for again make room.
     fn conversation(&mut self, id: &ConversationId) -> Option<&mut Conversation<S>> {
         if !self.conversations.contains_key(id.as_str()) {
-            if self.conversations.len() >= limits::SESSION_SUBSCRIPTIONS {
+            // Streams that the gateway begins must leave room for sends and subscriptions.
+            let max = limits::SESSION_SUBSCRIPTIONS
+                + if self.config.only_listed { 0 } else { limits::DEVICE_SPARE_CONVERSATIONS };
+            if self.conversations.len() >= max {
                 self.conversations.retain(|_, c| c.is_busy());
             }
-            if self.conversations.len() >= limits::SESSION_SUBSCRIPTIONS {
+            if self.conversations.len() >= max {
                 return None;
             }
         }

@@ -54,6 +54,12 @@ impl Listing {
         self.ask(String::new(), None)
     }
 
+    /// Reads the whole list again, instead of taking the page that was asked for.
+    pub fn restart(&mut self) -> Ask {
+        self.known = 0;
+        self.begin()
+    }
+
     /// Whether the whole list was read once.
     pub fn is_whole(&self) -> bool {
         self.is_whole

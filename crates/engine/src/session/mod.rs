@@ -8,6 +8,7 @@ cfg_if::cfg_if! {
         pub mod frames;
         pub mod lifetime;
         pub mod listing;
+        pub mod selection;
         pub mod server;
     }
 }

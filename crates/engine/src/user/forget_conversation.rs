@@ -17,20 +17,32 @@ use crate::{
     key::{Entity, RowKey},
     operation::{Operation, Scope, id},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
 /// Forgets a conversation that the user has left. `apply` cannot look for the devices that have a cursor in it.
 pub fn forget_conversation(app: &AppId, user: &UserId, conversation: &ConversationId, devices: &[DeviceId]) -> Command {
+    command::of(app, user.as_str(), Op::ForgetConversation(of(conversation, devices, false)))
+}
+
+/// Removes only the cursors in a conversation that the user has left, however recently.
+pub fn forget_cursors(app: &AppId, user: &UserId, conversation: &ConversationId, devices: &[DeviceId]) -> Command {
+    command::of(app, user.as_str(), Op::ForgetConversation(of(conversation, devices, true)))
+}
+
+fn of(conversation: &ConversationId, devices: &[DeviceId], cursors_only: bool) -> ForgetConversation {
     let device = devices.iter().map(|device| bytes(device.as_str())).collect();
-    let forget = ForgetConversation { conversation: bytes(conversation.as_str()), device };
-    command::of(app, user.as_str(), Op::ForgetConversation(forget))
+    ForgetConversation { conversation: bytes(conversation.as_str()), device, cursors_only }
 }
 
 impl Operation for ForgetConversation {
     const SCOPE: Scope = Scope::User;
     const SINCE: ApplyLevel = LEVEL_4;
+
+    fn since(&self) -> ApplyLevel {
+        if self.cursors_only { LEVEL_5 } else { Self::SINCE }
+    }
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
         id(ConversationId::check(&self.conversation))?;
@@ -52,7 +64,7 @@ impl Operation for ForgetConversation {
         let has_row = state::read::<UserRow>(txn.rows, &user_key)?.is_some();
         let long_ago = txn.ctx.stamp.0.saturating_sub(txn.rules().left_kept_ms);
         let row = state::read::<UserConversationRow>(txn.rows, &key)?;
-        if !row.is_some_and(|row| row.removed && row.left_ms <= long_ago) {
+        if !row.is_some_and(|row| row.removed && (self.cursors_only || row.left_ms <= long_ago)) {
             // He is back, or it is gone already.
             return Ok(Outcome::Done);
         }
@@ -62,7 +74,9 @@ impl Operation for ForgetConversation {
                 cursors.insert(key);
             }
         }
-        txn.rows.remove(&key);
+        if !self.cursors_only {
+            txn.rows.remove(&key);
+        }
         cursors.iter().for_each(|key| txn.rows.remove(key));
         if has_row {
             let user = state::change::<UserRow>(txn.rows, &user_key)?;

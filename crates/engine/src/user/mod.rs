@@ -1,6 +1,7 @@
 //! A user's state: devices and sessions, cursors, conversation list and views, profile and blocks. It holds no
 //! conversation heads: that would cost a write per participant for every message.
 
+pub mod adder;
 pub(crate) mod block;
 pub(crate) mod forget_conversation;
 pub(crate) mod forget_user;
@@ -10,6 +11,7 @@ pub(crate) mod remove_device;
 pub(crate) mod restore_user;
 pub(crate) mod set_status;
 pub mod set_view;
+pub mod sign_in;
 pub mod update_profile;
 pub(crate) mod user_conversation;
 
@@ -56,6 +58,11 @@ fn change_list<R: Rows>(txn: &mut Txn<'_, R>, user: &mut UserRow) -> Seq {
         crowded(txn, Crowd::Conversations);
     }
     head
+}
+
+/// What counts against the user's limits.
+pub fn limits_key(user: &Entity) -> RowKey {
+    user.key(Kind::UserLimits, &[])
 }
 
 /// A device's row.

@@ -65,7 +65,12 @@ impl Operation for MoveCursors {
         let user_key = user_key(&entity);
         let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
         let device_key = device_key(&entity, command::text(&self.device));
-        let device = state::read::<DeviceRow>(txn.rows, &device_key)?.map(|device| (device.session_no, device.used_ms));
+        let device = state::read::<DeviceRow>(txn.rows, &device_key)?;
+        // Only level 5 signs devices out.
+        if device.is_some_and(|device| device.signed_out.is_some()) {
+            return Err(Reason::DeviceSignedOut.into());
+        }
+        let device = device.map(|device| (device.session_no, device.used_ms));
         let is_lost = floor::is_lost(floor::lost_sessions(&user, txn.rows.seq_floor()), self.session_no);
         let used_ms = match device {
             Some((current, _)) if self.session_no < current => return Err(Reason::SessionSuperseded.into()),

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, DeviceId, UserId},
-    internal::{Command, CursorRow, DeviceRow, RemoveDevice, UserRow, command::Op},
+    internal::{Command, CursorRow, DeviceRow, RemoveDevice, UserLimitsRow, UserRow, command::Op},
     reason::Reason,
 };
 
-use super::{device_key, user_key};
+use super::{device_key, limits_key, user_key};
 use crate::{
     apply::Txn,
     command::{self, bytes},
@@ -16,7 +16,7 @@ use crate::{
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
@@ -40,6 +40,7 @@ impl Operation for RemoveDevice {
     fn prefetch(&self, user: &Entity, visit: &mut dyn FnMut(RowKey)) {
         visit(user_key(user));
         visit(device_key(user, command::text(&self.device)));
+        visit(limits_key(user));
         cursor_keys(user, self).for_each(visit);
     }
 
@@ -61,6 +62,11 @@ impl Operation for RemoveDevice {
         }
         if !known && cursors.is_empty() {
             return Err(Reason::UnknownDevice.into());
+        }
+        let limits_key = limits_key(&entity);
+        if txn.ctx.level >= LEVEL_5 && state::read::<UserLimitsRow>(txn.rows, &limits_key)?.is_some() {
+            let limits = state::change::<UserLimitsRow>(txn.rows, &limits_key)?;
+            limits.signed_in.retain(|it| it.device != command::text(&self.device));
         }
         cursors.iter().for_each(|key| txn.rows.remove(key));
         txn.rows.remove(&device_key);

@@ -3,11 +3,11 @@
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq, UserId},
-    internal::{Command, UserConversation, UserConversationRow, UserRow, command::Op},
+    internal::{Command, UserConversation, UserConversationRow, UserLimitsRow, UserRow, command::Op},
     reason::Reason,
 };
 
-use super::{block, conversation_key, draft_key, user_key};
+use super::{adder, block, conversation_key, draft_key, limits_key, user_key};
 use crate::{
     apply::Txn,
     command::{self, bytes},
@@ -15,7 +15,7 @@ use crate::{
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
@@ -27,12 +27,27 @@ pub fn user_conversation(
     seq: Seq,
     removed: bool,
 ) -> Command {
-    let item = UserConversation { conversation: bytes(conversation.as_str()), seq: seq.0, removed };
+    user_conversation_by(app, user, conversation, (seq, removed), adder::UNKNOWN)
+}
+
+/// The same for an item that says who added the user.
+pub fn user_conversation_by(
+    app: &AppId,
+    user: &UserId,
+    conversation: &ConversationId,
+    (seq, removed): (Seq, bool),
+    adder: u32,
+) -> Command {
+    let item = UserConversation { conversation: bytes(conversation.as_str()), seq: seq.0, removed, adder };
     command::of(app, user.as_str(), Op::UserConversation(item))
 }
 
 impl Operation for UserConversation {
     const SCOPE: Scope = Scope::User;
+
+    fn since(&self) -> ApplyLevel {
+        if self.adder == adder::UNKNOWN { Self::SINCE } else { LEVEL_5 }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         id(ConversationId::check(&self.conversation))?;
@@ -55,9 +70,8 @@ impl Operation for UserConversation {
         let was_in = before.is_some_and(|before| !before.removed);
         let view = before.and_then(|before| before.view.clone());
         let is_in = !self.removed;
-        if is_in && !was_in && user.conversations >= txn.ctx.rules().conversations {
-            return Err(Reason::TooManyConversations.into());
-        }
+        let beyond = user.conversations.checked_sub(txn.ctx.rules().conversations).filter(|_| is_in && !was_in);
+        let limits = beyond.map(|beyond| overflow(txn, &entity, self.adder, beyond)).transpose()?;
         let conversations = (user.conversations + u32::from(is_in)).saturating_sub(u32::from(was_in));
         if txn.ctx.level < OWN_STREAM {
             let row = UserConversationRow { seq: self.seq, removed: self.removed, ..UserConversationRow::default() };
@@ -81,14 +95,27 @@ impl Operation for UserConversation {
                 txn.rows.scrub(&entity);
             }
         }
-        let view = view.filter(|_| is_in);
+        let (view, adder) = (view.filter(|_| is_in), self.adder);
+        if let Some(limits) = limits {
+            txn.rows.put(limits_key(&entity), limits.into());
+        }
         txn.rows.put(
             key,
-            UserConversationRow { seq: self.seq, removed: self.removed, user_seq: head.0, left_ms, view }.into(),
+            UserConversationRow { seq: self.seq, removed: self.removed, user_seq: head.0, left_ms, view, adder }.into(),
         );
         txn.rows.put(user_key, UserRow { conversations, ..user }.into());
         Ok(Outcome::Done)
     }
+}
+
+/// The user's limits after a full list has taken one more conversation. Below level 5, no item has an adder.
+fn overflow<R: Rows>(txn: &mut Txn<'_, R>, user: &Entity, adder: u32, beyond: u32) -> Result<UserLimitsRow, Stop> {
+    if adder == adder::UNKNOWN {
+        return Err(Reason::TooManyConversations.into());
+    }
+    let mut limits = state::read::<UserLimitsRow>(txn.rows, &limits_key(user))?.cloned().unwrap_or_default();
+    adder::overflow(&mut limits, adder, beyond)?;
+    Ok(limits)
 }
 
 /// The first level at which changes of the list have seqs of the user's own stream.

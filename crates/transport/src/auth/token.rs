@@ -115,6 +115,11 @@ impl Caller {
         self.name_device(DEVICE_HEADER, &percent_encoding::percent_decode(value).collect::<Vec<u8>>())
     }
 
+    /// When the token was issued, in ms since the Unix epoch; 0 if it does not say.
+    pub fn issued_ms(&self) -> u64 {
+        self.mark.issued_ms
+    }
+
     /// Whether this key has signed the token.
     pub fn is_signed_by(&self, key: &SigningKey) -> bool {
         public_key(key).is_some_and(|key| key.bytes == self.mark.key)

@@ -134,6 +134,7 @@ fn code(reason: Reason) -> Code {
         CursorBeyondHead | BehindRetention => Code::OutOfRange,
         OutOfOrder | SendNoTaken => Code::Aborted,
         NotBuilt => Code::Unimplemented,
+        TooManyConnections | StorageQuota => Code::ResourceExhausted,
         Damaged => Code::DataLoss,
         _ => Code::FailedPrecondition,
     }

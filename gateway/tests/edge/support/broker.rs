@@ -328,7 +328,10 @@ impl World {
     /// Another session of this device begins through another gateway.
     pub(crate) fn open_elsewhere(&self, user: &str, device: &str, nonce: [u8; 16]) -> Outcome {
         let nonce = Bytes::copy_from_slice(&nonce);
-        self.0.lock().unwrap().open(user, &internal::OpenSession { device: device.to_owned().into(), nonce })
+        self.0
+            .lock()
+            .unwrap()
+            .open(user, &internal::OpenSession { device: device.to_owned().into(), nonce, sign_in: None })
     }
 
     pub(super) fn placement(&self) -> PlacementView {
@@ -634,11 +637,11 @@ impl State {
             read: 0,
             removed,
             seq,
-            view: None,
+            ..Default::default()
         };
         let session_no = Some(user.sessions.get(&lookup.device).map_or(0, |session| session.1));
         let conversations = changed.map(conversation).collect();
-        internal::UserState { conversations, next, head: user.head, session_no, lost_sessions: None }
+        internal::UserState { conversations, next, head: user.head, session_no, ..Default::default() }
     }
 }
 

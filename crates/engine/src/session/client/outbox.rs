@@ -324,6 +324,7 @@ impl<S> Outbox<S> {
                 | Reason::Unavailable
                 | Reason::Overloaded
                 | Reason::DiskFull
+                | Reason::StorageQuota
                 | Reason::RateLimited
                 | Reason::TooManyOpenSends,
             ) => {}

@@ -179,6 +179,11 @@ impl<S, R> DeviceSession<S, R> {
     }
 
     fn stream_refused(&mut self, now: u64, id: &ConversationId, refusal: v1::Refusal) {
+        let has_stream = self.conversations.get(id.as_str()).is_some_and(|it| it.stream.is_some());
+        let is_crowded_out = refusal.reason == stentor_proto::reason::Reason::TooManySubscriptions.code();
+        if is_crowded_out && !has_stream && !self.config.only_listed {
+            return self.outputs.push_back(Output::Ended { conversation: id.clone(), refusal });
+        }
         let Some(conversation) = self.conversations.get_mut(id.as_str()) else { return };
         let Some(stream) = &mut conversation.stream else { return };
         if refusal.retryable {

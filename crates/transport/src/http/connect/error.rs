@@ -38,8 +38,18 @@ impl From<&Status> for Refused {
         let mut response = Response::new(Body::from(json(status).to_string()));
         *response.status_mut() = name(status.code()).1;
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        if let Some(seconds) = retry_after_s(status) {
+            response.headers_mut().insert(header::RETRY_AFTER, seconds.into());
+        }
         Self(Box::new(response))
     }
+}
+
+/// The seconds until the cause of a retryable refusal ends, rounded up.
+fn retry_after_s(status: &Status) -> Option<u64> {
+    let refusal = status::to_refusal(status).filter(|refusal| refusal.retryable && refusal.until_ms > 0)?;
+    let now_ms = std::time::UNIX_EPOCH.elapsed().ok()?.as_millis() as u64;
+    Some(refusal.until_ms.saturating_sub(now_ms).div_ceil(1_000).max(1))
 }
 
 /// The last message of a stream.

@@ -1,0 +1,108 @@
+//! Measures the storage use of apps with a quota. Each broker measures the shards that it leads, and asks the others
+//! for theirs. Nothing is stored: after a start, the figures come from the data again.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use stentor_proto::{
+    ids::{AppId, META_SHARD},
+    internal::{DiskUsageRequest, DiskUsageResponse, peer_client::PeerClient},
+    reason::Reason,
+    v1::{AppUsage, Refusal},
+};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::node::{
+    Node,
+    meta_view::MetaView,
+    quota::{Measured, quota_bytes},
+};
+
+/// Between two rounds, and the least time for which a measurement is valid.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// Between two apps of a round, which bounds the requests between brokers.
+const APP_PAUSE: Duration = Duration::from_millis(50);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// Bytes of an app in one shard that are counted exactly.
+const EXACT_BYTES: u64 = 4 << 20;
+/// Measurements take about one in so many parts of a core.
+const IDLE_FACTOR: u32 = 50;
+const MAX_VALIDITY: Duration = Duration::from_secs(600);
+
+/// Runs until the broker stops.
+pub(crate) async fn run(node: Arc<Node>) {
+    let mut changes = node.meta.watch();
+    loop {
+        let view = changes.borrow_and_update().clone();
+        let apps = view.as_deref().map(apps_with_quota).unwrap_or_default();
+        let has_quota = |name: &String| apps.iter().any(|app| app.as_str() == name);
+        node.app_bytes.reported.write().retain(|name, _| has_quota(name));
+        node.app_bytes.measured.lock().await.retain(|name, _| has_quota(name));
+        for app in &apps {
+            collect(&node, app).await;
+            sleep(APP_PAUSE).await;
+        }
+        if !apps.is_empty() {
+            sleep(INTERVAL).await;
+        } else if changes.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+fn apps_with_quota(view: &MetaView) -> Vec<AppId> {
+    let apps = view.apps.iter().filter_map(|app| AppId::new(&app.app).ok());
+    apps.filter(|app| quota_bytes(view, app) > 0).collect()
+}
+
+/// An app's bytes in each shard that this broker leads.
+pub(crate) async fn local(node: &Node, app: &str) -> DiskUsageResponse {
+    let mut led = node.replicas.all().to_vec();
+    led.retain(|hosted| hosted.shard != META_SHARD && hosted.leadership().leads);
+    let mut response = DiskUsageResponse::default();
+    for hosted in &led {
+        let mut measured = node.app_bytes.measured.lock().await;
+        let (count, began) = ((led.len() * measured.len().max(1)) as u32, Instant::now());
+        let shards = measured.entry(app.to_owned()).or_default();
+        if shards.get(&hosted.shard).is_none_or(|known| known.valid_until <= began) {
+            let Ok(bytes) = hosted.reader.app_bytes(app, EXACT_BYTES).await else { continue };
+            let validity = began.elapsed().saturating_mul(count.saturating_mul(IDLE_FACTOR));
+            let valid_until = began + validity.clamp(INTERVAL, MAX_VALIDITY);
+            shards.insert(hosted.shard, Measured { bytes, valid_until });
+        }
+        response.replica_bytes.extend(shards.get(&hosted.shard).map(|known| (hosted.shard.0, known.bytes)));
+    }
+    response
+}
+
+/// Asks all brokers. Returns the app's bytes, and the number of shards that they cover.
+async fn collect(node: &Node, app: &AppId) -> (u64, usize) {
+    let reached = node.links.peers().into_iter().filter(|peer| node.links.reaches(*peer));
+    let channels: Vec<_> = reached.filter_map(|peer| node.links.channel(peer)).collect();
+    let mut asked = Vec::new();
+    for channel in channels {
+        let request = DiskUsageRequest { app: app.to_string() };
+        asked.push(timeout(REQUEST_TIMEOUT, async move { PeerClient::new(channel).disk_usage(request).await }));
+    }
+    let (own, others) = tokio::join!(local(node, app.as_str()), join_all(asked));
+    let others = others.into_iter().flatten().flatten().map(tonic::Response::into_inner);
+    let mut reported = node.app_bytes.reported.write();
+    let known = reported.entry(app.to_string()).or_default();
+    known.shards.extend(others.chain([own]).flat_map(|report| report.replica_bytes));
+    known.total = known.shards.values().fold(0, |sum, bytes| sum.saturating_add(*bytes));
+    (known.total, known.shards.len())
+}
+
+/// Answers `Admin/GetAppUsage`.
+pub(crate) async fn usage(node: &Node, app: &AppId) -> Result<AppUsage, Refusal> {
+    let view = node.meta.view().ok_or(Reason::Unavailable)?;
+    let (storage_bytes, measured) = collect(node, app).await;
+    let shards = view.slots.shards().filter(|(shard, _)| *shard != META_SHARD).count();
+    let storage_quota_bytes = quota_bytes(&view, app);
+    Ok(AppUsage {
+        storage_bytes,
+        storage_quota_bytes,
+        storage_full: (1..=storage_bytes).contains(&storage_quota_bytes),
+        unmeasured_shards: shards.saturating_sub(measured) as u32,
+    })
+}

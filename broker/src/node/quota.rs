@@ -1,0 +1,50 @@
+//! How many bytes each app has, and which commands are refused because of an app's storage quota.
+
+use std::collections::BTreeMap;
+
+use parking_lot::RwLock;
+use stentor_engine::space::adds_data;
+use stentor_proto::{
+    ids::{AppId, ShardId},
+    internal::Command,
+};
+use tokio::{sync::Mutex, time::Instant};
+
+use super::{Node, meta_view::MetaView};
+
+/// One app's bytes in the cluster. A shard without a leader keeps its last report.
+#[derive(Default)]
+pub(crate) struct Reported {
+    pub(crate) shards: BTreeMap<u32, u64>,
+    pub(crate) total: u64,
+}
+
+/// An app's bytes in one replica of this broker.
+pub(crate) struct Measured {
+    pub(crate) bytes: u64,
+    pub(crate) valid_until: Instant,
+}
+
+/// The storage use of apps, by their names.
+#[derive(Default)]
+pub(crate) struct AppBytes {
+    pub(crate) reported: RwLock<BTreeMap<String, Reported>>,
+    /// Held during a measurement, so that only one runs at a time.
+    pub(crate) measured: Mutex<BTreeMap<String, BTreeMap<ShardId, Measured>>>,
+}
+
+/// An app's storage quota; 0: unlimited.
+pub(crate) fn quota_bytes(view: &MetaView, app: &AppId) -> u64 {
+    view.keys.config(app).limits.as_ref().map_or(0, |limits| limits.storage_bytes)
+}
+
+/// Whether a command is refused with `STORAGE_QUOTA`. The restore of a whole cluster is exempt.
+pub(crate) fn refuses(node: &Node, command: &Command) -> bool {
+    let name = str::from_utf8(&command.app).unwrap_or_default();
+    let used = node.app_bytes.reported.read().get(name).map_or(0, |app| app.total);
+    if used == 0 || !adds_data(command) {
+        return false;
+    }
+    let (Some(view), Ok(app)) = (node.meta.view(), AppId::new(&command.app)) else { return false };
+    view.restoring == 0 && (1..=used).contains(&quota_bytes(&view, &app))
+}

@@ -1,0 +1,120 @@
+//! What each unary method costs of its caller's rates (docs/limits.md, "Rates"). A method without a line here costs one
+//! call if it is a read, and otherwise also one send with the bytes of its request.
+
+use stentor_engine::{
+    apply::LEVEL,
+    rate::{Cost, Meter},
+    rules::Rules,
+};
+use stentor_proto::{
+    Message,
+    method::{self, Method, Retry, Visitor, conversations, messages},
+    v1::{ParticipantAction, request::Call},
+};
+
+/// The calls that a read counts for if it asks many shards.
+pub(crate) const WIDE_READ: usize = 10;
+
+/// The cost of a call on a device's connection.
+pub fn of_frame(call: Option<&Call>) -> Cost {
+    match call.map(|call| (method::path_of(call), call)) {
+        Some((Some(path), call)) => of(path, call),
+        // `watch_presence`, which has no path.
+        Some((None, _)) => Cost::of(Meter::Calls, WIDE_READ),
+        None => Cost::of(Meter::Calls, 1),
+    }
+}
+
+/// The cost of a call of the method at `path`.
+pub(crate) fn of(path: &str, call: &Call) -> Cost {
+    let bytes = if let Call::Rpc(rpc) = call { rpc.request.len() } else { call.encoded_len() };
+    let read = Cost::of(Meter::Calls, 1);
+    let writes = |count: usize| read.and(Meter::Sends, count.max(1)).and(Meter::SendBytes, bytes);
+    match path.strip_prefix("/stentor.v1.").unwrap_or_default() {
+        "Messages/Send" => writes(1),
+        "Messages/Signal" => Cost::signal(bytes).and(Meter::Calls, 1),
+        "Conversations/Create" => {
+            let added = count::<conversations::Create>(call, |request| request.participants.len());
+            writes(1).and(Meter::Creations, 1).and(Meter::Additions, added)
+        }
+        "Messages/SendBatch" => writes(count::<messages::SendBatch>(call, |request| request.sends.len())),
+        "Messages/DeleteBatch" => writes(count::<messages::DeleteBatch>(call, |request| request.messages.len())),
+        "Conversations/ChangeParticipants" => {
+            let changes = count::<conversations::ChangeParticipants>(call, |request| request.changes.len());
+            let added = count::<conversations::ChangeParticipants>(call, |request| {
+                request.changes.iter().filter(|change| change.action() == ParticipantAction::Add).count()
+            });
+            writes(changes).and(Meter::Additions, added)
+        }
+        "Conversations/CreateLink" | "Users/RequestContact" => writes(1).and(Meter::Creations, 1),
+        "Conversations/AddParticipant" | "Conversations/Join" | "Conversations/AnswerApplicant" => {
+            writes(1).and(Meter::Additions, 1)
+        }
+        // Reading causes these. They must not use up the sends.
+        "Users/MoveCursors" | "Messages/ReadThread" => read,
+        // Drafts are saved while the user types.
+        "Users/SetView" => read.and(Meter::SendBytes, bytes),
+        "Conversations/List" | "Conversations/ListPublic" | "Conversations/Inbox" | "Users/CountUnread" => {
+            Cost::of(Meter::Calls, WIDE_READ)
+        }
+        _ if is_write(path) => writes(1),
+        _ => read,
+    }
+}
+
+/// Counts something in a request; 0 if it does not decode. No valid request has more items than a creation.
+fn count<M: Method>(call: &Call, of: impl FnOnce(&M::Request) -> usize) -> usize {
+    let request = match call {
+        Call::Rpc(rpc) => M::Request::decode(rpc.request.clone()).ok(),
+        call => M::from_call(call.clone()),
+    };
+    request.as_ref().map_or(0, of).min(Rules::at(LEVEL).create_participants)
+}
+
+fn is_write(path: &str) -> bool {
+    struct Find<'a>(&'a str, bool);
+    impl Visitor for Find<'_> {
+        fn visit<M: Method>(&mut self) {
+            self.1 |= !matches!(M::RETRY, Retry::Read) && M::PATH == self.0;
+        }
+    }
+    let mut find = Find(path, false);
+    method::visit_all(&mut find);
+    find.1
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::v1::{CreateRequest, Rpc};
+
+    use super::*;
+
+    #[test]
+    fn every_method_costs_a_call_and_every_write_a_send_unless_it_is_listed() {
+        struct Check(Vec<&'static str>);
+        impl Visitor for Check {
+            fn visit<M: Method>(&mut self) {
+                let cost = of_frame(Some(&M::into_call(M::Request::default())));
+                assert!(cost.on(Meter::Calls) > 0, "{}", M::PATH);
+                let is_write = M::RETRY != Retry::Read;
+                if is_write != (cost.on(Meter::Sends) + cost.on(Meter::Signals) > 0) {
+                    self.0.push(M::PATH);
+                }
+            }
+        }
+        let mut check = Check(Vec::new());
+        method::visit_all(&mut check);
+        let listed = ["/stentor.v1.Messages/ReadThread", "/stentor.v1.Users/MoveCursors", "/stentor.v1.Users/SetView"];
+        assert_eq!(check.0, listed);
+    }
+
+    #[test]
+    fn a_creation_costs_an_addition_for_each_participant_in_either_encoding() {
+        let request = CreateRequest { participants: vec!["u".into(); 7], ..Default::default() };
+        let rpc = Rpc { method: conversations::Create::PATH.into(), request: request.encode_to_vec().into() };
+        for call in [Call::Rpc(rpc), conversations::Create::into_call(request)] {
+            let cost = of_frame(Some(&call));
+            assert_eq!([Meter::Creations, Meter::Additions].map(|meter| cost.on(meter)), [1, 7]);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Charges gRPC and JSON requests to their caller's rates.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use stentor_engine::{limits, rate::Cost};
+use stentor_proto::{Message, v1::Send};
+use stentor_transport::{status::from_refusal, token::Caller};
+use tokio::time::sleep;
+use tonic::{Status, Streaming};
+
+use super::Answers;
+use crate::{Budget, Handlers};
+
+/// A waiting stream checks again after this time, since the app's rates can change.
+const MAX_WAIT_MS: u64 = 1_000;
+
+/// Charges one request. The refusal is delayed, so that a caller who retries at once cannot keep the node busy.
+pub(super) async fn admit(handlers: &Handlers, caller: &Caller, cost: Cost) -> Result<(), Status> {
+    let admitted = Budget::of_caller(&*handlers.cluster, caller).try_admit(cost);
+    let Err(limited) = admitted else { return Ok(()) };
+    let refusal = limited.refusal(handlers.cluster.host().wall_ms());
+    sleep(Duration::from_millis(limited.wait_ms.min(limits::RATE_PAUSE_MS))).await;
+    Err(from_refusal(&refusal))
+}
+
+/// Slows a stream of sends down to its caller's rates. Refusing some of them instead would let later ones overtake.
+pub(super) fn paced(handlers: Handlers, caller: Caller, sends: Streaming<Send>) -> Answers<Send> {
+    let paced = stream::unfold((handlers, caller, sends), move |(handlers, caller, mut sends)| async move {
+        let send = sends.next().await?;
+        while let Ok(send) = &send {
+            let cost = Cost::send(send.encoded_len());
+            let admitted = Budget::of_caller(&*handlers.cluster, &caller).try_admit(cost);
+            let Err(limited) = admitted else { break };
+            sleep(Duration::from_millis(limited.wait_ms.min(MAX_WAIT_MS))).await;
+        }
+        Some((send, (handlers, caller, sends)))
+    });
+    Box::pin(paced)
+}

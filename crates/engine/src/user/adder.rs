@@ -1,0 +1,91 @@
+//! Who added a user to a conversation, and the overflow of a full list. Both keep one user from crowding out the
+//! conversations of others.
+
+use stentor_proto::{
+    internal::{Command, UserLimitsRow, command::Op},
+    reason::Reason,
+};
+
+/// The addition is older than apply level 5, or was imported.
+pub const UNKNOWN: u32 = 0;
+/// The user, or an admin.
+pub const OWN: u32 = 1;
+
+/// Conversations that a full list takes from each other user.
+const OVERFLOW_SHARE: u32 = 100;
+/// Other users from whom it takes them.
+const OVERFLOW_ADDERS: usize = 256;
+/// Conversations that it takes in all. The other users' shares leave about half of it to the user and the backend.
+const OVERFLOW: u32 = 50_000;
+
+/// Who adds `user` by this command. Another user is a 16-bit hash, which is too short to identify them.
+pub(crate) fn of(command: &Command, user: &[u8]) -> u32 {
+    let actor = match &command.op {
+        Some(Op::Create(create)) => create.actor.as_ref(),
+        Some(Op::ChangeParticipant(change)) => change.actor.as_ref(),
+        // The user has asked to join.
+        _ => None,
+    };
+    let other = actor.filter(|actor| !actor.admin && actor.user != user);
+    other.map_or(OWN, |actor| OWN + 1 + (crc32fast::hash(&actor.user) & 0xffff))
+}
+
+/// Counts one more conversation for a list that is already `beyond` its limit by so many.
+pub(super) fn overflow(limits: &mut UserLimitsRow, adder: u32, beyond: u32) -> Result<(), Reason> {
+    if beyond >= OVERFLOW {
+        return Err(Reason::TooManyConversations);
+    }
+    if beyond == 0 {
+        // The list has just become full, perhaps again.
+        limits.overflow.clear();
+    }
+    if adder == OWN {
+        return Ok(());
+    }
+    let taken = limits.overflow.get(&adder).copied().unwrap_or(0);
+    if taken >= OVERFLOW_SHARE || taken == 0 && limits.overflow.len() >= OVERFLOW_ADDERS {
+        return Err(Reason::TooManyConversations);
+    }
+    limits.overflow.insert(adder, taken + 1);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::BytesMut;
+    use stentor_proto::{
+        ids::{AppId, ConversationId, Seq, StampMs, UserId},
+        internal::UserRow,
+    };
+
+    use super::*;
+    use crate::{
+        apply::{Context, LEVEL, apply_command},
+        command,
+        effect::{Applied, Outcome},
+        key::Entity,
+        rows::{MemoryRows, Rows},
+        rules::Rules,
+        user::user_key,
+    };
+
+    #[test]
+    fn a_list_that_a_stranger_has_filled_still_takes_the_conversations_of_others() {
+        let (mut rows, mut next) = (MemoryRows::default(), 0);
+        let full = UserRow { conversations: Rules::at(LEVEL).conversations, ..UserRow::default() };
+        rows.put(user_key(&Entity::user("app", "ann")), full.into());
+        let mut add = |adder| {
+            next += 1;
+            let (app, ann) = (AppId::new("app").unwrap(), UserId::new("ann").unwrap());
+            let id = ConversationId::new(format!("c{next}")).unwrap();
+            let made = command::encode(&command::user_conversation_by(&app, &ann, &id, (Seq(1), false), adder));
+            let (ctx, mut out) = (Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 }, Applied::default());
+            apply_command(&mut rows, &ctx, &made, &mut BytesMut::new(), &mut out).unwrap();
+            out.outcomes == [Outcome::Done]
+        };
+        assert_eq!((0..500).filter(|_| add(7)).count(), OVERFLOW_SHARE as usize);
+        assert!(add(8), "a friend");
+        assert_eq!((100..1_000).filter(|&adder| add(adder)).count(), OVERFLOW_ADDERS - 2);
+        assert!(add(8) && add(OWN) && !add(UNKNOWN));
+    }
+}
