@@ -3,6 +3,7 @@
 
 mod access;
 mod apps;
+mod backends;
 mod cases;
 mod event;
 pub(crate) mod frames;

@@ -77,13 +77,18 @@ impl Way {
 }
 
 /// Calls of the SDK, and fields that it has no words for.
-const UNSAID: [(&str, &str); 6] = [
+const UNSAID: [(&str, &str); 11] = [
     ("/ChangeRole", "expectVersion"),
     ("/Create", "firstTryMs"),
     ("/AddParticipant", "expectVersion"),
     ("/RemoveParticipant", "expectVersion"),
     ("/Update", "clientId"),
     ("/History", "held"),
+    ("/Create", "withoutCaller"),
+    ("/Create", "roles"),
+    ("/Create", "details"),
+    ("/Create", "permissions"),
+    ("/Edit", "fields"),
 ];
 
 /// Posts JSON; the response as it comes, if the node answers.
@@ -393,7 +398,9 @@ async fn send(client: &Client, request: &Value) -> Answer {
         vanish_after: (asked.vanish_after_ms > 0).then(|| Duration::from_millis(asked.vanish_after_ms)),
         vanish_from_read: asked.vanish_from_read,
     };
-    let sent = refused(client.send_with(&conversation, message, options).await)?;
+    let mut extras = stentor_client::Extras::default();
+    (extras.fields, extras.silent, extras.system) = (asked.fields, asked.silent, asked.system);
+    let sent = refused(client.send_with_extras(&conversation, message, options, extras).await)?;
     let (conversation, send_no) = (asked.conversation, sent.send_no.0);
     let (seq, stamp_ms, repeat) = (sent.seq.0, sent.stamp_ms.0, sent.repeat);
     Ok(named(&v1::Sent { conversation, send_no, seq, stamp_ms, repeat, more: 0 }))

@@ -1,6 +1,7 @@
 //! The table of API cases: an RPC, its request, and the response expected over every transport that offers it.
 
 mod access;
+mod backends;
 mod basics;
 mod creating;
 mod cursors;
@@ -90,6 +91,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         reading::groups(),
         spaces::groups(),
         threads::groups(),
+        backends::groups(),
     ] {
         groups.extend(topic);
     }
