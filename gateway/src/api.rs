@@ -12,7 +12,11 @@ use stentor_proto::{
     reason::Reason,
     v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
-use stentor_transport::{Host, for_app::ForApp, token::Caller};
+use stentor_transport::{
+    Host,
+    for_app::ForApp,
+    token::{Caller, Claims},
+};
 use tokio::time::Instant;
 
 use crate::{
@@ -54,8 +58,12 @@ impl Cluster for Core {
             Some(target) if caller.admin && target.app != caller.app => {
                 Err(Reason::WrongApp.with("a gateway lets an admin act only in the token's own app"))
             }
-            Some(target) => caller.act_for(target),
+            Some(target) => caller.act_for(target).and_then(|acting| self.check_suspension(&acting).map(|()| acting)),
         }
+    }
+
+    fn check_suspension(&self, user: &Claims) -> Result<(), Refusal> {
+        Ok(self.keys().check_suspension(user, self.wall_ms() / 1_000)?)
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {

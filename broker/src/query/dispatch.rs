@@ -66,7 +66,7 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read, at: Circumstances) -
         // Without either, the last ones (docs/internals/protocol.md, "History").
         (None, before) => reader.backward(Seq(before.unwrap_or(u64::MAX)), limit, max_bytes).await?,
     };
-    let mut screen = screen::of(hosted, (&reader.entity, &reader.view), &read.user, at).await?;
+    let mut screen = screen::of(hosted, (&reader.entity, &reader.view), visitor.name(), at).await?;
     screen.with_erasures = request.with_erasures;
     page.items = screen.page(&reader.view, page.items).map_err(|_| Reason::Damaged)?;
     page.sight = read.upto_removal.then(|| screen.sight.bits());

@@ -29,7 +29,12 @@ pub(super) struct Visitor<'a> {
     pub(super) now: StampMs,
 }
 
-impl Visitor<'_> {
+impl<'a> Visitor<'a> {
+    /// The id by which events are the reader's own. A guest has none.
+    pub(super) fn name(self) -> &'a str {
+        if self.audience == Audience::Guest { public::NOBODY } else { self.user }
+    }
+
     /// As [`Reader::open`], with an outsider's view where the audience and the conversation allow it.
     pub(super) async fn open<'h>(self, hosted: &'h HostedShard, conversation: &str) -> Result<Reader<'h>, NotRead> {
         let is_guest = self.audience == Audience::Guest;

@@ -14,7 +14,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     Host,
-    token::{BadToken, Caller},
+    token::{BadToken, Caller, Claims},
 };
 use tokio::{sync::watch, time::Instant};
 
@@ -37,6 +37,9 @@ pub trait Cluster: Send + Sync + 'static {
 
     /// Whose token this is, if he may call now.
     fn caller(&self, token: &str) -> Result<Caller, Refusal>;
+
+    /// Refuses a suspended user, in whose name an admin wants to act.
+    fn check_suspension(&self, user: &Claims) -> Result<(), Refusal>;
 
     /// Waits until a caller's token is good no longer: it has expired, or was revoked.
     async fn disowned(&self, caller: &Caller) -> Refusal;

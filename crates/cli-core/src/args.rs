@@ -68,6 +68,9 @@ pub struct TokenArgs {
     /// The token may call Admin; it needs neither --user nor --device
     #[arg(long)]
     pub admin: bool,
+    /// The token is a guest's, who only reads public conversations; it needs no --device
+    #[arg(long, conflicts_with = "admin")]
+    pub guest: bool,
     /// How long it is good for: 10m, 8h, 30d [default: 1h, and 30d with the key of --dir]
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     pub lasts: Option<Duration>,

@@ -224,7 +224,7 @@ fn credentials(args: &ContextArgs, cluster: Option<&ClusterFile>) -> Result<Give
     };
     let app = args.app.clone().or_else(|| cluster.map(|cluster| cluster.app.clone()));
     let app = app.ok_or_else(|| Failure::misuse("say whose key it is: --app A, or STENTOR_APP"))?;
-    let envelope = Envelope { issuer: args.issuer.clone(), audience: args.audience.clone() };
+    let envelope = Envelope { issuer: args.issuer.clone(), audience: args.audience.clone(), guest: false };
     Ok(Given::Key(AppKey { key, app, envelope, lifetime }))
 }
 
@@ -240,11 +240,12 @@ pub fn minted(args: &TokenArgs) -> Result<String, Failure> {
         (None, false) => return Err(Failure::misuse("a token needs --user and --device")),
     };
     let device = context.device.as_deref().map(DeviceId::new).transpose()?;
-    if device.is_none() && !args.admin {
+    if device.is_none() && !args.admin && !args.guest {
         return Err(Failure::misuse("a token needs --user and --device"));
     }
     let lifetime = args.lasts.unwrap_or(key.lifetime);
-    AppKey { lifetime, ..key }.signer(&user, device, args.admin)?.sign()
+    let envelope = Envelope { guest: args.guest, ..key.envelope.clone() };
+    AppKey { lifetime, envelope, ..key }.signer(&user, device, args.admin)?.sign()
 }
 
 /// A token of a development cluster that may call Admin.
@@ -408,7 +409,7 @@ mod tests {
         let empty = tempfile::tempdir().unwrap();
         let nowhere = ContextArgs { dir: Some(empty.path().into()), ..args() };
         assert!(matches!(session(&nowhere), Err(Failure::Misuse(_))));
-        let nobody = TokenArgs { context: in_dir, admin: false, lasts: None };
+        let nobody = TokenArgs { context: in_dir, admin: false, guest: false, lasts: None };
         assert!(matches!(minted(&nobody), Err(Failure::Misuse(_))));
     }
 
@@ -452,7 +453,7 @@ mod tests {
         std::fs::write(&key, "no key").unwrap();
         assert!(matches!(admin(&alone), Err(Failure::Failed(why)) if why.contains("2026-11.pem")));
 
-        let day = TokenArgs { context: of_folder, admin: true, lasts: Some(Duration::from_secs(86_400)) };
+        let day = TokenArgs { context: of_folder, admin: true, guest: false, lasts: Some(Duration::from_secs(86_400)) };
         let day = TokenArgs { context: ContextArgs { signing_key: None, ..day.context }, ..day };
         let [_, says] = said(&minted(&day).unwrap());
         assert_eq!(says["exp"].as_u64().unwrap() - says["iat"].as_u64().unwrap(), 86_400);

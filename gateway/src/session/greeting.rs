@@ -94,7 +94,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
         let mut session = guests::open(core, caller, server)?;
         session.out.push(welcome(core, &session.who, &greeting, SessionNo(0)));
         session.frame_bytes = frames::longest(&hello, core.config.limits.max_frame_bytes);
-        session.with_deleted = hello.with_deleted;
+        (session.with_deleted, session.with_erasures) = (hello.with_deleted, hello.with_erasures);
         return Ok(session);
     }
     let Some(device) = caller.device.clone() else {

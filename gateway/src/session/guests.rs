@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use stentor_engine::{limits, session::server::Server};
+use stentor_engine::{conversation::public::NOBODY, limits, session::server::Server};
 use stentor_proto::{
     frame::ClientFrame,
     ids::{ConversationId, DeviceId, SessionNo},
@@ -34,6 +34,11 @@ pub(super) fn open(core: &Arc<Core>, caller: Caller, mut server: Server) -> Resu
 impl Session {
     pub(super) fn is_guest(&self) -> bool {
         self.inbox.caller().is_some_and(|caller| caller.guest)
+    }
+
+    /// The id by which events are this session's own. A guest has none.
+    pub(super) fn name(&self) -> &str {
+        if self.is_guest() { NOBODY } else { self.who.user.as_str() }
     }
 
     /// Whom this session's streams are opened for.

@@ -31,7 +31,11 @@ use stentor_proto::{
     reason::Reason,
     v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
-use stentor_transport::{Host, for_app::ForApp, token::Caller};
+use stentor_transport::{
+    Host,
+    for_app::ForApp,
+    token::{Caller, Claims},
+};
 use tokio::time::Instant;
 use tonic::Status;
 
@@ -88,8 +92,14 @@ impl Cluster for Api {
                 operator::may_act_for(has_operator_key, &view.apps, &caller, &target)?;
             }
             caller = caller.act_for(target)?;
+            view.keys.check(&caller, self.node.host.wall_ms() / 1_000)?;
         }
         Ok(caller)
+    }
+
+    fn check_suspension(&self, user: &Claims) -> Result<(), Refusal> {
+        let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+        Ok(view.keys.check_suspension(user, self.node.host.wall_ms() / 1_000)?)
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {

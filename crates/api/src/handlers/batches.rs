@@ -57,7 +57,9 @@ impl Handlers {
         let key = self.begin_batch(claims, ("sends", request.sends.len()), &request.client_id)?;
         let (mut results, mut queues) = (Vec::new(), BTreeMap::<String, VecDeque<Pending>>::new());
         for (index, item) in request.sends.into_iter().enumerate() {
-            match sender_and_send(claims, item) {
+            let allowed =
+                |(sender, send): (Claims, Send)| self.cluster.check_suspension(&sender).map(|()| (sender, send));
+            match sender_and_send(claims, item).and_then(allowed) {
                 Ok((claims, send)) => {
                     let send = Send { client_id: format!("{key}/{index}"), first_try_ms: request.first_try_ms, ..send };
                     queues.entry(send.conversation.clone()).or_default().push_back(Pending { index, claims, send });

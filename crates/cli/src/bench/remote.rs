@@ -77,7 +77,7 @@ pub(super) fn new_app() -> String {
 impl Operator {
     pub(super) fn new(args: &RemoteArgs, dir: Option<&Path>, output: Output) -> Result<Self, Failure> {
         let RemoteArgs { server, ca, signing_key, app, audience, issuer } = args.clone();
-        let envelope = Envelope { issuer: None, audience: audience.clone() };
+        let envelope = Envelope { audience: audience.clone(), ..Envelope::default() };
         let Some(server) = server else { return Err(Failure::misuse("say which cluster: --server HOST:PORT")) };
         if signing_key.is_none() && dir.is_none() {
             return Err(Failure::misuse("--server needs --signing-key and --app, with which the run creates its app"));

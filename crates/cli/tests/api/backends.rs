@@ -165,6 +165,14 @@ async fn an_admin_acts_as_a_user(nodes: &Nodes) {
     assert_eq!(nodes.user("admin").refusal("Messages/Edit", edit(&later)).await, "ADMIN_ONLY");
     nodes.admin().ok("Messages/Edit", edit(&seq)).await;
 
+    ann.ok("Conversations/AddParticipant", json!({ "conversation": "desk", "user": "sam" })).await;
+    nodes.admin().ok("Admin/SuspendUser", json!({ "user": "sam" })).await;
+    for admin in nodes.everywhere(&nodes.admin()) {
+        admin.as_user("sam").until("Conversations/List", json!({}), Some("USER_SUSPENDED")).await;
+        let batch = json!({ "sends": [{ "sender": "sam", "message": { "conversation": "desk", "text": "x" } }] });
+        assert_eq!(admin.ok("Messages/SendBatch", batch).await["results"][0]["refusal"]["reason"], "USER_SUSPENDED");
+    }
+
     let run = |command: &str| nodes.cluster.run(&command.split(' ').collect::<Vec<_>>(), b"");
     run("message send desk by-cli --as-user bob --field order=17 --silent").well();
     let lines = run("history desk --user ann --json").well().rows();
@@ -182,7 +190,8 @@ async fn a_large_batch_keeps_its_order(nodes: &Nodes) {
         }
         // Every 50th sender is a stranger, whose refusal breaks the chain of predecessors.
         let sender = |n: usize| if n % 50 == 7 { "eve" } else { ["ann", "bob", ""][n % 3] };
-        let send = |n: usize| json!({ "sender": sender(n), "message": { "conversation": id(n), "text": n.to_string() } });
+        let send =
+            |n: usize| json!({ "sender": sender(n), "message": { "conversation": id(n), "text": n.to_string() } });
         let batch = json!({ "clientId": "feed", "sends": (0..300).map(send).collect::<Vec<_>>() });
         let first = admin.ok("Messages/SendBatch", batch.clone()).await;
         assert_eq!(first["refused"], 6, "{first}");
@@ -212,8 +221,13 @@ async fn the_policy_limits_mentions_of_everybody(nodes: &Nodes) {
         assert_eq!(bob.refusal("Messages/Schedule", later).await, "MENTION_DENIED");
     }
     let device = nodes.cluster.client("bob", "desk").connect().await.unwrap();
-    let all = stentor_client::TextEntity { kind: stentor_client::EntityKind::MentionAll as i32, length: 4, ..Default::default() };
-    let (hall, options) = (ConversationId::new("hall").unwrap(), SendOptions { entities: vec![all], ..Default::default() });
+    let all = stentor_client::TextEntity {
+        kind: stentor_client::EntityKind::MentionAll as i32,
+        length: 4,
+        ..Default::default()
+    };
+    let (hall, options) =
+        (ConversationId::new("hall").unwrap(), SendOptions { entities: vec![all], ..Default::default() });
     assert_eq!(refused(device.send_with(&hall, Message::text("@all"), options).await).unwrap_err(), "MENTION_DENIED");
     device.send(&hall, Message::text("the next send number works")).await.unwrap();
     ann.ok("Messages/Send", mention("hall")).await;
@@ -226,7 +240,9 @@ async fn the_policy_limits_creation(nodes: &Nodes) {
     let (ann, create) = (nodes.user("ann"), "Conversations/Create");
     let channel = json!({ "kind": "CONVERSATION_KIND_CHANNEL" });
     let direct = |other: &str| json!({ "kind": "CONVERSATION_KIND_DIRECT", "participants": [other] });
-    nodes.set_policy(json!({ "backendCreatesChannels": true, "backendCreatesDirect": true, "backendChoosesIds": true })).await;
+    nodes
+        .set_policy(json!({ "backendCreatesChannels": true, "backendCreatesDirect": true, "backendChoosesIds": true }))
+        .await;
     ann.until(create, channel.clone(), Some("ADMIN_ONLY")).await;
     assert_eq!(nodes.admin().as_user("ann").refusal(create, channel.clone()).await, "ADMIN_ONLY");
     assert_eq!(ann.refusal(create, json!({ "kind": GROUP, "conversation": "mine" })).await, "ADMIN_ONLY");

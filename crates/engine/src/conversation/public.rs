@@ -16,6 +16,9 @@ use crate::{
     state,
 };
 
+/// Stands for a reader whose id must match no sender or subject of an event. No user id has a slash.
+pub const NOBODY: &str = "//";
+
 /// The seq from which a conversation with this `Access` row is public; `None` if it is private.
 pub fn since(access: Option<&Row>) -> Option<u64> {
     match access {

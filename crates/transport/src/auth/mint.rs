@@ -19,13 +19,15 @@ pub enum KeyError {
     Failed(String),
 }
 
-/// The optional `iss` and `aud` of a token.
+/// The optional claims of a token.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Envelope {
     /// The `iss` claim.
     pub issuer: Option<String>,
     /// The `aud` claim.
     pub audience: Option<String>,
+    /// The `gst` claim.
+    pub guest: bool,
 }
 
 #[derive(Serialize)]
@@ -36,6 +38,8 @@ struct Payload<'a> {
     dev: Option<&'a str>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     adm: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    gst: bool,
     /// Whole seconds: rounding down keeps a token revocable when this clock is slightly ahead.
     iat: u64,
     exp: u64,
@@ -72,6 +76,7 @@ fn sign(pem: &str, kid: &str, claims: &Claims, envelope: &Envelope, now_s: u64) 
         sub: claims.user.as_str(),
         dev: claims.device.as_ref().map(|device| device.as_str()),
         adm: claims.admin,
+        gst: envelope.guest,
         iat: now_s.min(claims.expires_s),
         exp: claims.expires_s,
         iss: envelope.issuer.as_deref(),

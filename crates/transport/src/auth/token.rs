@@ -246,6 +246,10 @@ impl Keys {
 
     /// Whether a token that was good still is.
     pub fn check(&self, caller: &Caller, now_s: u64) -> Result<(), BadToken> {
+        // The operator also reads for a suspended user, such as for an export.
+        if caller.backend.as_ref().is_some_and(|admin| admin.app == caller.app) {
+            self.check_suspension(caller, now_s)?;
+        }
         let caller = caller.owner();
         self.check_guest(caller)?;
         if caller.expires_s <= now_s {
@@ -286,6 +290,11 @@ impl Keys {
             [] => self.audience.as_ref().is_none_or(|audience| jwt.has_audience(audience)),
             audiences => audiences.iter().any(|audience| jwt.has_audience(audience)),
         }
+    }
+
+    /// Refuses a user who is suspended. An admin who acts as that user has no more rights than the user.
+    pub fn check_suspension(&self, user: &Claims, now_s: u64) -> Result<(), BadToken> {
+        super::suspended::check(&self.apps, user, now_s)
     }
 
     fn check_guest(&self, caller: &Caller) -> Result<(), BadToken> {

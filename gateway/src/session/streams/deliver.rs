@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use hashbrown::HashMap;
 use stentor_engine::{
     access::{screen::Live, sight::Sight},
+    conversation::public::NOBODY,
     delivery::{Deliver, Delivery, HeadNews, Next, Step, run_of_items},
     limits,
     session::{client::credit_cost, frames::fitting},
@@ -253,8 +254,8 @@ impl Session {
         if !page.outsider {
             self.streams.outside.remove(&stream.place);
         }
-        // No removal ends an outsider's stream, and no user id has a slash.
-        let user = if page.outsider { "/" } else { self.who.user.as_str() };
+        // No removal ends an outsider's stream.
+        let user = if page.outsider { NOBODY } else { self.who.user.as_str() };
         let step = match run_of_items(&page.items, user) {
             Ok(run) => stream.delivery.page(run, Seq(page.head), page.more),
             Err(error) => {

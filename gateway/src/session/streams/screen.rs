@@ -62,7 +62,7 @@ impl Session {
         if sight == Sight::UNKNOWN && self.core.level() < LEVEL_5 {
             return Live::Shared;
         }
-        let (user, list_subscribers) = (self.who.user.as_str(), self.list_subscribers(sight));
+        let (user, list_subscribers) = (self.name(), self.list_subscribers(sight));
         let screen = Screen { user, sight, list_subscribers, with_erasures: self.with_erasures };
         screen.live(push.run.first, &push.records, &push.run.restricted)
     }

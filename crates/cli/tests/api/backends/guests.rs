@@ -30,12 +30,15 @@ pub(super) async fn guests_only_read(nodes: &Nodes) {
     ann.send("plaza", "private").await;
     ann.ok("Conversations/SetPermissions", json!({ "conversation": "plaza", "permissions": { "public": true } })).await;
     ann.send("plaza", "public").await;
+    ann.ok("Conversations/CreateLink", json!({ "conversation": "plaza" })).await;
     let (plaza, desk) = (json!({ "conversation": "plaza" }), json!({ "conversation": "desk" }));
     assert_eq!(guest.refusal("Messages/History", plaza.clone()).await, "UNAUTHENTICATED");
     nodes.set_policy(json!({ "guests": true })).await;
     for guest in nodes.everywhere(&guest) {
         guest.until("Messages/History", plaza.clone(), None).await;
         assert_eq!(guest.texts("plaza").await, ["public"]);
+        let history = guest.ok("Messages/History", plaza.clone()).await.to_string();
+        assert!(!history.contains("RELATION_LINK"), "the guest is not the link's creator: {history}");
         assert!(guest.ok("Conversations/Show", plaza.clone()).await["role"].is_null());
         assert_eq!(guest.refusal("Messages/History", desk.clone()).await, "NOT_A_PARTICIPANT");
         assert_eq!(guest.refusal("Conversations/Show", desk.clone()).await, "NOT_A_PARTICIPANT");

@@ -12,7 +12,8 @@ async fn set_public(owner: &Bearer, conversation: &str, public: bool) {
 async fn listed(caller: &Bearer, prefix: &str, limit: usize) -> Vec<String> {
     let (mut ids, mut after) = (Vec::new(), json!(""));
     while !after.is_null() {
-        let page = caller.ok("Conversations/ListPublic", json!({ "prefix": prefix, "after": after, "limit": limit })).await;
+        let page =
+            caller.ok("Conversations/ListPublic", json!({ "prefix": prefix, "after": after, "limit": limit })).await;
         let found = page["conversations"].as_array().cloned().unwrap_or_default();
         assert!(found.len() <= limit);
         ids.extend(found.iter().map(|found| found["conversation"].as_str().unwrap().to_owned()));
@@ -24,7 +25,8 @@ async fn listed(caller: &Bearer, prefix: &str, limit: usize) -> Vec<String> {
 
 pub(super) async fn outsiders_read_only_what_is_public(nodes: &Nodes) {
     let ([ann, bob, eve], at) = (["ann", "bob", "eve"].map(|user| nodes.user(user)), json!({ "conversation": "park" }));
-    let create = json!({ "conversation": "park", "kind": GROUP, "participants": ["bob"], "roles": { "bob": "ROLE_ADMIN" } });
+    let create =
+        json!({ "conversation": "park", "kind": GROUP, "participants": ["bob"], "roles": { "bob": "ROLE_ADMIN" } });
     ann.ok("Conversations/Create", create).await;
     ann.send("park", "private").await;
     assert_eq!(eve.refusal("Conversations/Join", at.clone()).await, "PERMISSION_DENIED");
@@ -64,7 +66,8 @@ pub(super) async fn outsiders_read_only_what_is_public(nodes: &Nodes) {
 pub(super) async fn streams_of_outsiders_end_with_their_access(nodes: &Nodes) {
     let ([ann, bob, dan, eve], at) =
         (["ann", "bob", "dan", "eve"].map(|user| nodes.user(user)), json!({ "conversation": "stage" }));
-    let create = json!({ "conversation": "stage", "kind": GROUP, "participants": ["bob"], "permissions": { "public": true } });
+    let create =
+        json!({ "conversation": "stage", "kind": GROUP, "participants": ["bob"], "permissions": { "public": true } });
     ann.ok("Conversations/Create", create).await;
     bob.ok("Conversations/RemoveParticipant", json!({ "conversation": "stage", "user": "bob" })).await;
     ann.send("stage", "one").await;

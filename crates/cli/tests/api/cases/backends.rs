@@ -45,8 +45,10 @@ fn setup() -> Vec<Case> {
 
 fn without_caller() -> Vec<Case> {
     let case = |call, fields, told| within("staffed", call, fields, told);
-    let create = |roles: Value| json!({ "kind": GROUP, "withoutCaller": true, "participants": ["ann"], "roles": roles });
-    let direct = |users: Value| json!({ "kind": "CONVERSATION_KIND_DIRECT", "withoutCaller": true, "participants": users });
+    let create =
+        |roles: Value| json!({ "kind": GROUP, "withoutCaller": true, "participants": ["ann"], "roles": roles });
+    let direct =
+        |users: Value| json!({ "kind": "CONVERSATION_KIND_DIRECT", "withoutCaller": true, "participants": users });
     vec![
         case("Conversations/Create", create(json!({ "ann": "ROLE_OWNER" })), Refused("ADMIN_ONLY")),
         case("admin:Conversations/Create", create(json!({})), Refused("LAST_OWNER")),
@@ -114,7 +116,8 @@ fn batches() -> Vec<Case> {
     let deletions = json!({ "messages": [{ "conversation": "$c-batches", "seq": 3 }, { "conversation": "$c-batches", "seq": 99 }] });
     let change = |user: &str, action: &str, role: &str| json!({ "user": user, "action": format!("PARTICIPANT_ACTION_{action}"), "role": role });
     let (demote, promote) = (change("ann", "CHANGE_ROLE", "ROLE_READER"), change("bob", "CHANGE_ROLE", "ROLE_OWNER"));
-    let changes = json!({ "clientId": "$c-changes", "changes": [demote, promote, change("eve", "REMOVE", "ROLE_READER")] });
+    let changes =
+        json!({ "clientId": "$c-changes", "changes": [demote, promote, change("eve", "REMOVE", "ROLE_READER")] });
     let changed = json!([{ "seq": "8" }, { "seq": "7" }, refused("NOT_A_PARTICIPANT")]);
     vec![
         group("batches"),
