@@ -138,7 +138,7 @@ impl World {
             let is_of = |id: &&str| task.key.as_bytes().starts_with(Entity::conversation(APP, id).as_bytes());
             let sub = task.key.name().sub;
             let [at_ms, no] = [0, 8].map(|at| u64::from_be_bytes(sub[at..at + 8].try_into().unwrap()));
-            self.apply(IDS.into_iter().find(is_of).unwrap(), Op::Due(Due { at_ms, no })).await;
+            self.apply(IDS.into_iter().find(is_of).unwrap(), Op::Due(Due { at_ms, no, ..Due::default() })).await;
         }
     }
 
