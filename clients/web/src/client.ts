@@ -96,7 +96,8 @@ export class Client extends Core {
 
   /** A page of `events`, each with its last edit, its reactions and its count of replies. */
   async history(request: MessageInitShape<typeof pb.HistoryRequestSchema>): Promise<pb.HistoryResponse> {
-    const asked = { ...checked(pb.HistoryRequestSchema, request), withDeleted: request.withDeleted ?? true };
+    const { withDeleted = true, withErasures = true } = request;
+    const asked = { ...checked(pb.HistoryRequestSchema, request), withDeleted, withErasures };
     const page = await this.call(Messages.method.history, asked);
     return readPage(this.identity?.app ?? "", asked, page);
   }

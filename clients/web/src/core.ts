@@ -59,6 +59,8 @@ export interface Told {
   /** Participants have received or read more. It may be late or lost, so keep the highest. */
   receipts: [received: Received];
   view: [changed: ViewChanged];
+  /** Retention has removed the events before `firstSeq`: drop their copies. */
+  expired: [conversation: string, firstSeq: bigint];
   presence: [users: UserPresence[]];
   /** The user has read up to here, in this tab or another one. */
   read: [conversation: string, seq: bigint];
@@ -345,6 +347,7 @@ export class Core extends Emitter<Told> {
     },
     signal: ({ signal }) => this.emit("signal", signal),
     received: ({ received }) => this.emit("receipts", received),
+    expired: ({ conversation, firstSeq }) => this.emit("expired", conversation, firstSeq),
     presence: ({ users }) => users.length && this.emit("presence", users),
     presenceEnded: ({ refusal }) => this.emit("error", new StentorError(refusal)),
     error: ({ refusal }) => this.emit("error", new StentorError(refusal)),

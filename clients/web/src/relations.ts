@@ -1,15 +1,17 @@
 // What a later event makes of an earlier one. History may have counted it already, so applying one twice changes nothing.
 
 import { create } from "@bufbuild/protobuf";
-import { type Event, ReactionSchema, Relation } from "./gen/stentor/v1/event_pb.js";
+import { type Erasure, type Event, HiddenReason, ReactionSchema, Relation } from "./gen/stentor/v1/event_pb.js";
 
-/** Whether the event only changes an earlier one, and so has no line of its own. */
+/** Whether the event only changes an earlier one or is withheld from the reader, and so has no line of its own. */
 export function isChange(event: Event): boolean {
+  if (event.hidden?.reason === HiddenReason.NOT_FOR_YOU) return true;
   return event.aboutSeq > 0n && event.relation !== Relation.REPLY;
 }
 
 /** `event` as `later` leaves it, for the reader `user`. Votes are not in it: only the server knows which ones they replace. */
 export function relate(event: Event, later: Event, user: string): Event {
+  if (later.erasure) return erase(event, later.erasure);
   if (later.relation === Relation.OPENED) {
     const isOpened = event.vanishAfterReadMs && later.fromSeq <= event.seq && event.seq <= later.aboutSeq;
     return isOpened ? { ...event, vanishesMs: later.vanishesMs } : event;
@@ -28,6 +30,20 @@ export function relate(event: Event, later: Event, user: string): Event {
         : event;
     }
     case Relation.DELETED:
+      return withoutContent(event);
+    case Relation.PINNED:
+    case Relation.UNPINNED:
+      return { ...event, pinned: later.relation === Relation.PINNED };
+    case Relation.REACTION_ADDED:
+    case Relation.REACTION_REMOVED:
+      return later.seq > event.reactionsSeq ? react(event, later, user) : event;
+    default:
+      return event;
+  }
+}
+
+/** `event` as it is once it was deleted or has vanished. */
+export function withoutContent(event: Event): Event {
       return {
         ...event,
         deleted: true,
@@ -38,15 +54,12 @@ export function relate(event: Event, later: Event, user: string): Event {
         pinned: false,
         poll: undefined,
       };
-    case Relation.PINNED:
-    case Relation.UNPINNED:
-      return { ...event, pinned: later.relation === Relation.PINNED };
-    case Relation.REACTION_ADDED:
-    case Relation.REACTION_REMOVED:
-      return later.seq > event.reactionsSeq ? react(event, later, user) : event;
-    default:
-      return event;
-  }
+}
+
+function erase(event: Event, { contents, senders, subjects }: Erasure): Event {
+  let left = contents.includes(event.seq) ? withoutContent(event) : event;
+  if (senders.includes(event.seq)) left = { ...left, sender: "", device: "", clientId: "", sendNo: 0n };
+  return subjects.includes(event.seq) ? { ...left, subject: "" } : left;
 }
 
 function react(event: Event, { reaction, relation, sender, seq }: Event, user: string): Event {

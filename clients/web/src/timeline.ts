@@ -1,13 +1,14 @@
 // A window on a conversation or a thread, as a screen shows it: history and live events joined without a gap or a double, with
 // edits, deletions, reactions, pins and votes applied. Its size is bounded: loading at one end drops events at the other.
 
+import { create } from "@bufbuild/protobuf";
 import type { Client } from "./client.js";
 import { Emitter } from "./emitter.js";
 import type { StentorError } from "./error.js";
 import type { HistoryResponse } from "./gen/stentor/v1/client_pb.js";
-import { type Event, Relation } from "./gen/stentor/v1/event_pb.js";
+import { type Event, EventSchema, HiddenReason, Relation } from "./gen/stentor/v1/event_pb.js";
 import { max } from "./numbers.js";
-import { isChange, relate } from "./relations.js";
+import { isChange, relate, withoutContent } from "./relations.js";
 import { firstSeq } from "./wire/record.js";
 
 export interface TimelineOptions {
@@ -21,6 +22,8 @@ export interface TimelineOptions {
 
 /** Events outside of the window that are kept for `find`. */
 const MAX_FOUND = 300;
+/** The longest delay that `setTimeout` takes. */
+const MAX_DELAY_MS = 2 ** 31 - 1;
 
 type Bounds = { afterSeq?: bigint; beforeSeq?: bigint; limit?: number; thread?: bigint };
 
@@ -49,6 +52,10 @@ export class Timeline extends Emitter<{ change: [] }> {
   /** Loads that are made again with the next connection. */
   readonly #failed = new Map<string, () => Promise<void>>();
   #last: Promise<void> = Promise.resolve();
+  /** Retention has removed the events before this seq. */
+  #firstSeq = 0n;
+  /** Fires when the next message vanishes. */
+  #vanishTimer: ReturnType<typeof setTimeout> | undefined;
   readonly #stops: (() => void)[];
   readonly #options: Required<TimelineOptions>;
 
@@ -63,6 +70,7 @@ export class Timeline extends Emitter<{ change: [] }> {
     this.#stops = [
       client.on("event", (event, of) => of === conversation && this.#live(event)),
       client.on("skipped", (of, head) => of === conversation && this.#missed(head)),
+      client.on("expired", (of, firstSeq) => of === conversation && this.#expired(firstSeq)),
       client.on("status", (status) => status.state === "online" && this.#reconnected()),
     ];
     void this.latest();
@@ -141,6 +149,36 @@ export class Timeline extends Emitter<{ change: [] }> {
 
   close(): void {
     for (const stop of this.#stops.splice(0)) stop();
+    clearTimeout(this.#vanishTimer);
+  }
+
+  /** Drops what has expired or vanished, and tells the listeners. */
+  #changed(): void {
+    const now = BigInt(Date.now());
+    const vanishes = (event: Event | undefined): event is Event => !!event?.vanishesMs && !event.deleted;
+    const left = (event: Event): Event => (vanishes(event) && event.vanishesMs <= now ? withoutContent(event) : event);
+    if (this.events.some((event) => left(event) !== event)) this.events = this.events.map(left);
+    if (this.events.some((event) => event.seq < this.#firstSeq && !event.hidden)) this.#dropExpired();
+    for (const [seq, event] of this.#found) if (event) this.#found.set(seq, seq < this.#firstSeq ? undefined : left(event));
+    const times = [...this.events, ...this.#found.values()].filter(vanishes).map((event) => Number(event.vanishesMs - now));
+    clearTimeout(this.#vanishTimer);
+    if (times.length && this.#stops.length)
+      this.#vanishTimer = setTimeout(() => this.#changed(), Math.min(...times, MAX_DELAY_MS));
+    this.emit("change");
+  }
+
+  #expired(firstSeq: bigint): void {
+    this.#firstSeq = max(this.#firstSeq, firstSeq);
+    this.#changed();
+  }
+
+  /** One hidden range takes the place of the expired events, as in history. A thread has no hidden ranges. */
+  #dropExpired(): void {
+    const kept = this.events.filter((event) => event.seq >= this.#firstSeq);
+    const to = this.#firstSeq - 1n;
+    const expired = create(EventSchema, { seq: to, hidden: { from: 1n, to, reason: HiddenReason.RETENTION } });
+    this.events = this.#options.thread ? kept : [expired, ...kept];
+    [this.#from, this.hasOlder] = [1n, false];
   }
 
   /** A jump that comes long after it was asked for would take the reader by surprise. */
@@ -176,7 +214,7 @@ export class Timeline extends Emitter<{ change: [] }> {
       const meanwhile = this.#meanwhile;
       this.#meanwhile = undefined;
       for (const event of meanwhile) this.#apply(event);
-      this.emit("change");
+      this.#changed();
     });
     this.#waiting.set(name, this.#last);
     return this.#last;
@@ -224,7 +262,7 @@ export class Timeline extends Emitter<{ change: [] }> {
     this.#head = max(this.#head, event.seq);
     this.#meanwhile?.push(event);
     this.#apply(event);
-    this.emit("change");
+    this.#changed();
   }
 
   /** The stream has left out events, which may have changed any of those that are held. */
@@ -264,5 +302,18 @@ export class Timeline extends Emitter<{ change: [] }> {
     // A deleted reply counts no more.
     const recounted = isOfPoll ? later.aboutSeq : later.relation === Relation.DELETED && held(later.aboutSeq)?.aboutSeq;
     if (recounted && held(recounted)) void this.refresh(recounted);
+    if (later.erasure) void this.#load("erasure", () => this.#recount());
+  }
+
+  /** Reads the window again: only the server knows which reactions, votes and replies were an erased user's. */
+  async #recount(): Promise<void> {
+    this.#found.clear();
+    const fresh = new Map<bigint, Event>();
+    for (let [afterSeq, more] = [this.#from - 1n, true]; more && afterSeq < this.#to; ) {
+      const page = await this.#page({ afterSeq, limit: this.#options.maxEvents });
+      for (const event of page.events) if (event.seq <= this.#to && !isChange(event)) fresh.set(event.seq, event);
+      [afterSeq, more] = [page.events.at(-1)?.seq ?? this.#to, page.more];
+    }
+    this.events = this.events.map((event) => fresh.get(event.seq) ?? event);
   }
 }

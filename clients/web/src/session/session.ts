@@ -80,7 +80,8 @@ export class Session {
   connected(now: number, token: string, sessionNonce: Uint8Array): void {
     this.disconnected();
     this.#connection = new Connection(now);
-    const takes = { minVersion: VERSION, maxVersion: VERSION, maxFrameBytes: MAX_FRAME_BYTES, withDeleted: true };
+    const asks = { withDeleted: true, withErasures: true };
+    const takes = { minVersion: VERSION, maxVersion: VERSION, maxFrameBytes: MAX_FRAME_BYTES, ...asks };
     const { agent, deviceKind = "" } = this.config;
     this.#connection.control.push(encode("hello", { ...takes, token, sessionNonce, agent, deviceKind }));
   }
@@ -291,6 +292,9 @@ export class Session {
         break;
       case "stentor.v1.Received":
         this.outputs.push({ type: "received", received: frame });
+        break;
+      case "stentor.v1.Expired":
+        this.outputs.push({ type: "expired", conversation: frame.conversation, firstSeq: frame.firstSeq });
         break;
       case "stentor.v1.PresenceChanged":
         this.outputs.push({ type: "presence", users: frame.users });

@@ -32,6 +32,7 @@ export type News =
   | { type: "upToDate" }
   | { type: "signal"; signal: Signaled }
   | { type: "received"; received: Received }
+  | { type: "expired"; conversation: string; firstSeq: bigint }
   | { type: "view"; view: ViewChanged }
   | { type: "presence"; users: UserPresence[] }
   | { type: "presenceEnded"; refusal: Refusal }

@@ -48,6 +48,7 @@ const OF_GATEWAY = {
   193: pb.PresenceChangedSchema,
   194: pb.ReceivedSchema,
   200: pb.ViewChangedSchema,
+  210: pb.ExpiredSchema,
 } as const;
 
 export type GatewayFrame = MessageShape<(typeof OF_GATEWAY)[keyof typeof OF_GATEWAY]>;

@@ -6,6 +6,7 @@ import type { HistoryRequest, HistoryResponse } from "../gen/stentor/v1/client_p
 import {
   AccessChangeSchema,
   DetailsSchema,
+  ErasureSchema,
   type Event,
   type EventHeader,
   EventHeaderSchema,
@@ -85,6 +86,7 @@ function named({ $typeName, $unknown, erased, ...header }: EventHeader, body: Ui
     timeMs: header.timeMs || header.stampMs,
     deleted: erased,
     details: header.relation === Relation.DETAILS ? fromBinary(DetailsSchema, body) : undefined,
+    erasure: header.relation === Relation.ERASED ? fromBinary(ErasureSchema, body) : undefined,
     access: OF_ACCESS.includes(header.relation) ? fromBinary(AccessChangeSchema, body) : undefined,
   });
 }
