@@ -86,7 +86,13 @@ impl Forwarder {
             In::Read(done) => done.id,
             In::Heads(done) => done.id,
             In::Lookup(done) => done.id,
-            In::Interest(_) | In::Live(_) | In::Beat(_) | In::Head(_) | In::Signal(_) | In::Received(_) => return,
+            In::Interest(_)
+            | In::Live(_)
+            | In::Beat(_)
+            | In::Head(_)
+            | In::Signal(_)
+            | In::Received(_)
+            | In::Expired(_) => return,
         };
         let waiting = self.state.lock().pending.remove(&id);
         if let Some(waiting) = waiting {
