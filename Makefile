@@ -76,6 +76,7 @@ soak: setup
 	@STENTOR_SEEDS=0..500 scripts/cargo.sh test --test store operations::
 	@scripts/fuzz.sh
 	@$(MAKE) chaos
+	@. scripts/env.sh && STENTOR_BIN=$(DIST) scripts/oidc.sh keycloak
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/deploy-check.sh
 
 # Takes about 10 minutes.

@@ -58,6 +58,7 @@ if stage lints scripts/verify.sh && stage build cargo_test --no-run; then
   stage "doc tests" scripts/cargo.sh test --doc
   stage demo demo
   stage "other languages" scripts/clients.sh
+  stage "OpenID Connect" scripts/oidc.sh
   stage "released programs" scripts/released.sh
   stage "TypeScript and browser" scripts/web.sh test
   stage "deploy files" scripts/deploy-check.sh

@@ -52,7 +52,7 @@ prepare
 case ${1:-} in
   build | check | fix) npm run --silent "$1" ;;
   sdk) npm run --silent prepack --workspace clients/web ;;
-  node) timeout 120 node "${@:2}" ;;
+  node) timeout "${NODE_TIMEOUT:-120}" node "${@:2}" ;;
   npm) npm "${@:2}" ;;
   browser) browser "${@:2}" ;;
   figures) STENTOR_FIGURES=1 STENTOR_SCREENSHOTS=$PWD/docs/images browser "${@:2}" ;;

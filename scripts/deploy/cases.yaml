@@ -24,6 +24,9 @@ good:
       - name: my-app
         keys: { 2026-11: "-----BEGIN PUBLIC KEY-----\nMCow\n-----END PUBLIC KEY-----\n" }
       - { name: "Ärger & Co", url: https://accounts.example/jwks.json }
+      - { name: shop, issuer: https://login.example, audiences: [chat], admins: false, max_lifetime_s: 2592000 }
+    broker: { settings: { token_audience: chat } }
+    gateway: { settings: { token_audience: chat } }
   the internet:
     gateway:
       hostnames: [chat.example]

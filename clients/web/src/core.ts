@@ -122,7 +122,7 @@ export class Core extends Emitter<Told> {
     return this.#status;
   }
 
-  /** Whom the token names; none until there is a token. */
+  /** Whom the token names, and from the first connection whom the gateway has verified; none until there is a token. */
   get identity(): Identity | undefined {
     return this.#identity;
   }
@@ -244,7 +244,7 @@ export class Core extends Emitter<Told> {
   /** The token says which device this is, and so which store and which tabs are its own. */
   async #start(): Promise<void> {
     try {
-      this.#identity = identityOf(await tokenOf(this.options));
+      this.#identity = identityOf(await tokenOf(this.options), this.options.device);
     } catch (error) {
       if (error instanceof StentorError) return this.#end(refusal(error.reason, error.message));
       if (!this.#closed) this.#tokenTimer = setTimeout(() => this.#start(), TOKEN_AGAIN_MS);
@@ -302,6 +302,7 @@ export class Core extends Emitter<Told> {
   #setStatus(status: Status): void {
     if (this.#status.state === "closed") return;
     if (status.state !== "closed" && JSON.stringify(status) === JSON.stringify(this.#status)) return;
+    if (status.state === "online") this.#identity = status.identity ?? this.#identity;
     this.#status = status;
     this.emit("status", status);
   }

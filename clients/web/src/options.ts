@@ -13,6 +13,8 @@ export interface ClientOptions {
   url: string | string[];
   /** The device's token, or a function that gives a fresh one before each connection. */
   token: string | (() => string | Promise<string>);
+  /** Names the device for tokens that name none, such as those of an OpenID Connect provider. Keep it between visits. */
+  device?: string;
   /** Only this transport, instead of a race of both. */
   transport?: Transport;
   /** The kind of device, such as `mobile`, for the app's limit on signed-in devices. The token's takes precedence. */
@@ -39,22 +41,23 @@ export interface Identity {
 
 export type Status =
   | { state: "connecting" }
-  /** `upToDate`: everything that the device has missed has arrived. */
-  | { state: "online"; gateway: string; transport: Transport; upToDate: boolean }
+  /** `upToDate`: everything that the device has missed has arrived. `identity`: as the gateway has verified it. */
+  | { state: "online"; gateway: string; transport: Transport; upToDate: boolean; identity?: Identity }
   /** `retryAtMs` is the time of the next attempt, in ms since 1970. */
   | { state: "offline"; cause: string; retryAtMs: number }
   /** For good: by `close`, or since the gateway refuses the session. */
   | { state: "closed"; refusal: Refusal };
 
-/** Whom a token names. Only the gateway verifies that. */
-export function identityOf(token: string): Identity {
+/** Whom a token names, with `device` if it names none. Without an `app` claim, its issuer stands for the app. Unverified. */
+export function identityOf(token: string, device?: string): Identity {
   try {
-    const { app, sub, dev } = JSON.parse(new TextDecoder().decode(base64Decode(token.split(".")[1] ?? "")));
-    if ([app, sub, dev].every((claim) => claim && typeof claim === "string")) return { app, user: sub, device: dev };
+    const { app, iss, sub, dev } = JSON.parse(new TextDecoder().decode(base64Decode(token.split(".")[1] ?? "")));
+    const identity = { app: app ?? iss, user: Number.isInteger(sub) ? String(sub) : sub, device: dev ?? device };
+    if (Object.values(identity).every((claim) => claim && typeof claim === "string")) return identity;
   } catch {
     // Refused below.
   }
-  throw failure("UNAUTHENTICATED", "the token is no JWT that names an app, a user and a device");
+  throw failure("UNAUTHENTICATED", "the token is no JWT with `app` or `iss`, `sub`, and `dev` or the option `device`");
 }
 
 /** A source that does not answer in this time is asked again. */
@@ -77,7 +80,7 @@ export async function tokenOf({ token }: ClientOptions): Promise<string> {
 export function boundTo(identity: Identity, options: ClientOptions): ClientOptions {
   const token = async (): Promise<string> => {
     const fresh = await tokenOf(options);
-    if (JSON.stringify(identityOf(fresh)) === JSON.stringify(identity)) return fresh;
+    if (JSON.stringify(identityOf(fresh, options.device)) === JSON.stringify(identity)) return fresh;
     throw failure("UNAUTHENTICATED", "the fresh token names another user or device");
   };
   return typeof options.token === "function" ? { ...options, token } : options;

@@ -51,6 +51,13 @@ apps: []
 #       -----END PUBLIC KEY-----
 # - name: other-app
 #   url: https://accounts.example/jwks.json
+# An OpenID Connect provider is asked for its keys. Every app takes the token rules of `[[apps]]` (docs/security.md).
+# - name: shop
+#   issuer: https://login.example/realms/shop
+#   audiences: [chat]
+#   admins: true
+#   admin_claim: realm_access.roles=chat-admin
+#   max_lifetime_s: 86400
 
 broker:
   replicas: 3

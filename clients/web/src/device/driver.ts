@@ -198,7 +198,9 @@ export class Driver {
       const link = this.#link;
       if (output.type === "welcome" && link) {
         this.dialer.learn(link.url, output.welcome.gateways);
-        this.#tell({ state: "online", gateway: output.welcome.gateway, transport: link.transport, upToDate: false });
+        const { gateway, app, user, device } = output.welcome;
+        const identity = { app, user, device };
+        this.#tell({ state: "online", gateway, transport: link.transport, upToDate: false, identity });
       } else if (output.type === "upToDate" && this.status.state === "online") {
         this.#tell({ ...this.status, upToDate: true });
       } else if (output.type === "gateways" && link && output.gateways.length) {

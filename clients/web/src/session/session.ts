@@ -26,6 +26,8 @@ const LEAVE_GRACE_MS = 1_000;
 export interface SessionConfig {
   agent: string;
   deviceKind?: string | undefined;
+  /** For a token that names no device. */
+  device?: string;
   /** False: also every conversation of the user that was not subscribed to, from the cursor that the server keeps. */
   onlyListed: boolean;
   /** Event bytes that may be on their way. */
@@ -82,8 +84,8 @@ export class Session {
     this.#connection = new Connection(now);
     const asks = { withDeleted: true, withErasures: true };
     const takes = { minVersion: VERSION, maxVersion: VERSION, maxFrameBytes: MAX_FRAME_BYTES, ...asks };
-    const { agent, deviceKind = "" } = this.config;
-    this.#connection.control.push(encode("hello", { ...takes, token, sessionNonce, agent, deviceKind }));
+    const { agent, device, deviceKind = "" } = this.config;
+    this.#connection.control.push(encode("hello", { ...takes, token, sessionNonce, agent, device, deviceKind }));
   }
 
   disconnected(): void {

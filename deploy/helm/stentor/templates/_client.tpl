@@ -21,6 +21,9 @@ containers:
       - { name: STENTOR_CA, value: /etc/stentor/client/ca.crt }
       - { name: STENTOR_SIGNING_KEY, value: /etc/stentor/client/operator.key }
       - { name: STENTOR_APP, value: operator }
+      {{- with include "stentor.audience" .root }}
+      - { name: STENTOR_AUDIENCE, value: {{ toJson . }} }
+      {{- end }}
       {{- end }}
       {{- range .env }}
       - {{ toJson . }}
@@ -58,4 +61,9 @@ volumes:
   {{- toYaml . | nindent 2 }}
   {{- end }}
   {{- include "stentor.extraVolumes" . | nindent 2 }}
+{{- end }}
+
+{{/* The `aud` that the operator's tokens need; empty: none. */}}
+{{- define "stentor.audience" -}}
+{{ get (.Values.broker.settings | default dict) "token_audience" | default (get (.Values.gateway.settings | default dict) "token_audience") | default "" }}
 {{- end }}

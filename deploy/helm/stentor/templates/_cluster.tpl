@@ -103,7 +103,10 @@ keys = "/etc/stentor/operator/operator.pub"
 
 [[apps]]
 app = {{ toJson .name }}
+{{- if or .url .keys }}
 keys = {{ .url | default (printf "/etc/stentor/%s" (include "stentor.appFolder" .name)) | toJson }}
+{{- end }}
+{{- include "stentor.toml" (dict "prefix" "" "values" (omit . "name" "keys" "url")) }}
 {{- end }}
 
 # The brokers that created the cluster. All others join by them.

@@ -52,6 +52,9 @@ spec:
 {{- end }}
 {{- $env := list (dict "name" "STENTOR_CA" "value" "/etc/stentor/client/ca.crt") (dict "name" "STENTOR_APP" "value" "operator") }}
 {{- $env = append $env (dict "name" "STENTOR_SIGNING_KEY" "value" "/etc/stentor/client/operator.key") }}
+{{- with include "stentor.audience" . }}
+{{- $env = append $env (dict "name" "STENTOR_AUDIENCE" "value" .) }}
+{{- end }}
 {{- $ca := dict "name" (include "stentor.gatewaySecret" .) "items" (list (dict "key" "ca.crt" "path" "ca.crt")) }}
 {{- $key := dict "name" (include "stentor.operatorSecret" .) "items" (list (dict "key" "operator.key" "path" "operator.key")) }}
 {{- $volumes := list (dict "name" "client" "projected" (dict "sources" (list (dict "secret" $ca) (dict "secret" $key)))) }}
