@@ -13,8 +13,9 @@ use stentor_broker::{AppKeys, KeySource};
 use stentor_proto::{
     ids::{AppId, UserId},
     v1::{
-        App, GetPresenceRequest, ListAppsRequest, PutAppRequest, RevokeRequest, Send, SigningKey,
-        admin_client::AdminClient, messages_client::MessagesClient, presence_client::PresenceClient,
+        App, AppConfig, AppSettings, GetPresenceRequest, ListAppsRequest, PutAppRequest, RestoreSettingsRequest,
+        RevokeRequest, Send, SetAppConfigRequest, SigningKey, TokenRules, admin_client::AdminClient,
+        messages_client::MessagesClient, presence_client::PresenceClient,
     },
 };
 use stentor_transport::{
@@ -23,7 +24,7 @@ use stentor_transport::{
     pki::Pki,
     status,
     tls::ServerTls,
-    token::{self, Claims},
+    token::{self, Claims, Envelope},
 };
 use tonic::{
     Status,
@@ -206,5 +207,78 @@ async fn an_admin_revokes_tokens_of_his_own_app_only() {
     let foreign = ask(RevokeRequest { token: ann.token.clone(), ..Default::default() }).await.unwrap_err();
     assert_eq!(reason(&foreign), "WRONG_APP");
     assert_eq!(judged(&ann).await, Ok(()), "another ann");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_revocation_outlasts_old_tokens_and_spares_new_ones() {
+    let cluster = Cluster::start(1, 1).await;
+    let admin = cluster.token("operator", None, true);
+    let revoke = async |user: &str, issued_upto_ms: u64| {
+        let asked = RevokeRequest { user: user.into(), issued_upto_ms, ..Default::default() };
+        let answer = AdminClient::new(cluster.api(0)).revoke(with_token(asked, &admin)).await;
+        answer.map(|answer| answer.into_inner().until_ms).map_err(|status| reason(&status))
+    };
+    let old = cluster.caller(0, "ann");
+    assert!(revoke("ann", 0).await.unwrap() > u64::from(u32::MAX) * 1_000, "the token lasts until 2106");
+    let (new, bob) = (cluster.caller(0, "ann"), cluster.caller(0, "bob"));
+    // A late retry names the time of the first attempt.
+    revoke("ann", 1_000).await.unwrap();
+    revoke("bob", 0).await.unwrap();
+    until_judged(&bob, Err("TOKEN_REVOKED".into())).await;
+    assert_eq!((judged(&old).await, judged(&new).await), (Err("TOKEN_REVOKED".into()), Ok(())));
+    assert_eq!(revoke("ann", u64::MAX).await, Err("BAD_TIME".into()));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn token_rules_lock_nobody_out_and_take_no_other_apps_issuer() {
+    let mut cluster = Cluster::configure(1, 1);
+    let (private, public) = token::generate_key().unwrap();
+    let file = cluster.path().join("k.pem");
+    fs::write(&file, public).unwrap();
+    let source = |app: &str| AppKeys { app: app.into(), keys: KeySource::Path(file.clone()), ..AppKeys::default() };
+    cluster.configs[0].apps =
+        vec![AppKeys { issuer: "fixed".into(), ..source("bank") }, source("mail"), source("shop")];
+    cluster.start_one(0).await;
+    cluster.ready().await;
+    eventually("the apps are known", || async { (apps(&cluster).await.len() == 4).then_some(()) }).await;
+
+    let now_s = || stentor_transport::Host::real().wall_ms() / 1_000;
+    let admin = |app: &str, issuer: &str| {
+        let (app, user) = (AppId::new(app).unwrap(), UserId::new("eve").unwrap());
+        let claims = Claims { app, user, device: None, admin: true, expires_s: now_s() + 600 };
+        token::mint_with(&private, "k", &claims, &Envelope { issuer: Some(issuer.into()), audience: None }).unwrap()
+    };
+    let config = |tokens: TokenRules| Some(AppConfig { tokens: Some(tokens), ..AppConfig::default() });
+    let set = async |token: String, rules: TokenRules| {
+        let asked = with_token(SetAppConfigRequest { config: config(rules) }, &token);
+        AdminClient::new(cluster.api(0)).set_app_config(asked).await.map(drop).map_err(|status| reason(&status))
+    };
+    let of = |issuer: &str| TokenRules { issuer: issuer.into(), max_lifetime_s: 600, ..TokenRules::default() };
+    for locking in [
+        of("other"),
+        TokenRules { admins: Some(false), ..of("login") },
+        TokenRules { admin_claim: "boss".into(), ..of("login") },
+        TokenRules { max_lifetime_s: 60, ..of("login") },
+    ] {
+        assert_eq!(set(admin("shop", "login"), locking).await, Err("PERMISSION_DENIED".into()));
+    }
+    assert_eq!(set(admin("shop", "login"), of("login")).await, Ok(()));
+    until_judged(&Caller { token: admin("shop", "other"), channel: cluster.api(0) }, Err("UNAUTHENTICATED".into()))
+        .await;
+
+    assert_eq!(set(admin("bank", "fixed"), of("fixed")).await, Err("PERMISSION_DENIED".into()), "it is configured");
+    for taken in ["login", "fixed"] {
+        assert_eq!(set(admin("mail", taken), of(taken)).await, Err("ALREADY_EXISTS".into()));
+        let settings = Some(AppSettings { app: "mail".into(), config: config(of(taken)), ..Default::default() });
+        let restore = with_token(RestoreSettingsRequest { settings }, &admin("mail", taken));
+        let refused = AdminClient::new(cluster.api(0)).restore_settings(restore).await.unwrap_err();
+        assert_eq!(reason(&refused), "ALREADY_EXISTS");
+    }
+
+    let revoke = with_token(RevokeRequest { user: "ann".into(), ..Default::default() }, &admin("shop", "login"));
+    let until_s = AdminClient::new(cluster.api(0)).revoke(revoke).await.unwrap().into_inner().until_ms / 1_000;
+    assert!((600..=660).contains(&(until_s - now_s())), "the maximum lifetime bounds a revocation");
     cluster.stop().await;
 }

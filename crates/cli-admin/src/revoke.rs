@@ -10,7 +10,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{InspectUserRequest, RevokeRequest},
 };
-use stentor_transport::for_app::claimed_app;
+use stentor_transport::for_app::{claimed_app, claimed_issuer};
 
 use crate::{erase::unknown_user, scope::Scope};
 
@@ -64,7 +64,9 @@ fn tokens(scope: &Scope, RevokeRequest { user, device, token, .. }: &RevokeReque
 fn check(scope: &Scope, RevokeRequest { user, device, token, .. }: &RevokeRequest) -> Result<(), Failure> {
     if !token.is_empty() {
         let wrong = || Reason::WrongApp.with(format!("the token does not belong to the app `{}`", scope.app));
-        return if claimed_app(token).as_ref() == Some(&scope.app) { Ok(()) } else { Err(Failure::Refused(wrong())) };
+        // Only the cluster knows the app of a provider's token.
+        let fits = claimed_app(token).map_or_else(|| claimed_issuer(token).is_some(), |app| app == scope.app);
+        return if fits { Ok(()) } else { Err(Failure::Refused(wrong())) };
     }
     UserId::check_field("user", user.as_bytes()).map_err(Failure::Refused)?;
     if !device.is_empty() {

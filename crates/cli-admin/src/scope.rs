@@ -32,7 +32,7 @@ impl Scope {
     /// Resolves the app, checks that the caller may act on it, and names it on stderr.
     pub(crate) async fn open(args: &ContextArgs, for_app: Option<&str>, output: Output) -> Result<Self, Failure> {
         let own = context::admin(args)?;
-        let own_app = own.credential.app()?;
+        let own_app = own.credential.app_or(args.app.as_deref().or(for_app))?;
         let app = for_app.map(AppId::new).transpose()?.unwrap_or_else(|| own_app.clone());
         if let Some(named) = args.app.as_deref().filter(|named| for_app.is_none() && *named != own_app.as_str()) {
             output.notice(&format!(
@@ -41,7 +41,7 @@ impl Scope {
         }
         let is_foreign = app != own_app;
         let mut context = own.clone();
-        if is_foreign {
+        if is_foreign || own.credential.app().is_err() {
             context.credential = own.credential.for_app(ForApp { app: app.clone(), user: None });
         }
         let api = Api::new(&context)?;

@@ -148,7 +148,7 @@ pub fn own_devices(args: &ContextArgs, user: &str) -> Result<OwnDevices, Failure
 pub fn api(args: &ContextArgs) -> Result<ApiContext, Failure> {
     if let Some(user) = &args.as_user {
         let mut context = admin(&ContextArgs { as_user: None, ..args.clone() })?;
-        let target = ForApp { app: context.credential.app()?, user: Some(UserId::new(user)?) };
+        let target = ForApp { app: context.credential.app_or(args.app.as_deref())?, user: Some(UserId::new(user)?) };
         context.credential = context.credential.for_app(target);
         return Ok(context);
     }

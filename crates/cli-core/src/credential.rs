@@ -51,8 +51,21 @@ impl Credential {
             Self::Token(token) if token.contains('/') => {
                 Err(Failure::misuse("a token has no slash; --for-app chooses the app to act on"))
             }
-            Self::Token(token) => claimed_app(token).ok_or_else(|| Failure::Refused(Reason::Unauthenticated.refusal())),
+            Self::Token(token) => claimed_app(token).ok_or_else(|| {
+                Failure::Refused(
+                    Reason::Unauthenticated.with("the token is malformed, or has no `app` and needs --app"),
+                )
+            }),
             Self::Key(signer) => Ok(signer.claims.app.clone()),
+        }
+    }
+
+    /// As [`Self::app`], or `named` for a token without an `app` claim. Calls must then use [`Self::for_app`], so that the
+    /// cluster checks the name.
+    pub fn app_or(&self, named: Option<&str>) -> Result<AppId, Failure> {
+        match (self.app(), named) {
+            (Err(Failure::Refused(_)), Some(named)) => Ok(AppId::new(named)?),
+            (app, _) => app,
         }
     }
 

@@ -11,6 +11,7 @@ use stentor_transport::{for_app::ForApp, token::Keys, token_rules};
 use tonic::metadata::MetadataMap;
 
 use super::Api;
+use crate::node::Node;
 
 /// The rules to store for `wanted`. `metadata` has the caller's verified token.
 pub(super) fn checked(
@@ -30,10 +31,8 @@ pub(super) fn checked(
         return Err(Reason::PermissionDenied.with("`[[apps]]` of the brokers' configuration sets `tokens` of this app"));
     }
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let header = metadata.get("authorization").and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let (token, _) = ForApp::split(header.split_whitespace().last().unwrap_or_default())?;
-    let is_configured = node.config.apps.iter().any(|of| !of.issuer.is_empty() && of.issuer == wanted.issuer);
-    check_issuer(&view.apps, app, &wanted, is_configured, api.is_operator(metadata))?;
+    let (token, _) = ForApp::split(stentor_api::bearer(metadata).unwrap_or_default())?;
+    check_issuer(&view.apps, app, &wanted, is_configured_elsewhere(node, app, &wanted), api.is_operator(metadata))?;
 
     let now_s = node.wall_ms() / 1_000;
     if view.keys.owner(token, now_s)?.app != *app {
@@ -49,6 +48,22 @@ pub(super) fn checked(
         Err(bad) => bad.to_string(),
     };
     Err(Reason::PermissionDenied.with(format!("`tokens` would lock out the caller's own token: {why}")))
+}
+
+/// The rules to store from a backup. Outside the restore of a whole cluster, they cannot take another app's issuer.
+pub(super) fn restored(node: &Node, app: &AppId, rules: TokenRules, is_operator: bool) -> Result<TokenRules, Refusal> {
+    token_rules::validate(&rules)?;
+    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    if view.restoring == 0 {
+        check_issuer(&view.apps, app, &rules, is_configured_elsewhere(node, app, &rules), is_operator)?;
+    }
+    Ok(TokenRules { configured: false, keys_by_url: false, ..rules })
+}
+
+/// Whether the brokers' configuration gives the issuer to other apps only.
+fn is_configured_elsewhere(node: &Node, app: &AppId, rules: &TokenRules) -> bool {
+    let holders = || node.config.apps.iter().filter(|of| of.issuer == rules.issuer);
+    holders().next().is_some() && holders().all(|of| of.app != app.as_str())
 }
 
 /// An issuer belongs to the first app that has it. Only the operator can share it, and only with separate audiences.

@@ -74,6 +74,11 @@ pub fn claimed_app(token: &str) -> Option<AppId> {
     AppId::new(Jwt::parse(token).ok()?.string("app")?).ok()
 }
 
+/// The issuer that a token claims, without a check of the signature.
+pub fn claimed_issuer(token: &str) -> Option<String> {
+    Jwt::parse(token).ok()?.string("iss").map(str::to_owned)
+}
+
 /// The device that a token claims, without a check of the signature.
 pub fn claimed_device(token: &str) -> Option<String> {
     Jwt::parse(token).ok()?.string("dev").map(str::to_owned)

@@ -25,7 +25,7 @@ use crate::{
         meta_view::{MetaView, text},
         router,
     },
-    service::api::{Api, apps, inspect},
+    service::api::{Api, apps, inspect, token_rules},
 };
 
 /// Revocations of one call, and suspensions.
@@ -110,7 +110,7 @@ pub(crate) async fn restore_settings(
         api.handlers().check_level(LEVEL_5)?;
     }
     let (is_operator, mut config) = (api.is_operator(metadata), settings.config.unwrap_or_default());
-    config.tokens.iter().try_for_each(stentor_transport::token_rules::validate)?;
+    config.tokens = config.tokens.map(|rules| token_rules::restored(node, &app, rules, is_operator)).transpose()?;
     let limits_skipped = !api.may_set_limits(metadata) && config.limits.take().is_some();
     let in_use = has_conversations(api, admin, &app).await?;
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
