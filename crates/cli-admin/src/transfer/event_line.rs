@@ -338,6 +338,9 @@ mod tests {
             vanish_after_read_ms: 10,
             from_seq: 1,
             entities: vec![stentor_proto::v1::TextEntity { kind: 1, start: 1, length: 2, value: "bob".into() }],
+            fields: [("order".to_owned(), "17".to_owned())].into(),
+            silent: true,
+            system: true,
             version: 5,
             epoch: 6,
             ..EventHeader::default()

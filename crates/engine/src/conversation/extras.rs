@@ -65,3 +65,7 @@ pub(crate) fn hash_fields(hash: u64, fields: &BTreeMap<String, String>) -> u64 {
     let of = |text: &String| XxHash3_64::oneshot(text.as_bytes());
     fields.iter().fold(hash, |hash, (name, value)| hash_words([hash, of(name), of(value)]))
 }
+
+#[cfg(test)]
+#[path = "extras_tests.rs"]
+mod tests;

@@ -121,9 +121,9 @@ fn batches() -> Vec<Case> {
     let changed = json!([{ "seq": "8" }, { "seq": "7" }, refused("NOT_A_PARTICIPANT")]);
     vec![
         group("batches"),
-        ("Messages/SendBatch", sends.clone(), Refused("ADMIN_ONLY")),
-        ("Messages/DeleteBatch", deletions.clone(), Refused("ADMIN_ONLY")),
-        case("Conversations/ChangeParticipants", changes.clone(), Refused("ADMIN_ONLY")),
+        ("bob:Messages/SendBatch", sends.clone(), Refused("ADMIN_ONLY")),
+        ("bob:Messages/DeleteBatch", deletions.clone(), Refused("ADMIN_ONLY")),
+        case("bob:Conversations/ChangeParticipants", changes.clone(), Refused("ADMIN_ONLY")),
         ("admin:Messages/SendBatch", json!({}), Refused("MALFORMED")),
         ("admin:Messages/SendBatch", json!({ "sends": vec![json!({}); 501] }), Refused("MALFORMED")),
         ("admin:Messages/SendBatch", sends.clone(), results(sent.clone())),
