@@ -30,6 +30,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.UserRow.status")
         .boxed(".stentor.internal.v1.SessionOpened.status")
         .boxed(".stentor.internal.v1.StatusSet.status")
+        .boxed(".stentor.internal.v1.ParticipantRow.own")
+        .boxed(".stentor.internal.v1.ViewRow.own")
         // And few conversations and events.
         .boxed(".stentor.v1.Conversation.permissions")
         .boxed(".stentor.v1.Event.access")

@@ -278,7 +278,7 @@ impl Client {
 }
 
 /// Decodes a page, checks the order of its items, and applies edits and other related data to its events.
-fn verify(page: v1::HistoryResponse, crc: u32, after: Option<Seq>, dense: bool) -> Result<HistoryPage> {
+pub(crate) fn verify(page: v1::HistoryResponse, crc: u32, after: Option<Seq>, dense: bool) -> Result<HistoryPage> {
     let mut expected = after.map(|seq| seq.0.saturating_add(1));
     let mut items = Vec::with_capacity(page.items.len());
     for item in page.items {

@@ -40,6 +40,7 @@ mod driver;
 mod erasure;
 mod error;
 mod extras;
+mod inbox;
 mod message;
 mod relations;
 mod released;
@@ -57,6 +58,7 @@ pub use cursors::{Change, CursorStore, FileCursors, Identity, MemoryCursors, Sto
 pub use erasure::Erasure;
 pub use error::ClientError;
 pub use extras::Extras;
+pub use inbox::{FilteredPage, HistoryFilter};
 pub use message::{About, Event, From, Hidden, Incoming, Message, Related, SendOptions, Sent, Signal, Text};
 pub use released::*;
 pub use stentor_engine::session::client::{Backoff, Full};

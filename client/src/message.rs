@@ -223,6 +223,8 @@ pub struct Related {
 pub enum About {
     /// A reply to the event.
     Reply(Seq),
+    /// All earlier events were erased for everybody.
+    Cleared,
     /// New content for the event.
     Edit(Seq),
     /// A reaction to the event was added.
@@ -275,6 +277,7 @@ impl About {
                 Some(Self::Opened { from: Seq(header.from_seq), to: seq, vanish: StampMs(header.vanishes_ms) })
             }
             Relation::Erased => Erasure::decode(event.body.clone()).map(|erasure| Self::Erasure(Box::new(erasure))),
+            Relation::Cleared => Some(Self::Cleared),
             Relation::Details => {
                 Details::decode(event.body.clone()).ok().map(|details| Self::Details(Box::new(details)))
             }

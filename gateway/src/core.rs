@@ -298,6 +298,7 @@ impl Core {
             F::Signal(signal) => Some(ShardId(signal.shard)),
             F::Received(received) => Some(ShardId(received.shard)),
             F::Expired(expired) => Some(ShardId(expired.shard)),
+            F::ReadMoved(moved) => Some(ShardId(moved.shard)),
             F::Beat(beat) => Some(ShardId(beat.shard)),
             F::Proposed(done) => Some(shard_of(done.id)),
             F::Interest(state) => Some(shard_of(state.id)),

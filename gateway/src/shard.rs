@@ -180,6 +180,7 @@ impl Shard {
             Some(F::Signal(signal)) => self.signaled(signal, around),
             Some(F::Received(received)) => self.received(received, around),
             Some(F::Expired(expired)) => self.expired(expired, around),
+            Some(F::ReadMoved(moved)) => self.read_moved(moved, around),
             Some(F::Beat(beat)) => self.beat(from, &beat, around),
             Some(F::Head(hint)) => self.fanout.head(&hint, &around.sessions.read()),
             Some(F::Interest(state)) => self.interest_state(from, state, around),

@@ -14,7 +14,7 @@ impl Relation {
 
     /// Whether such an event is about its conversation, and not about an earlier event.
     pub fn is_about_conversation(self) -> bool {
-        self == Self::Details || self.tells_access()
+        matches!(self, Self::Details | Self::Cleared) || self.tells_access()
     }
 }
 

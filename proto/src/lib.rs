@@ -8,6 +8,8 @@ mod content;
 mod erasure;
 pub mod frame;
 pub mod ids;
+#[cfg(feature = "server")]
+pub mod inbox_queries;
 pub mod method;
 pub mod reason;
 pub mod record;

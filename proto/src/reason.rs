@@ -124,6 +124,8 @@ reasons! {
     BadProfile = 100, "BAD_PROFILE", false, "a part of the profile is invalid, or the profile would exceed 64 `fields` or 32 KiB";
     TooManyBlocks = 101, "TOO_MANY_BLOCKS", false, "the user has reached the limit of 10,000 blocked users";
     TooManySaved = 102, "TOO_MANY_SAVED", false, "the user has reached the limit of 500 saved messages in this conversation";
+    TooManyDeleted = 160, "TOO_MANY_DELETED", false, "the user has deleted 1,000 messages for themselves in this conversation, which is the limit; clearing it makes room";
+    DeletionUnderWay = 161, "DELETION_UNDER_WAY", true, "a conversation with this id is still being deleted; try again shortly";
     UnknownKey = 110, "UNKNOWN_KEY", true, "the token's `kid` is unknown, and the app's keys are being fetched";
     OperatorOnly = 120, "OPERATOR_ONLY", false, "only the cluster's operator may do this";
     UserSuspended = 121, "USER_SUSPENDED", false, "the user is suspended";

@@ -16,7 +16,7 @@ use stentor_proto::{
 
 use super::{Node, quota, space};
 use crate::{
-    query::{dispatch, reader::NotRead},
+    query::{dispatch, filtered, reader::NotRead},
     replica::{batcher::not_leader, replicas::Replicas, shard::HostedShard},
 };
 
@@ -93,7 +93,7 @@ fn circumstances(node: &Node, app: &str) -> crate::query::screen::Circumstances 
 
 async fn page(node: &Node, read: Read) -> ReadDone {
     let page = match led(&node.replicas, read.shard) {
-        Ok(hosted) => dispatch::page(&hosted, &read, circumstances(node, &read.app)).await,
+        Ok(hosted) => filtered::page(&hosted, &read, circumstances(node, &read.app)).await,
         Err(e) => Err(e),
     };
     node.metrics.pages.inc();

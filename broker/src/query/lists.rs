@@ -102,7 +102,7 @@ async fn page(
     if !lookup.only.is_empty() {
         ConversationId::check(lookup.only.as_bytes()).map_err(bad_id)?;
         let row = hosted.reader.row(&user::conversation_key(user, &lookup.only)).await?;
-        let found = if let Some(Row::UserConversation(row)) = row { Some((lookup.only.clone(), row)) } else { None };
+        let found = if let Some(Row::UserConversation(row)) = row { Some((lookup.only.clone(), *row)) } else { None };
         return Ok((found.into_iter().collect(), String::new()));
     }
     let limit = limit(list.limit);
@@ -117,7 +117,7 @@ async fn page(
             let is_news = lookup.changed_after == 0 || row.user_seq > lookup.changed_after;
             let is_archived = row.view.as_ref().is_some_and(|view| view.archived);
             if is_news && list.archived.is_none_or(|wanted| wanted == is_archived) {
-                found.push((sub(&key)?, row));
+                found.push((sub(&key)?, *row));
             }
             if found.len() == limit {
                 let next = sub(&key)?;

@@ -11,7 +11,9 @@ mod details;
 mod devices;
 mod directory;
 pub(crate) mod dispatch;
+pub(crate) mod filtered;
 mod hold;
+mod inbox;
 mod lists;
 mod paging;
 mod participants;
@@ -23,6 +25,7 @@ mod receipts;
 mod related;
 mod scheduled;
 pub(crate) mod screen;
+mod signal;
 mod threads;
 mod unread;
 mod user_data;
@@ -31,6 +34,7 @@ mod user_directory;
 use stentor_proto::{
     Bytes, Message,
     ids::StampMs,
+    inbox_queries,
     internal::Lookup,
     method::{Method, conversations, messages, users},
     reason::Reason,
@@ -63,9 +67,13 @@ public_queries! {
     conversations::ListLinks,
     conversations::ListParticipants,
     conversations::ListPublic,
+    inbox_queries::Activity,
+    inbox_queries::Entry,
+    inbox_queries::List,
     messages::CountReceipts,
     messages::ListReactions,
     messages::ListScheduled,
+    messages::Signal,
     users::GetProfiles,
     users::ListBlocked,
     users::ListDevices,

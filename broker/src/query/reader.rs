@@ -243,8 +243,8 @@ impl<'a> Reader<'a> {
 pub(crate) fn conversation_of(row: Option<Row>) -> Result<Option<ConversationRow>, NotRead> {
     match row {
         None => Ok(None),
-        // One that is just being restored has no kind yet.
-        Some(Row::Conversation(row)) => Ok(Some(row).filter(|row| row.kind != 0)),
+        // One that is being restored, or was deleted, has no kind.
+        Some(Row::Conversation(row)) => Ok(Some(*row).filter(|row| row.kind != 0)),
         Some(_) => Err(Reason::Internal.into()),
     }
 }

@@ -89,7 +89,7 @@ impl Search<'_> {
         };
         let skip_to = |stage| Ok(UserData { next: Some(self.place(stage, &id)), ..UserData::default() });
         match reader.row(&self.entity(&id).head()).await? {
-            Some(Row::Conversation(head)) if head.kind != 0 => {}
+            Some(Row::Conversation(head)) if head.kind != 0 || head.deletion != 0 => {}
             // A conversation that is being restored has no kind yet, and accepts no erasure.
             Some(_) => return skip_to(Stage::Search),
             // Refused sends have left their numbers.
@@ -121,7 +121,13 @@ impl Search<'_> {
 
     async fn events(&self, id: &ConversationId, after: Seq) -> Result<UserData, NotRead> {
         let (app, user) = (self.app.as_str(), self.user.as_str());
-        let Reader { entity, view, .. } = Reader::open(self.hosted, app, id.as_str(), user, true).await?;
+        let Reader { entity, view, .. } = match Reader::open(self.hosted, app, id.as_str(), user, true).await {
+            // A deleted conversation has rows, but no events.
+            Err(NotRead::Refused(refusal)) if refusal.reason == Reason::UnknownConversation.code() => {
+                return Ok(UserData { next: Some(self.place(Stage::Rows, id)), ..UserData::default() });
+            }
+            reader => reader?,
+        };
         let Some((from, to)) = view.visible(after).next() else {
             return Ok(UserData { next: Some(self.place(Stage::Rows, id)), ..UserData::default() });
         };

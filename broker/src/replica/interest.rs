@@ -16,7 +16,10 @@ use stentor_engine::{effect::Effect, limits};
 use stentor_proto::{
     Bytes, Message,
     ids::ShardId,
-    internal::{BrokerFrame, Expired, HeadHint, Live, Position, Received, ShardBeat, Signal, broker_frame::Frame},
+    internal::{
+        BrokerFrame, CursorMove, Expired, HeadHint, Live, Position, ReadMoved, Received, ShardBeat, Signal,
+        broker_frame::Frame,
+    },
     v1,
 };
 
@@ -290,6 +293,18 @@ impl ShardInterest {
                     streams.for_each(|interested| interested.stream.head(self.shard, topic, head.0));
                     continue;
                 }
+                Effect::Deleted { app, conversation, head } => {
+                    // Earlier events go first. Later ones belong to another conversation.
+                    self.carry(&state, run.take(), metrics);
+                    let topic = Topic::conversation(app, conversation);
+                    let streams = state.topics.get(&topic).into_iter().flatten();
+                    streams.for_each(|interested| interested.stream.head(self.shard, topic, head.0));
+                    continue;
+                }
+                Effect::ReadMoved { app, user, read } => {
+                    self.read_moved(&state, Topic::user(app, user), read);
+                    continue;
+                }
                 Effect::Received { app, conversation, participants, positions } => {
                     if *participants <= limits::RECEIVED_PARTICIPANTS {
                         self.received(&state, Topic::conversation(app, conversation), positions);
@@ -355,13 +370,31 @@ impl ShardInterest {
         }
     }
 
+    /// Tells a user's gateways that read cursors have moved, as far as there is room: it is a hint.
+    fn read_moved(&self, state: &InterestState, topic: Topic<'_>, read: &[CursorMove]) {
+        let Some(streams) = state.topics.get(&topic) else { return };
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let read = read.iter().map(|it| v1::Cursor { conversation: text(&it.conversation), seq: it.seq }).collect();
+        let moved = ReadMoved { shard: self.shard.0, app: text(topic.app), user: text(topic.id), read };
+        let bytes = moved.encoded_len() + FRAME_BYTES;
+        for interested in streams {
+            let _ =
+                interested.stream.queue.try_push(BrokerFrame { frame: Some(Frame::ReadMoved(moved.clone())) }, bytes);
+        }
+    }
+
     /// Carries a signal to all other streams with interest in its conversation, as far as they have room: nobody answers
     /// for it.
     pub(crate) fn signal(&self, from: &Attached, signal: &Signal) {
+        self.relay(Some(from.id), signal);
+    }
+
+    /// The same for all streams but the one with the id `from`.
+    pub(crate) fn relay(&self, from: Option<u64>, signal: &Signal) {
         let Some(signaled) = &signal.signaled else { return };
         let (state, bytes) = (self.state.lock(), signal.encoded_len() + FRAME_BYTES);
         let streams = state.topics.get(&Topic::conversation(&signal.app, &signaled.conversation));
-        for other in streams.into_iter().flatten().filter(|interested| interested.stream.id != from.id) {
+        for other in streams.into_iter().flatten().filter(|interested| Some(interested.stream.id) != from) {
             // Without room it is lost, as it may be anywhere on its way.
             let _ = other.stream.queue.try_push(BrokerFrame { frame: Some(Frame::Signal(signal.clone())) }, bytes);
         }

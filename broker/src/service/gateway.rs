@@ -312,7 +312,7 @@ fn interest_state(meta: &Meta, id: u64, result: Result<Registered, NotRead>) -> 
 async fn head(hosted: &HostedShard, app: &str, conversation: &str) -> Result<u64, NotRead> {
     reader::may_answer(hosted, false).await?;
     match hosted.reader.row(&Entity::conversation(app, conversation).head()).await? {
-        Some(Row::Conversation(row)) => Ok(access::View::admin(row).head().0),
+        Some(Row::Conversation(row)) => Ok(access::View::admin(*row).head().0),
         _ => Err(Reason::UnknownConversation.into()),
     }
 }

@@ -3,6 +3,7 @@
 mod batch;
 pub(crate) mod eviction;
 mod outbox;
+mod purge;
 pub(crate) mod retention;
 pub(crate) mod runner;
 mod timers;

@@ -117,6 +117,18 @@ pub fn commands() -> Vec<Command> {
         op!(RemoveConversation { rows: vec![name(Kind::Participant, b"ann")] }),
         op!(RemoveConversation { last: true }),
     ];
+    let deleted = vec![
+        op!(Create { actor: actor("ann"), kind: v1::ConversationKind::Group as i32 }),
+        op!(DeleteForMe { actor: actor("ann"), seq: 1 }),
+        op!(Clear { actor: actor("ann") }),
+        op!(Clear { actor: actor("ann"), for_everybody: true }),
+        op!(DeleteConversation {
+            actor: actor("ann"),
+            client_key: Some(message!(ClientKey { client_id: "k".into() }))
+        }),
+        op!(Purge { seq: 3, rows: vec![name(Kind::Participant, b"ann")], last: true }),
+        op!(Create { actor: actor("bob"), kind: v1::ConversationKind::Group as i32 }),
+    ];
     let [ann, bob] = ["ann", "bob"].map(|name| UserId::new(name).expect("a valid id"));
     let direct_id = ConversationId::direct(&ann, &bob);
     let all = [
@@ -124,6 +136,7 @@ pub fn commands() -> Vec<Command> {
         ("a", direct_id.as_str(), direct),
         ("a", "r", restored),
         ("a", "x", removed),
+        ("a", "d", deleted),
         ("a", "lobby", public_group()),
         ("a", "ann", user()),
         ("", "", meta()),
@@ -215,9 +228,10 @@ fn user() -> Vec<Op> {
         op!(MoveCursors { device: "d".into(), session_no: 1, delivered: moved(), read: moved() }),
         op!(SetStatus { text: "away".into() }),
         op!(SetView { conversation: "c".into(), archived: Some(true), draft: Some("x".into()) }),
+        op!(SetView { conversation: "c".into(), hidden_seq: Some(3), cleared_seq: 1, deleted_seq: 3 }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Ann".into()) })) }),
         op!(Block { user: "bob".into() }),
-        op!(BlockTold { user: "bob".into(), seq: 3 }),
+        op!(BlockTold { user: "bob".into(), seq: 4 }),
         op!(UserConversation { conversation: "c".into(), seq: 9, removed: true }),
         op!(ForgetConversation { conversation: "c".into(), device: vec!["d".into()] }),
         op!(RemoveDevice { device: "d".into() }),

@@ -251,7 +251,7 @@ impl Inventory {
 
 impl Digest {
     fn is_finished(&self) -> bool {
-        self.head.as_ref().is_some_and(|head| head.kind != 0)
+        self.head.as_ref().is_some_and(|head| head.kind != 0 || head.deletion != 0)
     }
 
     fn add(&mut self, parts: &Parts<'_>, key: &[u8], value: &[u8]) -> Result<(), String> {
@@ -264,7 +264,7 @@ impl Digest {
         }
         let row = match Row::decode(key, value).map_err(|error| error.to_string())? {
             Row::Conversation(head) => {
-                self.head = Some(head.into());
+                self.head = Some(head);
                 return Ok(());
             }
             Row::Gaps(gaps) => {

@@ -206,7 +206,7 @@ impl<'a, T: Target> Copying<'a, T> {
     fn row(&mut self, parts: &Parts<'_>, row: Row) {
         let has_expired = self.head.is_some_and(|head| head.first_seq > 1);
         match row {
-            Row::Conversation(head) => self.head = Some(head),
+            Row::Conversation(head) => self.head = Some(*head).filter(|head| head.kind != 0),
             Row::Participant(row) => self.participants.push((Bytes::copy_from_slice(parts.sub), row)),
             Row::Details(row) if has_expired => self.details = DetailsRow { scheduled: 0, blocked: Vec::new(), ..*row },
             Row::Access(_) | Row::Ban(_) if has_expired => {
@@ -280,6 +280,8 @@ impl<'a, T: Target> Copying<'a, T> {
         }
         (head.next_seq, head.version, head.epoch) = (last.seq + 1, last.version, last.epoch);
         (head.event_bytes, head.messages) = (self.event_bytes, self.messages);
+        // The copy may end earlier, so the inbox reads its events until the next message.
+        (head.last_ms, head.last_seq, head.run_seq, head.prior_seq, head.deletion) = (0, 0, 0, 0, 0);
         self.done.participants = head.participants;
         self.part.rows.push((Kind::Conversation as u8, Bytes::new(), Row::from(head).message().into()));
         self.send().await?;
@@ -298,6 +300,10 @@ impl<'a, T: Target> Copying<'a, T> {
             return None;
         }
         (row.delivered, row.read) = (row.delivered.min(upto), row.read.min(upto));
+        if let Some(own) = &mut row.own {
+            (own.cleared_seq, own.sent_seq) = (own.cleared_seq.min(upto), own.sent_seq.min(upto));
+            own.deleted.retain(|&seq| seq <= upto);
+        }
         row.role = self.roles.get(user).copied().filter(|role| *role != 0).unwrap_or(row.role);
         Some(row)
     }

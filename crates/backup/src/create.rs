@@ -291,7 +291,7 @@ async fn full(
                         periods = Periods::default();
                     }
                     match row {
-                        Row::Conversation(head) if head.kind == 0 => {
+                        Row::Conversation(head) if head.kind == 0 && head.deletion == 0 => {
                             unfinished.push(Hex(entity_of(key, &parts).into()))
                         }
                         _ => rows.push(key, value).await?,

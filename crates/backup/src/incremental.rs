@@ -97,7 +97,7 @@ impl Changes<'_> {
                 && let Row::Conversation(head) =
                     Row::decode(&key, &value).map_err(|error| damaged(error.to_string()))?
             {
-                self.old_heads.insert(key, head);
+                self.old_heads.insert(key, *head);
             }
         }
         Ok(())
@@ -111,7 +111,7 @@ impl Changes<'_> {
             Backup::Events => self.block(entity, key, value).await,
             Backup::Rows => {
                 if let Row::Conversation(head) = Row::decode(key, value).map_err(|error| bad_rows(error.to_string()))? {
-                    if head.kind == 0 {
+                    if head.kind == 0 && head.deletion == 0 {
                         self.unfinished.push(Hex(entity.to_vec()));
                         return Ok(());
                     }

@@ -87,6 +87,7 @@ fn about(about: &About) -> BTreeMap<&'static str, Value> {
             [("reacts_to", json!(seq.0)), ("reaction", json!(reaction)), ("removed", json!(true))].into()
         }
         About::Deletion(seq) => [("deletes", json!(seq.0))].into(),
+        About::Cleared => [("clears", json!(true))].into(),
         About::Pin(seq) => [("pins", json!(seq.0))].into(),
         About::Unpin(seq) => [("unpins", json!(seq.0))].into(),
         About::Vote(seq, choices) => [("votes_in", json!(seq.0)), ("choices", json!(choices))].into(),
@@ -268,6 +269,7 @@ pub fn done(about: &About, subject: &str) -> String {
         About::Reaction(seq, reaction) => format!("{} to {seq}", one_line(reaction)),
         About::ReactionRemoved(seq, reaction) => format!("took {} to {seq} back", one_line(reaction)),
         About::Deletion(seq) => format!("deleted {seq}"),
+        About::Cleared => "cleared the history".to_owned(),
         About::Pin(seq) => format!("pinned {seq}"),
         About::Unpin(seq) => format!("unpinned {seq}"),
         About::Vote(seq, choices) if choices.is_empty() => format!("took the vote in {seq} back"),

@@ -1,6 +1,7 @@
 //! `stentor conversation`: creates, shows and lists conversations, and adds and removes participants.
 
 pub(crate) mod args;
+mod delete;
 mod update;
 
 use std::cmp::Reverse;
@@ -66,6 +67,10 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
             print_one(output, &shown, users.as_deref())
         }
         ConversationVerb::List { archived, .. } => list_all(&api, archived, output).await,
+        ConversationVerb::Delete(at) => delete::delete(&api, at.conversation, output).await,
+        ConversationVerb::Clear { at, for_everybody } => {
+            delete::clear(&api, at.conversation, for_everybody, output).await
+        }
         ConversationVerb::Access(verb) => access::run(&api, verb, output).await,
         verb => view::set(&api, verb, output).await,
     }
@@ -141,7 +146,7 @@ fn role(role: v1::Role) -> String {
     short(role.as_str_name(), "ROLE_")
 }
 
-fn value(c: &v1::Conversation) -> Value {
+pub(crate) fn value(c: &v1::Conversation) -> Value {
     let mut value = json!({
         "conversation": c.conversation, "kind": kind(c), "head": c.head, "version": c.version, "epoch": c.epoch,
         "participants": c.participants, "role": role(c.role()), "since_seq": c.since_seq,

@@ -4,8 +4,14 @@
 use std::collections::VecDeque;
 
 use clap::Args;
-use stentor_cli_core::{args::ContextArgs, event_line, failure::Failure, output::Output, session};
-use stentor_client::{Client, ConversationId, EventKind, Hidden, History, Item, Seq};
+use stentor_cli_core::{
+    args::{ContextArgs, timestamp},
+    event_line,
+    failure::Failure,
+    output::Output,
+    session,
+};
+use stentor_client::{Client, ConversationId, EventKind, Hidden, History, HistoryFilter, Item, Seq, StampMs};
 
 /// Items asked for at once; the server's own bound is on bytes.
 const PAGE: u32 = 1_000;
@@ -36,6 +42,15 @@ pub struct HistoryArgs {
     /// Only this kind of events
     #[arg(long)]
     pub(crate) kind: Option<String>,
+    /// Only messages and actions that are not deleted
+    #[arg(long, conflicts_with = "kind")]
+    pub(crate) messages_only: bool,
+    /// One page around this time in UTC: 2030-01-31T09:00:00Z
+    #[arg(long, value_name = "TIME", value_parser = timestamp, conflicts_with_all = ["after_seq", "before_seq", "kind"])]
+    pub(crate) around: Option<u64>,
+    /// Only these events, at most 100: 3,17,42
+    #[arg(long, value_name = "N", value_delimiter = ',', conflicts_with_all = ["after_seq", "before_seq", "kind", "around", "limit"])]
+    pub(crate) seqs: Vec<u64>,
     /// See everything that was acknowledged before this call, whatever the clocks do
     #[arg(long)]
     pub(crate) linearizable: bool,
@@ -50,6 +65,9 @@ pub(crate) async fn run(args: HistoryArgs, output: Output) -> Result<(), Failure
     };
     let session = Box::pin(session::connect(&args.context, 1)).await?;
     match (args.after_seq, args.limit) {
+        _ if args.messages_only || args.around.is_some() || !args.seqs.is_empty() => {
+            filtered(&session.client, &query, &args, output).await?;
+        }
         (None, Some(limit)) => last(&session.client, &query, args.before_seq, limit, output).await?,
         (after, limit) => ascending(&session.client, &query, after, args.before_seq, limit, output).await?,
     }
@@ -131,6 +149,42 @@ async fn ascending(
             _ => return Ok(()),
         }
     }
+}
+
+/// Reads with the server's filters. As without them, a limit without `--after-seq` selects the last events.
+async fn filtered(client: &Client, query: &Query, args: &HistoryArgs, output: Output) -> Result<(), Failure> {
+    let mut filter = HistoryFilter::default();
+    (filter.messages_only, filter.around) = (args.messages_only, args.around.map(StampMs));
+    filter.seqs = args.seqs.iter().copied().map(Seq).collect();
+    let is_range = filter.around.is_none() && filter.seqs.is_empty();
+    let is_backward = args.after_seq.is_none() && args.limit.is_some();
+    let mut which = History { linearizable: query.linearizable, ..History::default() };
+    match (is_range, is_backward) {
+        (true, true) => which.before_seq = args.before_seq.map(Seq),
+        (true, false) => which.after_seq = Some(Seq(args.after_seq.unwrap_or(0))),
+        (false, _) => {}
+    }
+    let print = |item: &Item| event_line::print_item(output, query.conversation.as_str(), item);
+    let is_below = |seq: u64| args.before_seq.is_none_or(|before| seq < before);
+    let (mut left, mut older_pages) = (args.limit, Vec::new());
+    loop {
+        which.limit = left.map_or(0, |left| left.min(u64::from(PAGE)) as u32);
+        let read =
+            client.history_filtered(&query.conversation, which, filter.clone()).await.map_err(session::failure)?;
+        left = left.map(|left| left.saturating_sub(read.page.items.len() as u64));
+        match is_backward {
+            true => older_pages.push(read.page.items),
+            false => read.page.items.iter().filter(|item| is_below(first_seq(item))).try_for_each(print)?,
+        }
+        match (read.older, read.newer) {
+            _ if left == Some(0) || filter.around.is_some() => break,
+            (_, Some(handled)) if !is_range => filter.seqs.retain(|&seq| seq > handled),
+            (_, Some(after)) if is_below(after.0 + 1) => which.after_seq = Some(after),
+            (Some(before), _) => which.before_seq = Some(before),
+            _ => break,
+        }
+    }
+    older_pages.iter().rev().flatten().try_for_each(print)
 }
 
 /// The last `limit` events below `before` (or the head): collected from the end, printed ascending.

@@ -4,6 +4,7 @@ mod access;
 pub mod canary;
 mod conversation;
 mod history;
+mod inbox;
 mod message;
 mod presence;
 mod profile;
@@ -17,6 +18,7 @@ use stentor_cli_core::{VerbFuture, output::Output};
 use crate::{
     conversation::args::ConversationVerb,
     history::HistoryArgs,
+    inbox::InboxArgs,
     message::args::MessageVerb,
     presence::PresenceArgs,
     profile::args::{BlockArgs, ProfileVerb},
@@ -39,6 +41,8 @@ pub enum UserVerb {
     Tail(TailArgs),
     /// Read a conversation's events
     History(HistoryArgs),
+    /// List conversations by last activity, with last message and unread count
+    Inbox(InboxArgs),
     /// Show who is online, and set your own presence
     Presence(PresenceArgs),
     /// Show user profiles, and change your own
@@ -56,6 +60,7 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::Send(args) => Box::pin(send::run(args, output)),
         UserVerb::Tail(args) => Box::pin(tail::run(args, output)),
         UserVerb::History(args) => Box::pin(history::run(args, output)),
+        UserVerb::Inbox(args) => Box::pin(inbox::run(args, output)),
         UserVerb::Presence(args) => Box::pin(presence::run(args, output)),
         UserVerb::Profile(verb) => Box::pin(profile::run(verb, output)),
         UserVerb::Block(args) => Box::pin(profile::block(args, output)),

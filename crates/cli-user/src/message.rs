@@ -19,8 +19,8 @@ use stentor_cli_core::{
 use stentor_proto::{
     method::messages,
     v1::{
-        DeleteRequest, EditRequest, EndPollRequest, ListScheduledRequest, PinRequest, ReactRequest, ScheduleRequest,
-        ScheduledMessage, Send, UnscheduleRequest, VoteRequest,
+        DeleteForMeRequest, DeleteRequest, EditRequest, EndPollRequest, ListScheduledRequest, PinRequest, ReactRequest,
+        ScheduleRequest, ScheduledMessage, Send, UnscheduleRequest, VoteRequest,
     },
 };
 
@@ -51,7 +51,12 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
             let request = EditRequest { conversation, seq, text, entities, fields, ..EditRequest::default() };
             tell(output, api.call::<messages::Edit>(request).await?.seq)
         }
-        MessageVerb::Delete { at, seq } => {
+        MessageVerb::Delete { at, seq, for_me: true } => {
+            let request = DeleteForMeRequest { conversation: checked(at.conversation)?, seq: existing(seq)? };
+            api.call::<messages::DeleteForMe>(request).await?;
+            output.result(&json!({ "deleted": seq }), "deleted for you")
+        }
+        MessageVerb::Delete { at, seq, for_me: false } => {
             let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
             let request = DeleteRequest { conversation, seq, ..Default::default() };
             tell(output, api.call::<messages::Delete>(request).await?.seq)

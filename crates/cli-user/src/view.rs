@@ -22,6 +22,7 @@ fn request(verb: ConversationVerb) -> Option<SetViewRequest> {
     let of = |KeptArgs { conversation, .. }| SetViewRequest { conversation, ..SetViewRequest::default() };
     Some(match verb {
         ConversationVerb::Archive(kept) => SetViewRequest { archived: Some(!kept.remove), ..of(kept) },
+        ConversationVerb::Hide(kept) => SetViewRequest { hidden: Some(!kept.remove), ..of(kept) },
         ConversationVerb::Unread(kept) => SetViewRequest { unread: Some(!kept.remove), ..of(kept) },
         ConversationVerb::Favourite { of: kept, place } => {
             SetViewRequest { favourite: Some(if kept.remove { 0 } else { place }), ..of(kept) }
@@ -39,11 +40,20 @@ fn request(verb: ConversationVerb) -> Option<SetViewRequest> {
 
 /// For programs.
 pub(crate) fn value(view: &ConversationView) -> Value {
-    let ConversationView { archived, favourite, muted, muted_until_ms, unread, draft, saved } = view;
-    json!({
+    let ConversationView { archived, favourite, muted, muted_until_ms, unread, draft, saved, .. } = view;
+    let mut value = json!({
         "archived": archived, "favourite": favourite, "muted": muted, "muted_until_ms": muted_until_ms,
         "marked_unread": unread, "draft": draft, "saved": saved,
-    })
+    });
+    for (name, seq) in [("hidden_seq", view.hidden_seq), ("cleared_seq", view.cleared_seq)] {
+        if seq > 0 {
+            value[name] = seq.into();
+        }
+    }
+    if !view.deleted.is_empty() {
+        value["deleted"] = json!(view.deleted);
+    }
+    value
 }
 
 /// For people; `None` if there is nothing to say.

@@ -1,6 +1,8 @@
 //! Decides which events a reader can see, from the conversation's rows alone. Hidden ranges end at the reader's own
 //! head, so they do not reveal later seqs.
 
+pub mod inbox;
+
 use stentor_proto::{
     ids::Seq,
     internal::{AccessRow, ConversationRow, GapsRow, ParticipantRow, Stay},
@@ -183,7 +185,7 @@ impl View {
     }
 
     /// Everything in (`after`, `upto`] that lies at or below the reader's head: dense, ascending, never two visible or
-    /// two like hidden stretches in a row. At most twice as many as the reader's stays, and two.
+    /// two like hidden stretches in a row. Their number grows with the reader's stays and own deletions.
     pub fn segments(&self, after: Seq, upto: Seq) -> Vec<Segment> {
         let mut segments = Segments { next: after.0.saturating_add(1), last: upto.min(self.head()).0, out: Vec::new() };
         segments.hide_below(self.conversation.first_seq, HiddenReason::Retention);
@@ -196,7 +198,7 @@ impl View {
             segments.show_upto(if stay.to == 0 { u64::MAX } else { stay.to });
             reason = HiddenReason::NotParticipant;
         }
-        if self.gaps.is_empty() { segments.out } else { without(&segments.out, &self.gaps) }
+        self.without_own_deletions(if self.gaps.is_empty() { segments.out } else { without(&segments.out, &self.gaps) })
     }
 
     /// As `show` tells it.

@@ -216,6 +216,24 @@ pub enum Effect {
         /// The head of the user's own stream.
         head: Seq,
     },
+    /// A conversation was deleted. Its streams learn so when they try to read up to `head`.
+    Deleted {
+        /// The app.
+        app: Bytes,
+        /// The conversation.
+        conversation: Bytes,
+        /// The seq that the deletion took; it has no event.
+        head: Seq,
+    },
+    /// A user's read cursors advanced: notify the gateways with interest in the user.
+    ReadMoved {
+        /// The app.
+        app: Bytes,
+        /// The user.
+        user: Bytes,
+        /// The new positions.
+        read: Vec<internal::CursorMove>,
+    },
     /// Participants' receipts advanced.
     Received {
         /// The app. This and the following fields share the entry's memory.

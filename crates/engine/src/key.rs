@@ -145,6 +145,11 @@ impl Entity {
         self.key(Kind::Tally, &[])
     }
 
+    /// The task that removes the rows of a deleted conversation or of cleared events.
+    pub fn purge(&self) -> RowKey {
+        self.key(Kind::Purge, &[])
+    }
+
     /// The row that a command names; `None`: there is no such kind.
     pub fn named(&self, name: &RowName) -> Option<RowKey> {
         Some(self.key(Kind::from_number(name.kind)?, &[&name.sub]))

@@ -234,7 +234,7 @@ macro_rules! row_kinds {
 row_kinds! {
     // byte, kind: variant of `Row`(message),                  level sub key   erasure   expiry  backup   restore
     /// The head of a conversation.
-    0x01 Conversation: Conversation(ConversationRow),              1 Empty     NoName    Trimmed Rows     Last;
+    0x01 Conversation: Conversation(ConversationRow, Box),         1 Empty     NoName    Trimmed Rows     Last;
     /// A present or former participant.
     0x02 Participant: Participant(ParticipantRow),                 1 User      ByKey(13) Stale   Rows     Put;
     /// Results of a device's sends. Sub key: user, device.
@@ -275,12 +275,14 @@ row_kinds! {
     0x14 Unopened: Unopened(UnopenedRow),                          4 Empty     Scan(5)   Stale   Rows     Put;
     /// Receipt counts of a channel.
     0x15 Tally: Tally(TallyRow),                                   4 Empty     NoName    Stale   Rows     Put;
+    /// The rows of a deleted conversation, or of cleared events, are still to be removed.
+    0x1c Purge: Purge(PurgeRow),                                   5 Empty     NoName    Stale   Rows     Put;
     /// A user's counters and status.
     0x21 User: User(UserRow),                                      1 Empty     Owned     Never   Rows     Merged;
     /// A device and its session. Sub key: device.
     0x22 Device: Device(DeviceRow, Box),                           1 Id        Owned     Never   Rows     IfAbsent;
     /// An entry of the user's conversation list. Sub key: conversation.
-    0x23 UserConversation: UserConversation(UserConversationRow),  1 Id        Owned     Stale   Rows     IfAbsent;
+    0x23 UserConversation: UserConversation(UserConversationRow, Box), 1 Id        Owned     Stale   Rows     IfAbsent;
     /// A device's delivery cursor. Sub key: `u8` length, device, conversation.
     0x24 Delivered: Cursor(CursorRow),                             1 Id        Owned     Stale   Rows     IfAbsent;
     /// The user's read cursor. Sub key: conversation.

@@ -198,6 +198,12 @@ pub const LINK_QUEUE_BYTES: usize = 64 * 1024 * 1024;
 pub const HEADS_PER_QUERY: usize = 256;
 /// Conversations in one page of a user's list.
 pub const LIST_PAGE: u32 = 100;
+/// Conversations in one page of an inbox, unless the caller asks for another number.
+pub const INBOX_PAGE: u32 = 50;
+/// List entries that a node reads at a time for an inbox: 1.2 MB with the longest ids.
+pub const INBOX_LIST_ROWS: usize = 4_096;
+/// Conversations whose events are read to complete an unread total; each further one adds a lower bound.
+pub const INBOX_RECOUNTS: usize = 50;
 
 // Between brokers.
 

@@ -191,6 +191,7 @@ operations! {
     SetView UpdateProfile Block BlockTold Blocked
     SetPermissions Restrict ChangeLink Join
     RemoveConversation RemoveApp
+    DeleteConversation Clear Purge DeleteForMe
     ReadThread Forget ForgetUser PutRetention
     PutAppConfig PutSafeguards Suspend
 }

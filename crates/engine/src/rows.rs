@@ -93,7 +93,10 @@ impl Row {
         match self {
             Self::Conversation(row) => {
                 let counts = row.owners <= row.participants && row.participants < u32::MAX / 2;
-                counts && small(&[row.first_seq, row.next_seq, row.version, row.epoch, row.event_bytes, row.messages])
+                let activity = small(&[row.last_seq, row.run_seq, row.prior_seq]);
+                counts
+                    && activity
+                    && small(&[row.first_seq, row.next_seq, row.version, row.epoch, row.event_bytes, row.messages])
             }
             Self::Participant(row) => {
                 stays(&row.stays) && small(&[row.delivered, row.read, row.muted_until_ms, row.sent_ms])
@@ -118,6 +121,22 @@ impl Row {
             Self::UserConversation(row) => small(&[row.seq, row.user_seq]),
             Self::Blocked(row) => small(&[row.seq]),
             _ => true,
+        }
+    }
+
+    /// Drops the inbox's fields from a restored row below level 5, as a replica of an older release does when it decodes it.
+    pub(crate) fn drop_inbox_fields(&mut self, level: stentor_proto::ids::ApplyLevel) {
+        match self {
+            _ if level >= crate::rules::LEVEL_5 => {}
+            Self::Conversation(row) => {
+                (row.last_ms, row.last_seq, row.run_seq, row.prior_seq, row.deletion) = (0, 0, 0, 0, 0);
+            }
+            Self::Participant(row) => row.own = None,
+            Self::UserConversation(row) => {
+                row.joined_ms = 0;
+                row.view.iter_mut().for_each(|view| (view.hidden_seq, view.own) = (0, None));
+            }
+            _ => {}
         }
     }
 
@@ -235,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_is_as_large_as_a_head_and_not_as_the_largest_of_them() {
+    fn a_row_is_as_large_as_a_participant_and_not_as_the_largest_of_them() {
         assert!(size_of::<Row>() <= 80, "{}", size_of::<Row>());
         assert_eq!(size_of::<Option<Option<Row>>>(), size_of::<Row>());
     }

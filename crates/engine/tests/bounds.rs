@@ -279,7 +279,7 @@ fn who_was_in_and_out_for_years_comes_back_and_sees_what_he_saw() {
 fn bobs_view(shard: &mut Shard) -> View {
     let Some(Row::Conversation(head)) = shard.rows.get(&entity().head()).unwrap().cloned() else { panic!() };
     let Some(Row::Participant(bob)) = shard.rows.get(&entity().participant("bob")).unwrap().cloned() else { panic!() };
-    View::new(head, Some(bob))
+    View::new(*head, Some(bob))
 }
 
 #[test]

@@ -351,7 +351,7 @@ proptest! {
         let list = |shard: &Shard| -> BTreeMap<RowKey, UserConversationRow> {
             let rows = shard.rows.rows.iter();
             rows.filter_map(|(key, row)| match row {
-                Row::UserConversation(row) => Some((key.clone(), row.clone())),
+                Row::UserConversation(row) => Some((key.clone(), (**row).clone())),
                 _ => None,
             }).collect()
         };

@@ -51,6 +51,7 @@ impl Session {
             frame_bytes: limits::MAX_CLIENT_FRAME_BYTES,
             with_deleted: false,
             with_erasures: false,
+            with_read_moves: false,
             server,
             credit: Credit::default(),
             cursors: Cursors::default(),

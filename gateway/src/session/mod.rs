@@ -76,6 +76,8 @@ struct Session {
     with_deleted: bool,
     /// It takes the notices of erased and expired events.
     with_erasures: bool,
+    /// It takes the moves of the user's read cursors. Devices do not: for them the frame is an acknowledgement.
+    with_read_moves: bool,
     server: Server,
     credit: Credit,
     cursors: Cursors,

@@ -84,7 +84,11 @@ impl Session {
         }
         // Events and pages come first: these fill a quarter of the queue at most.
         let room = (limits::SESSION_QUEUE_BYTES / 4).saturating_sub(self.out.bytes());
-        if self.reads_at(place) && !self.streams.outside.contains(&place) && frame.len() <= room {
+        let is_own = self.streams.user == Some(place);
+        if is_own && !self.with_read_moves {
+            return;
+        }
+        if (is_own || self.reads_at(place) && !self.streams.outside.contains(&place)) && frame.len() <= room {
             self.out.push_shared(frame.clone());
         } else {
             self.drop_signal();

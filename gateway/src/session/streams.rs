@@ -459,7 +459,9 @@ impl Session {
         let Some(stream) = self.streams.streams.get(&id) else { return };
         let (conversation, delivered) = (stream.conversation.clone(), stream.delivery.delivered());
         let from = if stream.target.is_some() { From::After(delivered) } else { stream.from };
-        let again = refusal.reason == Reason::NotAParticipant.code() && stream.added > delivered;
+        let is_gone =
+            [Reason::NotAParticipant, Reason::UnknownConversation].iter().any(|it| refusal.reason == it.code());
+        let again = is_gone && stream.added > delivered;
         self.out.push(refused_state(conversation.as_str(), refusal));
         self.remove(id);
         if again {

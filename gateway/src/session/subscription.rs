@@ -1,12 +1,12 @@
 //! The `Subscribe` RPC: runs an ordinary session for a caller without a device, and decodes its frames into events. It
 //! has the same guarantees as a device's session: no gaps, and bounded memory for a slow reader.
 
-use std::sync::Arc;
+use std::{collections::VecDeque, sync::Arc};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use futures_util::{Stream, stream};
 use stentor_api::named;
-use stentor_engine::{limits, session::client::credit_cost, session::server::Server};
+use stentor_engine::{limits, rules::LEVEL_5, session::client::credit_cost, session::server::Server};
 use stentor_proto::{
     frame::{ClientFrame, ServerFrame, split},
     ids::{DeviceId, SessionNo},
@@ -39,6 +39,9 @@ pub(crate) fn subscribe(
         return Err(Reason::Draining.refusal());
     }
     Reason::TooManySubscriptions.at_most("cursors", request.cursors.len(), limits::SESSION_SUBSCRIPTIONS, "entries")?;
+    if request.with_read_positions && core.level() < LEVEL_5 {
+        return Err(Reason::NotBuilt.with("`withReadPositions` is not available before all brokers are upgraded"));
+    }
     if core.metrics.sessions.get() >= core.config.limits.connections as i64 {
         return Err(Reason::Overloaded.refusal());
     }
@@ -50,6 +53,10 @@ pub(crate) fn subscribe(
     let mut session = Session::new(core, who, greeted()?, Arc::new(Inbox::of(caller.clone())), rates);
     session.with_deleted = request.with_deleted;
     session.with_erasures = request.with_erasures;
+    session.with_read_moves = request.with_read_positions;
+    if request.with_read_positions && !request.conversation.is_empty() && !caller.guest {
+        session.watch_user();
+    }
     session.resume_for_caller(request);
     let (output, frames) = mpsc::channel(CHUNKS);
     let (credit, input) = mpsc::channel(CHUNKS);
@@ -64,6 +71,7 @@ pub(crate) fn subscribe(
     let subscription = Subscription {
         app: caller.app.to_string(),
         only: !request.conversation.is_empty(),
+        hints: Hints::new(caller, request),
         frames,
         credit,
         spent: 0,
@@ -90,6 +98,7 @@ struct Subscription {
     app: String,
     /// One conversation: the stream ends with it.
     only: bool,
+    hints: Hints,
     frames: mpsc::Receiver<Bytes>,
     credit: mpsc::Sender<Bytes>,
     /// Bytes of events for which the session has no credit back yet.
@@ -100,6 +109,9 @@ struct Subscription {
 impl Subscription {
     async fn next(&mut self) -> Result<SubscribeResponse, Refusal> {
         loop {
+            if let Some(hint) = self.hints.waiting.pop_front() {
+                return Ok(hint);
+            }
             let frame =
                 split(&mut self.buffer, MAX_FRAME_BYTES).map_err(|bad| Reason::Internal.with(bad.to_string()))?;
             let Some((kind, message)) = frame else {
@@ -138,7 +150,10 @@ impl Subscription {
             ServerFrame::UpToDate(_) => SubscribeResponse { up_to_date: true, ..Default::default() },
             ServerFrame::GoAway(_) => return Err(Reason::Draining.refusal()),
             ServerFrame::Fatal(fatal) => return Err(fatal.refusal.unwrap_or_else(|| Reason::Internal.refusal())),
-            _ => return Ok(None),
+            other => {
+                self.hints.take(other);
+                return Ok(None);
+            }
         };
         Ok(Some(told))
     }
@@ -150,6 +165,53 @@ impl Subscription {
             && self.credit.try_send(ClientFrame::from(v1::Credit { bytes: self.spent }).to_bytes()).is_ok()
         {
             self.spent = 0;
+        }
+    }
+}
+
+/// Turns the frames that can be lost into responses, for a caller who has asked for them.
+struct Hints {
+    user: String,
+    /// The only conversation of the stream; empty: all.
+    conversation: String,
+    with_read_positions: bool,
+    with_signals: bool,
+    /// The responses to the last frame.
+    waiting: VecDeque<SubscribeResponse>,
+}
+
+impl Hints {
+    fn new(caller: &Caller, request: &SubscribeRequest) -> Self {
+        Self {
+            user: caller.user.to_string(),
+            conversation: request.conversation.clone(),
+            with_read_positions: request.with_read_positions,
+            with_signals: request.with_signals,
+            waiting: VecDeque::new(),
+        }
+    }
+
+    fn take(&mut self, frame: ServerFrame) {
+        let of = |conversation: String| SubscribeResponse { conversation, ..Default::default() };
+        match frame {
+            ServerFrame::Signaled(signal) if self.with_signals => {
+                let response = of(signal.conversation.clone());
+                self.waiting.push_back(SubscribeResponse { signal: Some(signal), ..response });
+            }
+            ServerFrame::Received(v1::Received { conversation, mut positions }) if self.with_read_positions => {
+                positions.retain(|position| position.user != self.user);
+                if !positions.is_empty() {
+                    self.waiting.push_back(SubscribeResponse { receipts: positions, ..of(conversation) });
+                }
+            }
+            ServerFrame::CursorsMoved(moved) if self.with_read_positions => {
+                for cursor in moved.read {
+                    if self.conversation.is_empty() || cursor.conversation == self.conversation {
+                        self.waiting.push_back(SubscribeResponse { read: cursor.seq, ..of(cursor.conversation) });
+                    }
+                }
+            }
+            _ => {}
         }
     }
 }

@@ -120,6 +120,13 @@ impl Shard {
         }
     }
 
+    /// A user's read cursors have moved.
+    pub(super) fn read_moved(&self, moved: internal::ReadMoved, around: &Around<'_>) {
+        if let Some(slot) = self.fanout.find(&moved.app, Topic::User(&moved.user)) {
+            self.fanout.hint(slot, None, &v1::CursorsMoved { read: moved.read, ..Default::default() }.into(), around);
+        }
+    }
+
     pub(super) fn register_all(&mut self, around: &Around<'_>) {
         self.epoch += 1;
         self.register_later.clear();

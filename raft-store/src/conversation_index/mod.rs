@@ -59,7 +59,7 @@ fn decode(key: &[u8], value: &[u8]) -> Result<Row, DbError> {
 /// The head of a conversation that readers can find. One that is being restored has no kind yet.
 pub(crate) fn listed_head(row: Option<&Row>) -> Option<&ConversationRow> {
     match row {
-        Some(Row::Conversation(head)) if head.kind != 0 => Some(head),
+        Some(Row::Conversation(head)) if head.kind != 0 => Some(&**head),
         _ => None,
     }
 }

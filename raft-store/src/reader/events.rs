@@ -58,7 +58,7 @@ fn stored_head(snapshot: &Snapshot<'_>, conversation: &Entity) -> Result<Option<
 }
 
 fn head_of(row: Option<&Row>) -> Option<ConversationRow> {
-    if let Some(Row::Conversation(head)) = row { Some(*head) } else { None }
+    if let Some(Row::Conversation(head)) = row { Some(**head) } else { None }
 }
 
 /// Collects records while they are dense and fit.

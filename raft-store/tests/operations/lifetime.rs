@@ -82,7 +82,7 @@ impl Play {
         let Some(Row::Conversation(head)) = self.replicas.reader().row(&entity().head()).await.unwrap() else {
             panic!("no head")
         };
-        head
+        *head
     }
 
     async fn rows(&self) -> Vec<(RowKey, Row)> {

@@ -163,7 +163,7 @@ impl One {
             };
             let gaps = if let Some(Row::Gaps(gaps)) = rows.get(&entity.gaps()) { Some(gaps.clone()) } else { None };
             let (mut forward, mut backward) = (Vec::new(), Vec::new());
-            for (from, to) in View::admin(*head).with_gaps(gaps).visible(Seq(0)) {
+            for (from, to) in View::admin(**head).with_gaps(gaps).visible(Seq(0)) {
                 // Only a gap needs a bound.
                 let is_open = to.next().0 == head.next_seq;
                 let (end, before) = if is_open { (Seq(u64::MAX), Seq(u64::MAX)) } else { (to, to.next()) };

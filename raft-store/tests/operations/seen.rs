@@ -35,7 +35,7 @@ pub(super) async fn conversation(reader: &ShardReader, id: &str) -> Option<Shown
             Row::Details(row) => (shown.details, shown.pinned) = (row.details.unwrap_or_default(), row.pinned),
             Row::Hold(_) => shown.held = true,
             Row::Access(row) => shown.permissions = row.permissions.unwrap_or_default(),
-            Row::Participant(row) => participant(&mut shown, text(sub_key(&key)), head, row),
+            Row::Participant(row) => participant(&mut shown, text(sub_key(&key)), *head, row),
             _ => {}
         }
     }

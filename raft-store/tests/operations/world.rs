@@ -93,7 +93,7 @@ impl World {
 
     pub(super) async fn head(&self, id: &str) -> Option<ConversationRow> {
         let row = self.row(Entity::conversation(APP, id).head()).await;
-        if let Some(Row::Conversation(head)) = row { Some(head) } else { None }
+        if let Some(Row::Conversation(head)) = row { Some(*head) } else { None }
     }
 
     /// The records from a seq on, as the store gives them to readers.

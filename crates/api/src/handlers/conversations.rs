@@ -3,7 +3,7 @@
 //! The conversation's shard decides what the caller may see. The user's own list can be stale and never grants access.
 
 use futures_util::{StreamExt, future::join, stream};
-use stentor_engine::{command, effect::Outcome, limits};
+use stentor_engine::{access::inbox::is_hidden, command, effect::Outcome, limits};
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, UserId},
@@ -159,6 +159,7 @@ impl Handlers {
         let mut conversations = Vec::new();
         while let Some(shown) = shown.next().await {
             match shown {
+                Ok(listed) if is_hidden(listed.view.as_ref(), listed.last_message_seq) => {}
                 Ok(conversation) => conversations.push(conversation),
                 Err(refusal) if is_gone(&refusal) => {}
                 // Half a list must not look like a whole one.
@@ -170,7 +171,7 @@ impl Handlers {
 }
 
 /// He was removed, and his own shard has not heard of it yet.
-fn is_gone(refusal: &Refusal) -> bool {
+pub(super) fn is_gone(refusal: &Refusal) -> bool {
     [Reason::NotAParticipant, Reason::UnknownConversation].iter().any(|reason| refusal.reason == reason.code())
 }
 

@@ -1,14 +1,21 @@
 //! Sends messages, and reads history, receipt counts and a device's send state.
 
-use stentor_engine::{command, conversation::extras, effect::Outcome, limits, rules::LEVEL_4};
+use stentor_engine::{
+    command,
+    conversation::extras,
+    effect::Outcome,
+    limits,
+    rules::{LEVEL_4, LEVEL_5},
+};
 use stentor_proto::{
     ids::ConversationId,
     internal::{Audience, ClientKey, Command, Predecessor, Read, ReadThread, RunItem, SendRun},
-    method::messages::CountReceipts,
+    method::messages::{self, CountReceipts},
     reason::Reason,
     v1::{
         CountReceiptsRequest, CountReceiptsResponse, HistoryRequest, HistoryResponse, ReadThreadRequest,
-        ReadThreadResponse, Refusal, Send, SendStateRequest, SendStateResponse, Sent, TextEntity,
+        ReadThreadResponse, Refusal, Send, SendStateRequest, SendStateResponse, Sent, Signal, SignalResponse,
+        TextEntity,
     },
 };
 use stentor_transport::token::Claims;
@@ -124,6 +131,9 @@ impl Handlers {
         if request.thread > 0 {
             self.check_level(LEVEL_4)?;
         }
+        if check_filters(&request)? {
+            self.check_level(LEVEL_5)?;
+        }
         let read = Read {
             id: 0,
             shard: self.shard_of(&claims.app, conversation.as_str())?.0,
@@ -136,6 +146,14 @@ impl Handlers {
             audience: audience as i32,
         };
         self.cluster.read(read).await
+    }
+
+    /// Sends a signal to the conversation's current followers.
+    pub async fn signal(&self, claims: &Claims, signal: Signal) -> Result<SignalResponse, Refusal> {
+        let conversation = conversation_id(&signal.conversation)?;
+        let bytes = signal.content_type.len() + signal.body.len();
+        Reason::BodyTooLarge.at_most("contentType` with `body", bytes, limits::SIGNAL_BYTES, "bytes")?;
+        self.query::<messages::Signal>(claims, conversation.as_str(), &signal).await
     }
 
     /// Notes how far the caller has read the replies to an event.
@@ -170,4 +188,19 @@ impl Handlers {
         let state = self.state(claims, &conversation_id(&request.conversation)?).await?;
         Ok(SendStateResponse { last: state.last_send_no, done_no: state.done_no })
     }
+}
+
+/// Refuses filters that contradict each other, and returns whether the request has any.
+fn check_filters(request: &HistoryRequest) -> Result<bool, Refusal> {
+    Reason::Malformed.at_most("seqs", request.seqs.len(), limits::LIST_PAGE as usize, "entries")?;
+    let is_bounded = request.after_seq.is_some() || request.before_seq.is_some();
+    let (is_around, has_seqs) = (request.around_ms.is_some(), !request.seqs.is_empty());
+    if u8::from(is_bounded) + u8::from(is_around) + u8::from(has_seqs) > 1 {
+        return Err(Reason::Malformed.with("only one of `afterSeq`, `beforeSeq`, `aroundMs` and `seqs` can be set"));
+    }
+    let is_filtered = request.messages_only || is_around || has_seqs;
+    if is_filtered && request.thread > 0 {
+        return Err(Reason::Malformed.with("`thread` cannot be combined with `messagesOnly`, `aroundMs` or `seqs`"));
+    }
+    Ok(is_filtered)
 }

@@ -4,7 +4,9 @@
 mod batches;
 mod conversations;
 mod creation;
+mod deletion;
 mod guard;
+mod inbox;
 mod messages;
 mod presence;
 mod profiles;

@@ -26,8 +26,18 @@ const AROUND_BYTES: usize = 8;
 impl Handlers {
     /// Changes how the caller keeps a conversation.
     pub async fn set_view(&self, claims: &Claims, request: SetViewRequest) -> Result<SetViewResponse, Refusal> {
-        let SetViewRequest { conversation, archived, favourite, muted, mute_for_ms, unread, draft, save, unsave } =
-            request;
+        let SetViewRequest {
+            conversation,
+            archived,
+            favourite,
+            muted,
+            mute_for_ms,
+            unread,
+            draft,
+            save,
+            unsave,
+            hidden,
+        } = request;
         let conversation = conversation_id(&conversation)?;
         Reason::BodyTooLarge.at_most("draft", draft.as_ref().map_or(0, String::len), DRAFT_BYTES, "bytes")?;
         if save > 0 {
@@ -48,13 +58,25 @@ impl Handlers {
             draft: draft.map(Bytes::from),
             save,
             unsave,
+            hidden_seq: self.hidden_seq(claims, &conversation, hidden).await?,
+            ..SetView::default()
         };
+        self.change_view(claims, &conversation, view).await
+    }
+
+    /// Proposes a change of the view, once the caller's list has the conversation.
+    pub(super) async fn change_view(
+        &self,
+        claims: &Claims,
+        conversation: &ConversationId,
+        view: SetView,
+    ) -> Result<SetViewResponse, Refusal> {
         let made = command::set_view(&claims.app, &claims.user, view);
         for pause_ms in NOT_LISTED_MS {
             tokio::time::sleep(Duration::from_millis(pause_ms)).await;
             match self.change_own(claims, &made).await {
                 Err(refusal) if refusal.reason == Reason::NotAParticipant.code() => {
-                    self.state(claims, &conversation).await?;
+                    self.state(claims, conversation).await?;
                 }
                 done => return done.map(|_| SetViewResponse {}),
             }

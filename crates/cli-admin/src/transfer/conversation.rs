@@ -218,7 +218,7 @@ impl Conversation {
                 command::checked_item(RunItem { kind, content_type, body, ..RunItem::default() }, MAX_BODY_BYTES);
             return Reason::from_number(item.refused).map_or(Ok(item.body_crc), Err);
         }
-        if matches!(header.relation(), Relation::Unspecified | Relation::Opened) {
+        if matches!(header.relation(), Relation::Unspecified | Relation::Opened | Relation::Cleared) {
             return if body.is_empty() { Ok(0) } else { Err(Reason::BadKind) };
         }
         let Some(id) = &self.id else { return Ok(0) };

@@ -74,6 +74,18 @@ pub enum ConversationVerb {
         #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
         archived: Option<bool>,
     },
+    /// Delete a conversation for everybody
+    Delete(InArgs),
+    /// Clear the history for the user
+    Clear {
+        #[command(flatten)]
+        at: InArgs,
+        /// Erase it for all participants
+        #[arg(long)]
+        for_everybody: bool,
+    },
+    /// Hide a direct conversation until its next message
+    Hide(KeptArgs),
     /// Archive a conversation in the user's own list
     Archive(KeptArgs),
     /// Make a conversation one of the user's favourites
@@ -218,8 +230,14 @@ impl ConversationVerb {
             | Self::Remove { at, .. }
             | Self::Invite { at, .. }
             | Self::Show(at)
+            | Self::Delete(at)
+            | Self::Clear { at, .. }
             | Self::Draft { at, .. } => &at.context,
-            Self::Archive(of) | Self::Favourite { of, .. } | Self::Mute { of, .. } | Self::Unread(of) => &of.context,
+            Self::Archive(of)
+            | Self::Hide(of)
+            | Self::Favourite { of, .. }
+            | Self::Mute { of, .. }
+            | Self::Unread(of) => &of.context,
             Self::Space(verb) => &verb.of().context,
             Self::Access(verb) => verb.context(),
         }

@@ -53,6 +53,9 @@ pub enum MessageVerb {
         at: InArgs,
         /// The message
         seq: u64,
+        /// Only hide it from the user, on all devices
+        #[arg(long)]
+        for_me: bool,
     },
     /// Pin a message
     Pin {

@@ -75,6 +75,7 @@ fn relation(about: Option<&About>) -> (Relation, u64) {
     let (relation, seq) = match about {
         None => return (Relation::Unspecified, 0),
         Some(About::Details(_)) => return (Relation::Details, 0),
+        Some(About::Cleared) => return (Relation::Cleared, 0),
         Some(About::Access(change)) => return (access::relation(change), 0),
         Some(About::Reply(seq)) => (Relation::Reply, seq),
         Some(About::Edit(seq)) => (Relation::Edit, seq),

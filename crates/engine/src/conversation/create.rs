@@ -93,19 +93,19 @@ impl Operation for Create {
             }
             return Ok(existing(self, &head, &key, txn.ctx.level));
         }
-        if txn.rows.get(&head_key)?.is_some() {
-            // It is just being restored.
-            return Err(Reason::AlreadyExists.into());
-        }
+        let deleted = super::delete::predecessor(txn, &entity)?;
         let insert = keys::admit(txn, &entity, actor, key, hash)??;
         // A conversation of this id may have been lost in a rescue, and devices remember its seqs.
-        let first = Seq(txn.rows.seq_floor().max(1));
+        let first = Seq(txn.rows.seq_floor().max(deleted.next_seq).max(1));
         let mut conversation = ConversationRow {
             kind: self.kind,
             history_full: self.history_full,
             created_ms: txn.ctx.stamp.0,
             first_seq: first.0,
             next_seq: first.0,
+            version: deleted.version,
+            deletion: deleted.deletion,
+            last_ms: if txn.ctx.level >= crate::rules::LEVEL_5 { txn.ctx.shown().0 } else { 0 },
             ..ConversationRow::default()
         };
         let direct = self.kind() == ConversationKind::Direct;
@@ -180,6 +180,9 @@ fn existing(create: &Create, head: &ConversationRow, key: &keys::Lookup, level: 
 fn creation_seq(head: &ConversationRow, level: ApplyLevel) -> Seq {
     if level < rescue::SINCE {
         return Seq(1);
+    }
+    if head.deletion != 0 {
+        return Seq(head.first_seq);
     }
     let era = Seq(0).next_era().0;
     Seq((head.first_seq - head.first_seq % era).max(1))

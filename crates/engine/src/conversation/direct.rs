@@ -33,6 +33,9 @@ fn actor(op: &Op) -> Option<&Actor> {
         Op::ChangeLink(op) => op.actor.as_ref(),
         Op::Join(op) => op.actor.as_ref(),
         Op::ReadThread(op) => op.actor.as_ref(),
+        Op::DeleteConversation(op) => op.actor.as_ref(),
+        Op::Clear(op) => op.actor.as_ref(),
+        Op::DeleteForMe(op) => op.actor.as_ref(),
         _ => None,
     }
 }

@@ -192,6 +192,14 @@ impl Operation for Forget {
             txn.rows.scrub(&entity);
             return Ok(Outcome::Done);
         }
+        if super::delete::deleted(txn)?.is_some() {
+            // Until its purge ends, it still has participants.
+            if let Some(Step::Leave(_)) = &self.step {
+                txn.rows.remove(&entity.participant(command::text(&self.user)));
+                txn.rows.scrub(&entity);
+            }
+            return Ok(Outcome::Done);
+        }
         let (_, head) = load(txn)?;
         if txn.ctx.level < LEVEL_5 && txn.rows.get(&entity.hold())?.is_some() {
             return Err(Reason::LegalHold.into());

@@ -4,7 +4,10 @@
 pub(crate) mod blocked;
 pub mod change_details;
 pub(crate) mod change_participant;
+pub(crate) mod clear;
 pub(crate) mod create;
+pub mod delete;
+pub(crate) mod delete_for_me;
 mod direct;
 pub(crate) mod due;
 pub mod erase;
@@ -18,6 +21,7 @@ mod mentions;
 mod opened;
 pub(crate) mod outbox_done;
 pub mod public;
+pub mod purge;
 pub(crate) mod read_thread;
 pub mod receive;
 pub mod relate;
@@ -86,7 +90,7 @@ fn prefetch_actor(entity: &Entity, actor: Option<&Actor>, key: Option<&ClientKey
 /// A conversation's header row, by value: it is small and has no memory of its own.
 fn head<R: Rows>(txn: &mut Txn<'_, R>, key: &RowKey) -> Result<Option<ConversationRow>, ApplyError> {
     match state::read::<ConversationRow>(txn.rows, key)?.copied() {
-        Some(head) if !restore::is_under_way(&head) && !direct::is_hidden(txn, &head)? => Ok(Some(head)),
+        Some(head) if head.kind != 0 && !direct::is_hidden(txn, &head)? => Ok(Some(head)),
         _ => Ok(None),
     }
 }

@@ -26,9 +26,9 @@ pub fn restore(app: &AppId, conversation: &ConversationId, restore: Restore) -> 
     command::of(app, conversation.as_str(), Op::Restore(restore))
 }
 
-/// Whether only the restoration knows of the conversation: no other head is without a kind.
+/// Whether only the restoration knows of the conversation. The only other head without a kind is a tombstone.
 pub(crate) fn is_under_way(head: &ConversationRow) -> bool {
-    head.kind == 0
+    head.kind == 0 && head.deletion == 0
 }
 
 impl Operation for Restore {
@@ -54,8 +54,9 @@ impl Operation for Restore {
         let entity = Entity::conversation(txn.app(), txn.target());
         let known = state::read::<ConversationRow>(txn.rows, &entity.head())?.cloned();
         let decoded = |told| Row::restored(told).map(|(kind, row)| (entity.key(kind, &[&told.sub]), row));
-        let rows = self.rows.iter().map(decoded).collect::<Option<Vec<_>>>().ok_or(Reason::Malformed)?;
-        let end = rows.iter().find_map(|(_, row)| if let Row::Conversation(end) = row { Some(end) } else { None });
+        let mut rows = self.rows.iter().map(decoded).collect::<Option<Vec<_>>>().ok_or(Reason::Malformed)?;
+        rows.iter_mut().for_each(|(_, row)| row.drop_inbox_fields(txn.ctx.level));
+        let end = rows.iter().find_map(|(_, row)| if let Row::Conversation(end) = row { Some(&**end) } else { None });
         let floor = txn.rows.seq_floor();
         let follows = if txn.ctx.level >= rescue::SINCE { Seq::follows } else { Seq::follows_by_era };
         if let Some(head) = known.as_ref().filter(|head| !is_under_way(head)) {
@@ -137,7 +138,7 @@ fn write<R: Rows>(
 ) {
     for (key, row) in rows {
         match row {
-            Row::Conversation(end) => head = end,
+            Row::Conversation(end) => head = *end,
             Row::Gaps(row) => gaps = row,
             // A replica of an older release drops these fields when it decodes the row.
             Row::ClientKey(row) if txn.ctx.level < FIRST_RESULTS => {
@@ -263,7 +264,7 @@ mod tests {
         else {
             panic!("no rows");
         };
-        let view = View::admin(head).with_gaps(Some(gaps));
+        let view = View::admin(*head).with_gaps(Some(gaps));
         assert!(view.sees(Seq(5)) && !view.sees(Seq(6)) && !view.sees(Seq(seq.0 - 1)) && view.sees(seq));
     }
 

@@ -2,6 +2,7 @@
 //! as runs; a single send is a run of one. This is the engine's hottest path: three row lookups per run. Send numbers
 //! are never skipped, and each has exactly one outcome.
 
+mod activity;
 mod beside;
 
 use stentor_proto::{

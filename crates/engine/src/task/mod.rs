@@ -21,6 +21,8 @@ pub enum TaskKind {
     Timer,
     /// Reports a block between two users, or its removal, to their direct conversation.
     UserBlock,
+    /// Removes the rows of a deleted conversation or of cleared events.
+    Purge,
 }
 
 /// How the tasks of one kind are stored and retried.
@@ -38,7 +40,7 @@ pub struct Declaration {
 
 impl TaskKind {
     /// All kinds, in the order of the enum.
-    pub const ALL: [Self; 3] = [Self::Outbox, Self::Timer, Self::UserBlock];
+    pub const ALL: [Self; 4] = [Self::Outbox, Self::Timer, Self::UserBlock, Self::Purge];
 
     /// Its storage and retry rules.
     pub fn declaration(self) -> Declaration {
@@ -46,6 +48,7 @@ impl TaskKind {
             Self::Outbox => ("outbox", Kind::Outbox, false, |_| true),
             Self::Timer => ("timer", Kind::Due, true, |_| true),
             Self::UserBlock => ("block", Kind::Blocked, false, |row| matches!(row, Row::Blocked(it) if !it.told)),
+            Self::Purge => ("purge", Kind::Purge, false, |_| true),
         };
         Declaration { name, row, timed, is_pending, backoff: Backoff { first_ms: 100, max_ms: 2_000 } }
     }

@@ -12,12 +12,12 @@ use super::{device_key, read_key, set_view, user_key};
 use crate::{
     apply::Txn,
     command::{self, bytes},
-    effect::{Crowd, Outcome},
+    effect::{Crowd, Effect, Outcome},
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
     rescue::floor,
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
@@ -107,6 +107,13 @@ impl Operation for MoveCursors {
         let now_ms = txn.ctx.stamp.0;
         if txn.ctx.level >= LEVEL_4 && now_ms >= used_ms.saturating_add(txn.rules().device_used_step_ms) {
             state::change::<DeviceRow>(txn.rows, &device_key)?.used_ms = now_ms;
+        }
+        let has_moved =
+            |it: &&CursorMove| ahead.get(&read_key(&entity, command::text(&it.conversation))) == Some(&it.seq);
+        let read: Vec<_> = self.read.iter().filter(has_moved).cloned().collect();
+        if txn.ctx.level >= LEVEL_5 && !read.is_empty() {
+            let (app, user) = (txn.command.app.clone(), txn.command.target.clone());
+            txn.effects.push(Effect::ReadMoved { app, user, read });
         }
         for (key, seq) in ahead {
             txn.rows.put(key, CursorRow { seq }.into());

@@ -62,6 +62,7 @@ impl Operation for RestoreUser {
         }
         // From here on nothing is read.
         for (key, mut row) in new {
+            row.drop_inbox_fields(txn.ctx.level);
             count(&mut user, &mut row);
             txn.rows.put(key, row);
         }

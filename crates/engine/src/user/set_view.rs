@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, UserId},
-    internal::{Command, DraftRow, MoveCursors, SetView, UserConversationRow, UserRow, ViewRow, command::Op},
+    internal::{Command, DraftRow, MoveCursors, OwnMarks, SetView, UserConversationRow, UserRow, ViewRow, command::Op},
     reason::Reason,
     v1::ConversationView,
 };
@@ -14,12 +14,12 @@ use super::{conversation_key, draft_key, user_key};
 use crate::{
     apply::{ApplyError, Txn},
     command,
-    conversation::send::crc_of,
+    conversation::{delete_for_me::MAX_DELETED, send::crc_of},
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
@@ -40,12 +40,29 @@ pub fn shown(row: &ViewRow, draft: String, now_ms: u64) -> ConversationView {
     let muted = row.muted_until_ms > now_ms;
     let muted_until_ms = if muted && row.muted_until_ms < FOR_GOOD_MS { row.muted_until_ms } else { 0 };
     let ViewRow { archived, favourite, unread, .. } = *row;
-    ConversationView { archived, favourite, muted, muted_until_ms, unread, draft, saved: row.saved.clone() }
+    let OwnMarks { cleared_seq, deleted, .. } = row.own.as_deref().cloned().unwrap_or_default();
+    let (saved, hidden_seq) = (row.saved.clone(), row.hidden_seq);
+    ConversationView {
+        archived,
+        favourite,
+        muted,
+        muted_until_ms,
+        unread,
+        draft,
+        saved,
+        hidden_seq,
+        cleared_seq,
+        deleted,
+    }
 }
 
 impl Operation for SetView {
     const SCOPE: Scope = Scope::User;
     const SINCE: ApplyLevel = LEVEL_4;
+
+    fn since(&self) -> ApplyLevel {
+        if self.hidden_seq.is_some() || self.cleared_seq > 0 || self.deleted_seq > 0 { LEVEL_5 } else { LEVEL_4 }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         id(ConversationId::check(&self.conversation))?;
@@ -106,13 +123,28 @@ impl Operation for SetView {
 fn changed(before: &ViewRow, set: &SetView) -> ViewRow {
     let saved: BTreeSet<u64> = before.saved.iter().copied().chain([set.save]).collect();
     ViewRow {
-        saved: saved.into_iter().filter(|&seq| seq > 0 && seq != set.unsave).collect(),
+        saved: saved
+            .into_iter()
+            .filter(|&seq| seq > set.cleared_seq && seq != set.unsave && seq != set.deleted_seq)
+            .collect(),
+        hidden_seq: set.hidden_seq.unwrap_or(before.hidden_seq),
+        own: own_deletions(before, set),
         archived: set.archived.unwrap_or(before.archived),
         favourite: set.favourite.unwrap_or(before.favourite),
         muted_until_ms: set.muted_until_ms.unwrap_or(before.muted_until_ms),
         unread: set.unread.unwrap_or(before.unread),
         draft: set.draft.as_ref().map_or(before.draft, |draft| !draft.is_empty()),
     }
+}
+
+/// The conversation's shard drops expired seqs, which this copy cannot know. It drops the lowest instead.
+fn own_deletions(before: &ViewRow, set: &SetView) -> Option<Box<OwnMarks>> {
+    let before = before.own.as_deref().cloned().unwrap_or_default();
+    let cleared_seq = before.cleared_seq.max(set.cleared_seq);
+    let seqs: BTreeSet<u64> =
+        before.deleted.into_iter().chain([set.deleted_seq]).filter(|&seq| seq > cleared_seq).collect();
+    let seqs: Vec<u64> = seqs.iter().copied().skip(seqs.len().saturating_sub(MAX_DELETED)).collect();
+    (cleared_seq > 0 || !seqs.is_empty()).then(|| Box::new(OwnMarks { cleared_seq, deleted: seqs, sent_seq: 0 }))
 }
 
 /// The conversations that a user has marked as unread and now reads, though perhaps nothing new. Nearly nobody has marked one,
@@ -254,7 +286,7 @@ mod tests {
             muted_until_ms: 2_000,
             unread: false,
             draft: "dear bob".into(),
-            saved: Vec::new(),
+            ..ConversationView::default()
         };
         assert_eq!(ann.view(), Some(expected.clone()));
         assert_eq!(ann.draft(""), TOLD);

@@ -99,9 +99,19 @@ impl Operation for UserConversation {
         if let Some(limits) = limits {
             txn.rows.put(limits_key(&entity), limits.into());
         }
+        let joined_ms = if txn.ctx.level >= LEVEL_5 && is_in { txn.ctx.shown().0 } else { 0 };
         txn.rows.put(
             key,
-            UserConversationRow { seq: self.seq, removed: self.removed, user_seq: head.0, left_ms, view, adder }.into(),
+            UserConversationRow {
+                seq: self.seq,
+                removed: self.removed,
+                user_seq: head.0,
+                left_ms,
+                view,
+                adder,
+                joined_ms,
+            }
+            .into(),
         );
         txn.rows.put(user_key, UserRow { conversations, ..user }.into());
         Ok(Outcome::Done)

@@ -63,7 +63,7 @@ fn row<T>(rows: &mut MemoryRows, key: &stentor_engine::key::RowKey, of: impl Fn(
 }
 
 fn conversation_row(row: &Row) -> Option<ConversationRow> {
-    if let Row::Conversation(row) = row { Some(*row) } else { None }
+    if let Row::Conversation(row) = row { Some(**row) } else { None }
 }
 
 fn participant_row(row: &Row) -> Option<ParticipantRow> {

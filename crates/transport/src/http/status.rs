@@ -122,7 +122,7 @@ fn code(reason: Reason) -> Code {
         Overloaded | RateLimited | TooManyParticipants | TooManyConversations | TooManyDevices | TooManyStays
         | TooManySubscriptions | TooManyOpenSends | TooManyRevocations | BodyTooLarge | FrameTooLarge | SlowMode
         | TooManyReactions | TooManyPins | TooManyScheduled | TooManyReplies | TooManyLinks | TooManyBlocks
-        | TooManySaved | DiskFull => Code::ResourceExhausted,
+        | TooManySaved | TooManyDeleted | DiskFull => Code::ResourceExhausted,
         UnknownConversation | UnknownDevice | UnknownShard | UnknownBroker | UnknownLink | UnknownEvent => {
             Code::NotFound
         }
@@ -132,7 +132,7 @@ fn code(reason: Reason) -> Code {
         EmptyBody | BadContentType | BadKind | BadId | Malformed | FirstTryInFuture | BadReaction | BadVote
         | BadDetails | BadTime | BadEntity | BadProfile => Code::InvalidArgument,
         CursorBeyondHead | BehindRetention => Code::OutOfRange,
-        OutOfOrder | SendNoTaken => Code::Aborted,
+        OutOfOrder | SendNoTaken | DeletionUnderWay => Code::Aborted,
         NotBuilt => Code::Unimplemented,
         TooManyConnections | StorageQuota => Code::ResourceExhausted,
         Damaged => Code::DataLoss,

@@ -1,10 +1,12 @@
-//! The rows that a run of sends changes besides the head. Usually there are none, and that case must cost nothing.
+//! The rows that a run of sends changes besides the head. Usually that is only the sender's, and the others must then cost
+//! nothing.
 
 use stentor_proto::{
     ids::Seq,
     internal::{Actor, ConversationRow, RunItem},
 };
 
+use super::activity::Activity;
 use crate::{
     apply::{ApplyError, Txn},
     conversation::{
@@ -20,6 +22,7 @@ pub(super) struct Beside {
     pub(super) answers: Answered,
     mentioned: Mentioned,
     vanishing: Vanishing,
+    activity: Activity,
 }
 
 impl Beside {
@@ -33,6 +36,7 @@ impl Beside {
             answers: Answered::read(txn, entity, (actor, head), items)?,
             mentioned: Mentioned::read(txn, entity, items)?,
             vanishing: Vanishing::read(txn, entity, head, items)?,
+            activity: Activity::read(txn, entity, actor, head)?,
         })
     }
 
@@ -40,6 +44,9 @@ impl Beside {
     pub(super) fn count(&mut self, item: &RunItem, actor: &Actor, seq: Seq) -> Vanishes {
         self.answers.count(item, &actor.user, seq);
         self.mentioned.count(item, seq);
+        if !item.silent {
+            self.activity.count(seq);
+        }
         self.vanishing.count(item, &actor.user, seq)
     }
 
@@ -48,5 +55,6 @@ impl Beside {
         head.related |= self.answers.write(txn, entity);
         head.mentions |= self.mentioned.write(txn, entity);
         self.vanishing.write(txn, entity, head);
+        self.activity.write(txn, head);
     }
 }

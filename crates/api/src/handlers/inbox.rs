@@ -1,0 +1,255 @@
+//! The inbox and the unread total. No order is stored, since that would cost a write per participant and message. A call
+//! reads the user's whole list, asks all shards concurrently for times and counts, sorts, and describes only one page.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use futures_util::{StreamExt, TryStreamExt, future::try_join, stream};
+use stentor_engine::{access::inbox::is_hidden, limits};
+use stentor_proto::{
+    Message,
+    ids::ShardId,
+    inbox_queries::{Activity, Entry, List},
+    internal::{
+        ActivityRequest, ConversationActivity, InboxEntryRequest, InboxEntryResponse, InboxListRequest, InboxListed,
+    },
+    reason::Reason,
+    text::quoted,
+    v1::{
+        Conversation, ConversationView, CountUnreadRequest, InboxEntry, InboxRequest, InboxResponse, Refusal,
+        UnreadTotal,
+    },
+};
+use stentor_transport::token::Claims;
+
+use super::{Handlers, conversations::is_gone};
+use crate::event;
+
+/// Queries that one call has in flight.
+const QUERIES_AT_ONCE: usize = 64;
+/// Room in a response for `next` and the total.
+const TRAILER_BYTES: usize = 512;
+
+/// A conversation of the caller.
+struct Ranked {
+    id: String,
+    /// Without the draft and the lists of seqs.
+    view: Option<ConversationView>,
+    activity: ConversationActivity,
+}
+
+impl Ranked {
+    fn order(&self) -> (Reverse<u64>, &str) {
+        (Reverse(self.activity.time_ms), &self.id)
+    }
+
+    fn cursor(&self) -> String {
+        format!("{}:{}", self.activity.time_ms, self.id)
+    }
+
+    fn is_archived(&self) -> bool {
+        self.view.as_ref().is_some_and(|view| view.archived)
+    }
+
+    fn counts_in_total(&self) -> bool {
+        self.view.as_ref().is_none_or(|view| !view.archived && !view.muted)
+    }
+}
+
+impl Handlers {
+    /// A page of the caller's inbox with at most `max_bytes`, but at least one entry.
+    pub async fn inbox(
+        &self,
+        claims: &Claims,
+        request: InboxRequest,
+        max_bytes: usize,
+    ) -> Result<InboxResponse, Refusal> {
+        let after = parse_cursor(&request.after)?;
+        let limit = if request.limit == 0 { limits::INBOX_PAGE } else { request.limit.min(limits::LIST_PAGE) } as usize;
+        let claims = &Claims { admin: false, ..claims.clone() };
+        let mut all = self.ranked(claims).await?;
+        // The wanted conversations come first, each group in the order of the inbox.
+        let is_wanted =
+            |it: &Ranked| it.is_archived() == request.archived && after.is_none_or(|after| it.order() > after);
+        let wanted = all.iter().filter(|it| is_wanted(it)).count();
+        all.sort_by_cached_key(|it| !is_wanted(it));
+        let count = wanted.min(limit);
+        let views = self.views(claims, &all[..count]);
+        let (described, mut views) = try_join(self.entries(claims, &all[..count], true), views).await?;
+        let mut page = Vec::with_capacity(count);
+        for (listed, described) in all.iter_mut().zip(described) {
+            settle(listed, described.as_ref());
+            let view = views.remove(&listed.id);
+            page.push(described.map(|described| self.entry(claims, listed, described, view)).transpose()?);
+        }
+        let kept = fit(&mut page, max_bytes.saturating_sub(TRAILER_BYTES));
+        let next = all[..kept].last().filter(|_| kept < wanted).map(Ranked::cursor).unwrap_or_default();
+        let unread = Some(self.total(claims, all).await?);
+        Ok(InboxResponse { entries: page.into_iter().take(kept).flatten().collect(), next, unread })
+    }
+
+    /// The caller's unread total.
+    pub async fn count_unread(&self, claims: &Claims, _: CountUnreadRequest) -> Result<UnreadTotal, Refusal> {
+        let claims = &Claims { admin: false, ..claims.clone() };
+        self.total(claims, self.ranked(claims).await?).await
+    }
+
+    /// All conversations of the caller that are not hidden, in the order of the inbox. It fails if one shard does.
+    async fn ranked(&self, claims: &Claims) -> Result<Vec<Ranked>, Refusal> {
+        let (mut by_shard, mut request) =
+            (BTreeMap::<ShardId, Vec<Vec<InboxListed>>>::new(), InboxListRequest::default());
+        loop {
+            let page = self.query::<List>(claims, claims.user.as_str(), &request).await?;
+            for listed in page.conversations {
+                let batches = by_shard.entry(self.shard_of(&claims.app, &listed.conversation)?).or_default();
+                match batches.last_mut().filter(|batch| batch.len() < Activity::CONVERSATIONS) {
+                    Some(batch) => batch.push(listed),
+                    None => batches.push(vec![listed]),
+                }
+            }
+            if page.next <= request.after {
+                break;
+            }
+            request.after = page.next;
+        }
+        let queries: Vec<_> = by_shard.into_values().flatten().map(|batch| self.activities(claims, batch)).collect();
+        let mut all: Vec<Ranked> = stream::iter(queries).buffer_unordered(QUERIES_AT_ONCE).try_concat().await?;
+        all.sort_unstable_by(|a, b| a.order().cmp(&b.order()));
+        Ok(all)
+    }
+
+    /// Asks one shard. The user's list can be stale, so that shard decides whether the caller is a participant.
+    async fn activities(&self, claims: &Claims, mut conversations: Vec<InboxListed>) -> Result<Vec<Ranked>, Refusal> {
+        let views: Vec<_> = conversations.iter_mut().map(|listed| listed.view.take()).collect();
+        let request = ActivityRequest { conversations };
+        let Some(first) = request.conversations.first() else { return Ok(Vec::new()) };
+        let activities = self.query::<Activity>(claims, &first.conversation, &request).await?.activities;
+        let all = request.conversations.into_iter().zip(views).zip(activities);
+        let all = all.map(|((listed, view), activity)| Ranked { id: listed.conversation, view, activity });
+        Ok(all
+            .filter(|it| it.activity.is_participant && !is_hidden(it.view.as_ref(), it.activity.last_message_seq))
+            .collect())
+    }
+
+    /// Describes these conversations; `None` for one that the caller has lost since.
+    async fn entries(
+        &self,
+        claims: &Claims,
+        page: &[Ranked],
+        with_last_message: bool,
+    ) -> Result<Vec<Option<InboxEntryResponse>>, Refusal> {
+        let queries: Vec<_> = page.iter().map(|it| self.describe_entry(claims, it, with_last_message)).collect();
+        stream::iter(queries).buffered(QUERIES_AT_ONCE).try_collect().await
+    }
+
+    async fn describe_entry(
+        &self,
+        claims: &Claims,
+        Ranked { id, activity, .. }: &Ranked,
+        with_last_message: bool,
+    ) -> Result<Option<InboxEntryResponse>, Refusal> {
+        let unread = (!activity.is_lower_bound).then_some(activity.unread);
+        let request = InboxEntryRequest { conversation: id.clone(), read: activity.read, unread, with_last_message };
+        match self.query::<Entry>(claims, id, &request).await {
+            Err(refusal) if is_gone(&refusal) => Ok(None),
+            described => described.map(Some),
+        }
+    }
+
+    /// The whole views of those conversations that have one.
+    async fn views(&self, claims: &Claims, page: &[Ranked]) -> Result<BTreeMap<String, ConversationView>, Refusal> {
+        let only: Vec<_> = page.iter().filter(|it| it.view.is_some()).map(|it| it.id.clone()).collect();
+        if only.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let request = InboxListRequest { only, after: String::new() };
+        let listed = self.query::<List>(claims, claims.user.as_str(), &request).await?.conversations;
+        Ok(listed.into_iter().filter_map(|it| Some((it.conversation, it.view?))).collect())
+    }
+
+    fn entry(
+        &self,
+        claims: &Claims,
+        listed: &Ranked,
+        described: InboxEntryResponse,
+        view: Option<ConversationView>,
+    ) -> Result<InboxEntry, Refusal> {
+        let last_message =
+            event::of_page(claims.app.as_str(), &listed.id, &described.last_message.unwrap_or_default())?.pop();
+        let max_body_bytes = self.cluster.max_body_bytes() as u32;
+        let conversation = described.conversation.map(|shown| Conversation { view, max_body_bytes, ..shown });
+        Ok(InboxEntry { conversation, last_message, activity_ms: listed.activity.time_ms })
+    }
+
+    /// Adds up the counts, after recounting a bounded number of those that are lower bounds.
+    async fn total(&self, claims: &Claims, mut all: Vec<Ranked>) -> Result<UnreadTotal, Refusal> {
+        all.retain(Ranked::counts_in_total);
+        all.sort_by_key(|it| !it.activity.is_lower_bound);
+        let open = all.iter().take(limits::INBOX_RECOUNTS).filter(|it| it.activity.is_lower_bound).count();
+        let described = self.entries(claims, &all[..open], false).await?;
+        all.iter_mut().zip(described).for_each(|(listed, described)| settle(listed, described.as_ref()));
+        let is_unread = |it: &&Ranked| it.activity.unread > 0 || it.view.as_ref().is_some_and(|view| view.unread);
+        Ok(UnreadTotal {
+            conversations: all.iter().filter(is_unread).count() as u32,
+            messages: all.iter().map(|it| it.activity.unread).sum(),
+            more_messages: all.iter().any(|it| it.activity.is_lower_bound),
+        })
+    }
+}
+
+/// Replaces a count with that of the conversation's description.
+fn settle(listed: &mut Ranked, described: Option<&InboxEntryResponse>) {
+    listed.activity.unread = described.and_then(|it| it.conversation.as_ref()).map_or(0, |shown| shown.unread);
+    listed.activity.is_lower_bound = false;
+}
+
+fn parse_cursor(after: &str) -> Result<Option<(Reverse<u64>, &str)>, Refusal> {
+    if after.is_empty() {
+        return Ok(None);
+    }
+    let cursor = after.split_once(':').and_then(|(time_ms, id)| Some((Reverse(time_ms.parse::<u64>().ok()?), id)));
+    cursor.map(Some).ok_or_else(|| Reason::Malformed.invalid("after", quoted(after), "the `next` of an earlier page"))
+}
+
+/// How many entries fit. The first one always does, if need be without the content of its last message.
+fn fit(page: &mut [Option<InboxEntry>], max_bytes: usize) -> usize {
+    let mut bytes = 0;
+    for (place, entry) in page.iter_mut().enumerate() {
+        let Some(entry) = entry else { continue };
+        let is_first = bytes == 0;
+        // With its tag and length.
+        bytes += entry.encoded_len() + 4;
+        if bytes > max_bytes && !is_first {
+            return place;
+        }
+        if let Some(message) = entry.last_message.as_mut().filter(|_| bytes > max_bytes) {
+            (message.content, message.entities) = (None, Vec::new());
+        }
+    }
+    page.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::v1::{Event, event::Content};
+
+    use super::*;
+
+    #[test]
+    fn a_page_ends_where_the_bytes_do_and_always_makes_progress() {
+        let entry = |bytes: usize| {
+            let last_message = Some(Event { content: Some(Content::Text("x".repeat(bytes))), ..Event::default() });
+            Some(InboxEntry { last_message, ..InboxEntry::default() })
+        };
+        let mut page = [None, entry(100), entry(100), None, entry(100)];
+        assert_eq!([1_000, 250, 150].map(|max_bytes| fit(&mut page, max_bytes)), [5, 4, 2]);
+        assert_eq!(page[1], entry(100));
+        assert_eq!(fit(&mut page, 50), 2);
+        assert_eq!(page[1].as_ref().unwrap().last_message, Some(Event::default()));
+    }
+
+    #[test]
+    fn a_cursor_has_the_time_and_an_id_that_may_contain_colons() {
+        assert_eq!(parse_cursor("17:a:b"), Ok(Some((Reverse(17), "a:b"))));
+        assert_eq!(parse_cursor("general").unwrap_err().reason, "MALFORMED");
+    }
+}

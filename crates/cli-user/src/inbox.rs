@@ -1,0 +1,94 @@
+//! `stentor inbox`: the user's conversations by last activity, and the unread total.
+
+use clap::Args;
+use serde_json::{Value, json};
+use stentor_cli_core::{
+    api::Api,
+    args::ContextArgs,
+    context,
+    event_line::moment,
+    failure::Failure,
+    output::Output,
+    text::{clip, one_line},
+};
+use stentor_proto::{
+    method::{conversations, users},
+    v1::{CountUnreadRequest, Event, InboxEntry, InboxRequest, UnreadTotal, event::Content},
+};
+
+use crate::conversation;
+
+/// Columns of a last message in the table.
+const PREVIEW_COLUMNS: usize = 60;
+
+/// Options of `inbox`.
+#[derive(Debug, Args)]
+pub struct InboxArgs {
+    #[command(flatten)]
+    context: ContextArgs,
+    /// At most this many conversations
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
+    limit: u32,
+    /// List the archived conversations instead
+    #[arg(long)]
+    archived: bool,
+    /// Print only the unread total
+    #[arg(long, conflicts_with_all = ["limit", "archived"])]
+    count: bool,
+}
+
+pub(crate) async fn run(args: InboxArgs, output: Output) -> Result<(), Failure> {
+    let api = Api::new(&context::api(&args.context)?)?;
+    if args.count {
+        let total = api.call::<users::CountUnread>(CountUnreadRequest {}).await?;
+        let UnreadTotal { conversations, messages, more_messages } = total;
+        let value = json!({ "conversations": conversations, "messages": messages, "more_messages": more_messages });
+        return output.result(&value, &total_line(total));
+    }
+    let (mut entries, mut after) = (Vec::new(), String::new());
+    let total = loop {
+        let limit = args.limit.saturating_sub(entries.len() as u32);
+        let page = api.call::<conversations::Inbox>(InboxRequest { after, limit, archived: args.archived }).await?;
+        entries.extend(page.entries);
+        if page.next.is_empty() || entries.len() >= args.limit as usize {
+            break page.unread.unwrap_or_default();
+        }
+        after = page.next;
+    };
+    if output.json() {
+        return entries.into_iter().try_for_each(|entry| output.value(&value(entry)));
+    }
+    output.table(&["conversation", "activity", "unread", "last message"], entries.into_iter().map(row))?;
+    output.text(&total_line(total))
+}
+
+fn total_line(UnreadTotal { conversations, messages, more_messages }: UnreadTotal) -> String {
+    format!(
+        "unread conversations: {conversations}, messages: {messages}{}",
+        if more_messages { " or more" } else { "" }
+    )
+}
+
+fn text(message: &Event) -> Option<&str> {
+    if let Some(Content::Text(text)) = &message.content { Some(text) } else { None }
+}
+
+fn value(entry: InboxEntry) -> Value {
+    let shown = entry.conversation.unwrap_or_default();
+    let mut value = conversation::value(&shown);
+    (value["read"], value["unread"]) = (shown.read.into(), shown.unread.into());
+    value["activity_ms"] = entry.activity_ms.into();
+    if let Some(message) = &entry.last_message {
+        let Event { seq, sender, time_ms, content_type, .. } = message;
+        value["last_message"] = json!({ "seq": seq, "sender": sender, "time_ms": time_ms, "content_type": content_type, "body": text(message) });
+    }
+    value
+}
+
+fn row(entry: InboxEntry) -> Vec<String> {
+    let shown = entry.conversation.unwrap_or_default();
+    let preview = |message: Event| format!("{}: {}", message.sender, text(&message).unwrap_or(&message.content_type));
+    let preview = clip(&one_line(&entry.last_message.map(preview).unwrap_or_default()), PREVIEW_COLUMNS);
+    let unread = format!("{}{}", shown.unread, if shown.mentions.is_empty() { "" } else { " @" });
+    vec![shown.conversation, moment(entry.activity_ms), unread, preview]
+}

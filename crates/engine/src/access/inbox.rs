@@ -1,0 +1,104 @@
+//! What a reader has deleted for themselves, and what the inbox can tell from a conversation's rows without its events.
+
+use stentor_proto::{
+    ids::Seq,
+    internal::{ConversationActivity, ErasedRow, OwnMarks},
+    v1::{ConversationView, HiddenReason},
+};
+
+use super::{Segment, View};
+use crate::conversation::erase::stretch_of;
+
+/// Whether a user has hidden a conversation, and no message has arrived since.
+pub fn is_hidden(view: Option<&ConversationView>, last_message_seq: u64) -> bool {
+    view.is_some_and(|view| view.hidden_seq > 0 && last_message_seq <= view.hidden_seq)
+}
+
+impl View {
+    fn own(&self) -> Option<&OwnMarks> {
+        self.participant.as_ref()?.own.as_deref()
+    }
+
+    /// The same segments, with the reader's own deletions as hidden ranges.
+    pub(super) fn without_own_deletions(&self, segments: Vec<Segment>) -> Vec<Segment> {
+        let Some(own) = self.own().filter(|own| own.cleared_seq > 0 || !own.deleted.is_empty()) else {
+            return segments;
+        };
+        let mut out = Vec::with_capacity(segments.len() + 2);
+        for segment in segments {
+            let Segment::Visible { from: Seq(mut next), to: Seq(end) } = segment else {
+                out.push(segment);
+                continue;
+            };
+            let later = own.deleted.iter().skip(own.deleted.partition_point(|&seq| seq < next));
+            let singles = later.take_while(|&&seq| seq <= end).map(|&seq| (seq, seq));
+            for (first, last) in [(next, own.cleared_seq.min(end))].into_iter().chain(singles) {
+                if last < next {
+                    continue;
+                }
+                if next < first {
+                    out.push(Segment::Visible { from: Seq(next), to: Seq(first - 1) });
+                }
+                match out.last_mut() {
+                    Some(Segment::Hidden { to, reason: HiddenReason::Redacted, .. }) => *to = Seq(last),
+                    _ => out.push(Segment::Hidden { from: Seq(first), to: Seq(last), reason: HiddenReason::Redacted }),
+                }
+                next = last + 1;
+            }
+            if next <= end {
+                out.push(Segment::Visible { from: Seq(next), to: Seq(end) });
+            }
+        }
+        out
+    }
+
+    /// Whether the head records the last message. One from below level 5 does so from its next message on.
+    pub fn records_activity(&self) -> bool {
+        self.conversation.last_ms > 0
+    }
+
+    /// The seq of the last message that counts as activity; 0 if the reader's present stay has none.
+    pub fn last_message_seq(&self) -> u64 {
+        let last = self.conversation.last_seq;
+        if self.stays().last().is_some_and(|stay| stay.from <= last) { last } else { 0 }
+    }
+
+    /// Nothing up to this seq is unread for a reader with this cursor.
+    pub fn unread_after(&self, read: Seq) -> Seq {
+        let sent = self.own().map_or(0, |own| own.sent_seq);
+        let cleared = self.own().map_or(0, |own| own.cleared_seq);
+        let first = self.stays().last().map_or(0, |stay| stay.from).max(self.conversation.first_seq);
+        read.max(Seq(sent.max(cleared).max(first.saturating_sub(1))))
+    }
+
+    /// The first seq of the `ErasedRow` that [`Self::activity`] needs, if it needs one.
+    pub fn erased_range(&self, read: Seq) -> Option<Seq> {
+        let last = Seq(self.conversation.last_seq);
+        (self.conversation.erased && last > self.unread_after(read)).then(|| stretch_of(last))
+    }
+
+    /// A participant's place in the inbox, and the unread messages of the last run. If that is a lower bound of 0, or the
+    /// head records no activity, only the events can tell.
+    pub fn activity(&self, read: Seq, joined_ms: u64, erased: Option<&ErasedRow>) -> ConversationActivity {
+        let (head, after, last_message_seq) = (&self.conversation, self.unread_after(read).0, self.last_message_seq());
+        let first_unread = after.saturating_add(1).max(head.run_seq);
+        let from = first_unread.max(self.erased_range(read).map_or(0, |first| first.0));
+        let parts = erased.map_or(&[][..], |row| &row.parts[..]);
+        let count = |first: u64, last: u64| (last.min(head.last_seq) + 1).saturating_sub(first.max(from));
+        let for_all: u64 = parts.iter().map(|part| count(part.from, part.to)).sum();
+        let own = self.own().into_iter().flat_map(|own| &own.deleted);
+        let own = own.filter(|&&seq| count(seq, seq) > 0 && !parts.iter().any(|it| (it.from..=it.to).contains(&seq)));
+        ConversationActivity {
+            is_participant: true,
+            time_ms: match (last_message_seq, joined_ms) {
+                (1.., _) => head.last_ms,
+                (0, 0) => head.created_ms,
+                (0, _) => joined_ms,
+            },
+            last_message_seq,
+            read: read.0.max(self.own().map_or(0, |own| own.sent_seq)),
+            unread: count(from, head.last_seq).saturating_sub(for_all + own.count() as u64),
+            is_lower_bound: !self.records_activity() || head.prior_seq > after || from > first_unread,
+        }
+    }
+}
