@@ -248,7 +248,8 @@ async fn token_rules_lock_nobody_out_and_take_no_other_apps_issuer() {
     let admin = |app: &str, issuer: &str| {
         let (app, user) = (AppId::new(app).unwrap(), UserId::new("eve").unwrap());
         let claims = Claims { app, user, device: None, admin: true, expires_s: now_s() + 600 };
-        token::mint_with(&private, "k", &claims, &Envelope { issuer: Some(issuer.into()), audience: None }).unwrap()
+        token::mint_with(&private, "k", &claims, &Envelope { issuer: Some(issuer.into()), ..Envelope::default() })
+            .unwrap()
     };
     let config = |tokens: TokenRules| Some(AppConfig { tokens: Some(tokens), ..AppConfig::default() });
     let set = async |token: String, rules: TokenRules| {
