@@ -135,6 +135,9 @@ reasons! {
     StorageQuota = 131, "STORAGE_QUOTA", true, "the app has reached its storage quota; new data is refused until there is space";
     DeviceSignedOut = 132, "DEVICE_SIGNED_OUT", false, "this device was signed out because the user signed in on another device of its kind";
     RecipientErased = 150, "RECIPIENT_ERASED", false, "the other user of the direct conversation was erased; create it again to reach a new user with that id";
+    PollHasVotes = 155, "POLL_HAS_VOTES", false, "the poll has votes, so its question, options and rules cannot change";
+    PollChanged = 156, "POLL_CHANGED", false, "the poll was edited meanwhile; read it and vote again";
+    CancelledByModerator = 157, "CANCELLED_BY_MODERATOR", false, "a moderator cancelled the scheduled message";
     BadFields = 170, "BAD_FIELDS", false, "a custom field is invalid, or there are more than 32, or more than 2 KiB of `fields` and `entities`";
     MentionDenied = 171, "MENTION_DENIED", false, "the app's policy does not allow the user's role to mention everybody";
     GuestReadOnly = 172, "GUEST_READ_ONLY", false, "a guest can only list, show and read public conversations";

@@ -24,7 +24,7 @@ fn ann() -> Option<Actor> {
 fn schedule(at_ms: u64, cancel: bool) -> Command {
     let item =
         (!cancel).then(|| RunItem { body: "later".into(), body_crc: crc32fast::hash(b"later"), ..RunItem::default() });
-    let schedule = Schedule { actor: ann(), item, at_ms, no: 1, cancel, client_key: None };
+    let schedule = Schedule { actor: ann(), item, at_ms, no: 1, cancel, ..Schedule::default() };
     command::schedule(&app(), &ConversationId::new(format!("c{}", at_ms % 3)).unwrap(), schedule)
 }
 

@@ -109,7 +109,7 @@ impl Standing {
         self.check_listing(cx)
     }
 
-    fn check_listing(&self, cx: Context<'_>) -> Result<(), NotRead> {
+    pub(super) fn check_listing(&self, cx: Context<'_>) -> Result<(), NotRead> {
         check_listing(sight::conceals(self.kind, self.rights.role(), cx.list_subscribers))
     }
 }

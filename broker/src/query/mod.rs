@@ -11,6 +11,7 @@ mod details;
 mod devices;
 mod directory;
 pub(crate) mod dispatch;
+mod erased_messages;
 pub(crate) mod filtered;
 mod hold;
 mod inbox;
@@ -18,6 +19,7 @@ mod lists;
 mod paging;
 mod participants;
 mod permissions;
+mod pins;
 mod public;
 mod reactions;
 pub(crate) mod reader;
@@ -71,6 +73,7 @@ public_queries! {
     inbox_queries::Entry,
     inbox_queries::List,
     messages::CountReceipts,
+    messages::ListPins,
     messages::ListReactions,
     messages::ListScheduled,
     messages::Signal,

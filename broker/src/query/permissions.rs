@@ -12,8 +12,9 @@ use stentor_proto::{
     ids::StampMs,
     reason::Reason,
     v1::{
-        Applicant, Ban, Conversation, ConversationKind, ExplainRequest, ExplainResponse, ListApplicantsRequest,
-        ListApplicantsResponse, ListBansRequest, ListBansResponse, ListLinksRequest, ListLinksResponse,
+        Applicant, Ban, Conversation, ConversationKind, ExplainRequest, ExplainResponse, JoinLink,
+        ListApplicantsRequest, ListApplicantsResponse, ListBansRequest, ListBansResponse, ListLinksRequest,
+        ListLinksResponse,
     },
 };
 
@@ -67,10 +68,26 @@ impl Query for ListLinksRequest {
     type Access = Inviter;
 
     async fn run(&self, cx: Context<'_>, Inviter(entity): Inviter) -> Result<Self::Response, NotRead> {
-        match cx.hosted.reader.row(&entity.links()).await? {
-            Some(Row::Links(row)) => Ok(ListLinksResponse { links: row.links.iter().map(guard::told).collect() }),
-            _ => Ok(ListLinksResponse::default()),
+        let rows = cx.hosted.reader.rows(vec![entity.head(), entity.access(), entity.links()]).await?;
+        let [Some(Row::Conversation(head)), access, Some(Row::Links(row))] = &rows[..] else {
+            return Ok(ListLinksResponse::default());
+        };
+        let access = if let Some(Row::Access(row)) = access { Some(row) } else { None };
+        let mut keys = Vec::new();
+        for link in &row.links {
+            let by = String::from_utf8_lossy(&link.by);
+            keys.extend([entity.participant(&by), entity.ban(&by)]);
         }
+        let creators = cx.hosted.reader.rows(keys).await?;
+        let links = row.links.iter().zip(creators.chunks_exact(2)).map(|(link, rows)| {
+            let creator = if let Some(Row::Participant(row)) = &rows[0] { Some(row) } else { None };
+            let ban = if let Some(Row::Ban(row)) = &rows[1] { Some(row) } else { None };
+            JoinLink {
+                suspended: guard::is_suspended(link, (head, access), (creator, ban), cx.now),
+                ..guard::told(link)
+            }
+        });
+        Ok(ListLinksResponse { links: links.collect() })
     }
 }
 

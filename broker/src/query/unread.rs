@@ -1,5 +1,5 @@
 //! Adds the time of the last activity, the unread count and the mentions to a list entry. However long the reader was
-//! away, it reads at most one page of events and the newest mentions.
+//! away, it reads at most one page of events, the deleted messages beyond it, and the newest mentions.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use stentor_proto::{
     Bytes,
     ids::Seq,
     reason::Reason,
-    v1::{Conversation, EventHeader, EventKind},
+    v1::{Conversation, EntityKind, EventHeader, EventKind, TextEntity},
 };
 
 use super::reader::NotRead;
@@ -51,6 +51,9 @@ pub(crate) async fn add(
         }
         let rest = (to.0 - from.0 + 1).saturating_sub(records.len() as u64);
         unread.beyond += rest;
+        if rest > 0 && view.has_erased() {
+            unread.erased += super::erased_messages::count(hosted, entity, (Seq(to.0 + 1 - rest), to)).await?;
+        }
         // The page ends with the first event that is left out.
         left = if rest > 0 { 0 } else { left };
     }
@@ -78,10 +81,30 @@ async fn mentions(
     let mut unread = Vec::new();
     for &seq in seqs.iter().skip(seqs.len().saturating_sub(MENTIONS)) {
         for record in hosted.reader.events(entity, seq, seq, 1).await? {
-            unread.extend(is_unread(&decoded(&record)?, user).then_some(seq.0));
+            if is_unread(&decoded(&record)?, user) && still_mentions(hosted, (entity, view), seq, user).await? {
+                unread.push(seq.0);
+            }
         }
     }
     Ok(unread)
+}
+
+/// Whether the latest edit of a message, if it has one, mentions the user too.
+async fn still_mentions(
+    hosted: &HostedShard,
+    (entity, view): (&Entity, &View),
+    seq: Seq,
+    user: &str,
+) -> Result<bool, NotRead> {
+    let row = if view.has_related() { hosted.reader.row(&entity.related(seq)).await? } else { None };
+    let edit = match row {
+        Some(Row::Related(row)) if row.edited_seq > 0 => Seq(row.edited_seq),
+        _ => return Ok(true),
+    };
+    let Some(record) = hosted.reader.events(entity, edit, edit, 1).await?.pop() else { return Ok(false) };
+    let mentions_user =
+        |it: &TextEntity| it.kind() == EntityKind::MentionAll || it.kind() == EntityKind::Mention && it.value == user;
+    Ok(decoded(&record)?.entities.iter().any(mentions_user))
 }
 
 /// What is known of the events that a user has not read.
@@ -93,6 +116,8 @@ struct Unread {
     last_no: Option<u64>,
     /// Events beyond the page.
     beyond: u64,
+    /// Messages among those that have no content.
+    erased: u64,
 }
 
 impl Unread {
@@ -108,7 +133,7 @@ impl Unread {
             None | Some(0) => self.beyond,
             Some(last_no) => messages.saturating_sub(last_no).min(self.beyond),
         };
-        self.others + beyond
+        self.others + beyond.saturating_sub(self.erased)
     }
 }
 

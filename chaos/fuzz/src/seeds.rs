@@ -209,6 +209,10 @@ fn public_group() -> Vec<Op> {
         op!(SendRun { actor: actor("ann"), items: vec![RunItem { needs_role: owner, after, ..item("k/1") }] }),
         op!(Relate { actor: actor("ann"), seq: 7, relation: v1::Relation::Edit as i32, author: "ann".into(), body: "ho".into(), fields: fields(), needs_role: owner }),
         op!(SetPermissions { actor: actor("ann"), permissions: Some(message!(v1::Permissions { public: Some(false) })) }),
+        op!(Relate { actor: actor("ann"), seq: 7, relation: v1::Relation::Edit as i32, author: "ann".into(), body: "hu".into(), edited_seq: Some(8), keeps_poll: true }),
+        op!(Relate { actor: actor("ann"), seq: 7, relation: v1::Relation::Voted as i32, poll: Some(PollRules::default()), user: "bob".into(), expect_edited_seq: Some(10) }),
+        op!(Schedule { actor: actor("bob"), item: Some(RunItem { client_key: None, ..item("") }), at_ms: 900_000, no: 7 }),
+        op!(Schedule { actor: actor("ann"), cancel: true, no: 7, user: "bob".into(), found: Some(FoundScheduled { user: "bob".into(), at_ms: 900_000 }) }),
     ]
 }
 

@@ -62,12 +62,12 @@ function erase(event: Event, { contents, senders, subjects }: Erasure): Event {
   return subjects.includes(event.seq) ? { ...left, subject: "" } : left;
 }
 
-function react(event: Event, { reaction, relation, sender, seq }: Event, user: string): Event {
+function react(event: Event, { reaction, relation, sender, subject, seq }: Event, user: string): Event {
   const adds = relation === Relation.REACTION_ADDED;
   const isKnown = event.reactions.some((known) => known.reaction === reaction);
   const reactions = [...event.reactions, ...(isKnown ? [] : [create(ReactionSchema, { reaction })])].map((known) =>
     known.reaction === reaction
-      ? { ...known, count: known.count + (adds ? 1 : -1), own: sender === user ? adds : known.own }
+      ? { ...known, count: known.count + (adds ? 1 : -1), own: (subject || sender) === user ? adds : known.own }
       : known,
   );
   return { ...event, reactions: reactions.filter(({ count }) => count > 0), reactionsSeq: seq };

@@ -7,7 +7,7 @@ use stentor_proto::internal::PollRules;
 /// The content type of a poll.
 const POLL: &str = "application/vnd.stentor.poll+json";
 
-#[derive(Deserialize)]
+#[derive(Deserialize, PartialEq)]
 struct Poll {
     question: String,
     options: Vec<String>,
@@ -21,15 +21,24 @@ fn one() -> u32 {
     1
 }
 
-/// What a poll allows; `None` for what is none.
-pub(crate) fn rules(content_type: &[u8], body: &[u8]) -> Option<PollRules> {
+fn parse(content_type: &[u8], body: &[u8]) -> Option<Poll> {
     if !content_type.eq_ignore_ascii_case(POLL.as_bytes()) {
         return None;
     }
-    let Poll { question, options, choices, ends_ms } = serde_json::from_slice(body).ok()?;
-    let count = u32::try_from(options.len()).ok().filter(|count| (1..=OPTIONS).contains(count))?;
-    let is_whole = !question.trim().is_empty() && options.iter().all(|option| !option.trim().is_empty()) && choices > 0;
-    is_whole.then_some(PollRules { options: count, choices, ends_ms })
+    let poll: Poll = serde_json::from_slice(body).ok()?;
+    let has_texts = poll.options.iter().chain([&poll.question]).all(|text| !text.trim().is_empty());
+    (has_texts && (1..=OPTIONS as usize).contains(&poll.options.len()) && poll.choices > 0).then_some(poll)
+}
+
+/// What a poll allows; `None` for what is none.
+pub(crate) fn rules(content_type: &[u8], body: &[u8]) -> Option<PollRules> {
+    let Poll { options, choices, ends_ms, .. } = parse(content_type, body)?;
+    Some(PollRules { options: options.len() as u32, choices, ends_ms })
+}
+
+/// Whether two contents, each a content type and a body, are the same poll or both no poll.
+pub(crate) fn is_same(before: (&[u8], &[u8]), after: (&[u8], &[u8])) -> bool {
+    parse(before.0, before.1) == parse(after.0, after.1)
 }
 
 #[cfg(test)]

@@ -85,6 +85,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         messages::EndPoll => h.end_poll(claims, request),
         messages::Schedule => h.schedule(claims, request),
         messages::Unschedule => h.unschedule(claims, request),
+        messages::ListScheduled => h.list_scheduled(claims, request),
         messages::History => history(h, (claims, Audience::Public), request, via),
         messages::ReadThread => h.read_thread(claims, request),
         messages::CountReceipts => h.count_receipts(claims, request),

@@ -47,7 +47,7 @@ pub(crate) fn user(
     };
     let heir = heir(rows, user.as_str());
     apply(rows, Step::Leave(ForgetParticipant { heir }))?;
-    let longest = events.senders.len().max(events.subjects.len());
+    let longest = events.senders.len().max(events.subjects.len()).max(events.contents.len());
     for at in (0..longest).step_by(AT_ONCE) {
         let [contents, senders, subjects] =
             [&events.contents, &events.senders, &events.subjects].map(|all| page(all, at));

@@ -164,6 +164,7 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
                     link.uses.to_string()
                 };
                 let ends = if link.ends_ms > 0 { moment(link.ends_ms) } else { "never".into() };
+                let ends = if link.suspended { "suspended".into() } else { ends };
                 let approval = if link.approval { "yes" } else { "no" };
                 vec![link.link.clone(), link.created_by.clone(), uses, ends, approval.to_owned()]
             };
@@ -180,7 +181,7 @@ async fn link(api: &Api, verb: LinkVerb, output: Output) -> Result<(), Failure> 
 fn link_value(link: &JoinLink) -> Value {
     json!({
         "link": link.link, "created_by": link.created_by, "created_ms": link.created_ms, "ends_ms": link.ends_ms,
-        "max_uses": link.max_uses, "uses": link.uses, "approval": link.approval,
+        "max_uses": link.max_uses, "uses": link.uses, "approval": link.approval, "suspended": link.suspended,
     })
 }
 

@@ -19,8 +19,8 @@ use stentor_cli_core::{
 use stentor_proto::{
     method::messages,
     v1::{
-        DeleteForMeRequest, DeleteRequest, EditRequest, EndPollRequest, ListScheduledRequest, PinRequest, ReactRequest,
-        ScheduleRequest, ScheduledMessage, Send, UnscheduleRequest, VoteRequest,
+        DeleteForMeRequest, DeleteRequest, EditRequest, EndPollRequest, ListPinsRequest, ListScheduledRequest,
+        PinRequest, ReactRequest, ScheduleRequest, ScheduledMessage, Send, UnscheduleRequest, VoteRequest,
     },
 };
 
@@ -39,9 +39,16 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
             let value = json!({ "seq": sent.seq, "stamp_ms": sent.stamp_ms, "reply_to": seq });
             output.result(&value, &sent.seq.to_string())
         }
-        MessageVerb::React { at, seq, reaction, remove } => {
+        MessageVerb::React { at, seq, reaction, remove, of } => {
             let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
-            let request = ReactRequest { conversation, seq, reaction, remove, ..Default::default() };
+            let request = ReactRequest {
+                conversation,
+                seq,
+                reaction,
+                remove,
+                user: of.unwrap_or_default(),
+                ..Default::default()
+            };
             tell(output, api.call::<messages::React>(request).await?.seq)
         }
         MessageVerb::Edit { at, seq, text, fields, entities } => {
@@ -66,9 +73,10 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
             let request = PinRequest { conversation, seq, remove, ..Default::default() };
             tell(output, api.call::<messages::Pin>(request).await?.seq)
         }
-        MessageVerb::Schedule { .. } | MessageVerb::Scheduled(_) | MessageVerb::Unschedule { .. } => {
+        MessageVerb::Schedule { .. } | MessageVerb::Scheduled { .. } | MessageVerb::Unschedule { .. } => {
             later(&api, verb, output).await
         }
+        MessageVerb::Pins(at) => pins(&api, checked(at.conversation)?, output).await,
         MessageVerb::Content(verb) => content::send(&api, verb, output).await,
         MessageVerb::Read(verb) => Box::pin(read::run(verb, output)).await,
         MessageVerb::Saved(context) => Box::pin(read::saved(&api, &context, output)).await,
@@ -76,13 +84,22 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
     }
 }
 
+async fn pins(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
+    let pins = api.call::<messages::ListPins>(ListPinsRequest { conversation }).await?.pins;
+    pins.into_iter().try_for_each(|pin| {
+        let line = format!("{}{}", pin.seq, if pin.hidden { "  hidden" } else { "" });
+        output.result(&json!({ "seq": pin.seq, "hidden": pin.hidden }), &line)
+    })
+}
+
 async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failure> {
     match verb {
-        MessageVerb::Vote { at, seq, options } => {
+        MessageVerb::Vote { at, seq, options, of } => {
             let from_zero = |option: u32| option.checked_sub(1).ok_or_else(|| Failure::misuse("options count from 1"));
             let choices = options.into_iter().map(from_zero).collect::<Result<_, _>>()?;
             let (conversation, seq) = (checked(at.conversation)?, existing(seq)?);
-            let request = VoteRequest { conversation, seq, choices, ..Default::default() };
+            let request =
+                VoteRequest { conversation, seq, choices, user: of.unwrap_or_default(), ..Default::default() };
             tell(output, api.call::<messages::Vote>(request).await?.seq)
         }
         MessageVerb::EndPoll { at, seq } => {
@@ -103,21 +120,28 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
             let id = api.call::<messages::Schedule>(ScheduleRequest { message, at_ms, client_id }).await?.id;
             output.result(&json!({ "id": id, "at_ms": at_ms }), &id.to_string())
         }
-        MessageVerb::Scheduled(at) => {
-            let waiting = scheduled(api, &checked(at.conversation)?).await?;
+        MessageVerb::Scheduled { at, all } => {
+            let waiting = scheduled(api, &checked(at.conversation)?, all).await?;
             waiting.into_iter().try_for_each(|message| {
                 let text = String::from_utf8_lossy(&message.body);
-                let ScheduledMessage { id, at_ms, refusal, .. } = &message;
-                let value = json!({ "id": id, "at_ms": at_ms, "body": text, "refusal": refusal });
+                let ScheduledMessage { id, at_ms, refusal, user, .. } = &message;
+                let mut value = json!({ "id": id, "at_ms": at_ms, "body": text, "refusal": refusal });
                 let when = if refusal.is_empty() { moment(*at_ms) } else { refusal.clone() };
-                output.result(&value, &format!("{id}  {when}  {}", one_line(&text)))
+                let author = if all { format!("{}  ", one_line(user)) } else { String::new() };
+                if all {
+                    value["user"] = json!(user);
+                }
+                output.result(&value, &format!("{id}  {when}  {author}{}", one_line(&text)))
             })
         }
-        MessageVerb::Unschedule { at, id } => {
+        MessageVerb::Unschedule { at, id, of } => {
             let conversation = checked(at.conversation)?;
-            let waiting = scheduled(api, &conversation).await?;
-            let at_ms = waiting.iter().find(|message| message.id == id).map_or(1, |message| message.at_ms);
-            let request = UnscheduleRequest { conversation, at_ms, id, ..Default::default() };
+            // Below apply level 5 the call needs the time too.
+            let waiting = scheduled(api, &conversation, false).await?;
+            let at_ms = waiting.iter().find(|message| Some(message.id) == id).map_or(1, |message| message.at_ms);
+            let user = of.unwrap_or_default();
+            let request =
+                UnscheduleRequest { conversation, at_ms, id: id.unwrap_or_default(), user, ..Default::default() };
             api.call::<messages::Unschedule>(request).await?;
             output.result(&json!({ "id": id }), "it is not sent")
         }
@@ -125,10 +149,10 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
     }
 }
 
-async fn scheduled(api: &Api, conversation: &str) -> Result<Vec<ScheduledMessage>, Failure> {
+async fn scheduled(api: &Api, conversation: &str, all: bool) -> Result<Vec<ScheduledMessage>, Failure> {
     let (mut messages, mut after) = (Vec::new(), String::new());
     loop {
-        let request = ListScheduledRequest { conversation: conversation.to_owned(), after };
+        let request = ListScheduledRequest { conversation: conversation.to_owned(), after, all, id: 0 };
         let told = api.call::<messages::ListScheduled>(request).await?;
         messages.extend(told.messages);
         if told.next.is_empty() {

@@ -216,6 +216,7 @@ impl View {
             participants: self.conversation.participants,
             role: self.role().unwrap_or(Role::Unspecified) as i32,
             since_seq: self.stays().last().map_or(0, |s| s.from),
+            ownerless: crate::conversation::guard::is_ownerless(&self.conversation),
             ..v1::Conversation::default()
         })
     }

@@ -130,6 +130,11 @@ impl Entity {
         self.key(Kind::Due, &[&at_ms.to_be_bytes(), &no.to_be_bytes()])
     }
 
+    /// The index of a user's scheduled messages.
+    pub fn scheduled(&self, user: &str) -> RowKey {
+        self.key(Kind::Scheduled, &[user.as_bytes()])
+    }
+
     /// Which messages mention a user; without a name, everybody.
     pub fn mentions(&self, user: &str) -> RowKey {
         self.key(Kind::Mentions, &[user.as_bytes()])

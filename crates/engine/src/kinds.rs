@@ -275,6 +275,10 @@ row_kinds! {
     0x14 Unopened: Unopened(UnopenedRow),                          4 Empty     Scan(5)   Stale   Rows     Put;
     /// Receipt counts of a channel.
     0x15 Tally: Tally(TallyRow),                                   4 Empty     NoName    Stale   Rows     Put;
+    /// The index of a user's scheduled messages.
+    0x1a Scheduled: Scheduled(ScheduledRow),                       5 User      ByKey(6)  Never   Rows     Put;
+    /// The join links that have counted a user.
+    0x1b UsedLinks: UsedLinks(UsedLinksRow),                       5 User      ByKey(6)  Never   Rows     Put;
     /// The rows of a deleted conversation, or of cleared events, are still to be removed.
     0x1c Purge: Purge(PurgeRow),                                   5 Empty     NoName    Stale   Rows     Put;
     /// A user's counters and status.

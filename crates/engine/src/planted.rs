@@ -27,6 +27,14 @@ pub enum Bug {
     EditReachesLateJoiner,
     /// An erasure leaves the join links of the user in force.
     ErasedUserKeepsLinks,
+    /// An edit changes a poll that has votes.
+    EditIgnoresVotes,
+    /// A scheduled message overtakes an earlier one of its author.
+    ScheduledOutOfOrder,
+    /// A join link keeps working after its creator has lost the right to invite.
+    LinkOutlivesCreator,
+    /// The first user who joins an empty group from a space does not become its owner.
+    NoOwnerForEmptyGroup,
 }
 
 thread_local! {

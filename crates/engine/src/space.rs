@@ -109,6 +109,7 @@ pub fn adds_data(command: &Command) -> bool {
         Some(
             Op::Create(_) | Op::Send(_) | Op::SendRun(_) | Op::Restore(_) | Op::RestoreUser(_) | Op::UpdateProfile(_),
         ) => true,
+        Some(Op::Relate(relate)) if !relate.user.is_empty() => false,
         Some(Op::Relate(relate)) => !matches!(
             relate.relation(),
             Relation::Deleted | Relation::ReactionRemoved | Relation::Unpinned | Relation::PollEnded

@@ -69,7 +69,7 @@ pub(super) fn proposed(id: &str, head: u64, op: &Op, naive: &Naive) -> Option<Co
         }
         relate.author = bytes(&event.by);
         relate.answers = if event.relation == Relation::Reply { event.about } else { 0 };
-        relate.poll = poll(&event.said);
+        relate.poll = poll(&event.text);
     }
     Some(command::wrap(bytes(APP), bytes(id), op))
 }
@@ -295,7 +295,7 @@ impl Draw {
 
     fn last_poll(&self, id: &str) -> Option<u64> {
         let there = self.naive.conversations.get(id)?;
-        let at = there.shown.events.iter().rposition(|event| poll(&event.said).is_some())?;
+        let at = there.shown.events.iter().rposition(|event| poll(&event.text).is_some())?;
         Some(at as u64 + 1)
     }
 

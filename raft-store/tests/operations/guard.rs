@@ -132,13 +132,17 @@ impl Naive {
             let (user, is_ban) = (text(&op.user), op.restriction() == Restriction::Ban);
             let role = there.shown.participants.get(&user).map(|participant| participant.role);
             let mut against = there.against_rule(actor, role.unwrap_or(Role::Reader), now);
+            // Even a muted owner can lift the mutes of others.
+            if op.lift && !is_ban && actor.user != op.user && there.role(actor) == Some(Role::Owner) {
+                against.clear();
+            }
             let owners =
                 there.shown.participants.values().filter(|participant| participant.role == Role::Owner).count();
             let is_last = role == Some(Role::Owner) && owners == 1 && there.shown.participants.len() > 1;
             for (speaks_against, reason) in [
                 (actor.user == op.user, Reason::PermissionDenied),
                 (!is_ban && !op.lift && role.is_none(), Reason::NotAParticipant),
-                (is_ban && !op.lift && is_last, Reason::LastOwner),
+                ((is_ban || op.for_ms == 0) && !op.lift && is_last, Reason::LastOwner),
             ] {
                 against.extend(speaks_against.then_some(reason));
             }

@@ -1,14 +1,18 @@
 //! Applies random commands of several users to four replicas, which must stay identical and match a model of what
 //! readers see. A failing seed prints a minimized list of commands; `STENTOR_SEED=N` runs one seed.
 
+mod churn;
+mod dead_ends;
 mod draw;
 mod erasure;
 mod guard;
 mod lifetime;
+mod meaning;
 mod naive;
 mod replicas;
 mod rescued;
 mod rules;
+mod sandbox;
 mod seen;
 mod visibility;
 mod world;

@@ -56,7 +56,7 @@ impl Naive {
 
     pub(super) fn change_participant(&mut self, id: &str, op: &ChangeParticipant) -> Answer {
         let actor = op.actor.as_ref().unwrap();
-        let what = format!("{:?} {:?} {:?}", op.change(), op.role(), op.user);
+        let what = format!("{:?} {:?} {:?} {:?}", op.change(), op.role(), op.user, op.expect_version);
         self.keyed_change(id, (actor, op.client_key.as_ref()), what, |there, now| {
             let (user, shown) = (text(&op.user), &there.shown);
             let has = shown.participants.get(&user).map(|participant| participant.role);
@@ -68,6 +68,8 @@ impl Naive {
             let mut against = match op.change() {
                 Change::Add => there.against(actor, Permission::Invite, now),
                 Change::Remove if actor.user == op.user => vec![],
+                // Even a muted owner can name another one.
+                Change::Role if role == Role::Owner && has != Some(role) && there.role(actor) == Some(role) => vec![],
                 _ => there.against_rule(actor, role.max(has.unwrap_or_default()), now),
             };
             let owners = shown.participants.values().filter(|participant| participant.role == Role::Owner).count();
@@ -104,7 +106,7 @@ impl Naive {
             return self.say(id, actor, item);
         }
         let place = (id.to_owned(), text(&actor.user), text(&actor.device));
-        let (number, what) = (run.send_no + at as u64, format!("{} {}", item.kind, text(&item.body)));
+        let (number, what) = (run.send_no + at as u64, format!("{item:?}"));
         let sends = self.sends.entry(place.clone()).or_default();
         let last = sends.all.len() as u64;
         if number > last + 1 {
@@ -136,7 +138,7 @@ impl Naive {
         if let Some(reason) = Reason::from_number(item.refused) {
             return refused([reason]);
         }
-        let what = format!("say {} {}", item.kind, text(&item.body));
+        let what = format!("say {:?}", RunItem { client_key: None, ..item.clone() });
         self.keyed(id, (actor, item.client_key.as_ref()), what, |there, now| {
             let mut against = there.against(actor, Permission::Send, now);
             against.extend(there.waits(actor, now).then_some(Reason::SlowMode));
@@ -191,7 +193,8 @@ impl Naive {
 
     pub(super) fn change_details(&mut self, id: &str, op: &ChangeDetails) -> Answer {
         let (actor, change) = (op.actor.as_ref().unwrap(), op.details.as_ref().unwrap());
-        self.keyed_change(id, (actor, op.client_key.as_ref()), format!("{change:?}"), |there, now| {
+        let what = format!("{change:?} {:?}", op.expect_version);
+        self.keyed_change(id, (actor, op.client_key.as_ref()), what, |there, now| {
             let mut against = there.against(actor, Permission::ChangeDetails, now);
             let wrong_version = op.expect_version.is_some_and(|version| version != there.shown.version);
             against.extend(wrong_version.then_some(Reason::WrongVersion));
@@ -268,7 +271,9 @@ impl Conversation {
     fn against_relation(&self, op: &Relate, now: u64) -> Vec<Reason> {
         use Relation::{Deleted, Edit, Pinned, PollEnded, ReactionAdded, Unpinned, Voted};
         let (actor, relation) = (op.actor.as_ref().unwrap(), op.relation());
-        let event = self.event(op.seq).filter(|_| self.sees(actor, op.seq));
+        let unpins =
+            relation == Unpinned && self.role(actor) >= Some(Role::Admin) && self.shown.pinned.contains(&op.seq);
+        let event = self.event(op.seq).filter(|_| self.sees(actor, op.seq) || unpins);
         let is_own = event.is_some_and(|event| event.by == text(&actor.user));
         // Who is muted may still take back what is his own, and vote.
         let mut against = match relation {
@@ -288,7 +293,7 @@ impl Conversation {
             return against;
         };
         let is_about_poll = matches!(relation, Voted | PollEnded);
-        let rules = poll(&event.said);
+        let rules = poll(&event.text);
         let is_over = rules.is_some_and(|rules| rules.ends_ms > 0 && now >= rules.ends_ms);
         let fits = rules.is_none_or(|rules| {
             let is_there = op.choices.iter().all(|choice| *choice < rules.options);
@@ -296,6 +301,7 @@ impl Conversation {
         });
         for (speaks_against, reason) in [
             (relation == Edit && !is_own, Reason::PermissionDenied),
+            (relation == Edit && !event.votes.is_empty(), Reason::PollHasVotes),
             (event.deleted && relation != Deleted, Reason::UnknownEvent),
             (is_about_poll && rules.is_none() && !event.deleted, Reason::BadKind),
             (relation == Voted && (event.ended || is_over), Reason::PollEnded),

@@ -95,6 +95,7 @@ impl Handlers {
             max_uses,
             uses: 0,
             approval,
+            suspended: false,
         };
         Ok(CreateLinkResponse { token, link: Some(link) })
     }

@@ -1,9 +1,10 @@
 //! Reactions, edits, deletions, pins and votes: the methods that refer to an earlier event.
 //!
 //! `apply` does not read old events. So the handler first reads the event as the caller, which also checks that the
-//! caller may see it, and copies its author and poll rules into the command. Neither ever changes.
+//! caller may see it, and copies its author and poll rules into the command. An edit can change a poll, so the
+//! command also names the version that was read.
 
-use stentor_engine::{command::BODY, conversation::relate, effect::Outcome};
+use stentor_engine::{command::BODY, conversation::relate, effect::Outcome, rules::LEVEL_5};
 use stentor_proto::{
     Bytes,
     ids::key_crc,
@@ -28,29 +29,42 @@ pub(super) struct Earlier {
     answers: u64,
     poll: Option<PollRules>,
     is_system: bool,
+    /// The current content, and the seq of the edit that has it; 0: the original.
+    content_type: Bytes,
+    body: Bytes,
+    edited_seq: u64,
 }
 
 impl Handlers {
     /// Adds a reaction, or takes it back.
     pub async fn react(&self, claims: &Claims, request: ReactRequest) -> Result<RelateResponse, Refusal> {
         let relation = if request.remove { Relation::ReactionRemoved } else { Relation::ReactionAdded };
-        let relate = Relate { reaction: request.reaction.into(), ..about(request.seq, relation) };
+        let relate =
+            Relate { reaction: request.reaction.into(), user: request.user.into(), ..about(request.seq, relation) };
         self.relate(claims, &request.conversation, relate, &request.client_id).await
     }
 
     /// Puts other words in the place of a message's.
     pub async fn edit(&self, claims: &Claims, request: EditRequest) -> Result<RelateResponse, Refusal> {
-        let Earlier { author, is_system, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
+        let earlier = self.earlier(claims, &request.conversation, request.seq).await?;
         // A user can have the same id as the admin who sent it.
-        if is_system && !claims.admin {
+        if earlier.is_system && !claims.admin {
             return Err(Reason::AdminOnly.with("only an admin token can edit a system message"));
         }
         let mut words = Send { body: request.body, text: request.text, ..Send::default() };
         let body = words.take_content().map_err(|reason| reason.with("`text` and `body` cannot be combined"))?;
         Reason::BodyTooLarge.at_most(BODY, body.len(), self.cluster.max_body_bytes(), "bytes")?;
-        let content_type = request.content_type.into();
-        let relate =
-            Relate { author, content_type, body, entities: request.entities, ..about(request.seq, Relation::Edit) };
+        let (content_type, edited_seq) = (Bytes::from(request.content_type), self.version(earlier.edited_seq));
+        let is_same = poll::is_same((&earlier.content_type[..], &earlier.body[..]), (&content_type[..], &body[..]));
+        let relate = Relate {
+            author: earlier.author,
+            content_type,
+            body,
+            entities: request.entities,
+            edited_seq,
+            keeps_poll: is_same && edited_seq.is_some(),
+            ..about(request.seq, Relation::Edit)
+        };
         let relate =
             Relate { fields: request.fields, needs_role: self.needed_role(claims, &relate.entities), ..relate };
         self.relate(claims, &request.conversation, relate, &request.client_id).await
@@ -66,21 +80,32 @@ impl Handlers {
     /// Pins a message, or takes the pin off.
     pub async fn pin(&self, claims: &Claims, request: PinRequest) -> Result<RelateResponse, Refusal> {
         let relation = if request.remove { Relation::Unpinned } else { Relation::Pinned };
-        let Earlier { author, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
+        let author = match self.earlier(claims, &request.conversation, request.seq).await {
+            // `apply` decides whether the caller may unpin a hidden message.
+            Err(refusal) if request.remove && refusal.reason == Reason::UnknownEvent.code() => Bytes::new(),
+            earlier => earlier?.author,
+        };
         let relate = Relate { author, ..about(request.seq, relation) };
         self.relate(claims, &request.conversation, relate, &request.client_id).await
     }
 
     /// Chooses in a poll.
     pub async fn vote(&self, claims: &Claims, request: VoteRequest) -> Result<RelateResponse, Refusal> {
-        let Earlier { poll, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
+        let Earlier { poll, edited_seq, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
         let mut choices = request.choices;
         choices.sort_unstable();
         let invalid = poll.map_or(no_poll(request.seq), |PollRules { options, choices: max, .. }| {
             let is = format!("{} choices up to {}", choices.len(), choices.last().unwrap_or(&0));
             Reason::BadVote.invalid("choices", is, format!("at most {}, each below {options}", max.max(1)))
         });
-        let relate = Relate { poll, choices, ..about(request.seq, Relation::Voted) };
+        let relate = Relate {
+            poll,
+            choices,
+            user: request.user.into(),
+            edited_seq: self.version(edited_seq),
+            expect_edited_seq: request.expect_edited_seq,
+            ..about(request.seq, Relation::Voted)
+        };
         let result = self.relate(claims, &request.conversation, relate, &request.client_id).await;
         result.map_err(|refusal| explained(refusal, Some(invalid)))
     }
@@ -91,6 +116,11 @@ impl Handlers {
         let relate = Relate { author, poll, ..about(request.seq, Relation::PollEnded) };
         let result = self.relate(claims, &request.conversation, relate, &request.client_id).await;
         result.map_err(|refusal| explained(refusal, Some(no_poll(request.seq))))
+    }
+
+    /// The version of a message that was read, if the cluster's level knows the field.
+    fn version(&self, edited_seq: u64) -> Option<u64> {
+        (self.cluster.level() >= LEVEL_5).then_some(edited_seq)
     }
 
     /// A call has a key also where the caller has none: what is proposed again must not undo what came between.
@@ -132,18 +162,19 @@ impl Handlers {
             return Err(Reason::UnknownEvent.refusal());
         };
         let crc = key_crc(claims.app.as_str().as_bytes(), conversation.as_bytes());
-        let record::Event { header, body } =
-            record::decode(event, crc).map_err(|bad| Reason::Damaged.with(bad.to_string()))?;
+        let decode = |bytes: &Bytes| record::decode(bytes, crc).map_err(|bad| Reason::Damaged.with(bad.to_string()));
+        let record::Event { header, body } = decode(event)?;
         if !matches!(header.kind(), EventKind::Message | EventKind::Action) {
             return Err(Reason::BadKind.invalid("seq", seq, "the seq of a message or an action"));
         }
         let answers = if header.relation() == Relation::Reply { header.about_seq } else { 0 };
-        Ok(Earlier {
-            poll: poll::rules(&header.content_type, &body),
-            author: header.sender,
-            answers,
-            is_system: header.system,
-        })
+        let edit = page.related.first().filter(|related| !related.edit.is_empty()).map(|related| decode(&related.edit));
+        let (content_type, body, edited_seq) = match edit.transpose()? {
+            Some(edit) => (edit.header.content_type, edit.body, edit.header.seq),
+            None => (header.content_type, body, 0),
+        };
+        let poll = poll::rules(&content_type, &body);
+        Ok(Earlier { poll, author: header.sender, answers, is_system: header.system, content_type, body, edited_seq })
     }
 }
 

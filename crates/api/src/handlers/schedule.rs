@@ -1,16 +1,23 @@
 //! Schedules messages and cancels them.
 
-use stentor_engine::{command, effect::Outcome, rows::MOST};
+use stentor_engine::{command, effect::Outcome, rows::MOST, rules::LEVEL_5};
 use stentor_proto::{
     Message,
-    internal::Schedule,
+    internal::{FoundScheduled, Schedule},
+    method::messages::ListScheduled,
     reason::Reason,
-    v1::{Refusal, ScheduleRequest, ScheduleResponse, UnscheduleRequest, UnscheduleResponse},
+    v1::{
+        ListScheduledRequest, ListScheduledResponse, Refusal, ScheduleRequest, ScheduleResponse, UnscheduleRequest,
+        UnscheduleResponse,
+    },
 };
 use stentor_transport::token::Claims;
 use twox_hash::XxHash3_64;
 
 use super::{Handlers, actor, client_key, conversation_id, explained};
+
+/// Pages that the search for one scheduled message reads at most.
+const MAX_PAGES: usize = 64;
 
 impl Handlers {
     /// Sends a message later.
@@ -41,8 +48,62 @@ impl Handlers {
         // What could not be sent has no time.
         let at_ms = if request.at_ms == 0 { MOST } else { request.at_ms };
         let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
-        let schedule = Schedule { at_ms, no: request.id, cancel: true, client_key, ..Schedule::default() };
-        self.change_schedule(claims, &request.conversation, schedule).await.map(|()| UnscheduleResponse {})
+        let (conversation, user) = (&request.conversation, request.user.clone().into());
+        let schedule = Schedule { at_ms, no: request.id, cancel: true, client_key, user, ..Schedule::default() };
+        match self.change_schedule(claims, conversation, schedule.clone()).await {
+            // `apply` finds a message by its id only in the queue of a known author, and level 4 kept no queues.
+            Err(refusal) if refusal.reason == Reason::UnknownEvent.code() && self.cluster.level() >= LEVEL_5 => {
+                let found = Some(self.find_scheduled(claims, conversation, request.id).await?.ok_or(refusal)?);
+                self.change_schedule(claims, conversation, Schedule { found, ..schedule }).await?;
+            }
+            result => result?,
+        }
+        Ok(UnscheduleResponse {})
+    }
+
+    /// Lists scheduled messages. Older brokers would ignore the filters.
+    pub async fn list_scheduled(
+        &self,
+        claims: &Claims,
+        request: ListScheduledRequest,
+    ) -> Result<ListScheduledResponse, Refusal> {
+        let conversation = conversation_id(&request.conversation)?;
+        if request.all || request.id > 0 {
+            self.check_level(LEVEL_5)?;
+        }
+        self.query::<ListScheduled>(claims, conversation.as_str(), &request).await
+    }
+
+    /// The author and time of a message that the caller may list.
+    async fn find_scheduled(
+        &self,
+        claims: &Claims,
+        conversation: &str,
+        id: u64,
+    ) -> Result<Option<FoundScheduled>, Refusal> {
+        let mut request =
+            ListScheduledRequest { conversation: conversation.into(), id, all: true, ..Default::default() };
+        for _ in 0..MAX_PAGES {
+            let mut page = match self.list_scheduled(claims, request.clone()).await {
+                Ok(page) => page,
+                Err(refusal) if refusal.retryable => return Err(refusal),
+                Err(_) if request.all => {
+                    request.all = false;
+                    continue;
+                }
+                Err(_) => break,
+            };
+            if let Some(message) = page.messages.pop() {
+                let user = if request.all { message.user } else { claims.user.to_string() };
+                let at_ms = if message.at_ms == 0 { MOST } else { message.at_ms };
+                return Ok(Some(FoundScheduled { user: user.into(), at_ms }));
+            }
+            if page.next.is_empty() {
+                break;
+            }
+            request.after = page.next;
+        }
+        Ok(None)
     }
 
     async fn change_schedule(&self, claims: &Claims, conversation: &str, schedule: Schedule) -> Result<(), Refusal> {

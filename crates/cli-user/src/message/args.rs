@@ -46,6 +46,9 @@ pub enum MessageVerb {
         /// Take the reaction back
         #[arg(long)]
         remove: bool,
+        /// Remove this user's reaction, as a moderator
+        #[arg(long, value_name = "USER", requires = "remove")]
+        of: Option<String>,
     },
     /// Take a message away from everybody
     Delete {
@@ -75,7 +78,12 @@ pub enum MessageVerb {
         seq: u64,
         /// Its options by their numbers, from 1; none takes the vote back
         options: Vec<u32>,
+        /// Remove this user's vote, as a moderator
+        #[arg(long, value_name = "USER", conflicts_with = "options")]
+        of: Option<String>,
     },
+    /// List all pins, including those of hidden messages; for admins and owners
+    Pins(InArgs),
     /// Send a message later
     Schedule {
         #[command(flatten)]
@@ -96,13 +104,23 @@ pub enum MessageVerb {
         client_id: Option<String>,
     },
     /// Show what is to be sent later
-    Scheduled(InArgs),
+    Scheduled {
+        #[command(flatten)]
+        at: InArgs,
+        /// Also those of other users, without their content, as a moderator
+        #[arg(long)]
+        all: bool,
+    },
     /// Do not send it
     Unschedule {
         #[command(flatten)]
         at: InArgs,
         /// Its id, as `scheduled` shows it
-        id: u64,
+        #[arg(required_unless_present = "of")]
+        id: Option<u64>,
+        /// Cancel this user's message as a moderator; without an id, all of them
+        #[arg(long, value_name = "USER")]
+        of: Option<String>,
     },
     /// Show the user's saved messages, of all conversations
     Saved(ContextArgs),
@@ -171,7 +189,8 @@ impl MessageVerb {
             | Self::Pin { at, .. }
             | Self::Vote { at, .. }
             | Self::Schedule { to: at, .. }
-            | Self::Scheduled(at)
+            | Self::Scheduled { at, .. }
+            | Self::Pins(at)
             | Self::Unschedule { at, .. }
             | Self::EndPoll { at, .. } => &at.context,
             Self::Saved(context) => context,

@@ -139,7 +139,9 @@ impl Restricted {
     }
 
     fn item(&self, shown: Shown, record: &Bytes) -> Item {
-        let anonymous = || record::without_names(record, true, false).ok().map(Bytes::from);
+        // The subject of a change to a message is the user whose reaction or vote a moderator has removed.
+        let hides_subject = matches!(self.audience, Audience::ReadersOf(_));
+        let anonymous = || record::without_names(record, true, hides_subject).ok().map(Bytes::from);
         let record = match shown {
             Shown::Whole => Some(record.clone()),
             Shown::Anonymous => self.anonymous.get_or_init(anonymous).clone(),

@@ -23,7 +23,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
@@ -61,7 +61,7 @@ impl Operation for ChangeDetails {
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let (Some(actor), Some(details)) = (&self.actor, &self.details) else { return Err(Reason::Malformed.into()) };
         let (entity, head) = load(txn)?;
-        let hash = keys::hash_of_details(self);
+        let hash = crate::dedup::request::change_details(self);
         let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match key.known {
             Known::First { .. } => return Ok(key.repeat(head.version)),
@@ -74,6 +74,9 @@ impl Operation for ChangeDetails {
             return Err(Reason::WrongVersion.into());
         }
         let mut row = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
+        if txn.ctx.level >= LEVEL_5 && details.open_to.is_some() {
+            row.opened_by_admin = Some(actor.admin);
+        }
         let now = row.details.get_or_insert_default();
         change(now, details);
         if now.fields.len() > FIELDS || check_space(&now.conversations).is_err() {

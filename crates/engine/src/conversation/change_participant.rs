@@ -13,7 +13,7 @@ use stentor_proto::{
 
 use super::{
     accepted, client_id, default_role,
-    guard::{Gate, rights_of},
+    guard::{Gate, hands_over, rights_of},
     load, max_participants, next_header, outbox, prefetch_client_key, public,
 };
 use crate::{
@@ -87,7 +87,7 @@ impl Operation for ChangeParticipant {
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
         let (entity, head) = load(txn)?;
-        let hash = keys::hash_of_change(self);
+        let hash = crate::dedup::request::change_participant(self);
         let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match key.known {
             Known::First { .. } => return Ok(key.repeat(head.version)),
@@ -177,7 +177,9 @@ fn judge<R: Rows>(
         }
         Change::Role => {
             let role = subject.role.ok_or(Reason::NotAParticipant)?;
-            rights.may_rule(role.max(change.role()), now)?;
+            if !(hands_over(txn, rights) && change.role() == Role::Owner && role != Role::Owner) {
+                rights.may_rule(role.max(change.role()), now)?;
+            }
             let last_owner = role == Role::Owner && change.role() != Role::Owner && head.owners <= 1;
             if last_owner { Err(Reason::LastOwner.into()) } else { Ok(change.role()) }
         }

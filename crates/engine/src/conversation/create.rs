@@ -81,7 +81,7 @@ impl Operation for Create {
         let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
         let entity = Entity::conversation(txn.app(), txn.target());
         let head_key = entity.head();
-        let hash = keys::hash_of_create(self);
+        let hash = crate::dedup::request::create(self);
         let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         if let Some(head) = head(txn, &head_key)? {
             if head.kind() == ConversationKind::Direct && head.participants < 2 {

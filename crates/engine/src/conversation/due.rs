@@ -51,27 +51,27 @@ impl Operation for Due {
         let key = entity.due(self.at_ms, self.no);
         let row = state::read::<DueRow>(txn.rows, &key)?.cloned();
         let Some(row) = row.filter(|_| self.at_ms <= txn.ctx.stamp.0) else { return Ok(Outcome::Done) };
+        if row.item.is_some() && txn.ctx.level >= LEVEL_5 {
+            return Ok(super::schedule::fire(txn, &entity, self, row)?);
+        }
         if row.item.is_some() {
-            return Ok(send_now(txn, &entity, self, (key, row))?);
+            return Ok(send_now(txn, &entity, self.no, (key, row))?);
         }
         vanish(txn, &entity, &head, (key, row))?;
         Ok(Outcome::Done)
     }
 }
 
-/// Sends it as its author would. If he may not any more, it stays for him to see why.
+/// Level 4: sends it as its author would. If the author may not any more, it stays with the reason.
 fn send_now<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,
-    &Due { no, suspended, .. }: &Due,
+    no: u64,
     (key, mut row): (RowKey, DueRow),
 ) -> Result<Outcome, ApplyError> {
     let mut details = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
     let run = SendRun { actor: row.actor.clone(), items: row.item.iter().cloned().collect(), ..SendRun::default() };
-    let outcome = match suspended {
-        true => Outcome::refused(Reason::UserSuspended),
-        false => send::apply(txn, &run)?.pop().unwrap_or(Outcome::Done),
-    };
+    let outcome = send::apply(txn, &run)?.pop().unwrap_or(Outcome::Done);
     // All was read that this needs, so that nothing is sent twice.
     txn.rows.remove(&key);
     match outcome {

@@ -179,7 +179,7 @@ fn a_scheduled_message_is_sent_once_and_only_if_its_author_still_may() {
     tea.at(2_000, &command::remove(&app(), &id(), actor("ann").unwrap(), &bob));
     (0..2).for_each(|_| (1..=3).for_each(|no| drop(tea.at(9_000, &due(&app(), &id(), 9_000, no)))));
     assert_eq!(tea.bodies(), ["", "later"]);
-    assert_eq!(tea.due(), [], "bob could not take back his any more");
+    assert_eq!(tea.due(), [(MOST, 2)], "bob can still see why his was not sent");
 }
 
 #[test]

@@ -73,12 +73,17 @@ pub fn note(found: &mut ForgetEvents, Event { header, body }: &Event, user: &str
     if header.sender == user.as_bytes() {
         found.senders.push(header.seq);
         let is_message = matches!(header.kind(), EventKind::Message | EventKind::Action);
-        if is_message || matches!(header.relation(), Edit | ReactionAdded | ReactionRemoved | Voted) {
+        let is_own = header.subject.is_empty();
+        if is_message || is_own && matches!(header.relation(), Edit | ReactionAdded | ReactionRemoved | Voted) {
             found.contents.push(header.seq);
         }
         if header.relation() == Relation::Reply {
             found.replies.push(ReplyRow { seq: header.seq, to: header.about_seq });
         }
+    }
+    // A moderator's removal has the content of the user whose reaction or vote it was.
+    if header.subject == user.as_bytes() && matches!(header.relation(), ReactionRemoved | Voted) {
+        found.contents.push(header.seq);
     }
     let link = || AccessChange::decode(body.clone()).ok()?.link.filter(|link| link.created_by == user);
     if header.subject == user.as_bytes() || header.relation() == Relation::Link && link().is_some() {
@@ -262,10 +267,14 @@ fn leave<R: Rows>(
     entity: &Entity,
     mut head: ConversationRow,
     (user, heir): (&Bytes, &Bytes),
-) -> Result<(), ApplyError> {
+) -> Result<(), Stop> {
     let subject = Subject::read(txn, entity, command::text(user), &head)?;
     let successor = Subject::read(txn, entity, command::text(heir), &head)?;
     let Some(role) = subject.role else { return Ok(()) };
+    if txn.ctx.level >= LEVEL_5 && judge_remove(&head, role).is_err() && successor.role.is_none() {
+        // The participants have changed since the heir was chosen. A retry chooses again.
+        return Err(Reason::Unavailable.into());
+    }
     let details = state::read::<DetailsRow>(txn.rows, &entity.details())?;
     if details.is_some_and(|row| row.blocked.iter().any(|told| told.user == user)) {
         let blocks = &mut state::change::<DetailsRow>(txn.rows, &entity.details())?.blocked;
@@ -290,16 +299,21 @@ fn leave<R: Rows>(
 }
 
 fn rows<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, user: &str, names: &[RowName]) -> Result<(), ApplyError> {
-    let mut left = BTreeMap::new();
+    let (mut left, mut scheduled) = (BTreeMap::new(), 0u32);
     for key in names.iter().filter_map(|name| entity.named(name)) {
         if let Some(row) = txn.rows.get(&key)?.cloned() {
-            left.insert(key.clone(), without(&key, row, user));
+            let counted = super::schedule::counted(&row);
+            let rest = without(&key, row, user);
+            if rest.is_none() && !left.contains_key(&key) {
+                scheduled = scheduled.saturating_add(counted);
+            }
+            left.insert(key, rest);
         }
     }
     let gone = |kind| left.iter().filter(|(key, row)| row.is_none() && key.kind() == Some(kind)).count() as u32;
-    if gone(Kind::Due) > 0 && txn.rows.get(&entity.details())?.is_some() {
+    if scheduled > 0 && txn.rows.get(&entity.details())?.is_some() {
         let details = state::change::<DetailsRow>(txn.rows, &entity.details())?;
-        details.scheduled = details.scheduled.saturating_sub(gone(Kind::Due));
+        details.scheduled = details.scheduled.saturating_sub(scheduled);
     }
     if gone(Kind::ClientOrder) > 0 {
         // A scope relies on all of its keys.

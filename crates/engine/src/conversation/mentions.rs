@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use stentor_proto::{
     ids::Seq,
-    internal::{ConversationRow, MentionsRow, ParticipantRow, RunItem, Stay},
+    internal::{ConversationRow, MentionsRow, ParticipantRow, Relate, RunItem, Stay},
     v1::EntityKind,
 };
 
@@ -57,6 +57,23 @@ impl Mentioned {
             }
         }
         Ok(Self(rows))
+    }
+
+    /// Counts the mentions that an edit adds to its message, from level 5 on. Readers drop those that it removes.
+    pub(super) fn of_edit<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, edit: &Relate) -> Result<Self, ApplyError> {
+        if txn.ctx.level < LEVEL_5 || edit.entities.is_empty() {
+            return Ok(Self(BTreeMap::new()));
+        }
+        let mut mentioned =
+            Self::read(txn, entity, &[RunItem { entities: edit.entities.clone(), ..RunItem::default() }])?;
+        for (row, has_changed) in mentioned.0.values_mut() {
+            if let Err(at) = row.seqs.binary_search(&edit.seq) {
+                row.seqs.insert(at, edit.seq);
+                row.seqs.drain(..row.seqs.len().saturating_sub(KEPT));
+                *has_changed = true;
+            }
+        }
+        Ok(mentioned)
     }
 
     /// The item becomes event `seq`.

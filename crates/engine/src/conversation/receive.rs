@@ -17,7 +17,7 @@ use crate::{
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
     state,
 };
 
@@ -82,7 +82,11 @@ impl Operation for Receive {
             let row = state::change::<ParticipantRow>(txn.rows, key)?;
             // He may stand there twice.
             let before = position(row);
-            (row.delivered, row.read) = (row.delivered.max(now.delivered), row.read.max(now.read));
+            row.delivered = row.delivered.max(now.delivered);
+            // A delivery after a return must not mark the earlier stay as read.
+            if txn.ctx.level < LEVEL_5 || now.read > before.1 {
+                row.read = row.read.max(now.read);
+            }
             counts.iter_mut().for_each(|counts| tally::moved(counts, before, position(row)));
         }
         if let Some(counts) = counts {

@@ -1,12 +1,21 @@
 //! Schedules and cancels messages. They are stored in the conversation until the shard's leader fires their timer.
 
+mod ordered;
+mod queue;
+#[cfg(test)]
+mod tests;
+
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, Seq},
+    ids::{AppId, ApplyLevel, ConversationId, Seq, UserId},
     internal::{Actor, Command, DetailsRow, DueRow, RunItem, Schedule, command::Op},
     reason::Reason,
     v1::{Permission, Refusal},
 };
 
+pub(super) use self::{
+    ordered::fire,
+    queue::{Queue, counted},
+};
 use super::{extras, guard::rights_of, load, prefetch_actor, send::content};
 use crate::{
     apply::Txn,
@@ -36,14 +45,19 @@ impl Operation for Schedule {
     const SINCE: ApplyLevel = LEVEL_4;
 
     fn since(&self) -> ApplyLevel {
-        if self.item.as_ref().is_some_and(extras::are_used) { LEVEL_5 } else { Self::SINCE }
+        let names_author = !self.user.is_empty() || self.found.is_some();
+        if names_author || self.item.as_ref().is_some_and(extras::are_used) { LEVEL_5 } else { Self::SINCE }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
+        let named = Some(&self.user).filter(|user| !user.is_empty()).or(self.found.as_ref().map(|found| &found.user));
+        if let Some(user) = named {
+            UserId::check_field("user", user)?;
+        }
         // Number 0 stands for what vanishes.
-        let is_whole = self.no > 0 && self.item.is_some() != self.cancel;
+        let is_whole = (self.no > 0 || self.cancel && !self.user.is_empty()) && self.item.is_some() != self.cancel;
         if is_whole { Ok(()) } else { Err(Reason::Malformed.invalid("id", self.no, "the id of a scheduled message")) }
     }
 
@@ -62,8 +76,7 @@ impl Operation for Schedule {
         let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
         let (entity, mut head) = load(txn)?;
         // A leader may be gone before it has answered, and the message may be sent until it is asked for again.
-        let item = self.item.clone().map(|item| RunItem { needs_role: 0, ..item });
-        let hash = keys::hash_of_access(10, &Schedule { actor: None, client_key: None, item, ..self.clone() });
+        let hash = crate::dedup::request::schedule(self);
         let client_key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match client_key.known {
             Known::First { .. } => return Ok(Outcome::Done),
@@ -71,6 +84,10 @@ impl Operation for Schedule {
             Known::Absent | Known::NoKey => {}
         }
         let rights = rights_of(txn, &entity, actor, &head)?;
+        if txn.ctx.level >= LEVEL_5 {
+            let call = ordered::Call { schedule: self, actor, entity, head, rights, client_key, hash };
+            return if self.cancel { call.cancel(txn) } else { call.add(txn) };
+        }
         let key = entity.due(self.at_ms, self.no);
         let there = state::read::<DueRow>(txn.rows, &key)?.map(|row| row.actor.clone());
         let mut details = state::read::<DetailsRow>(txn.rows, &entity.details())?.cloned().unwrap_or_default();
@@ -78,8 +95,7 @@ impl Operation for Schedule {
             return Ok(Outcome::Done);
         }
         if !self.cancel {
-            may_wait(self, txn, &rights, details.scheduled)?;
-            self.item.iter().try_for_each(|item| extras::authorize(item, actor, rights.role(), &head))?;
+            may_wait(self, txn, &rights, details.scheduled < SCHEDULED)?;
         } else if !there.flatten().is_some_and(|by| by.user == actor.user || actor.admin) {
             return Err(Reason::UnknownEvent.into());
         }
@@ -105,13 +121,13 @@ impl Operation for Schedule {
 }
 
 /// Whether it may be sent then, as things are now.
-fn may_wait<R: Rows>(schedule: &Schedule, txn: &Txn<'_, R>, rights: &Rights, waiting: u32) -> Result<(), Denied> {
+fn may_wait<R: Rows>(schedule: &Schedule, txn: &Txn<'_, R>, rights: &Rights, has_room: bool) -> Result<(), Denied> {
     let now = txn.ctx.shown();
     rights.may(Permission::Send, now)?;
     if !(now.0 + 1..=now.0.saturating_add(AHEAD_MS)).contains(&schedule.at_ms) {
         return Err(Reason::BadTime.into());
     }
-    if waiting < SCHEDULED { Ok(()) } else { Err(Reason::TooManyScheduled.into()) }
+    if has_room { Ok(()) } else { Err(Reason::TooManyScheduled.into()) }
 }
 
 /// As it waits.

@@ -29,6 +29,7 @@ use crate::{
     command,
     dedup::{
         client_id::{self as keys, Insert, Known},
+        request,
         send_no::{self, Claim, Judged, SendCount},
     },
     effect::Outcome,
@@ -358,7 +359,7 @@ pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<
             Ok(Decision::Repeat(outcome)) => outcome,
             Err(denied) => denied.outcome(SendNo(claim.send_no)),
         };
-        results.push(claim.result(&outcome));
+        results.push(claim.result(&outcome, txn.ctx.level));
         if let Some(at) = outcomes.get_mut(*place) {
             *at = outcome;
         }
@@ -399,7 +400,7 @@ fn key_of<R: Rows>(
     if item.client_key.is_none() || !exists || item.refused != 0 || content(item, txn.rules()).is_err() {
         return Ok(Key::None);
     }
-    let hash = keys::hash_of_send(item);
+    let hash = request::send(item);
     let key = keys::find(txn, entity, actor, item.client_key.as_ref(), hash)?;
     Ok(match key.known {
         Known::NoKey => Key::None,

@@ -6,7 +6,6 @@ use stentor_proto::{
     v1::ReceiptCount,
 };
 
-use super::receive::position;
 use crate::access;
 
 /// Positions that are told apart; older events have the counts of the oldest one. Frozen.
@@ -44,9 +43,11 @@ pub fn count(row: &TallyRow, seq: u64) -> ReceiptCount {
 
 /// Adds one participant of any other conversation to the counts of an event.
 pub fn add(count: &mut ReceiptCount, participant: &ParticipantRow) {
-    let was_there = participant.stays.last().is_some_and(|stay| stay.from < count.seq);
+    let was_there =
+        participant.stays.iter().any(|stay| stay.from < count.seq && (stay.to == 0 || count.seq <= stay.to));
     if was_there && access::role(participant).is_some() {
-        let (delivered, read) = position(participant);
+        // Not `position`: returning does not read what was left unread.
+        let (delivered, read) = (participant.delivered, participant.read);
         count.delivered += u32::from(delivered >= count.seq);
         count.read += u32::from(read >= count.seq);
     }
@@ -58,6 +59,7 @@ mod tests {
     use stentor_proto::internal::Stay;
 
     use super::*;
+    use crate::conversation::receive::position;
 
     proptest! {
         #[test]

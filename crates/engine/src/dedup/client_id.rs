@@ -13,7 +13,7 @@ use stentor_proto::{
 };
 use twox_hash::XxHash3_64;
 
-use super::send_no::hash_words;
+use super::{request::RequestHash, send_no::hash_words};
 use crate::{
     apply::{ApplyError, FIRST_RESULTS, Txn},
     conversation::extras,
@@ -83,18 +83,19 @@ pub(crate) fn find<R: Rows>(
     entity: &Entity,
     actor: &Actor,
     key: Option<&ClientKey>,
-    hash: u64,
+    hash: impl Into<RequestHash>,
 ) -> Result<Lookup, ApplyError> {
     let Some(key) = key.filter(|key| !key.client_id.is_empty()) else {
         return Ok(Lookup { known: Known::NoKey, client_id: Bytes::new(), first_try_ms: 0, first: None });
     };
     let row_key = key_of(entity, crate::command::text(&actor.user), &key.client_id);
     let first = state::read::<ClientKeyRow>(txn.rows, &row_key)?;
+    let hash: RequestHash = hash.into();
     let known = match first {
         None => Known::Absent,
         #[cfg(feature = "planted")]
         Some(_) if crate::planted::is_planted(crate::planted::Bug::NoDeduplication) => Known::Absent,
-        Some(row) if row.command_hash == hash => Known::First { seq: Seq(row.seq), stamp: StampMs(row.stamp_ms) },
+        Some(row) if hash.matches(row.command_hash) => Known::First { seq: Seq(row.seq), stamp: StampMs(row.stamp_ms) },
         Some(_) => Known::Reused,
     };
     Ok(Lookup { known, client_id: key.client_id.clone(), first_try_ms: key.first_try_ms, first: first.copied() })
@@ -113,7 +114,7 @@ pub(crate) fn admit<R: Rows>(
     entity: &Entity,
     actor: &Actor,
     key: Lookup,
-    hash: u64,
+    hash: impl Into<RequestHash>,
 ) -> Result<Result<Option<Box<Insert>>, Reason>, ApplyError> {
     if key.known == Known::NoKey {
         return Ok(Ok(None));
@@ -135,7 +136,7 @@ pub(crate) fn admit<R: Rows>(
         row: ClientKeyRow {
             // Told to whoever asks again; the order's row has the stamp, which decides when the key goes.
             stamp_ms: txn.ctx.shown().0,
-            command_hash: hash,
+            command_hash: hash.into().stored_at(txn.ctx.level),
             first_try_ms: key.first_try_ms,
             order: scope.next_order,
             ..ClientKeyRow::default()
@@ -221,7 +222,7 @@ fn cost(client_id: &[u8], rules: &Rules) -> u64 {
     client_id.len() as u64 + rules.client_key_cost_bytes
 }
 
-/// What makes two sends of one key the same: what the receivers get. Stored in rows: frozen.
+/// The hash of a send at levels 3 and 4; `request` extends it to all fields. Stored in rows: frozen.
 pub(crate) fn hash_of_send(send: &RunItem) -> u64 {
     let (content_type, body) = (XxHash3_64::oneshot(&send.content_type), XxHash3_64::oneshot(&send.body));
     extras::hash_item(hash_words([1, u64::from(send.kind as u32), content_type, body]), send)

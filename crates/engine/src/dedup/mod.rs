@@ -2,4 +2,5 @@
 //! idempotency key. A retry that is too old to be recognised is refused, never given a second `seq`.
 
 pub mod client_id;
+pub(crate) mod request;
 pub mod send_no;

@@ -2,12 +2,13 @@
 //! keeps its outcome.
 
 use stentor_proto::{
-    ids::SendNo,
+    ids::{ApplyLevel, SendNo},
     internal::{RunItem, SendResult, SendRun, SendStateRow},
     reason::Reason,
 };
 use twox_hash::XxHash3_64;
 
+use super::request::{RequestHash, send_options};
 use crate::{
     apply::{ApplyError, Context, RUNS},
     conversation::extras,
@@ -36,14 +37,21 @@ pub(crate) struct Claim {
     pub(crate) done_no: u64,
     pub(crate) session_no: u64,
     /// What tells this command from another one under the same number.
-    pub(crate) hash: u64,
+    pub(crate) hash: RequestHash,
 }
 
 impl Claim {
     /// The send at this place of a run.
     pub(crate) fn of(run: &SendRun, place: usize, item: &RunItem) -> Self {
         let &SendRun { send_no, done_no, session_no, .. } = run;
-        Self { send_no: send_no + place as u64, done_no, session_no, hash: extras::hash_item(hash(item), item) }
+        let released = extras::hash_item(hash(item), item);
+        let hash = match send_options(item) {
+            // A gateway that still assumes level 3 strips replies and entities, and the retry through another gateway must
+            // remain a repeat. The device's clock tells its sends apart.
+            0 if session_no > 0 => released.into(),
+            options => RequestHash::extended(released, options),
+        };
+        Self { send_no: send_no + place as u64, done_no, session_no, hash }
     }
 }
 
@@ -64,7 +72,7 @@ pub(crate) fn judge(row: Option<&SendStateRow>, fresh: u64, send: &Claim, rules:
     if send.send_no <= last {
         let result = row.and_then(|row| find(row, send.send_no));
         let result = result.ok_or_else(|| ApplyError::Damaged(format!("no result for send {}", send.send_no)))?;
-        let same = result.command_hash == send.hash;
+        let same = send.hash.matches(result.command_hash);
         return Ok(if same { Judged::First(result) } else { Judged::Refused(Reason::SendNoTaken) });
     }
     // Otherwise a late send of an old session could take a number in the middle of the new one's (I10). Only here: what
@@ -101,8 +109,9 @@ pub fn counts(row: Option<&SendStateRow>) -> (SendNo, SendNo) {
 
 impl Claim {
     /// The answer of its number from now on.
-    pub(crate) fn result(&self, outcome: &Outcome) -> SendResult {
-        let mut result = SendResult { send_no: self.send_no, command_hash: self.hash, ..SendResult::default() };
+    pub(crate) fn result(&self, outcome: &Outcome, level: ApplyLevel) -> SendResult {
+        let command_hash = self.hash.stored_at(level);
+        let mut result = SendResult { send_no: self.send_no, command_hash, ..SendResult::default() };
         match *outcome {
             Outcome::Accepted { seq, stamp, .. } => (result.seq, result.stamp_ms) = (seq.0, stamp.0),
             Outcome::Refused { reason, .. } => result.reason = reason as u32,

@@ -68,6 +68,8 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Unopened => UnopenedRow { parts: vec![Unopened { from: OLD, to: OLD, sender: user, ..Default::default() }] }.into(),
         Kind::Tally => TallyRow { steps: vec![TallyStep { seq: OLD, ..Default::default() }], forgotten_upto: 0 }.into(),
         Kind::Purge => internal::PurgeRow { seq: OLD }.into(),
+        Kind::Scheduled => internal::ScheduledRow::default().into(),
+        Kind::UsedLinks => internal::UsedLinksRow::default().into(),
         Kind::User => UserRow { next_session_no: 4, ..Default::default() }.into(),
         Kind::Device => DeviceRow { session_no: 3, ..Default::default() }.into(),
         Kind::UserConversation => UserConversationRow { seq: OLD, ..Default::default() }.into(),

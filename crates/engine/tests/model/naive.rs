@@ -241,7 +241,8 @@ impl Naive {
         if !self.conversations.contains_key(id) {
             return refused(Reason::UnknownConversation);
         }
-        let content = format!("send {} {:?} {:?}", send.kind, send.content_type, send.body);
+        let expected = (send.expect_version, send.expect_epoch);
+        let content = format!("send {} {:?} {:?} {expected:?}", send.kind, send.content_type, send.body);
         let key = match self.key(id, actor, send.client_key.as_ref(), &content) {
             Err(Ok((seq, stamp))) => return self.accepted(seq, stamp, true, id),
             Err(Err(reason)) => return refused(reason),
@@ -279,7 +280,7 @@ impl Naive {
         if !self.conversations.contains_key(id) {
             return refused(Reason::UnknownConversation);
         }
-        let content = format!("change {} {} {:?}", change.change, change.role, change.user);
+        let content = format!("change {} {} {:?} {:?}", change.change, change.role, change.user, change.expect_version);
         let key = match self.key(id, &actor, change.client_key.as_ref(), &content) {
             Err(Ok((seq, stamp))) => return self.accepted(seq, stamp, true, id),
             Err(Err(reason)) => return refused(reason),

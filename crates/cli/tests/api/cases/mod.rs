@@ -11,6 +11,7 @@ mod edits;
 mod entities;
 mod history;
 mod messages;
+mod moderation;
 mod numbers;
 mod own;
 mod pins;
@@ -84,6 +85,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         edits::groups(),
         deletions::groups(),
         pins::groups(),
+        moderation::groups(),
         polls::groups(),
         details::groups(),
         access::groups(),

@@ -81,7 +81,11 @@ pub(super) fn write<R: Rows>(
         change_details::change(&mut details, asked);
         head.details = true;
         (head.vanishes, head.expires) = (details.vanish_after_ms.is_some(), details.retention_ms.is_some());
-        txn.rows.put(entity.details(), DetailsRow { details: Some(details), ..DetailsRow::default() }.into());
+        let opened_by_admin = details.open_to.is_some().then_some(actor.admin);
+        txn.rows.put(
+            entity.details(),
+            DetailsRow { details: Some(details), opened_by_admin, ..DetailsRow::default() }.into(),
+        );
         append(txn, entity, actor, head, (Relation::Details, &asked.encode_to_vec()));
     }
     let mut permissions = Permissions::default();

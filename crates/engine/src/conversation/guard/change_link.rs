@@ -20,7 +20,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights,
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
     state,
 };
 
@@ -101,6 +101,7 @@ fn make<R: Rows>(txn: &Txn<'_, R>, asked: &ChangeLink, row: &mut LinksRow) -> Re
         max_uses: asked.max_uses,
         uses: 0,
         approval: asked.approval,
+        by_admin: asked.actor.as_ref().map(|actor| actor.admin).filter(|_| txn.ctx.level >= LEVEL_5),
     };
     row.links.push(link.clone());
     Ok(link)

@@ -6,12 +6,14 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq, UserId, Version},
     internal::{ApplicantRow, ChangeParticipant, Command, DetailsRow, Join, LinksRow, change_participant, command::Op},
     reason::Reason,
-    v1::{AccessChange, Refusal, Relation},
+    v1::{AccessChange, Refusal, Relation, Role},
 };
 
 use super::{
     Change, LINK_NAME_BYTES,
     change_link::{HASH_BYTES, is_over},
+    link_use::{self, LinkUse},
+    owners,
 };
 use crate::{
     apply::Txn,
@@ -123,7 +125,7 @@ fn come<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
     let mut change = begin(txn, join)?;
     let user = &change.actor.user;
     let mut row = change.links(txn)?;
-    let link = row.links.iter_mut().find(|link| link.hash == join.hash).ok_or(Reason::UnknownLink)?;
+    let link = row.links.iter().find(|link| link.hash == join.hash).ok_or(Reason::UnknownLink)?;
     let subject = Subject::read(txn, &change.entity, command::text(user), &change.head)?;
     if subject.role.is_some() {
         return Ok(is_in(txn, &change, &subject));
@@ -132,9 +134,10 @@ fn come<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
     if is_over(link, txn.ctx.shown().0) {
         return Err(Reason::LinkEnded.into());
     }
+    link_use::check_creator(txn, &change, link)?;
     if !link.approval {
-        link.uses = link.uses.saturating_add(1);
-        return enter(txn, join, change, (user, &subject), Some(row));
+        let used = LinkUse::count(txn, &change, (&mut row, &join.hash[..]), user)?;
+        return enter(txn, join, change, (user, &subject), Some(row)).inspect(|_| used.write(txn));
     }
     if subject.gate.asked_by.is_some() {
         return Ok(Outcome::Done);
@@ -156,9 +159,9 @@ fn let_in<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
     let Some(name) = subject.gate.asked_by.clone() else { return Ok(Outcome::Done) };
     if !join.refuse {
         let mut row = change.links(txn)?;
-        let link = row.links.iter_mut().find(|link| link.hash.starts_with(&name));
-        let row = link.map(|link| link.uses = link.uses.saturating_add(1)).map(|()| row);
-        return enter(txn, join, change, (&join.user, &subject), row);
+        let used = LinkUse::count(txn, &change, (&mut row, &name[..]), &join.user)?;
+        let row = row.links.iter().any(|link| link.hash.starts_with(&name)).then_some(row);
+        return enter(txn, join, change, (&join.user, &subject), row).inspect(|_| used.write(txn));
     }
     let insert = change.admit(txn)?;
     txn.rows.remove(&change.entity.applicant(command::text(&join.user)));
@@ -176,13 +179,14 @@ fn enter<R: Rows>(
     links: Option<LinksRow>,
 ) -> Result<Outcome, Stop> {
     judge_add(txn, &change.head, subject)?;
+    let takes_over = owners::takes_over(txn, &change, join)?;
     let insert = change.admit(txn)?;
     if let Some(links) = links {
         txn.rows.put(change.entity.links(), links.into());
     }
     // Who was made a reader does not write again by leaving and coming back.
     let usual = default_role(change.head.kind());
-    let role = subject.last_role.map_or(usual, |last| last.min(usual));
+    let role = if takes_over { Role::Owner } else { subject.last_role.map_or(usual, |last| last.min(usual)) };
     let add = ChangeParticipant {
         actor: Some(change.actor.clone()),
         user: user.clone(),

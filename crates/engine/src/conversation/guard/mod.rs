@@ -3,6 +3,8 @@
 
 pub mod change_link;
 pub mod join;
+mod link_use;
+mod owners;
 mod recount;
 pub mod restrict;
 pub mod set_permissions;
@@ -21,13 +23,16 @@ use stentor_proto::{
     v1::{AccessChange, ConversationKind, EventHeader, JoinLink, Relation},
 };
 
-pub use self::recount::Recount;
-pub(super) use self::voice::Voice;
+pub use self::{link_use::is_suspended, owners::is_ownerless, recount::Recount};
+pub(super) use self::{owners::hands_over, voice::Voice};
 use super::{accepted, client_id, load, next_header, send::crc_of};
 use crate::{
     apply::{ApplyError, Txn},
     command,
-    dedup::client_id::{self as keys, Insert, Known, Lookup},
+    dedup::{
+        client_id::{self as keys, Insert, Known, Lookup},
+        request::RequestHash,
+    },
     effect::Outcome,
     key::Entity,
     operation::Stop,
@@ -49,6 +54,7 @@ pub fn told(link: &LinkRow) -> JoinLink {
         max_uses: link.max_uses,
         uses: link.uses,
         approval: link.approval,
+        suspended: false,
     }
 }
 
@@ -77,7 +83,7 @@ struct Change<'c> {
     head: ConversationRow,
     rights: Rights,
     key: Lookup,
-    hash: u64,
+    hash: RequestHash,
     /// Of the link that it creates; stored with the client key.
     salt: Option<Salt>,
 }
@@ -88,8 +94,9 @@ impl<'c> Change<'c> {
         txn: &mut Txn<'_, R>,
         actor: Option<&'c Actor>,
         client_key: Option<&ClientKey>,
-        hash: u64,
+        hash: impl Into<RequestHash>,
     ) -> Result<Self, Stop> {
+        let hash: RequestHash = hash.into();
         let actor = actor.ok_or(Reason::Malformed)?;
         let (entity, head) = load(txn)?;
         let key = keys::find(txn, &entity, actor, client_key, hash)?;

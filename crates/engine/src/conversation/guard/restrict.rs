@@ -8,13 +8,14 @@ use stentor_proto::{
     v1::{AccessChange, Refusal, Relation, Restriction, Role},
 };
 
-use super::{Change, ends};
+use super::{Change, ends, hands_over};
 use crate::{
     apply::Txn,
     command,
     conversation::{
         change_participant::{Subject, judge_remove, write},
         prefetch_actor,
+        schedule::Queue,
     },
     dedup::client_id as keys,
     effect::Outcome,
@@ -22,7 +23,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor, check_client_key, id},
     rights,
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
     state,
 };
 
@@ -54,7 +55,10 @@ impl Operation for Restrict {
         let hash = keys::hash_of_access(7, &asked);
         let change = Change::begin(txn, self.actor.as_ref(), self.client_key.as_ref(), hash)?;
         let subject = Subject::read(txn, &change.entity, command::text(&self.user), &change.head)?;
-        change.rights.may_rule(subject.role.unwrap_or(Role::Reader), txn.ctx.shown())?;
+        let unmutes_other = self.lift && self.restriction() == Restriction::Mute && change.actor.user != self.user;
+        if !(unmutes_other && hands_over(txn, &change.rights)) {
+            change.rights.may_rule(subject.role.unwrap_or(Role::Reader), txn.ctx.shown())?;
+        }
         if change.actor.user == self.user {
             return Err(Reason::PermissionDenied.into());
         }
@@ -80,6 +84,9 @@ fn mute<R: Rows>(
 ) -> Result<Outcome, Stop> {
     if subject.role.is_none() && !restrict.lift {
         return Err(Reason::NotAParticipant.into());
+    }
+    if let Some(role) = subject.role.filter(|_| txn.ctx.level >= LEVEL_5 && until_ms == rights::NEVER) {
+        judge_remove(&change.head, role)?;
     }
     let key = change.entity.participant(command::text(&restrict.user));
     let Some(before_ms) = state::read::<ParticipantRow>(txn.rows, &key)?.map(|row| row.muted_until_ms) else {
@@ -110,7 +117,13 @@ fn ban<R: Rows>(
     if let Some(role) = is_in {
         judge_remove(&change.head, role)?;
     }
+    let has_queue = txn.ctx.level >= LEVEL_5 && change.head.due && !restrict.lift;
+    let queue = has_queue.then(|| Queue::read(txn, &change.entity, user)).transpose()?;
     let insert = change.admit(txn)?;
+    if let Some(mut queue) = queue {
+        queue.fail_all(Reason::Banned);
+        queue.write(txn, &change.entity)?;
+    }
     // Neither an old ban nor what he has asked outlives this.
     subject.gate.open(txn, &change.entity, user);
     if !restrict.lift {

@@ -12,7 +12,7 @@ use crate::{
     apply::Txn,
     command,
     conversation::{prefetch_actor, public},
-    dedup::client_id as keys,
+    dedup::request,
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
@@ -53,7 +53,7 @@ impl Operation for SetPermissions {
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let asked = self.permissions.unwrap_or_default();
-        let hash = keys::hash_of_access(6, &asked);
+        let hash = request::set_permissions(self);
         let mut change = Change::begin(txn, self.actor.as_ref(), self.client_key.as_ref(), hash)?;
         let row = if change.head.ruled {
             state::read::<AccessRow>(txn.rows, &change.entity.access())?.copied()

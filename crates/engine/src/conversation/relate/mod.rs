@@ -4,6 +4,7 @@
 pub(super) mod beside;
 pub(super) mod deletion;
 mod edit;
+mod moderate;
 mod pin;
 pub mod poll;
 mod reaction;
@@ -18,7 +19,10 @@ use stentor_proto::{
 };
 
 use self::beside::{Also, Beside};
-use super::{accepted, client_id, erase, extras, guard::rights_of, load, next_header, prefetch_actor, send::crc_of};
+use super::{
+    accepted, client_id, erase, extras, guard::rights_of, load, mentions::Mentioned, next_header, prefetch_actor,
+    send::crc_of,
+};
 use crate::{
     access::{self, View},
     apply::{ApplyError, Txn},
@@ -61,6 +65,8 @@ struct By {
     admin: bool,
     rights: Rights,
     now: StampMs,
+    /// The event may be hidden from the user.
+    unpins_hidden: bool,
 }
 
 fn kind(relation: i32) -> Option<&'static dyn Kind> {
@@ -88,7 +94,9 @@ impl Operation for Relate {
     const SINCE: ApplyLevel = ApplyLevel(4);
 
     fn since(&self) -> ApplyLevel {
-        if self.fields.is_empty() && self.needs_role == 0 { Self::SINCE } else { LEVEL_5 }
+        let has_version = self.edited_seq.is_some() || self.expect_edited_seq.is_some() || self.keeps_poll;
+        let has_extras = !self.fields.is_empty() || self.needs_role != 0;
+        if has_version || has_extras || !self.user.is_empty() { LEVEL_5 } else { Self::SINCE }
     }
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
@@ -97,6 +105,7 @@ impl Operation for Relate {
         if self.relation() != Relation::Edit && !(self.entities.is_empty() && self.fields.is_empty()) {
             return Err(Reason::Malformed.into());
         }
+        moderate::check(self)?;
         kind(self.relation).ok_or(Reason::Malformed)?.check(self, rules)
     }
 
@@ -109,7 +118,7 @@ impl Operation for Relate {
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let (actor, kind) = self.actor.as_ref().zip(kind(self.relation)).ok_or(Reason::Malformed)?;
         let (entity, head) = load(txn)?;
-        let hash = keys::hash_of_relate(self);
+        let hash = crate::dedup::request::relate(self);
         let client_key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match client_key.known {
             Known::First { seq: Seq(0), .. } => return Ok(Outcome::Done),
@@ -121,7 +130,8 @@ impl Operation for Relate {
         }
         let view = view(txn, &entity, actor, &head)?;
         let rights = rights_of(txn, &entity, actor, &head)?;
-        let by = By { user: actor.user.clone(), admin: actor.admin, rights, now: txn.ctx.shown() };
+        let unpins_hidden = moderate::may_unpin_hidden(txn, &entity, self, &rights)?;
+        let by = By { user: actor.user.clone(), admin: actor.admin, rights, now: txn.ctx.shown(), unpins_hidden };
         allowed(kind, self, &by, &view)?;
         extras::may_mention(self.needs_role, by.rights.role(), &head)?;
         let is_erased = head.erased && erase::is_erased(txn, &entity, Seq(self.seq))?;
@@ -131,6 +141,8 @@ impl Operation for Relate {
         }
         let mut related =
             state::read::<RelatedRow>(txn.rows, &entity.related(Seq(self.seq)))?.cloned().unwrap_or_default();
+        poll::check_version(self, &related, txn.ctx.level)?;
+        let mentioned = Mentioned::of_edit(txn, &entity, self)?;
         let also = kind.count(&mut related, self, head.next_seq)?.filter(|_| !is_erased);
         let seq = Seq(if also.is_some() { head.next_seq } else { 0 });
         let beside = also.map(|also| Beside::read(txn, &entity, also, self.seq)).transpose()?;
@@ -139,6 +151,9 @@ impl Operation for Relate {
         }
         let Some(beside) = beside else { return Ok(Outcome::Done) };
         write(self, txn, &entity, &head, (related, beside))?;
+        if mentioned.write(txn, &entity) {
+            state::change::<ConversationRow>(txn.rows, &entity.head())?.mentions = true;
+        }
         Ok(accepted(txn, seq, head.version))
     }
 
@@ -180,8 +195,11 @@ fn allowed(kind: &dyn Kind, relate: &Relate, by: &By, view: &View) -> Result<(),
         Relation::ReactionAdded | Relation::ReactionRemoved | Relation::Voted => true,
         _ => !relate.author.is_empty(),
     };
-    if !is_read || !view.sees(Seq(relate.seq)) {
+    if (!is_read || !view.sees(Seq(relate.seq))) && !by.unpins_hidden {
         return Err(Reason::UnknownEvent.into());
+    }
+    if moderate::other_user(relate).is_some() {
+        by.rights.may(Permission::DeleteMessages, by.now)?;
     }
     kind.may(relate, by)
 }
@@ -200,6 +218,7 @@ fn write<R: Rows>(
         content_type: relate.content_type.clone(),
         relation: relate.relation,
         about_seq: relate.seq,
+        subject: moderate::other_user(relate).cloned().unwrap_or_default(),
         reaction: relate.reaction.clone(),
         choices: relate.choices.clone(),
         entities: relate.entities.clone(),
@@ -241,6 +260,7 @@ pub fn recount(related: &mut RelatedRow, event: &EventHeader, body: &Bytes) {
     let actor = Actor { user: event.sender.clone(), ..Actor::default() };
     let relate = Relate {
         actor: Some(actor),
+        user: event.subject.clone(),
         seq: event.about_seq,
         relation: event.relation,
         reaction: event.reaction.clone(),

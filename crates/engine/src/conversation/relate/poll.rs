@@ -3,13 +3,17 @@
 
 use bytes::Bytes;
 use stentor_proto::{
+    ids::ApplyLevel,
     internal::{PollRules, Relate, RelatedRow, VoteRow},
     reason::Reason,
-    v1::{Permission, Refusal, Role},
+    v1::{Permission, Refusal, Relation, Role},
 };
 
 use super::{Also, By, Kind};
-use crate::{rights::Denied, rules::Rules};
+use crate::{
+    rights::Denied,
+    rules::{LEVEL_5, Rules},
+};
 
 /// Options of a poll. This and the next are frozen: another value needs a new apply level.
 pub const OPTIONS: u32 = crate::entities::POLL_OPTIONS;
@@ -18,6 +22,24 @@ const VOTES: usize = 20_000;
 
 pub(super) struct Vote;
 pub(super) struct End;
+
+/// Keeps the meaning of votes, from level 5 on: a poll with votes cannot change, and a vote counts only for the version that
+/// its voter and its proposer have read.
+pub(super) fn check_version(relate: &Relate, row: &RelatedRow, level: ApplyLevel) -> Result<(), Reason> {
+    #[cfg(feature = "planted")]
+    if crate::planted::is_planted(crate::planted::Bug::EditIgnoresVotes) && relate.relation() == Relation::Edit {
+        return Ok(());
+    }
+    let keeps_poll = relate.keeps_poll && relate.edited_seq == Some(row.edited_seq);
+    let is_outdated =
+        [relate.edited_seq, relate.expect_edited_seq].into_iter().flatten().any(|seq| seq != row.edited_seq);
+    match relate.relation() {
+        _ if level < LEVEL_5 => Ok(()),
+        Relation::Edit if !row.votes.is_empty() && !keeps_poll => Err(Reason::PollHasVotes),
+        Relation::Voted if is_outdated && !relate.choices.is_empty() => Err(Reason::PollChanged),
+        _ => Ok(()),
+    }
+}
 
 impl Kind for Vote {
     fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Refusal> {
@@ -46,7 +68,7 @@ impl Kind for Vote {
         if row.poll_ended_seq > 0 {
             return Err(Reason::PollEnded);
         }
-        let user = relate.actor.as_ref().map_or(&[][..], |actor| &actor.user);
+        let user = super::moderate::user(relate);
         let is_as_before = |(place, votes): (usize, &VoteRow)| {
             votes.users.iter().any(|voter| voter == user) == relate.choices.contains(&(place as u32))
         };

@@ -7,7 +7,7 @@ use stentor_proto::{
     v1::{Permission, Refusal},
 };
 
-use super::{Also, Kind};
+use super::{Also, Kind, moderate::user};
 use crate::{rules::Rules, state};
 
 /// Bytes of a reaction. These three are frozen: another value needs a new apply level.
@@ -80,8 +80,4 @@ fn check(relate: &Relate) -> Result<(), Refusal> {
     let good = !text.is_empty() && text.len() <= BYTES && !text.chars().any(char::is_control);
     let expected = || format!("1 to {BYTES} bytes without control characters");
     if good { Ok(()) } else { Err(Reason::BadReaction.invalid("reaction", quoted(&relate.reaction), expected())) }
-}
-
-fn user(relate: &Relate) -> &[u8] {
-    relate.actor.as_ref().map_or(&[], |actor| &actor.user)
 }
