@@ -92,6 +92,7 @@ impl Forwarder {
             | In::Head(_)
             | In::Signal(_)
             | In::Received(_)
+            | In::ReadMoved(_)
             | In::Expired(_) => return,
         };
         let waiting = self.state.lock().pending.remove(&id);
