@@ -41,6 +41,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.v1.Event.erasure")
         .boxed(".stentor.v1.Conversation.details")
         .boxed(".stentor.internal.v1.LookupDone.result.user_data")
+        .boxed(".stentor.internal.v1.LookupDone.result.social")
         .boxed(".stentor.internal.v1.LookupDone.result.show")
         .boxed(".stentor.internal.v1.PutAppConfig.config")
         // The transport crate owns sockets; generated clients take any tower service.

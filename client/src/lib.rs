@@ -32,6 +32,7 @@ mod access;
 mod builder;
 mod client;
 mod connection;
+mod contacts;
 pub mod content;
 mod conversations;
 mod cursors;

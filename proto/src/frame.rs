@@ -131,6 +131,7 @@ frames!(
         Received = 194,
         ViewChanged = 200,
         Expired = 210,
+        ContactsChanged = 213,
     }
 );
 

@@ -124,8 +124,6 @@ reasons! {
     BadProfile = 100, "BAD_PROFILE", false, "a part of the profile is invalid, or the profile would exceed 64 `fields` or 32 KiB";
     TooManyBlocks = 101, "TOO_MANY_BLOCKS", false, "the user has reached the limit of 10,000 blocked users";
     TooManySaved = 102, "TOO_MANY_SAVED", false, "the user has reached the limit of 500 saved messages in this conversation";
-    TooManyDeleted = 160, "TOO_MANY_DELETED", false, "the user has deleted 1,000 messages for themselves in this conversation, which is the limit; clearing it makes room";
-    DeletionUnderWay = 161, "DELETION_UNDER_WAY", true, "a conversation with this id is still being deleted; try again shortly";
     UnknownKey = 110, "UNKNOWN_KEY", true, "the token's `kid` is unknown, and the app's keys are being fetched";
     OperatorOnly = 120, "OPERATOR_ONLY", false, "only the cluster's operator may do this";
     UserSuspended = 121, "USER_SUSPENDED", false, "the user is suspended";
@@ -134,10 +132,18 @@ reasons! {
     TooManyConnections = 130, "TOO_MANY_CONNECTIONS", true, "the user or the app has reached its limit of connections at this gateway";
     StorageQuota = 131, "STORAGE_QUOTA", true, "the app has reached its storage quota; new data is refused until there is space";
     DeviceSignedOut = 132, "DEVICE_SIGNED_OUT", false, "this device was signed out because the user signed in on another device of its kind";
+    NotAContact = 135, "NOT_A_CONTACT", false, "the app's policy allows this only between contacts";
+    TooManyContacts = 136, "TOO_MANY_CONTACTS", false, "the user has reached the limit of 5,000 contacts and outgoing requests";
+    UnknownRequest = 137, "UNKNOWN_REQUEST", false, "there is no such contact request or message request";
+    UnknownInvitation = 138, "UNKNOWN_INVITATION", false, "there is no such invitation, or it has lapsed";
+    TooManyInvitations = 139, "TOO_MANY_INVITATIONS", false, "the user has reached the limit of 2,000 unanswered invitations in this conversation";
+    MessageRequestPending = 140, "MESSAGE_REQUEST_PENDING", false, "the recipient has not accepted the message request, which allows 3 messages and nothing else";
     RecipientErased = 150, "RECIPIENT_ERASED", false, "the other user of the direct conversation was erased; create it again to reach a new user with that id";
     PollHasVotes = 155, "POLL_HAS_VOTES", false, "the poll has votes, so its question, options and rules cannot change";
     PollChanged = 156, "POLL_CHANGED", false, "the poll was edited meanwhile; read it and vote again";
     CancelledByModerator = 157, "CANCELLED_BY_MODERATOR", false, "a moderator cancelled the scheduled message";
+    TooManyDeleted = 160, "TOO_MANY_DELETED", false, "the user has deleted 1,000 messages for themselves in this conversation, which is the limit; clearing it makes room";
+    DeletionUnderWay = 161, "DELETION_UNDER_WAY", true, "a conversation with this id is still being deleted; try again shortly";
     BadFields = 170, "BAD_FIELDS", false, "a custom field is invalid, or there are more than 32, or more than 2 KiB of `fields` and `entities`";
     MentionDenied = 171, "MENTION_DENIED", false, "the app's policy does not allow the user's role to mention everybody";
     GuestReadOnly = 172, "GUEST_READ_ONLY", false, "a guest can only list, show and read public conversations";

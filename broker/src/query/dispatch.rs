@@ -161,6 +161,7 @@ pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, at: Circumstan
         What::Hold(query) => Done::Hold(Box::pin(run(cx, None, query)).await?),
         What::AppData(query) => Done::AppData(Box::pin(run(cx, None, query)).await?),
         What::Presence(query) => Done::Presence(run(cx, None, query).await?),
+        What::Social(query) => Done::Social(Box::pin(run(cx, None, query)).await?.into()),
         What::UserData(query) => Done::UserData(Box::pin(run(cx, None, query)).await?.into()),
         what => {
             let (path, request, done) = released_lookups::query(what).ok_or(Reason::Malformed)?;

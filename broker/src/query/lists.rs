@@ -66,8 +66,10 @@ impl Query for ListRequest {
             user_seq: row.user_seq,
             view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), cx.now.0)),
         };
+        let conversations = listed.into_iter().map(state).collect();
         Ok(UserState {
-            conversations: listed.into_iter().map(state).collect(),
+            conversations,
+            contacts: super::contacts::versions(cx, &user).await?,
             next,
             head,
             session_no,
@@ -116,7 +118,8 @@ async fn page(
             let Row::UserConversation(row) = row else { return Err(Reason::Internal.into()) };
             let is_news = lookup.changed_after == 0 || row.user_seq > lookup.changed_after;
             let is_archived = row.view.as_ref().is_some_and(|view| view.archived);
-            if is_news && list.archived.is_none_or(|wanted| wanted == is_archived) {
+            let is_wanted = list.request.is_none_or(|wanted| user::is_listed_as_request(row.view.as_ref(), wanted));
+            if is_news && is_wanted && list.archived.is_none_or(|wanted| wanted == is_archived) {
                 found.push((sub(&key)?, *row));
             }
             if found.len() == limit {

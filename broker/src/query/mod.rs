@@ -6,6 +6,7 @@
 
 mod access;
 mod app_data;
+mod contacts;
 mod deleted;
 mod details;
 mod devices;
@@ -15,6 +16,7 @@ mod erased_messages;
 pub(crate) mod filtered;
 mod hold;
 mod inbox;
+mod invitations;
 mod lists;
 mod paging;
 mod participants;
@@ -28,6 +30,7 @@ mod related;
 mod scheduled;
 pub(crate) mod screen;
 mod signal;
+mod social;
 mod threads;
 mod unread;
 mod user_data;
@@ -66,6 +69,7 @@ public_queries! {
     conversations::Explain,
     conversations::ListApplicants,
     conversations::ListBans,
+    conversations::ListInvited,
     conversations::ListLinks,
     conversations::ListParticipants,
     conversations::ListPublic,
@@ -79,6 +83,7 @@ public_queries! {
     messages::Signal,
     users::GetProfiles,
     users::ListBlocked,
+    users::ListContacts,
     users::ListDevices,
 }
 

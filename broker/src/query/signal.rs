@@ -3,7 +3,7 @@
 
 use stentor_proto::{
     internal,
-    v1::{Permission, Signal, SignalResponse, Signaled},
+    v1::{Signal, SignalResponse, Signaled},
 };
 
 use super::{Context, Query, access::Standing, reader::NotRead};
@@ -13,7 +13,7 @@ impl Query for Signal {
     type Access = Standing;
 
     async fn run(&self, cx: Context<'_>, caller: Standing) -> Result<Self::Response, NotRead> {
-        caller.rights.may(Permission::Send, cx.now).map_err(|denied| NotRead::Refused(denied.refusal()))?;
+        caller.rights.may_signal(cx.now).map_err(|denied| NotRead::Refused(denied.refusal()))?;
         let signaled = Signaled {
             conversation: self.conversation.clone(),
             user: cx.lookup.user.clone(),

@@ -182,6 +182,9 @@ impl Search<'_> {
     }
 
     async fn own_rows(&self, place: &ErasurePlace) -> Result<UserData, NotRead> {
+        if let Some(command) = super::contacts::erasure_step(self.hosted, &self.app, &self.user).await? {
+            return Ok(UserData { command, next: Some(place.clone()), ..UserData::default() });
+        }
         let user = Entity::user(self.app.as_str(), self.user.as_str());
         let after = place.row.as_ref().and_then(|row| user.named(row));
         let rows = self.hosted.reader.scan(user.as_bytes(), after.as_ref(), AT_ONCE).await?;

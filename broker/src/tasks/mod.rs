@@ -1,7 +1,9 @@
 //! Background work that a shard's leader does for that shard.
 
 mod batch;
+mod contacts;
 pub(crate) mod eviction;
+mod invitations;
 mod outbox;
 mod purge;
 pub(crate) mod retention;

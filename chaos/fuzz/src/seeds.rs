@@ -134,6 +134,9 @@ pub fn commands() -> Vec<Command> {
     let all = [
         ("a", "c", group()),
         ("a", direct_id.as_str(), direct),
+        ("a", "i", invitations()),
+        ("a", "direct/ann/cat", message_request()),
+        ("a", "cat", contacts()),
         ("a", "r", restored),
         ("a", "x", removed),
         ("a", "d", deleted),
@@ -241,6 +244,40 @@ fn user() -> Vec<Op> {
         op!(RemoveDevice { device: "d".into() }),
         op!(RestoreUser { rows: vec![restored(Kind::Read, "r", &CursorRow { seq: 2 })] }),
         op!(ForgetUser { rows: vec![name(Kind::Profile, b"")] }),
+    ]
+}
+
+#[rustfmt::skip]
+fn invitations() -> Vec<Op> {
+    let invite = Admission::Invite as i32;
+    vec![
+        op!(Create { actor: actor("ann"), kind: 2, participants: vec!["bob".into()], admissions: [("bob".into(), invite)].into() }),
+        op!(InvitationDelivered { user: "bob".into(), version: 1 }),
+        op!(ChangeInvitation { actor: actor("bob"), user: "bob".into(), accept: true }),
+        op!(ChangeParticipant { actor: actor("ann"), user: "cat".into(), change: 1, admission: invite }),
+        op!(ChangeInvitation { actor: actor("ann"), user: "cat".into() }),
+    ]
+}
+
+#[rustfmt::skip]
+fn message_request() -> Vec<Op> {
+    let admissions = [("cat".into(), Admission::Invite as i32)].into();
+    vec![
+        op!(Create { actor: actor("ann"), kind: 1, participants: vec!["cat".into()], admissions: admissions }),
+        op!(AcceptRequest { actor: actor("cat") }),
+    ]
+}
+
+#[rustfmt::skip]
+fn contacts() -> Vec<Op> {
+    vec![
+        op!(SyncContact { user: "ann".into(), version: 1, own: 1 }),
+        op!(ChangeContact { users: vec!["ann".into()], step: change_contact::Step::Accept as i32 }),
+        op!(ContactSynced { user: "ann".into(), version: 1 }),
+        op!(NoteInvitation { conversation: "i".into(), inviter: "ann".into(), version: 1 }),
+        op!(UserConversation { conversation: "direct/ann/cat".into(), seq: 2, request: true }),
+        op!(DeclineRequest { conversation: "direct/ann/cat".into() }),
+        op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Cat".into()) })), backend_fields: vec!["@name".into()] }),
     ]
 }
 

@@ -67,7 +67,7 @@ async fn a_create_is_the_same_create_when_it_goes_again() {
         let (asked, again) = peer.request().await;
         assert_eq!(first, again);
         assert!(matches!(again, Call::Create(c) if !c.client_id.is_empty() && c.first_try_ms > 0));
-        let created = v1::CreateResponse { conversation: "c".into(), seq: 2, repeat: true };
+        let created = v1::CreateResponse { conversation: "c".into(), seq: 2, repeat: true, ..Default::default() };
         peer.respond(asked, response::Result::Create(created)).await;
         peer
     };
@@ -151,7 +151,7 @@ async fn a_keyed_call_is_repeated_over_a_reconnect_with_the_same_key() {
         let (mut peer, _) = gateway.welcome().await;
         let (id, second) = peer.request().await;
         assert_eq!(second, first);
-        let created = v1::CreateResponse { conversation: "c".into(), seq: 1, repeat: true };
+        let created = v1::CreateResponse { conversation: "c".into(), seq: 1, repeat: true, ..Default::default() };
         peer.respond(id, response::Result::Create(created)).await;
         peer
     });

@@ -92,6 +92,20 @@ export class Client extends Core {
   readonly block = this.#wrap(Users.method.block);
   /** A page of blocked users. */
   readonly listBlocked = this.#wrap(Users.method.listBlocked);
+  /** Asks a user to become a contact. */
+  readonly requestContact = this.#wrap(Users.method.requestContact);
+  /** Accepts or declines a contact request. */
+  readonly answerContact = this.#wrap(Users.method.answerContact);
+  /** Ends a contact, or withdraws a request. */
+  readonly removeContact = this.#wrap(Users.method.removeContact);
+  /** A page of contacts and pending requests. */
+  readonly listContacts = this.#wrap(Users.method.listContacts);
+  /** A page of the user's invitations to groups and channels. */
+  readonly listInvitations = this.#wrap(Users.method.listInvitations);
+  /** Accepts or declines an invitation. */
+  readonly answerInvitation = this.#wrap(Conversations.method.answerInvitation);
+  /** Accepts or declines a message request. */
+  readonly answerMessageRequest = this.#wrap(Conversations.method.answerMessageRequest);
   #typed = { conversation: "", at: 0 };
 
   /** A page of `events`, each with its last edit, its reactions and its count of replies. */

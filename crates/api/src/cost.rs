@@ -47,16 +47,19 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
             writes(changes).and(Meter::Additions, added)
         }
         "Conversations/CreateLink" | "Users/RequestContact" => writes(1).and(Meter::Creations, 1),
-        "Conversations/AddParticipant" | "Conversations/Join" | "Conversations/AnswerApplicant" => {
-            writes(1).and(Meter::Additions, 1)
-        }
+        "Conversations/AddParticipant"
+        | "Conversations/Join"
+        | "Conversations/AnswerInvitation"
+        | "Conversations/AnswerApplicant" => writes(1).and(Meter::Additions, 1),
         // Reading causes these. They must not use up the sends.
         "Users/MoveCursors" | "Messages/ReadThread" => read,
         // Drafts are saved while the user types.
         "Users/SetView" => read.and(Meter::SendBytes, bytes),
-        "Conversations/List" | "Conversations/ListPublic" | "Conversations/Inbox" | "Users/CountUnread" => {
-            Cost::of(Meter::Calls, WIDE_READ)
-        }
+        "Conversations/List"
+        | "Conversations/ListPublic"
+        | "Users/ListInvitations"
+        | "Conversations/Inbox"
+        | "Users/CountUnread" => Cost::of(Meter::Calls, WIDE_READ),
         _ if is_write(path) => writes(1),
         _ => read,
     }

@@ -274,6 +274,7 @@ impl Digest {
             Row::User(user) => Row::from(lasting(user)),
             // Restored blocks are reported to their conversations again.
             Row::Blocked(row) => BlockedRow { told: false, ..row }.into(),
+            Row::Contact(row) => stentor_proto::internal::ContactRow { pending: true, ..row }.into(),
             Row::Device(device) => {
                 self.used_ms = self.used_ms.max(device.used_ms).max(device.registered_ms);
                 Row::Device(device)

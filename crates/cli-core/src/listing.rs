@@ -16,7 +16,7 @@ pub async fn all_conversations(api: &Api, archived: Option<bool>) -> Result<Vec<
     let mut all = Vec::new();
     let mut after = String::new();
     loop {
-        let request = ListRequest { after, limit: PAGE, archived };
+        let request = ListRequest { after, limit: PAGE, archived, ..ListRequest::default() };
         let page = api.call::<conversations::List>(request).await?;
         all.extend(page.conversations);
         after = page.next;

@@ -37,11 +37,15 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
         ConversationVerb::Create { kind, id, participants, history, setup, .. } => {
             let request = with_setup(create_request(kind, id, participants, history)?, setup);
             let answer = api.call::<conversations::Create>(request).await?;
-            output.result(&json!({ "conversation": answer.conversation, "seq": answer.seq }), &answer.conversation)
+            created(output, &answer)
         }
         ConversationVerb::Add { at, participant, role } => {
             let request = participant_request(&at.conversation, &participant, role)?;
             let answer = api.call::<conversations::AddParticipant>(request).await?;
+            if answer.invited {
+                let value = json!({ "conversation": at.conversation, "invited": [&participant] });
+                return output.result(&value, &format!("invited {participant}"));
+            }
             changed(output, &at.conversation, answer, &format!("added {participant}"))
         }
         ConversationVerb::Remove { at, participant } => {
@@ -124,6 +128,18 @@ fn participant_request(conversation: &str, user: &str, role: Option<Role>) -> Re
         role: role.into(),
         ..Default::default()
     })
+}
+
+fn created(output: Output, answer: &v1::CreateResponse) -> Result<(), Failure> {
+    let mut value = json!({ "conversation": answer.conversation, "seq": answer.seq });
+    let mut text = answer.conversation.clone();
+    for (key, words, users) in [("invited", "invited", &answer.invited), ("left_out", "left out", &answer.left_out)] {
+        if !users.is_empty() {
+            value[key] = json!(users);
+            text = format!("{text}\n{words}: {}", one_line(&users.join(", ")));
+        }
+    }
+    output.result(&value, &text)
 }
 
 fn changed(output: Output, conversation: &str, answer: v1::ParticipantResponse, what: &str) -> Result<(), Failure> {

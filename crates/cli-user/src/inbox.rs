@@ -41,14 +41,16 @@ pub(crate) async fn run(args: InboxArgs, output: Output) -> Result<(), Failure> 
     let api = Api::new(&context::api(&args.context)?)?;
     if args.count {
         let total = api.call::<users::CountUnread>(CountUnreadRequest {}).await?;
-        let UnreadTotal { conversations, messages, more_messages } = total;
+        let UnreadTotal { conversations, messages, more_messages, .. } = total;
         let value = json!({ "conversations": conversations, "messages": messages, "more_messages": more_messages });
         return output.result(&value, &total_line(total));
     }
     let (mut entries, mut after) = (Vec::new(), String::new());
     let total = loop {
         let limit = args.limit.saturating_sub(entries.len() as u32);
-        let page = api.call::<conversations::Inbox>(InboxRequest { after, limit, archived: args.archived }).await?;
+        let page = api
+            .call::<conversations::Inbox>(InboxRequest { after, limit, archived: args.archived, requests: false })
+            .await?;
         entries.extend(page.entries);
         if page.next.is_empty() || entries.len() >= args.limit as usize {
             break page.unread.unwrap_or_default();
@@ -62,7 +64,7 @@ pub(crate) async fn run(args: InboxArgs, output: Output) -> Result<(), Failure> 
     output.text(&total_line(total))
 }
 
-fn total_line(UnreadTotal { conversations, messages, more_messages }: UnreadTotal) -> String {
+fn total_line(UnreadTotal { conversations, messages, more_messages, .. }: UnreadTotal) -> String {
     format!(
         "unread conversations: {conversations}, messages: {messages}{}",
         if more_messages { " or more" } else { "" }

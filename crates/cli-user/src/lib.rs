@@ -2,6 +2,7 @@
 
 mod access;
 pub mod canary;
+mod contact;
 mod conversation;
 mod history;
 mod inbox;
@@ -16,6 +17,7 @@ use clap::Subcommand;
 use stentor_cli_core::{VerbFuture, output::Output};
 
 use crate::{
+    contact::args::{ContactVerb, InvitationVerb, RequestVerb},
     conversation::args::ConversationVerb,
     history::HistoryArgs,
     inbox::InboxArgs,
@@ -50,6 +52,15 @@ pub enum UserVerb {
     Profile(ProfileVerb),
     /// Block a user, or list who is blocked
     Block(BlockArgs),
+    /// Request, accept, remove and list contacts
+    #[command(subcommand)]
+    Contact(ContactVerb),
+    /// List and answer invitations to groups and channels
+    #[command(subcommand)]
+    Invitation(InvitationVerb),
+    /// List and answer message requests
+    #[command(subcommand)]
+    Request(RequestVerb),
 }
 
 /// Runs the command.
@@ -64,5 +75,8 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::Presence(args) => Box::pin(presence::run(args, output)),
         UserVerb::Profile(verb) => Box::pin(profile::run(verb, output)),
         UserVerb::Block(args) => Box::pin(profile::block(args, output)),
+        UserVerb::Contact(verb) => Box::pin(contact::contacts(verb, output)),
+        UserVerb::Invitation(verb) => Box::pin(contact::invitations(verb, output)),
+        UserVerb::Request(verb) => Box::pin(contact::requests(verb, output)),
     }
 }

@@ -59,6 +59,7 @@ pub(crate) fn value(view: &ConversationView) -> Value {
 /// For people; `None` if there is nothing to say.
 pub(crate) fn line(view: &ConversationView) -> Option<String> {
     let mut said = Vec::new();
+    said.extend(view.request.then(|| "message request".into()));
     if view.favourite > 0 {
         said.push(format!("favourite {}", view.favourite));
     }

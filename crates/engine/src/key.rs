@@ -180,6 +180,11 @@ impl Entity {
         self.key(Kind::Links, &[])
     }
 
+    /// A user's invitation.
+    pub fn invitation(&self, user: &str) -> RowKey {
+        self.key(Kind::Invitation, &[user.as_bytes()])
+    }
+
     /// Whether a user has asked to join.
     pub fn applicant(&self, user: &str) -> RowKey {
         self.key(Kind::Applicant, &[user.as_bytes()])

@@ -275,6 +275,8 @@ row_kinds! {
     0x14 Unopened: Unopened(UnopenedRow),                          4 Empty     Scan(5)   Stale   Rows     Put;
     /// Receipt counts of a channel.
     0x15 Tally: Tally(TallyRow),                                   4 Empty     NoName    Stale   Rows     Put;
+    /// An invitation, with who sent it. Sub key: the invitee.
+    0x17 Invitation: Invitation(InvitationRow),                    5 User      Scan(12)  Stale   Rows     Put;
     /// The index of a user's scheduled messages.
     0x1a Scheduled: Scheduled(ScheduledRow),                       5 User      ByKey(6)  Never   Rows     Put;
     /// The join links that have counted a user.
@@ -299,6 +301,12 @@ row_kinds! {
     0x28 Blocked: Blocked(BlockedRow),                             4 Id        Owned     Never   Rows     IfAbsent;
     /// The user's signed-in devices, and the overflow of a full conversation list.
     0x2b UserLimits: UserLimits(UserLimitsRow),                    5 Empty     Owned     Never   Rows     IfAbsent;
+    /// The counters of the user's contacts and invitations.
+    0x2c Social: Social(SocialRow),                                5 Empty     Owned     Never   Rows     IfAbsent;
+    /// The user's side of a contact or a contact request. Sub key: the other user.
+    0x2d Contact: Contact(ContactRow),                             5 Id        Owned     Never   Rows     IfAbsent;
+    /// The index of the user's invitations.
+    0x2e Invitations: Invitations(InvitationsRow),                 5 Empty     Owned     Never   Rows     IfAbsent;
     /// Cluster id, apply level and gossip keys.
     0x41 Cluster: Cluster(ClusterRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// An app's signing keys. Sub key: app.

@@ -64,6 +64,10 @@ pub const SIGNALS_BYTES: usize = 64 * 1024;
 pub const SIGNAL_RIGHTS: usize = 8;
 /// How long that permission is cached: a demoted writer can still signal for this long.
 pub const SIGNAL_RIGHT_MS: u64 = 60_000;
+/// The same in a direct conversation, where a block must stop signals soon.
+pub const DIRECT_SIGNAL_RIGHT_MS: u64 = 1_000;
+/// Signals of a direct conversation that wait while that permission is renewed.
+pub const SIGNALS_WAITING: usize = 16;
 /// Conversations of one session: as many as a `Resume` frame can name.
 pub const SESSION_SUBSCRIPTIONS: usize = 10_000;
 /// Further conversations that a device can use while it follows all of its user's.

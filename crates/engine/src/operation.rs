@@ -189,6 +189,8 @@ operations! {
     SetRestoreState
     Receive
     SetView UpdateProfile Block BlockTold Blocked
+    ChangeContact SyncContact ContactSynced
+    ChangeInvitation InvitationDelivered NoteInvitation AcceptRequest DeclineRequest
     SetPermissions Restrict ChangeLink Join
     RemoveConversation RemoveApp
     DeleteConversation Clear Purge DeleteForMe

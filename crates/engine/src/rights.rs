@@ -3,7 +3,7 @@
 
 use stentor_proto::{
     ids::{ApplyLevel, SendNo, StampMs},
-    internal::{AccessRow, ConversationRow, ParticipantRow},
+    internal::{AccessRow, ConversationRow, ParticipantRow, RequestSide},
     reason::Reason,
     v1::{Conversation, ConversationKind, ExplainResponse, Explanation, Permission, Permissions, Refusal, Role},
 };
@@ -80,7 +80,7 @@ pub fn writes(shown: &Conversation) -> bool {
     let set = shown.permissions.as_ref().map_or(Role::Unspecified, |permissions| permissions.send());
     // A broker of the first release does not tell.
     let needed = if set == Role::Unspecified { Role::Writer } else { set };
-    shown.role() >= needed && !shown.muted
+    shown.role() >= needed && !shown.muted && !shown.request_pending
 }
 
 /// Whether somebody with this ban may come in; 0: he has none.
@@ -100,6 +100,10 @@ pub struct Rights {
     set: Permissions,
     /// One of the two of a direct conversation blocks the other.
     blocked: bool,
+    /// For the sender of a pending message request: how many messages are left.
+    request_messages: Option<u64>,
+    /// The user is the sender or the recipient of a pending message request.
+    is_request: bool,
 }
 
 impl Rights {
@@ -113,7 +117,10 @@ impl Rights {
         let (muted_until_ms, sent_ms) = participant.map_or((0, 0), |row| (row.muted_until_ms, row.sent_ms));
         let set = access.and_then(|row| row.permissions).unwrap_or_default();
         let (kind, role, blocked) = (head.kind(), participant.and_then(access::role), head.blocked);
-        Self { kind, admin, role, muted_until_ms, sent_ms, set, blocked }
+        let sender = participant.filter(|row| !admin && row.request() == RequestSide::Sender);
+        let request_messages = sender.map(|row| u64::from(row.request_limit).saturating_sub(head.messages));
+        let is_request = !admin && participant.is_some_and(|row| row.request() != RequestSide::None);
+        Self { is_request, kind, admin, role, muted_until_ms, sent_ms, set, blocked, request_messages }
     }
 
     /// His role; an admin token has an owner's.
@@ -166,8 +173,20 @@ impl Rights {
     pub fn may(&self, permission: Permission, now: StampMs) -> Result<(), Denied> {
         self.check_voice(now)?;
         let is_kept_out = self.blocked && !self.admin;
+        if self.request_messages.is_some_and(|left| left == 0 || permission != Permission::Send) {
+            return Err(Reason::MessageRequestPending.into());
+        }
         let may = self.role() >= Some(self.needed(permission)) && !is_kept_out;
         if may { Ok(()) } else { Err(Reason::PermissionDenied.into()) }
+    }
+
+    /// Whether the user may send a signal.
+    ///
+    /// # Errors
+    /// As [`Self::may`], and `MESSAGE_REQUEST_PENDING` for both users of a request.
+    pub fn may_signal(&self, now: StampMs) -> Result<(), Denied> {
+        self.may(Permission::Send, now)?;
+        if self.is_request { Err(Reason::MessageRequestPending.into()) } else { Ok(()) }
     }
 
     /// Whether he may send a message now.
@@ -190,6 +209,7 @@ impl Rights {
 
     /// Notes that he has sent a message; whether that counts for the next one.
     pub(crate) fn has_sent(&mut self, now: StampMs) -> bool {
+        self.request_messages = self.request_messages.map(|left| left.saturating_sub(1));
         let counts = self.slow_ms().is_some();
         if counts {
             self.sent_ms = now.0;

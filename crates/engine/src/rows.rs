@@ -120,6 +120,9 @@ impl Row {
             Self::Device(row) => small(&[row.session_no]),
             Self::UserConversation(row) => small(&[row.seq, row.user_seq]),
             Self::Blocked(row) => small(&[row.seq]),
+            Self::Invitation(row) => small(&[row.version]),
+            Self::Social(row) => small(&[row.clock]),
+            Self::Contact(row) => small(&[row.version]),
             _ => true,
         }
     }

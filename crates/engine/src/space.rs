@@ -119,6 +119,8 @@ pub fn adds_data(command: &Command) -> bool {
         Some(Op::Schedule(schedule)) => !schedule.cancel,
         Some(Op::ChangeLink(link)) => !link.revoke,
         Some(Op::Join(join)) => !join.refuse,
+        Some(Op::ChangeInvitation(change)) => change.accept,
+        Some(Op::ChangeContact(change)) => crate::user::contact::consents(change.step()),
         Some(Op::SetView(view)) => view.save != 0 || view.draft.as_ref().is_some_and(|draft| !draft.is_empty()),
         _ => false,
     }

@@ -60,7 +60,8 @@ impl Session {
         };
         let page = v1::ListRequest { after: ask.after, limit: limits::LIST_PAGE, ..v1::ListRequest::default() };
         let what = lookup::What::Conversations(page);
-        let lookup = internal::Lookup { changed_after: ask.changed_after, ..self.lookup(shard, what) };
+        let with_contacts = self.streams.contacts.is_some();
+        let lookup = internal::Lookup { changed_after: ask.changed_after, with_contacts, ..self.lookup(shard, what) };
         let ticket = self.ticket(Purpose::Conversations);
         self.core.ask(shard, Frame::Lookup(lookup), ticket);
     }
@@ -93,7 +94,14 @@ impl Session {
     /// Whether the device can be told of all changes of a page now.
     fn has_room_for(&self, page: &internal::UserState) -> bool {
         let resuming = !self.streams.list.is_whole();
-        resuming || !self.is_full() || page.conversations.iter().all(|listed| listed.view.is_none())
+        let has_news =
+            page.conversations.iter().any(|listed| listed.view.is_some()) || self.new_contacts(page).is_some();
+        resuming || !self.is_full() || !has_news
+    }
+
+    /// The versions of the user's contacts and invitations, if the caller wants them and does not have them.
+    fn new_contacts(&self, page: &internal::UserState) -> Option<v1::ContactsChanged> {
+        page.contacts.filter(|_| self.streams.contacts.is_some_and(|sent| sent != page.contacts))
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -103,7 +111,7 @@ impl Session {
     /// How the user keeps a conversation. At the beginning the device reads the list itself; then it only has to know of marks
     /// that reading ends, as far as there is room.
     fn tell_view(&mut self, listed: &internal::UserConversationState, resuming: bool) {
-        let is_wanted = |view: &v1::ConversationView| !resuming || view.unread && !self.is_full();
+        let is_wanted = |view: &v1::ConversationView| !resuming || (view.unread || view.request) && !self.is_full();
         if let Some(view) = listed.view.clone().filter(is_wanted) {
             let conversation = listed.conversation.clone();
             self.out.push(v1::ViewChanged { conversation, view: Some(view) });
@@ -120,6 +128,10 @@ impl Session {
             Ok(Reply::Lookup(Conversations(state))) => {
                 if let Some(reason) = self.is_over(&state) {
                     return self.fatal(reason.refusal());
+                }
+                if let Some(contacts) = self.new_contacts(&state) {
+                    self.streams.contacts = Some(Some(contacts));
+                    self.out.push(contacts);
                 }
                 if self.becomes_crowded(&state) {
                     let ask = self.streams.list.restart();

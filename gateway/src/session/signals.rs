@@ -4,7 +4,7 @@
 use stentor_engine::{limits, rate::Cost, rights};
 use stentor_proto::{
     Bytes,
-    ids::ConversationId,
+    ids::{ConversationId, DIRECT_PREFIX},
     internal::{Lookup, gateway_frame::Frame, lookup, lookup_done},
     v1::{self, Refusal},
 };
@@ -22,6 +22,9 @@ pub(super) struct Rights {
     until_ms: Vec<(ConversationId, u64)>,
     /// A question is under way; one at a time, and a shard that gives no answer holds up nothing else.
     asking: bool,
+    /// The direct conversation that the question is about, and its further signals. Its right is renewed so often that
+    /// dropping them would break call set-up.
+    waiting: Option<(String, Vec<v1::Signal>)>,
 }
 
 impl Rights {
@@ -34,7 +37,9 @@ impl Rights {
         if self.until_ms.len() >= limits::SIGNAL_RIGHTS {
             self.until_ms.remove(0);
         }
-        self.until_ms.push((conversation, now_ms + limits::SIGNAL_RIGHT_MS));
+        let is_direct = conversation.direct_users().is_some();
+        let lasts_ms = if is_direct { limits::DIRECT_SIGNAL_RIGHT_MS } else { limits::SIGNAL_RIGHT_MS };
+        self.until_ms.push((conversation, now_ms + lasts_ms));
     }
 }
 
@@ -48,6 +53,12 @@ impl Session {
         if self.rights.has(&signal.conversation, self.core.now_ms()) {
             return self.core.signal(place, self.place, self.signaled(signal));
         }
+        if let Some((of, waiting)) = &mut self.rights.waiting
+            && *of == signal.conversation
+            && waiting.len() < limits::SIGNALS_WAITING
+        {
+            return waiting.push(signal);
+        }
         let watched = self.core.watched(place).filter(|_| !self.rights.asking);
         let Some((shard, _)) = watched else { return self.drop_signal() };
         let show = v1::ShowRequest { conversation: signal.conversation.clone(), linearizable: false };
@@ -60,20 +71,25 @@ impl Session {
             ..Default::default()
         });
         self.rights.asking = true;
+        let is_direct = signal.conversation.starts_with(DIRECT_PREFIX);
+        self.rights.waiting = is_direct.then(|| (signal.conversation.clone(), Vec::new()));
         self.core.ask(shard, frame, self.ticket(Purpose::Signal { signal }));
     }
 
     /// The conversation's shard has said what the user is there.
     pub(super) fn signal_answered(&mut self, signal: v1::Signal, result: Result<Reply, Refusal>) {
         self.rights.asking = false;
+        let waiting = self.rights.waiting.take().map(|(_, waiting)| waiting).unwrap_or_default();
         let writes = matches!(&result, Ok(Reply::Lookup(lookup_done::Result::Show(shown))) if rights::writes(shown));
         let (place, id) = (self.reads(&signal.conversation), ConversationId::new(&signal.conversation));
         match (place, id) {
             (Some(place), Ok(id)) if writes => {
                 self.rights.grant(id, self.core.now_ms());
-                self.core.signal(place, self.place, self.signaled(signal));
+                for signal in [signal].into_iter().chain(waiting) {
+                    self.core.signal(place, self.place, self.signaled(signal));
+                }
             }
-            _ => self.drop_signal(),
+            _ => (0..=waiting.len()).for_each(|_| self.drop_signal()),
         }
     }
 

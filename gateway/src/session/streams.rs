@@ -103,6 +103,8 @@ pub(super) struct Streams {
     later: VecDeque<(u64, u32)>,
     pub(super) list: Listing,
     crowd: Option<Box<crowd::Crowd>>,
+    /// Set if the caller has asked for `ContactsChanged`: the last one that was sent, if any.
+    pub(super) contacts: Option<Option<v1::ContactsChanged>>,
     resume: Option<Resume>,
     /// Conversations of the list that have no cursor begin at their heads, as long as the list is new.
     from_head: bool,
@@ -178,6 +180,7 @@ impl Streams {
 impl Session {
     pub(super) fn resume(&mut self, resume: v1::Resume) {
         self.credit.resume(resume.credit_bytes);
+        self.streams.contacts = resume.with_contacts.then_some(None);
         self.streams.resume = Some(Resume { listing: !resume.only_listed, ..Resume::default() });
         for cursor in &resume.delivered {
             self.begin(&cursor.conversation, From::After(Seq(cursor.seq)), true, (0, 0));
@@ -194,6 +197,7 @@ impl Session {
         let only = !request.conversation.is_empty();
         self.streams.resume = Some(Resume { listing: !only, ..Resume::default() });
         self.streams.from_head = request.from_head;
+        self.streams.contacts = request.with_contacts.then_some(None);
         self.streams.left = Some(BTreeMap::new());
         let wanted = |cursor: &&v1::Cursor| !only || cursor.conversation == request.conversation;
         for cursor in request.cursors.iter().filter(wanted) {

@@ -42,6 +42,12 @@ pub(crate) fn subscribe(
     if request.with_read_positions && core.level() < LEVEL_5 {
         return Err(Reason::NotBuilt.with("`withReadPositions` is not available before all brokers are upgraded"));
     }
+    if request.with_contacts && !request.conversation.is_empty() {
+        return Err(Reason::Malformed.with("`withContacts` and `conversation` cannot be combined"));
+    }
+    if request.with_contacts && core.level() < LEVEL_5 {
+        return Err(Reason::NotBuilt.with("`withContacts` needs all brokers to be upgraded"));
+    }
     if core.metrics.sessions.get() >= core.config.limits.connections as i64 {
         return Err(Reason::Overloaded.refusal());
     }
@@ -146,6 +152,9 @@ impl Subscription {
             }
             ServerFrame::Expired(v1::Expired { conversation, first_seq }) => {
                 SubscribeResponse { conversation, first_seq, ..Default::default() }
+            }
+            ServerFrame::ContactsChanged(changed) => {
+                SubscribeResponse { contacts: Some(changed), ..Default::default() }
             }
             ServerFrame::UpToDate(_) => SubscribeResponse { up_to_date: true, ..Default::default() },
             ServerFrame::GoAway(_) => return Err(Reason::Draining.refusal()),

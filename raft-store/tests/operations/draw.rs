@@ -216,7 +216,14 @@ impl Draw {
             (self.actor(id), others)
         };
         let history_full = id == "open";
-        Op::Create(Create { actor, kind: kind.into(), participants, history_full, client_key: self.key(), setup: None })
+        Op::Create(Create {
+            actor,
+            kind: kind.into(),
+            participants,
+            history_full,
+            client_key: self.key(),
+            ..Create::default()
+        })
     }
 
     fn change_participant(&mut self, id: &str) -> Op {
@@ -227,7 +234,7 @@ impl Draw {
         let expect_version = (self.below(20) == 0).then(|| self.below(9));
         let client_key = self.key();
         let (change, role) = (change.into(), role.into());
-        Op::ChangeParticipant(ChangeParticipant { actor, user, change, role, expect_version, client_key })
+        Op::ChangeParticipant(ChangeParticipant { actor, user, change, role, expect_version, client_key, admission: 0 })
     }
 
     fn item(&mut self, id: &str, may_have_key: bool) -> RunItem {

@@ -155,7 +155,7 @@ impl World {
                 nonce: vec![self.now_ms as u8; 16].into(),
                 sign_in: None,
             }),
-            1 => Op::UserConversation(UserConversation { conversation, seq: self.now_ms, removed: false, adder: 0 }),
+            1 => Op::UserConversation(UserConversation { conversation, seq: self.now_ms, ..Default::default() }),
             2 => Op::SetView(SetView { conversation, draft: Some(text.into()), ..SetView::default() }),
             3 => Op::UpdateProfile(UpdateProfile { profile: Some(Profile { name: Some(text), ..Profile::default() }) }),
             4 => Op::SetStatus(SetStatus { text: text.into(), ..SetStatus::default() }),

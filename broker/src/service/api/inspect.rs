@@ -122,7 +122,7 @@ pub(super) async fn user(api: &Api, admin: &Claims, asked: InspectUserRequest) -
     let calls = api.handlers();
     calls.check_level(LEVEL_4)?;
     let shard = api.shard_of(&him.app, &asked.user).map_err(Reason::refusal)?;
-    let page = lookup::What::Conversations(ListRequest { after: asked.after, limit: PAGE, archived: None });
+    let page = lookup::What::Conversations(ListRequest { after: asked.after, limit: PAGE, ..ListRequest::default() });
     let list = Lookup { only: asked.conversation, ..question(him, shard, page) };
     let connections = api.node.gossip.connections(him.app.as_str(), &asked.user);
     let mut devices = Vec::new();

@@ -30,8 +30,10 @@ impl Handlers {
         let host = self.cluster.host();
         let conversation = id_for(host, claims, &request)?;
         let setup = self.prepare_create(claims, &conversation, &request).await?;
+        let admissions = self.admit_participants(claims, &conversation, &request).await?;
         let create = Create {
             setup,
+            admissions: admissions.clone(),
             actor: Some(actor(claims)),
             kind: request.kind,
             participants: request.participants.iter().map(|u| Bytes::copy_from_slice(u.as_bytes())).collect(),
@@ -46,7 +48,9 @@ impl Handlers {
         }
         match self.propose(&claims.app, &conversation, &made).await? {
             Outcome::Accepted { seq, repeat, .. } => {
-                Ok(CreateResponse { conversation: conversation.to_string(), seq: seq.0, repeat })
+                let conversation = conversation.to_string();
+                let response = CreateResponse { conversation, seq: seq.0, repeat, ..CreateResponse::default() };
+                Ok(self.report_admissions(claims, admissions, response).await)
             }
             _ => Err(Reason::Internal.refusal()),
         }
@@ -61,10 +65,13 @@ impl Handlers {
     ) -> Result<ParticipantResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
         let user = user_id(&request.user)?;
+        let mut admission = 0;
         if change == Change::Add {
             self.check_new_users(&claims.app, &[user.as_str()]).await?;
+            admission = self.admit_users(claims, &[user.to_string()]).await?.into_values().next().unwrap_or_default();
         }
         let change = internal::ChangeParticipant {
+            admission,
             actor: Some(actor(claims)),
             user: Bytes::copy_from_slice(user.as_str().as_bytes()),
             change: change as i32,
@@ -75,7 +82,7 @@ impl Handlers {
         let made = command::change_participant(&claims.app, &conversation, change);
         match self.propose(&claims.app, &conversation, &made).await? {
             Outcome::Accepted { seq, version, repeat, .. } => {
-                Ok(ParticipantResponse { seq: seq.0, version: version.0, repeat })
+                Ok(ParticipantResponse { seq: seq.0, version: version.0, repeat, invited: seq.0 == 0 })
             }
             _ => Err(Reason::Internal.refusal()),
         }
@@ -144,6 +151,10 @@ impl Handlers {
     ) -> Result<ListResponse, Refusal> {
         request.limit = if request.limit == 0 { limits::LIST_PAGE } else { request.limit.min(limits::LIST_PAGE) };
         let archived = request.archived;
+        // Without it a shard lists everything, as sessions need.
+        if *request.request.get_or_insert_default() {
+            self.check_level(stentor_engine::rules::LEVEL_5)?;
+        }
         let state = self.own_list(claims, request, "").await?;
         // A broker of an earlier release tells of all, and none is archived then.
         let is_wanted = |listed: &UserConversationState| {
@@ -166,6 +177,8 @@ impl Handlers {
                 Err(refusal) => return Err(refusal),
             }
         }
+        let listed: Vec<&mut Conversation> = conversations.iter_mut().collect();
+        self.drop_blocked_mentions(claims, listed).await?;
         Ok(fitting(ListResponse { conversations, next: state.next }, max_bytes))
     }
 }

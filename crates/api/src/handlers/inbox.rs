@@ -50,8 +50,13 @@ impl Ranked {
         self.view.as_ref().is_some_and(|view| view.archived)
     }
 
+    /// Whether it is in the list of message requests, or with `false` in the inbox itself.
+    fn is_in(&self, requests: bool) -> bool {
+        self.view.as_ref().filter(|view| view.request).map_or(!requests, |view| requests && !view.declined)
+    }
+
     fn counts_in_total(&self) -> bool {
-        self.view.as_ref().is_none_or(|view| !view.archived && !view.muted)
+        self.view.as_ref().is_none_or(|view| !view.archived && !view.muted && !view.request)
     }
 }
 
@@ -68,13 +73,18 @@ impl Handlers {
         let claims = &Claims { admin: false, ..claims.clone() };
         let mut all = self.ranked(claims).await?;
         // The wanted conversations come first, each group in the order of the inbox.
-        let is_wanted =
-            |it: &Ranked| it.is_archived() == request.archived && after.is_none_or(|after| it.order() > after);
+        let is_wanted = |it: &Ranked| {
+            it.is_in(request.requests)
+                && it.is_archived() == request.archived
+                && after.is_none_or(|after| it.order() > after)
+        };
         let wanted = all.iter().filter(|it| is_wanted(it)).count();
         all.sort_by_cached_key(|it| !is_wanted(it));
         let count = wanted.min(limit);
         let views = self.views(claims, &all[..count]);
-        let (described, mut views) = try_join(self.entries(claims, &all[..count], true), views).await?;
+        let (mut described, mut views) = try_join(self.entries(claims, &all[..count], true), views).await?;
+        let shown = described.iter_mut().filter_map(|entry| entry.as_mut()?.conversation.as_mut()).collect();
+        self.drop_blocked_mentions(claims, shown).await?;
         let mut page = Vec::with_capacity(count);
         for (listed, described) in all.iter_mut().zip(described) {
             settle(listed, described.as_ref());
@@ -182,6 +192,7 @@ impl Handlers {
 
     /// Adds up the counts, after recounting a bounded number of those that are lower bounds.
     async fn total(&self, claims: &Claims, mut all: Vec<Ranked>) -> Result<UnreadTotal, Refusal> {
+        let requests = all.iter().filter(|it| it.is_in(true)).count() as u32;
         all.retain(Ranked::counts_in_total);
         all.sort_by_key(|it| !it.activity.is_lower_bound);
         let open = all.iter().take(limits::INBOX_RECOUNTS).filter(|it| it.activity.is_lower_bound).count();
@@ -189,6 +200,7 @@ impl Handlers {
         all.iter_mut().zip(described).for_each(|(listed, described)| settle(listed, described.as_ref()));
         let is_unread = |it: &&Ranked| it.activity.unread > 0 || it.view.as_ref().is_some_and(|view| view.unread);
         Ok(UnreadTotal {
+            requests,
             conversations: all.iter().filter(is_unread).count() as u32,
             messages: all.iter().map(|it| it.activity.unread).sum(),
             more_messages: all.iter().any(|it| it.activity.is_lower_bound),

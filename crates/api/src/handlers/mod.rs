@@ -2,16 +2,19 @@
 //! authorize them.
 
 mod batches;
+mod contacts;
 mod conversations;
 mod creation;
 mod deletion;
 mod guard;
 mod inbox;
+mod invitations;
 mod messages;
 mod presence;
 mod profiles;
 mod public;
 pub(crate) mod query;
+mod reach;
 mod relations;
 mod schedule;
 mod subscribers;

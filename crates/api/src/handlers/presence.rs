@@ -194,6 +194,9 @@ impl Handlers {
             // He hides from whom he blocks.
             status.hidden |= self.blocks(claims, &user, &claims.user).await?;
         }
+        if to_others && self.awaits_acceptance(claims, &user).await? {
+            seen.status.get_or_insert_default().hidden = true;
+        }
         let now_ms = self.cluster.host().wall_ms();
         Ok((seen.shown(user.as_str(), now_ms, to_others), seen.ends_ms(now_ms)))
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, future::try_join, stream};
-use stentor_engine::{command, effect::Outcome};
+use stentor_engine::{command, effect::Outcome, user::update_profile::take_fields};
 use stentor_proto::{
     Bytes, Message,
     ids::{ConversationId, ShardId, UserId},
@@ -13,8 +13,9 @@ use stentor_proto::{
         users::{GetProfiles, ListBlocked},
     },
     reason::Reason,
+    text::quoted,
     v1::{
-        BlockRequest, BlockResponse, GetProfilesRequest, GetProfilesResponse, ListBlockedResponse, Refusal,
+        BlockRequest, BlockResponse, GetProfilesRequest, GetProfilesResponse, ListBlockedResponse, Profile, Refusal,
         UpdateProfileRequest, UpdateProfileResponse, UserProfile,
     },
 };
@@ -37,7 +38,12 @@ impl Handlers {
         let claims = on_behalf(claims, &request.user)?;
         self.check_new_users(&claims.app, &[claims.user.as_str()]).await?;
         let profile = request.profile.unwrap_or_default();
-        self.change_own(&claims, &command::update_profile(&claims.app, &claims.user, profile)).await?;
+        let policy = self.cluster.app_config(&claims.app).policy.clone().unwrap_or_default();
+        let reserved = [policy.backend_written_fields, policy.backend_only_fields].concat();
+        if !claims.admin {
+            check_not_reserved(&profile, &reserved)?;
+        }
+        self.change_own(&claims, &command::update_profile_with(&claims.app, &claims.user, profile, reserved)).await?;
         Ok(UpdateProfileResponse {})
     }
 
@@ -74,7 +80,16 @@ impl Handlers {
     /// Profiles of users of one shard.
     async fn profiles_of(&self, claims: &Claims, users: Vec<String>) -> Result<Vec<UserProfile>, Refusal> {
         let Some(first) = users.first().cloned() else { return Ok(Vec::new()) };
-        Ok(self.query::<GetProfiles>(claims, &first, &GetProfilesRequest { users }).await?.profiles)
+        let mut profiles = self.query::<GetProfiles>(claims, &first, &GetProfilesRequest { users }).await?.profiles;
+        if let Some(policy) = self.cluster.app_config(&claims.app).policy.as_ref().filter(|_| !claims.admin) {
+            for found in &mut profiles {
+                found.profile.take_if(|profile| {
+                    take_fields(profile, &policy.backend_only_fields);
+                    *profile == Profile::default()
+                });
+            }
+        }
+        Ok(profiles)
     }
 
     /// Blocks a user, or lifts that. Their direct conversation hears of it in a moment.
@@ -112,14 +127,20 @@ impl Handlers {
         if !(blocks || is_blocked) {
             return Ok(());
         }
-        match self.state(claims, conversation).await {
-            Err(refusal) if refusal.reason == Reason::UnknownConversation.code() => {
-                Err(Reason::PermissionDenied.refusal())
-            }
-            // It is there, and stays so.
-            _ => Ok(()),
-        }
+        if self.has_both(claims, conversation).await? { Ok(()) } else { Err(Reason::PermissionDenied.refusal()) }
     }
+}
+
+/// Refuses a user's change of a field that only the backend writes.
+fn check_not_reserved(change: &Profile, reserved: &[String]) -> Result<(), Refusal> {
+    let taken = take_fields(&mut change.clone(), reserved);
+    let field = match taken.fields.keys().next() {
+        Some(name) => format!("fields[{}]", quoted(name)),
+        None if taken.name.is_some() => "name".into(),
+        None if taken.picture.is_some() => "picture".into(),
+        None => return Ok(()),
+    };
+    Err(Reason::AdminOnly.with(format!("in this app only the backend writes `{field}`")))
 }
 
 /// The profiles that were asked for, in order and as far as there is room, and for whom there was none.
@@ -144,8 +165,6 @@ fn fitting(users: Vec<String>, mut found: BTreeMap<String, UserProfile>, max_byt
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::v1::Profile;
-
     use super::*;
 
     fn profile(user: &str, bytes: usize) -> (String, UserProfile) {

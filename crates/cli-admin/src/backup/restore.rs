@@ -199,6 +199,7 @@ fn row_words(kind: Kind) -> &'static str {
         Kind::Profile => "profiles of existing users",
         Kind::Draft => "drafts of existing users",
         Kind::Blocked => "blocks by existing users",
+        Kind::Social | Kind::Contact | Kind::Invitations => "contacts and invitations of existing users",
         _ => "other rows of existing users",
     }
 }

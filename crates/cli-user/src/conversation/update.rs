@@ -26,7 +26,7 @@ async fn update(
     let (conversation, details) = (checked(conversation.into())?, Some(details));
     let request = UpdateRequest { conversation, details, expect_version, ..Default::default() };
     let UpdateResponse { seq, version, repeat } = api.call::<conversations::Update>(request).await?;
-    Ok(ParticipantResponse { seq, version, repeat })
+    Ok(ParticipantResponse { seq, version, repeat, invited: false })
 }
 
 /// `conversation update`.

@@ -12,4 +12,5 @@ mod presence;
 mod reaction_lists;
 mod refusals;
 mod retries;
+mod social;
 pub(crate) mod ways;

@@ -271,7 +271,7 @@ fn users(users: &[String]) -> Result<Vec<UserId>, String> {
 /// The SDK's own types, put back into the messages that they stand for.
 async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
     let changed = |p: stentor_client::ParticipantChanged| {
-        named(&v1::ParticipantResponse { seq: p.seq.0, version: p.version.0, repeat: p.repeat })
+        named(&v1::ParticipantResponse { seq: p.seq.0, version: p.version.0, repeat: p.repeat, invited: false })
     };
     match call {
         "Conversations/Create" => {
@@ -285,7 +285,7 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
             };
             let made = refused(client.create_conversation(create).await)?;
             let conversation = made.conversation.to_string();
-            Ok(named(&v1::CreateResponse { conversation, seq: made.seq.0, repeat: made.repeat }))
+            Ok(named(&v1::CreateResponse { conversation, seq: made.seq.0, repeat: made.repeat, ..Default::default() }))
         }
         "Conversations/AddParticipant" | "Conversations/ChangeRole" | "Conversations/RemoveParticipant" => {
             let asked: v1::ParticipantRequest = read(request);

@@ -2,10 +2,10 @@
 //! nobody can grant or change a role above their own.
 
 use stentor_proto::{
-    ids::{AppId, ConversationId, Seq, UserId, Version},
+    ids::{AppId, ApplyLevel, ConversationId, Seq, UserId, Version},
     internal::{
-        Actor, ChangeParticipant, Command, ConversationRow, ParticipantRow, Stay, change_participant::Change,
-        command::Op,
+        Actor, Admission, ChangeParticipant, Command, ConversationRow, ParticipantRow, Stay,
+        change_participant::Change, command::Op,
     },
     reason::Reason,
     v1::{ConversationKind, EventHeader, EventKind, Refusal, Role},
@@ -26,7 +26,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor, check_client_key, id},
     rights::{Denied, Rights},
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_5, Rules},
     state,
 };
 
@@ -56,13 +56,16 @@ fn change(actor: Actor, user: &UserId, change: Change, role: Role) -> ChangePart
         user: bytes(user.as_str()),
         change: change as i32,
         role: role as i32,
-        expect_version: None,
-        client_key: None,
+        ..ChangeParticipant::default()
     }
 }
 
 impl Operation for ChangeParticipant {
     const SCOPE: Scope = Scope::Conversation;
+
+    fn since(&self) -> ApplyLevel {
+        if self.admission == 0 { Self::SINCE } else { LEVEL_5 }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
@@ -98,6 +101,10 @@ impl Operation for ChangeParticipant {
         let subject = Subject::read(txn, &entity, command::text(&self.user), &head)?;
         let new_role = judge(txn, self, &rights, &head, &subject)?;
         let insert = keys::admit(txn, &entity, actor, key, hash)??;
+        if self.change() == Change::Add && self.admission() != Admission::Add {
+            let (conversation, invitee) = ((&entity, &head), (&subject, new_role));
+            return super::invitation::instead_of_adding(txn, (self, actor), conversation, invitee, insert);
+        }
         let seq = Seq(head.next_seq);
         let version = head.version + 1;
         write(txn, self, &entity, (&head, &subject), new_role)?;

@@ -1,6 +1,6 @@
 //! Creates a conversation and its first events.
 
-mod setup;
+pub(super) mod setup;
 
 use std::collections::BTreeSet;
 
@@ -42,7 +42,7 @@ impl Operation for Create {
     const SCOPE: Scope = Scope::Conversation;
 
     fn since(&self) -> ApplyLevel {
-        if self.setup.is_some() { LEVEL_5 } else { Self::SINCE }
+        if self.setup.is_some() || !self.admissions.is_empty() { LEVEL_5 } else { Self::SINCE }
     }
 
     fn check(&self, command: &Command, rules: &Rules) -> Result<(), Refusal> {
@@ -90,6 +90,8 @@ impl Operation for Create {
                 let own = setup::has_actor(self).then_some(&actor.user);
                 let users: Vec<Bytes> = own.into_iter().chain(others).cloned().collect();
                 come_back(txn, &entity, (actor, &head), &users)?;
+                let after = crate::state::read::<ConversationRow>(txn.rows, &head_key)?.copied().unwrap_or(head);
+                super::message_request::begin(txn, &entity, &after, self);
             }
             return Ok(existing(self, &head, &key, txn.ctx.level));
         }
@@ -115,13 +117,14 @@ impl Operation for Create {
         joiner.join(EventKind::Created, &actor.user, creator.map_or(Role::Unspecified, |_| creator_role));
         let mut seen = BTreeSet::from_iter(creator);
         for user in &self.participants {
-            if seen.insert(user) {
+            if seen.insert(user) && super::invitation::joins(self, user) {
                 joiner.join(EventKind::ParticipantAdded, user, setup::role_of(self, user));
             }
         }
         if let Some(asked) = self.setup.as_deref() {
             setup::write(txn, &entity, (actor, asked), &mut conversation);
         }
+        super::invitation::at_creation(txn, &entity, &mut conversation, (self, actor));
         let version = conversation.version;
         txn.rows.put(head_key, conversation.into());
         if let Some(insert) = insert {

@@ -32,6 +32,7 @@ fn actor(op: &Op) -> Option<&Actor> {
         Op::Restrict(op) => op.actor.as_ref(),
         Op::ChangeLink(op) => op.actor.as_ref(),
         Op::Join(op) => op.actor.as_ref(),
+        Op::ChangeInvitation(op) => op.actor.as_ref(),
         Op::ReadThread(op) => op.actor.as_ref(),
         Op::DeleteConversation(op) => op.actor.as_ref(),
         Op::Clear(op) => op.actor.as_ref(),

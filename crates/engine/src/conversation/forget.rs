@@ -135,6 +135,7 @@ pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
             unname(&mut row.by);
             has_key
         }
+        Row::Invitation(row) => has_key || row.by == user,
         Row::Links(row) => {
             row.links.iter_mut().for_each(|link| unname(&mut link.by));
             false
@@ -270,7 +271,10 @@ fn leave<R: Rows>(
 ) -> Result<(), Stop> {
     let subject = Subject::read(txn, entity, command::text(user), &head)?;
     let successor = Subject::read(txn, entity, command::text(heir), &head)?;
-    let Some(role) = subject.role else { return Ok(()) };
+    let Some(role) = subject.role else {
+        subject.gate.invited.end(txn, entity, command::text(user));
+        return Ok(());
+    };
     if txn.ctx.level >= LEVEL_5 && judge_remove(&head, role).is_err() && successor.role.is_none() {
         // The participants have changed since the heir was chosen. A retry chooses again.
         return Err(Reason::Unavailable.into());

@@ -3,7 +3,7 @@
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, UserId},
-    internal::{Command, ParticipantRow, Position, Receive, TallyRow, command::Op},
+    internal::{Command, ParticipantRow, Position, Receive, RequestSide, TallyRow, command::Op},
     reason::Reason,
     v1::ConversationKind,
 };
@@ -63,6 +63,8 @@ impl Operation for Receive {
         for told in &self.positions {
             let key = entity.participant(command::text(&told.user));
             let row = state::read::<ParticipantRow>(txn.rows, &key)?;
+            // The sender of a message request sees no receipts.
+            let row = row.filter(|row| row.request() != RequestSide::Recipient);
             let Some(before) = row.filter(|row| access::role(row).is_some()).map(position) else { continue };
             let read = told.read.min(last).max(before.1);
             // Who has read something has received it, on whichever device.

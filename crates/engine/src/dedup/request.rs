@@ -76,11 +76,12 @@ pub(crate) fn send(item: &RunItem) -> RequestHash {
 }
 
 pub(crate) fn create(create: &Create) -> RequestHash {
-    RequestHash::of(keys::hash_of_create(create), &Create { actor: None, client_key: None, ..create.clone() })
+    let request = Create { actor: None, client_key: None, admissions: Default::default(), ..create.clone() };
+    RequestHash::of(keys::hash_of_create(create), &request)
 }
 
 pub(crate) fn change_participant(change: &ChangeParticipant) -> RequestHash {
-    let request = ChangeParticipant { actor: None, client_key: None, ..change.clone() };
+    let request = ChangeParticipant { actor: None, client_key: None, admission: 0, ..change.clone() };
     RequestHash::of(keys::hash_of_change(change), &request)
 }
 

@@ -23,6 +23,10 @@ pub enum TaskKind {
     UserBlock,
     /// Removes the rows of a deleted conversation or of cleared events.
     Purge,
+    /// Reports one user's side of a contact to the other user's shard.
+    Contact,
+    /// Reports an invitation, or its end, to the invitee's shard.
+    Invitation,
 }
 
 /// How the tasks of one kind are stored and retried.
@@ -40,7 +44,8 @@ pub struct Declaration {
 
 impl TaskKind {
     /// All kinds, in the order of the enum.
-    pub const ALL: [Self; 4] = [Self::Outbox, Self::Timer, Self::UserBlock, Self::Purge];
+    pub const ALL: [Self; 6] =
+        [Self::Outbox, Self::Timer, Self::UserBlock, Self::Purge, Self::Contact, Self::Invitation];
 
     /// Its storage and retry rules.
     pub fn declaration(self) -> Declaration {
@@ -49,6 +54,10 @@ impl TaskKind {
             Self::Timer => ("timer", Kind::Due, true, |_| true),
             Self::UserBlock => ("block", Kind::Blocked, false, |row| matches!(row, Row::Blocked(it) if !it.told)),
             Self::Purge => ("purge", Kind::Purge, false, |_| true),
+            Self::Contact => ("contact", Kind::Contact, false, |row| matches!(row, Row::Contact(it) if it.pending)),
+            Self::Invitation => {
+                ("invitation", Kind::Invitation, false, |row| matches!(row, Row::Invitation(it) if it.pending))
+            }
         };
         Declaration { name, row, timed, is_pending, backoff: Backoff { first_ms: 100, max_ms: 2_000 } }
     }

@@ -16,7 +16,7 @@ use crate::{
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
@@ -62,6 +62,9 @@ impl Operation for Block {
         }
         if !self.lift && user.blocks >= BLOCKS {
             return Err(Reason::TooManyBlocks.into());
+        }
+        if !self.lift && txn.ctx.level >= LEVEL_5 {
+            super::social::sever(txn, &mut user, command::text(&self.user))?;
         }
         // From here on nothing is read.
         let seq = super::change_list(txn, &mut user).0;

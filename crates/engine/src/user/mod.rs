@@ -3,8 +3,11 @@
 
 pub mod adder;
 pub(crate) mod block;
+pub mod contact;
+pub(crate) mod decline_request;
 pub(crate) mod forget_conversation;
 pub(crate) mod forget_user;
+pub mod invitations;
 pub(crate) mod move_cursors;
 pub(crate) mod open_session;
 pub(crate) mod remove_device;
@@ -12,12 +15,15 @@ pub(crate) mod restore_user;
 pub(crate) mod set_status;
 pub mod set_view;
 pub mod sign_in;
+mod social;
 pub mod update_profile;
 pub(crate) mod user_conversation;
 
 use stentor_proto::{ids::Seq, internal::UserRow};
 
+pub use decline_request::is_listed_as_request;
 pub use open_session::opened;
+pub use social::social_key;
 
 use crate::{
     apply::Txn,

@@ -88,6 +88,8 @@ fn count(user: &mut UserRow, row: &mut Row) {
             let status = user.status.get_or_insert_default();
             (status.blocks, status.version) = (user.blocks > 0, status.version + 1);
         }
+        // The other user's shard may have been backed up at another moment.
+        Row::Contact(row) => row.pending = true,
         _ => {}
     }
 }

@@ -43,6 +43,8 @@ pub fn shown(row: &ViewRow, draft: String, now_ms: u64) -> ConversationView {
     let OwnMarks { cleared_seq, deleted, .. } = row.own.as_deref().cloned().unwrap_or_default();
     let (saved, hidden_seq) = (row.saved.clone(), row.hidden_seq);
     ConversationView {
+        request: row.request,
+        declined: row.declined,
         archived,
         favourite,
         muted,
@@ -127,6 +129,8 @@ fn changed(before: &ViewRow, set: &SetView) -> ViewRow {
             .into_iter()
             .filter(|&seq| seq > set.cleared_seq && seq != set.unsave && seq != set.deleted_seq)
             .collect(),
+        request: before.request,
+        declined: before.declined,
         hidden_seq: set.hidden_seq.unwrap_or(before.hidden_seq),
         own: own_deletions(before, set),
         archived: set.archived.unwrap_or(before.archived),
@@ -280,6 +284,8 @@ mod tests {
         assert_eq!(ann.draft("dear bob"), NOTHING_NEW);
         assert_eq!(ann.set(SetView { favourite: Some(3), muted_until_ms: Some(2_000), ..SetView::default() }), TOLD);
         let expected = ConversationView {
+            request: false,
+            declined: false,
             archived: true,
             favourite: 3,
             muted: true,

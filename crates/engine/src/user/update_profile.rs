@@ -22,21 +22,57 @@ use crate::{
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop},
     rows::Rows,
-    rules::{LEVEL_4, Rules},
+    rules::{LEVEL_4, LEVEL_5, Rules},
     state,
 };
 
 /// Bytes of a whole profile: any answer has room for one. Frozen: another value needs a new apply level.
 const BYTES: usize = 32 * 1024;
+/// Further bytes for the fields that the policy reserves. Frozen, too.
+const BACKEND_BYTES: usize = 16 * 1024;
 
 /// Changes a user's profile.
 pub fn update_profile(app: &AppId, user: &UserId, profile: Profile) -> Command {
-    command::of(app, user.as_str(), Op::UpdateProfile(UpdateProfile { profile: Some(profile) }))
+    update_profile_with(app, user, profile, Vec::new())
+}
+
+/// Changes a user's profile in an app whose policy reserves these fields for the backend.
+pub fn update_profile_with(app: &AppId, user: &UserId, profile: Profile, backend_fields: Vec<String>) -> Command {
+    command::of(app, user.as_str(), Op::UpdateProfile(UpdateProfile { profile: Some(profile), backend_fields }))
+}
+
+/// Moves the named fields out of a profile. `@name` and `@picture` name the built-in ones.
+pub fn take_fields(profile: &mut Profile, names: &[String]) -> Profile {
+    let mut taken = Profile::default();
+    for name in names {
+        match name.as_str() {
+            "@name" if profile.name.is_some() => taken.name = profile.name.take(),
+            "@picture" if profile.picture.is_some() => taken.picture = profile.picture.take(),
+            _ => {}
+        }
+        taken.fields.extend(profile.fields.remove_entry(name));
+    }
+    taken
+}
+
+/// Whether a change keeps the user's part and the backend's part within their own limits, so that neither takes the other's
+/// room. A part that is over its limit, as it can be after a change of the policy, may still shrink.
+fn fits(before: Profile, now: &Profile, backend_fields: &[String]) -> bool {
+    let sizes = |mut own: Profile| {
+        let (all, backend) = (own.encoded_len(), take_fields(&mut own, backend_fields));
+        [own.fields.len(), own.encoded_len(), backend.fields.len(), backend.encoded_len(), all]
+    };
+    let limits = [FIELDS, BYTES, FIELDS, BACKEND_BYTES, BYTES + BACKEND_BYTES];
+    sizes(now.clone()).into_iter().zip(sizes(before)).zip(limits).all(|((now, before), limit)| now <= limit.max(before))
 }
 
 impl Operation for UpdateProfile {
     const SCOPE: Scope = Scope::User;
     const SINCE: ApplyLevel = LEVEL_4;
+
+    fn since(&self) -> ApplyLevel {
+        if self.backend_fields.is_empty() { Self::SINCE } else { LEVEL_5 }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         let (reason, [name_bytes, _, picture_bytes]) = (Reason::BadProfile, TEXT_BYTES);
@@ -57,10 +93,12 @@ impl Operation for UpdateProfile {
         let mut row = state::read::<ProfileRow>(txn.rows, &key)?.cloned().unwrap_or_default();
         let before = row.profile.clone();
         let now = row.profile.get_or_insert_default();
+        // Below level 5 the limits hold whatever the profile was before.
+        let before = if txn.ctx.level >= LEVEL_5 { now.clone() } else { Profile::default() };
         change_text(&mut now.name, &change.name);
         change_text(&mut now.picture, &change.picture);
         change_fields(&mut now.fields, &change.fields);
-        if now.fields.len() > FIELDS || now.encoded_len() > BYTES {
+        if !fits(before, now, &self.backend_fields) {
             return Err(Reason::BadProfile.into());
         }
         if before.is_some_and(|before| before != *now) {
@@ -94,10 +132,17 @@ mod tests {
     };
 
     fn update(rows: &mut MemoryRows, profile: Profile) -> Outcome {
+        update_with(rows, profile, &[])
+    }
+
+    fn update_with(rows: &mut MemoryRows, profile: Profile, reserved: &[&str]) -> Outcome {
+        let reserved = reserved.iter().map(|name| (*name).to_owned()).collect();
         let (app, ann) = (AppId::new("app").unwrap(), UserId::new("ann").unwrap());
         let (mut out, mut records) = (Applied::default(), BytesMut::new());
-        let (ctx, command) =
-            (Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 }, update_profile(&app, &ann, profile));
+        let (ctx, command) = (
+            Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 },
+            update_profile_with(&app, &ann, profile, reserved),
+        );
         apply_command(rows, &ctx, &command::encode(&command), &mut records, &mut out).unwrap();
         out.outcomes.remove(0)
     }
@@ -124,6 +169,22 @@ mod tests {
             assert_eq!(update(&mut rows, change), Outcome::Done);
         }
         assert!(rows == MemoryRows::default());
+    }
+
+    #[test]
+    fn a_full_profile_has_room_for_the_fields_of_the_backend() {
+        let (reserved, long) = (["plan", "@picture"], "x".repeat(1_024));
+        for value in ["x", long.as_str()] {
+            let mut rows = MemoryRows::default();
+            let filled = (0..99).take_while(|n| update(&mut rows, field(&n.to_string(), value)) == Outcome::Done);
+            assert!(filled.count() <= FIELDS);
+            assert_eq!(update(&mut rows, field("plan", &long)), Outcome::refused(Reason::BadProfile));
+            let of_backend = Profile { picture: Some(long.clone()), ..field("plan", &long) };
+            assert_eq!(update_with(&mut rows, of_backend, &reserved), Outcome::Done);
+            let more = update_with(&mut rows, field("more", &long), &reserved);
+            assert_eq!(more, Outcome::refused(Reason::BadProfile), "the user's part is still full");
+            assert_eq!(update(&mut rows, field("0", "")), Outcome::Done, "it shrinks after the policy has gone");
+        }
     }
 
     #[test]

@@ -38,7 +38,21 @@ pub fn user_conversation_by(
     (seq, removed): (Seq, bool),
     adder: u32,
 ) -> Command {
-    let item = UserConversation { conversation: bytes(conversation.as_str()), seq: seq.0, removed, adder };
+    let item =
+        UserConversation { conversation: bytes(conversation.as_str()), seq: seq.0, removed, adder, request: false };
+    command::of(app, user.as_str(), Op::UserConversation(item))
+}
+
+/// The same for a direct conversation that is a pending message request to the user.
+pub fn user_message_request(
+    app: &AppId,
+    user: &UserId,
+    conversation: &ConversationId,
+    seq: Seq,
+    adder: u32,
+) -> Command {
+    let conversation = bytes(conversation.as_str());
+    let item = UserConversation { conversation, seq: seq.0, removed: false, adder, request: true };
     command::of(app, user.as_str(), Op::UserConversation(item))
 }
 
@@ -46,7 +60,7 @@ impl Operation for UserConversation {
     const SCOPE: Scope = Scope::User;
 
     fn since(&self) -> ApplyLevel {
-        if self.adder == adder::UNKNOWN { Self::SINCE } else { LEVEL_5 }
+        if self.adder == adder::UNKNOWN && !self.request { Self::SINCE } else { LEVEL_5 }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -95,7 +109,7 @@ impl Operation for UserConversation {
                 txn.rows.scrub(&entity);
             }
         }
-        let (view, adder) = (view.filter(|_| is_in), self.adder);
+        let (view, adder) = (super::decline_request::with_request(view, self.request).filter(|_| is_in), self.adder);
         if let Some(limits) = limits {
             txn.rows.put(limits_key(&entity), limits.into());
         }

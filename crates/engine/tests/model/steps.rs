@@ -136,6 +136,7 @@ impl Step {
                     user: bytes(USERS[user]),
                     change,
                     role,
+                    admission: 0,
                     expect_version: (odd == 9).then_some(3),
                     client_key: client_key(key, model.now),
                 };
@@ -159,6 +160,7 @@ impl Step {
                     participants: others.map(|(_, user)| bytes(user)).collect(),
                     history_full: full,
                     client_key: client_key(key, model.now),
+                    ..Create::default()
                 };
                 Some(wrap(CONVERSATIONS[conversation], Op::Create(create)))
             }

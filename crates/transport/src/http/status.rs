@@ -127,6 +127,9 @@ fn code(reason: Reason) -> Code {
             Code::NotFound
         }
         NotAParticipant | PermissionDenied | WrongApp | AdminOnly | Banned | Muted => Code::PermissionDenied,
+        NotAContact => Code::PermissionDenied,
+        TooManyContacts | TooManyInvitations => Code::ResourceExhausted,
+        UnknownRequest | UnknownInvitation => Code::NotFound,
         Unauthenticated | TokenExpired | TokenRevoked => Code::Unauthenticated,
         AlreadyExists | AlreadyParticipant | ClientIdReused => Code::AlreadyExists,
         EmptyBody | BadContentType | BadKind | BadId | Malformed | FirstTryInFuture | BadReaction | BadVote

@@ -609,6 +609,8 @@ impl State {
                     ..Default::default()
                 })),
             },
+            // Nobody here blocks anybody.
+            lookup::What::Social(_) => lookup_done::Result::Social(Box::default()),
             what => match stentor_proto::released_lookups::query(what) {
                 // Users who are unknown here have no devices.
                 Some(("/stentor.v1.Users/ListDevices", _, done)) => done(Default::default()),

@@ -3,6 +3,7 @@
 mod access;
 mod backends;
 mod basics;
+mod contacts;
 mod creating;
 mod cursors;
 mod deletions;
@@ -107,7 +108,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
 
 /// What concerns ann herself, and not only her conversations: one way after the other.
 fn of_ann() -> Vec<Vec<Case>> {
-    let own = vec![own::of_a_user(), basics::of_presence()];
+    let own = vec![own::of_a_user(), contacts::of_a_user(), basics::of_presence()];
     [own, cursors::groups(), presence::groups()].concat()
 }
 

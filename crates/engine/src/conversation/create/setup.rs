@@ -29,7 +29,7 @@ pub(super) fn has_actor(create: &Create) -> bool {
 }
 
 /// The role of one of the `participants`.
-pub(super) fn role_of(create: &Create, user: &Bytes) -> Role {
+pub(in crate::conversation) fn role_of(create: &Create, user: &Bytes) -> Role {
     let set = create.setup.as_ref().and_then(|setup| setup.roles.get(command::text(user)));
     let set = set.and_then(|&role| Role::try_from(role).ok()).filter(|&role| role != Role::Unspecified);
     set.unwrap_or_else(|| default_role(create.kind()))

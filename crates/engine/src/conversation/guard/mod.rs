@@ -25,7 +25,7 @@ use stentor_proto::{
 
 pub use self::{link_use::is_suspended, owners::is_ownerless, recount::Recount};
 pub(super) use self::{owners::hands_over, voice::Voice};
-use super::{accepted, client_id, load, next_header, send::crc_of};
+use super::{accepted, client_id, invitation::Invited, load, next_header, send::crc_of};
 use crate::{
     apply::{ApplyError, Txn},
     command,
@@ -163,6 +163,7 @@ pub(super) struct Gate {
     banned_until_ms: u64,
     /// By which link he has asked to join.
     pub(super) asked_by: Option<Bytes>,
+    pub(super) invited: Invited,
 }
 
 impl Gate {
@@ -177,8 +178,9 @@ impl Gate {
             return Ok(Self::default());
         }
         let banned_until_ms = state::read::<BanRow>(txn.rows, &entity.ban(user))?.map_or(0, |ban| ban.until_ms);
+        let invited = Invited::read(txn, entity, user)?;
         let asked = state::read::<ApplicantRow>(txn.rows, &entity.applicant(user))?;
-        Ok(Self { banned_until_ms, asked_by: asked.map(|row| row.link.clone()) })
+        Ok(Self { banned_until_ms, asked_by: asked.map(|row| row.link.clone()), invited })
     }
 
     /// Whether he may come in at all.
@@ -188,6 +190,7 @@ impl Gate {
 
     /// He is in: a ban that has ended and what he has asked are over.
     pub(super) fn open<R: Rows>(&self, txn: &mut Txn<'_, R>, entity: &Entity, user: &str) {
+        self.invited.end(txn, entity, user);
         if self.banned_until_ms > 0 {
             txn.rows.remove(&entity.ban(user));
         }

@@ -2,8 +2,8 @@
 //! such settings must not need an extra row read.
 
 use stentor_proto::{
-    ids::StampMs,
-    internal::{Actor, ConversationRow, ParticipantRow, RunItem},
+    ids::{Seq, StampMs},
+    internal::{Actor, ConversationRow, ParticipantRow, RequestSide, RunItem},
     v1::Role,
 };
 
@@ -12,7 +12,7 @@ use crate::{
     access,
     apply::{ApplyError, Txn},
     command,
-    conversation::extras,
+    conversation::{extras, message_request::Acceptance},
     key::Entity,
     rights::{Denied, Rights},
     rows::Rows,
@@ -26,6 +26,8 @@ pub(in crate::conversation) struct Voice {
     rights: Option<Rights>,
     /// His row has to say when he has sent last.
     has_sent: bool,
+    /// A reply accepts a message request.
+    acceptance: Option<Acceptance>,
 }
 
 impl Voice {
@@ -36,13 +38,16 @@ impl Voice {
         head: Option<&ConversationRow>,
     ) -> Result<Self, ApplyError> {
         if actor.admin {
-            return Ok(Self { role: Some(Role::Owner), rights: None, has_sent: false });
+            return Ok(Self { role: Some(Role::Owner), rights: None, has_sent: false, acceptance: None });
         }
         let row = state::read::<ParticipantRow>(txn.rows, &entity.participant(command::text(&actor.user)))?;
         let (role, was_muted) = (row.and_then(access::role), row.is_some_and(|row| row.muted_until_ms > 0));
-        let ruled = head.filter(|head| head.ruled || head.blocked || was_muted);
+        let side = row.map_or(RequestSide::None, |row| row.request());
+        let acceptance =
+            (side == RequestSide::Recipient).then(|| Acceptance::read(txn, entity, &actor.user)).transpose()?;
+        let ruled = head.filter(|head| head.ruled || head.blocked || was_muted || side == RequestSide::Sender);
         let rights = ruled.map(|head| rights_of(txn, entity, actor, head)).transpose()?;
-        Ok(Self { role, rights, has_sent: false })
+        Ok(Self { role, rights, has_sent: false, acceptance })
     }
 
     pub(in crate::conversation) fn may_send(&self, now: StampMs) -> Result<(), Denied> {
@@ -72,6 +77,10 @@ impl Voice {
         entity: &Entity,
         user: &str,
     ) -> Result<(), ApplyError> {
+        if let Some(acceptance) = self.acceptance {
+            let last = state::change::<ConversationRow>(txn.rows, &entity.head())?.next_seq.saturating_sub(1);
+            acceptance.write(txn, entity, Seq(last));
+        }
         if self.has_sent {
             state::change::<ParticipantRow>(txn.rows, &entity.participant(user))?.sent_ms = txn.ctx.shown().0;
         }

@@ -1,0 +1,67 @@
+//! Message requests in their recipient's list. Declining one changes only that list, so the sender cannot tell.
+
+use stentor_proto::{
+    ids::{AppId, ApplyLevel, ConversationId, UserId},
+    internal::{Command, DeclineRequest, UserConversationRow, UserRow, ViewRow, command::Op},
+    reason::Reason,
+};
+
+use super::{conversation_key, user_key};
+use crate::{
+    apply::Txn,
+    command::{self, bytes},
+    effect::Outcome,
+    key::{Entity, RowKey},
+    operation::{Operation, Scope, Stop, id},
+    rows::Rows,
+    rules::{LEVEL_5, Rules},
+    state,
+};
+
+/// Declines a message request.
+pub fn decline_request(app: &AppId, user: &UserId, conversation: &ConversationId) -> Command {
+    command::of(app, user.as_str(), Op::DeclineRequest(DeclineRequest { conversation: bytes(conversation.as_str()) }))
+}
+
+/// Whether a conversation belongs in the list of message requests, or with `false` in the normal list. A declined request
+/// is in neither.
+pub fn is_listed_as_request(view: Option<&ViewRow>, wanted: bool) -> bool {
+    view.filter(|view| view.request).map_or(!wanted, |view| wanted && !view.declined)
+}
+
+/// The view of a conversation that is a pending request, or is none.
+pub(super) fn with_request(mut view: Option<ViewRow>, request: bool) -> Option<ViewRow> {
+    if request || view.is_some() {
+        let view = view.get_or_insert_default();
+        (view.request, view.declined) = (request, request && view.declined);
+    }
+    view
+}
+
+impl Operation for DeclineRequest {
+    const SCOPE: Scope = Scope::User;
+    const SINCE: ApplyLevel = LEVEL_5;
+
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+        id(ConversationId::check(&self.conversation)).map(drop)
+    }
+
+    fn prefetch(&self, user: &Entity, visit: &mut dyn FnMut(RowKey)) {
+        visit(user_key(user));
+        visit(conversation_key(user, command::text(&self.conversation)));
+    }
+
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let entity = Entity::user(txn.app(), txn.target());
+        let (user_key, key) = (user_key(&entity), conversation_key(&entity, command::text(&self.conversation)));
+        let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
+        let mut row = state::read::<UserConversationRow>(txn.rows, &key)?.cloned().unwrap_or_default();
+        let view = row.view.as_mut().filter(|view| view.request).ok_or(Reason::UnknownRequest)?;
+        if !std::mem::replace(&mut view.declined, true) {
+            row.user_seq = super::change_list(txn, &mut user).0;
+            txn.rows.put(key, row.into());
+            txn.rows.put(user_key, user.into());
+        }
+        Ok(Outcome::Done)
+    }
+}
