@@ -79,7 +79,7 @@ impl Sandbox {
 
     pub(super) fn head(&self) -> ConversationRow {
         if let [(_, Row::Conversation(row))] = self.rows(Kind::Conversation)[..] {
-            *row
+            **row
         } else {
             ConversationRow::default()
         }
