@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod assets;
+mod crowd;
 mod cursors;
 mod hello;
 mod membership;

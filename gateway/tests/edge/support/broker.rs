@@ -626,24 +626,33 @@ impl State {
         Out::Lookup(internal::LookupDone { id: lookup.id, result: Some(result) })
     }
 
-    /// Two on a page, so that tests see more than one page.
+    /// Two on a page unless the list is long, so that tests see more than one page.
     fn list(&self, lookup: &internal::Lookup, list: &v1::ListRequest) -> internal::UserState {
         let Some(user) = self.users.get(&lookup.user) else { return internal::UserState::default() };
         let mut rest = user.conversations.iter().filter(|(name, _)| **name > list.after).peekable();
-        let page: Vec<_> = rest.by_ref().take(2).collect();
+        let page: Vec<_> = rest.by_ref().take(if user.conversations.len() > 1_000 { 100 } else { 2 }).collect();
         let next = if rest.peek().is_some() { page[page.len() - 1].0.clone() } else { String::new() };
         let changed = page.into_iter().filter(|(_, (_, _, user_seq))| *user_seq > lookup.changed_after);
-        let conversation = |(name, &(seq, removed, _)): (&String, &_)| internal::UserConversationState {
+        let conversation = |(name, &(seq, removed, user_seq)): (&String, &_)| internal::UserConversationState {
             conversation: name.to_string(),
             delivered: *user.delivered.get(&(lookup.device.clone(), name.to_string())).unwrap_or(&0),
             read: 0,
             removed,
             seq,
+            user_seq,
+            adder: name.split_once('-').map_or(0, |(adder, _)| adder.bytes().map(u32::from).sum()),
             ..Default::default()
         };
         let session_no = Some(user.sessions.get(&lookup.device).map_or(0, |session| session.1));
         let conversations = changed.map(conversation).collect();
-        internal::UserState { conversations, next, head: user.head, session_no, ..Default::default() }
+        internal::UserState {
+            conversations,
+            next,
+            head: user.head,
+            session_no,
+            total: user.conversations.len() as u32,
+            ..Default::default()
+        }
     }
 }
 
