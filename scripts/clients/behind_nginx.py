@@ -62,12 +62,11 @@ class Setup:
 
     def nginx_config(self, root: Path) -> str:
         recipe = re.findall(r"```nginx\n(.*?)```", MANUAL.read_text(), re.DOTALL)[0]
-        files = dict(re.findall(r'^(cert|key) = "(.*)"$', (self.folder / "config/gateway-1.toml").read_text(), re.M))
         for example, real in {
             "10.0.1.1:7443": self.gateway,
             "listen 443": f"listen 127.0.0.1:{self.http_port}",
-            "/etc/stentor/public.pem": files["cert"],
-            "/etc/stentor/public.key": files["key"],
+            "/etc/stentor/public.pem": f"{self.folder}/pki/gateway-1.pem",
+            "/etc/stentor/public.key": f"{self.folder}/pki/gateway-1.key",
             "/etc/stentor/ca.pem": self.ca,
         }.items():
             assert example in recipe, example

@@ -1,14 +1,7 @@
 //! Calls the public gRPC API, trying all brokers in turn until a deadline. A final refusal is not retried, and a call
 //! whose outcome is unknown is repeated only if the method's retry class allows it.
 
-use std::{
-    io,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    time::Duration,
-};
+use std::{io, time::Duration};
 
 use stentor_proto::{
     ids::ConversationId,
@@ -41,9 +34,6 @@ const ROUND_PAUSE: Duration = Duration::from_millis(200);
 #[derive(Debug, Clone)]
 pub struct Api {
     channels: Vec<Channel>,
-    /// The same brokers with timeouts for a slow link, and whether these are in use.
-    slow_channels: Vec<Channel>,
-    is_slow: Arc<AtomicBool>,
     credential: Credential,
     bearer: AsciiMetadataValue,
     device: Option<AsciiMetadataValue>,
@@ -62,23 +52,23 @@ impl Api {
     /// Connects at the first call.
     pub fn new(context: &ApiContext) -> Result<Self, Failure> {
         let tls = context.ca.as_deref().map_or_else(ClientTls::system, ClientTls::public).map_err(Failure::failed)?;
-        let channels = context.apis.iter().map(|api| grpc::channel(api.clone(), &tls));
+        // Short timeouts only serve to try the next broker sooner.
+        let channels = context.apis.iter().map(|api| match context.apis.len() {
+            1 => grpc::slow_channel(api.clone(), &tls),
+            _ => grpc::channel(api.clone(), &tls),
+        });
         let channels = channels.collect::<Result<Vec<_>, _>>().map_err(Failure::failed)?;
         if channels.is_empty() {
             return Err(Failure::misuse("no broker has an API address"));
         }
-        let slow_channels = context.apis.iter().map(|api| grpc::slow_channel(api.clone(), &tls));
-        let slow_channels = slow_channels.collect::<Result<Vec<_>, _>>().map_err(Failure::failed)?;
-        // Short timeouts only serve to try the next broker sooner.
-        let is_slow = Arc::new(AtomicBool::new(channels.len() == 1));
         let (credential, bearer) = (context.credential.clone(), bearer(&context.credential)?);
         let device = context.device.as_ref().and_then(|device| device_header(device).parse().ok());
-        Ok(Self { channels, slow_channels, is_slow, credential, bearer, device, output: context.output })
+        Ok(Self { channels, credential, bearer, device, output: context.output })
     }
 
     /// The brokers, for calls that concern one of them.
     pub fn channels(&self) -> &[Channel] {
-        if self.is_slow.load(Relaxed) { &self.slow_channels } else { &self.channels }
+        &self.channels
     }
 
     /// Whether calls go on when a token has expired.
@@ -126,7 +116,7 @@ impl Api {
         let (deadline, mut notice) = (Instant::now() + TRY_FOR, WaitNotice::new(self.output));
         loop {
             let mut unreachable = Unreachable::default();
-            for channel in self.channels() {
+            for channel in &self.channels {
                 let calling = Box::pin(tokio::time::timeout_at(deadline, call(channel.clone())));
                 let status = match notice.over(calling, || waits_for(last.as_ref())).await {
                     Ok(Ok(response)) => return Ok(response.into_inner()),
@@ -155,10 +145,6 @@ impl Api {
                     notice.learned(|| waits_for(last.as_ref()));
                 }
             }
-            if unreachable.timeouts == self.channels.len() && !self.is_slow.swap(true, Relaxed) {
-                // No broker has answered in time, so the link may be the cause.
-                continue;
-            }
             let nobody = unreachable.count == self.channels.len() && (unreachable.strangers > 0 || notice.is_due());
             if nobody || Instant::now() + ROUND_PAUSE >= deadline {
                 let last = last.unwrap_or_else(|| Reason::Unavailable.refusal());
@@ -179,7 +165,6 @@ struct Unreachable {
     count: usize,
     /// Those whose certificate is of another authority: no time heals that.
     strangers: usize,
-    timeouts: usize,
     why: String,
 }
 
@@ -189,7 +174,6 @@ impl Unreachable {
         let Some(error) = status::no_connection(status) else { return false };
         self.count += 1;
         self.strangers += usize::from(error.kind() == io::ErrorKind::InvalidData);
-        self.timeouts += usize::from(error.kind() == io::ErrorKind::TimedOut);
         let separator = if self.why.is_empty() { "" } else { "; " };
         self.why += &format!("{separator}{error}");
         true
@@ -290,15 +274,7 @@ mod tests {
 
     fn of(channels: Vec<Channel>) -> Api {
         let (credential, bearer) = (Credential::Token("x".into()), AsciiMetadataValue::from_static("x"));
-        Api {
-            slow_channels: channels.clone(),
-            channels,
-            is_slow: Arc::default(),
-            credential,
-            bearer,
-            device: None,
-            output: Output::new(true),
-        }
+        Api { channels, credential, bearer, device: None, output: Output::new(true) }
     }
 
     fn nowhere() -> Channel {

@@ -41,6 +41,7 @@ mod rescue;
 mod resume;
 mod revocation;
 mod rotation;
+mod slow_link;
 mod support;
 mod tasks;
 mod tenants;

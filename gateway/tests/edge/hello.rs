@@ -199,3 +199,16 @@ fn moved(conversation: &str, seq: u64) -> v1::MoveCursors {
     let cursor = v1::Cursor { conversation: conversation.into(), seq };
     v1::MoveCursors { delivered: vec![cursor], read: vec![] }
 }
+
+#[tokio::test]
+async fn quic_and_websocket_share_the_limit_of_an_address() {
+    let cluster = Cluster::with(1, |limits| limits.connections_per_address = 2.try_into().ok()).await;
+    let websocket = async || stentor_transport::websocket::connect(&cluster.quic.into(), &cluster.tls).await;
+    let (_device, first) = (cluster.device("ann", "phone").await, websocket().await.unwrap());
+    assert!(websocket().await.is_err());
+    let third = stentor_transport::quic::connect(cluster.quic, &cluster.tls).await.unwrap();
+    let why = tokio::time::timeout(PATIENCE, third.closed()).await.unwrap();
+    assert!(why.to_string().contains("too many connections"), "{why}");
+    drop(first);
+    until("a closed connection stops counting", async || websocket().await.is_ok()).await;
+}
