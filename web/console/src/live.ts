@@ -1,8 +1,12 @@
 // The cluster's picture, renewed every second, for all views.
 
+import { create } from "@bufbuild/protobuf";
+import type { CallOptions } from "@connectrpc/connect";
+import { StatusResponseSchema } from "@stentor/client/api";
 import { createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import { admin } from "./api.js";
+import { failureOf } from "./failure.js";
 import { nextPicture, type Picture } from "./picture.js";
 import { type Polled, usePoll } from "./poll.js";
 import { judgeToken } from "./session.js";
@@ -13,7 +17,12 @@ const EVERY_MS = 1_000;
 const PATIENCE_MS = 3_500;
 const STALE_MS = 4_000;
 
-export interface Live extends Picture {
+interface Seen extends Picture {
+  /** The cluster isolates its apps and the token is not the operator's, so `status` is empty. */
+  confined: boolean;
+}
+
+export interface Live extends Seen {
   me: Identity;
   stale: boolean;
 }
@@ -26,13 +35,18 @@ export function useLive(): Live {
   return live;
 }
 
-export function usePicture(): Polled<Picture> & { stale: boolean } {
-  const polled = usePoll<Picture>(
-    async (options, before) =>
-      nextPicture(before, await admin.status({}, { ...options, timeoutMs: PATIENCE_MS }), Date.now()),
-    [],
-    EVERY_MS,
-  );
+async function look(options: CallOptions, before: Seen | undefined): Promise<Seen> {
+  try {
+    const status = await admin.status({}, { ...options, timeoutMs: PATIENCE_MS });
+    return { ...nextPicture(before?.confined ? undefined : before, status, Date.now()), confined: false };
+  } catch (error) {
+    if (failureOf(error).reason !== "OPERATOR_ONLY") throw error;
+    return { ...nextPicture(undefined, create(StatusResponseSchema), Date.now()), confined: true };
+  }
+}
+
+export function usePicture(): Polled<Seen> & { stale: boolean } {
+  const polled = usePoll(look, [], EVERY_MS);
   const { atMs, failure } = polled;
   const [overdue, setOverdue] = useState<number | undefined>(0);
   useEffect(() => {

@@ -19,6 +19,8 @@ import { Shards } from "./views/shards.js";
 import { User, Users } from "./views/users.js";
 
 const SECTIONS = { "": "Overview", shards: "Shards", conversations: "Conversations", users: "Users", apps: "Apps" };
+/** The sections that need the operator where apps are isolated. */
+const OF_CLUSTER = ["", "shards"];
 
 function View({ path: [section, id = "", name] }: { path: string[] }): VNode {
   switch (section) {
@@ -45,19 +47,19 @@ export function Shell({ me }: { me: Identity }): VNode {
   const polled = usePicture();
   const { value: picture, stale } = polled;
   const failure = polled.failure ?? (stale ? { message: "The cluster is slow to answer." } : undefined);
-  const address = href(...route.value);
+  const isShown = (section: string): boolean => !picture?.confined || !OF_CLUSTER.includes(section);
+  const sections = Object.entries(SECTIONS).filter(([section]) => isShown(section));
+  const isKnown = sections.some(([section]) => section === route.value[0]);
+  const path = picture?.confined && !isKnown ? ["conversations"] : route.value;
+  const address = href(...path);
   useEffect(() => dismiss, [address]);
   return (
     <>
       <header>
         <Brand text="Stentor" />
         <nav aria-label="Views">
-          {Object.entries(SECTIONS).map(([section, text]) => (
-            <a
-              key={section}
-              href={href(section)}
-              aria-current={section === (route.value[0] ?? "") ? "page" : undefined}
-            >
+          {sections.map(([section, text]) => (
+            <a key={section} href={href(section)} aria-current={section === (path[0] ?? "") ? "page" : undefined}>
               {text}
             </a>
           ))}
@@ -72,7 +74,9 @@ export function Shell({ me }: { me: Identity }): VNode {
       <main class={stale ? "stack stale" : "stack"}>
         <div class="row spread">
           <p role="status" aria-label="Health">
-            {picture && (stale ? <Badge tone="plain" text="Health unknown" /> : <Badge {...health(picture.status)} />)}
+            {picture &&
+              !picture.confined &&
+              (stale ? <Badge tone="plain" text="Health unknown" /> : <Badge {...health(picture.status)} />)}
           </p>
           {picture && (
             <small class="quiet">
@@ -83,7 +87,7 @@ export function Shell({ me }: { me: Identity }): VNode {
         <Loaded from={{ ...polled, failure }}>
           {(picture) => (
             <LiveContext.Provider value={{ ...picture, me, stale }}>
-              <View key={address} path={route.value} />
+              <View key={address} path={path} />
               {dialog.value}
             </LiveContext.Provider>
           )}

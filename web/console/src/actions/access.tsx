@@ -76,7 +76,7 @@ export function AddKey({ app }: { app?: string }): VNode {
         <textarea name="pem" required rows={5} spellcheck={false} placeholder="-----BEGIN PUBLIC KEY-----" />
       </label>
       <p class="note warn">
-        Whoever has the private key can sign admin tokens for the whole cluster.{!app && " An app cannot be removed."}
+        Whoever has the private key can sign admin tokens. Unless apps are isolated, those administer the whole cluster.
       </p>
     </Confirm>
   );

@@ -11,13 +11,16 @@ import { Table } from "../parts/table.js";
 import { usePoll } from "../poll.js";
 
 export function Apps(): VNode {
+  const { confined } = useLive();
   const listed = usePoll((options) => admin.listApps({}, options), [], 1_000);
   return (
     <>
       <Title text="Apps and keys">
-        <Action text="New app">
-          <AddKey />
-        </Action>
+        {!confined && (
+          <Action text="New app">
+            <AddKey />
+          </Action>
+        )}
       </Title>
       <Loaded from={listed}>{({ apps }) => apps.map((app) => <Keys key={app.app} of={app} />)}</Loaded>
     </>

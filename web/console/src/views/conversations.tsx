@@ -5,6 +5,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { admin, conversations, messages } from "../api.js";
 import { moment, number, words } from "../format.js";
+import { useLive } from "../live.js";
 import { Card, Facts, Loaded, Lookup, Problem, Title, UserLink } from "../parts/basic.js";
 import { Content, Heads, Place } from "../parts/event.js";
 import { Pager, Table, usePages } from "../parts/table.js";
@@ -65,9 +66,25 @@ function Found({ prefix }: { prefix: string }): VNode {
   );
 }
 
+function Placement({ conversation }: { conversation: string }): VNode {
+  const place = usePoll((options) => admin.inspectConversation({ conversation }, options));
+  return (
+    <Card title="Placement">
+      <Loaded from={place}>
+        {(of) => (
+          <>
+            <Place of={of} />
+            <Heads of={of} />
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
 export function Conversation({ conversation }: { conversation: string }): VNode {
   const shown = usePoll((options) => conversations.show({ conversation }, options));
-  const place = usePoll((options) => admin.inspectConversation({ conversation }, options));
+  const { confined } = useLive();
   const missing = ["UNKNOWN_CONVERSATION", "BAD_ID"].includes(shown.failure?.reason ?? "") && shown.failure;
   return (
     <>
@@ -96,16 +113,7 @@ export function Conversation({ conversation }: { conversation: string }): VNode 
             )}
           </Loaded>
           <div class="halves">
-            <Card title="Placement">
-              <Loaded from={place}>
-                {(of) => (
-                  <>
-                    <Place of={of} />
-                    <Heads of={of} />
-                  </>
-                )}
-              </Loaded>
-            </Card>
+            {!confined && <Placement conversation={conversation} />}
             <Participants conversation={conversation} />
           </div>
           <Events conversation={conversation} />

@@ -6,6 +6,7 @@ import type { DeviceSession } from "@stentor/client/api";
 import type { VNode } from "preact";
 import { admin, conversations, messages } from "../api.js";
 import { moment, number } from "../format.js";
+import { useLive } from "../live.js";
 import { Badge, Card, Facts, Loaded, Title, UserLink } from "../parts/basic.js";
 import { Content, Heads, Place } from "../parts/event.js";
 import { Pager, Table, usePages } from "../parts/table.js";
@@ -53,7 +54,11 @@ export function Message({ conversation, name }: { conversation: string; name: st
 
 function Way({ conversation, event }: { conversation: string; event: Event }): VNode {
   const { seq } = event;
-  const place = usePoll((options) => admin.inspectConversation({ conversation }, options));
+  const { confined } = useLive();
+  const place = usePoll(
+    async (options) => (confined ? undefined : admin.inspectConversation({ conversation }, options)),
+    [String(confined)],
+  );
   const replicas = place.value?.replicas;
   return (
     <ol class="way">
@@ -75,17 +80,19 @@ function Way({ conversation, event }: { conversation: string; event: Event }): V
           {place.value && <Place of={place.value} />}
         </Card>
       </li>
-      <li>
-        <Card
-          title="Replicated"
-          aside={
-            replicas &&
-            `${replicas.filter(({ head = 0n }) => head >= seq).length} of ${replicas.length} replicas confirm it`
-          }
-        >
-          <Loaded from={place}>{(of) => <Heads of={of} seq={seq} />}</Loaded>
-        </Card>
-      </li>
+      {!confined && (
+        <li>
+          <Card
+            title="Replicated"
+            aside={
+              replicas &&
+              `${replicas.filter(({ head = 0n }) => head >= seq).length} of ${replicas.length} replicas confirm it`
+            }
+          >
+            <Loaded from={place}>{(of) => of && <Heads of={of} seq={seq} />}</Loaded>
+          </Card>
+        </li>
+      )}
       <li>
         <Delivered conversation={conversation} event={event} />
       </li>

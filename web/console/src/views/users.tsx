@@ -6,6 +6,7 @@ import type { VNode } from "preact";
 import { RemoveDevice, Revoke } from "../actions/access.js";
 import { admin, presence, users } from "../api.js";
 import { moment, number, shardName, words } from "../format.js";
+import { useLive } from "../live.js";
 import { Badge, Card, Facts, Loaded, Lookup, Title, UserLink } from "../parts/basic.js";
 import { Action } from "../parts/confirm.js";
 import { Pager, Table, usePages } from "../parts/table.js";
@@ -43,6 +44,7 @@ export function Users(): VNode {
 }
 
 export function User({ user }: { user: string }): VNode {
+  const { confined } = useLive();
   const pages = usePages();
   const { after } = pages;
   const found = usePoll(
@@ -69,7 +71,7 @@ export function User({ user }: { user: string }): VNode {
                 Name: <bdi>{name || "–"}</bdi>,
                 Presence: words(seen && PresenceState[seen.state]),
                 "Last seen": moment(seen?.lastSeenMs ?? 0n),
-                Shard: <a href={href("shards", shard)}>{shardName(shard)}</a>,
+                ...(confined ? {} : { Shard: <a href={href("shards", shard)}>{shardName(shard)}</a> }),
               }}
             />
             <Card title="Devices and sessions">
