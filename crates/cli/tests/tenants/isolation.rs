@@ -21,6 +21,7 @@ fn of_app_admins(cluster: &Processes, method: &str) -> Option<(Value, Option<&'s
         "ListApps" | "FindConversations" | "ListConnected" | "ListUsers" | "ListSuspensions" | "GetAppConfig" => {
             (json!({}), None)
         }
+        "GetAppUsage" => (json!({}), None),
         "InspectUser" | "Revoke" | "EraseUser" => (user, None),
         "SuspendUser" => (json!({ "user": "mallory", "lift": true }), None),
         "Retention" => (json!({ "retentionMs": 5_000 }), None),

@@ -39,6 +39,14 @@ async fn an_admin_configures_the_app_and_lists_its_users() {
     crate::support::run(&["admin", "backup", "drill", &place], b"").well();
 }
 
+#[test]
+fn the_manual_has_every_key_of_the_policy() {
+    let page = include_str!("../../../../docs/tenants.md");
+    for field in crate::api::ways::pool().get_message_by_name("stentor.v1.Policy").unwrap().fields() {
+        assert!(page.contains(&format!("\n| `{}` |", field.name())), "{}", field.name());
+    }
+}
+
 async fn lists_users(cluster: &Processes, admin: &Way) {
     let mut expected: Vec<String> = (0..40).map(|n| format!("{}-{n:02}", ["guest", "staff"][n % 2])).collect();
     for (n, user) in expected.iter().enumerate() {

@@ -23,11 +23,11 @@ pub(super) fn check(policy: &Policy, rules: &Rules) -> Result<(), Refusal> {
     check_names("policy.backendWrittenFields", policy.backend_written_fields.iter(), MAX_FIELDS)?;
     check_names("policy.backendOnlyFields", policy.backend_only_fields.iter(), MAX_FIELDS)?;
     check_names("policy.devicesPerKind", policy.devices_per_kind.keys(), MAX_DEVICE_KINDS)?;
-    match policy.devices_per_kind.iter().find(|(_, count)| !(1..=rules.devices).contains(*count)) {
+    match policy.devices_per_kind.iter().find(|(_, count)| **count > rules.devices) {
         Some((kind, count)) => Err(Reason::Malformed.invalid(
             "policy.devicesPerKind",
             format!("{count} for {}", quoted(kind)),
-            format!("1 to {}", rules.devices),
+            format!("at most {}", rules.devices),
         )),
         None => Ok(()),
     }

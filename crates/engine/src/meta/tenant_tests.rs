@@ -104,7 +104,7 @@ fn an_invalid_policy_is_refused_with_its_field() {
         ))
     };
     let devices = |count| Policy { devices_per_kind: [("mobile".into(), count)].into(), ..Policy::default() };
-    assert_eq!(validate(devices(512)), Ok(()));
+    assert_eq!((validate(devices(0)), validate(devices(512))), (Ok(()), Ok(())));
     for (field, policy) in [
         ("addUsers", Policy { add_users: 9, ..Policy::default() }),
         ("directMessages", Policy { direct_messages: -1, ..Policy::default() }),
@@ -112,7 +112,6 @@ fn an_invalid_policy_is_refused_with_its_field() {
         ("mentionEverybody", Policy { mention_everybody: 5, ..Policy::default() }),
         ("backendWrittenFields", Policy { backend_written_fields: vec![String::new()], ..Policy::default() }),
         ("backendOnlyFields", Policy { backend_only_fields: vec!["x".into(); 65], ..Policy::default() }),
-        ("devicesPerKind", devices(0)),
         ("devicesPerKind", devices(513)),
     ] {
         let refusal = validate(policy).unwrap_err();
