@@ -111,7 +111,9 @@ def evict_all(release: Release) -> None:
 def load(release: Release) -> Iterator[Step]:
     """Upgrades, scales, kills and evicts while messages are sent."""
     args = release.args
-    yield "install, until all pods are ready", lambda: release.install({"broker.replicas": 3, "gateway.replicas": 2})
+    # The load is one user's, and far above the preset for people.
+    first = {"broker.replicas": 3, "gateway.replicas": 2, "cluster.peopleRates": False}
+    yield "install, until all pods are ready", lambda: release.install(first)
     yield "helm test", lambda: release.helm("test")
     client = release.client()
     client.call("conversation", "create", "--id", CONVERSATION, "--user", "load")

@@ -45,7 +45,7 @@ const VERIFY_WAIT: Duration = Duration::from_secs(60);
 /// goes to the broker that the named function returns, if there is one.
 macro_rules! admin_table {
     (|$api:ident, $node:ident, $admin:ident, $metadata:ident, $request:ident|
-     $($name:ident($method:ident) $(for $level:ident)? $(via $other:ident)? => $handle:expr,)*) => {
+     $($name:ident($method:ident) for $level:ident $(via $other:ident)? => $handle:expr,)*) => {
         #[tonic::async_trait]
         #[allow(unused_variables, unused_mut, reason = "no method needs all of the arguments")]
         impl Admin for Api {
@@ -53,8 +53,7 @@ macro_rules! admin_table {
                 &self,
                 request: Request<<admin::$method as Method>::Request>,
             ) -> Result<Response<<admin::$method as Method>::Response>, Status> {
-                let level = [$(Level::$level,)? Level::Operator][0];
-                let $admin = self.admin(request.metadata(), level, stringify!($method))?;
+                let $admin = self.admin(request.metadata(), Level::$level, stringify!($method))?;
                 let ($api, $node) = (self, &self.node);
                 let (mut $metadata, _, $request) = request.into_parts();
                 $(if let Some(mut other) = self.$other(&mut $metadata)? {
