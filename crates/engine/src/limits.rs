@@ -67,7 +67,7 @@ pub const SIGNAL_RIGHT_MS: u64 = 60_000;
 /// The same in a direct conversation, where a block must stop signals soon.
 pub const DIRECT_SIGNAL_RIGHT_MS: u64 = 1_000;
 /// Signals of a direct conversation that wait while that permission is renewed.
-pub const SIGNALS_WAITING: usize = 16;
+pub const DIRECT_SIGNALS_WAITING: usize = 16;
 /// Conversations of one session: as many as a `Resume` frame can name.
 pub const SESSION_SUBSCRIPTIONS: usize = 10_000;
 /// Further conversations that a device can use while it follows all of its user's.

@@ -55,7 +55,7 @@ impl Session {
         }
         if let Some((of, waiting)) = &mut self.rights.waiting
             && *of == signal.conversation
-            && waiting.len() < limits::SIGNALS_WAITING
+            && waiting.len() < limits::DIRECT_SIGNALS_WAITING
         {
             return waiting.push(signal);
         }

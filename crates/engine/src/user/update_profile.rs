@@ -94,11 +94,11 @@ impl Operation for UpdateProfile {
         let before = row.profile.clone();
         let now = row.profile.get_or_insert_default();
         // Below level 5 the limits hold whatever the profile was before.
-        let before = if txn.ctx.level >= LEVEL_5 { now.clone() } else { Profile::default() };
+        let allowed = if txn.ctx.level >= LEVEL_5 { now.clone() } else { Profile::default() };
         change_text(&mut now.name, &change.name);
         change_text(&mut now.picture, &change.picture);
         change_fields(&mut now.fields, &change.fields);
-        if !fits(before, now, &self.backend_fields) {
+        if !fits(allowed, now, &self.backend_fields) {
             return Err(Reason::BadProfile.into());
         }
         if before.is_some_and(|before| before != *now) {
