@@ -157,7 +157,10 @@ impl World {
             }),
             1 => Op::UserConversation(UserConversation { conversation, seq: self.now_ms, ..Default::default() }),
             2 => Op::SetView(SetView { conversation, draft: Some(text.into()), ..SetView::default() }),
-            3 => Op::UpdateProfile(UpdateProfile { profile: Some(Profile { name: Some(text), ..Profile::default() }) }),
+            3 => Op::UpdateProfile(UpdateProfile {
+                profile: Some(Profile { name: Some(text), ..Profile::default() }),
+                ..Default::default()
+            }),
             4 => Op::SetStatus(SetStatus { text: text.into(), ..SetStatus::default() }),
             _ => Op::Block(Block { user: bytes("mallory"), ..Block::default() }),
         }
