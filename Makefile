@@ -26,6 +26,7 @@ help:
 	@echo "                   (these three take a prebuilt binary as STENTOR_BIN=PATH)"
 	@echo "make soak          what takes too long for every change: 1,000 simulated seeds, fuzzing, make chaos"
 	@echo "make scale-test    check that costs do not grow with the data; needs 30 GB of disk (ARGS=--help: all options)"
+	@echo "make inbox-test    measure the server CPU of the first inbox page of 5,000 conversations (ARGS=--help: all options)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
 	@echo "make chaos         kill real processes under load and judge what clients were promised"
@@ -87,6 +88,10 @@ alerts-test: build
 .PHONY: scale-test
 scale-test: build
 	@. scripts/env.sh && exec python3 -B scripts/scale/main.py $(DIST) $(ARGS)
+
+.PHONY: inbox-test
+inbox-test: build
+	@. scripts/env.sh && exec python3 -B scripts/scale/inbox.py $(DIST) $(ARGS)
 
 .PHONY: flood-test
 flood-test: build

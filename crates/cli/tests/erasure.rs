@@ -1,6 +1,7 @@
 //! Tests that deleted content disappears for readers at once, and then from all brokers' disks.
 
 mod batches;
+mod conversation;
 mod retention;
 mod user;
 

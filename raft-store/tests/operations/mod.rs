@@ -6,6 +6,7 @@ mod dead_ends;
 mod draw;
 mod erasure;
 mod guard;
+mod inbox;
 mod lifetime;
 mod meaning;
 mod naive;

@@ -21,6 +21,7 @@ pub(crate) struct Frames {
 /// The call's own field of `Request`; the others travel in `rpc`.
 fn field(call: &str) -> Option<String> {
     let name = match call.split_once('/')? {
+        ("Conversations", "Delete") => return None,
         (_, "AddParticipant") => "add",
         (_, "RemoveParticipant") => "remove",
         (_, "ListParticipants") => "participants",
@@ -98,7 +99,7 @@ impl Frames {
             Some(response::Result::History(page)) => {
                 let conversation = request["conversation"].as_str().unwrap();
                 let events = stentor_api::of_page(&self.app, conversation, page).unwrap();
-                Ok(named(&v1::HistoryResponse { events, head: page.head, more: page.more, ..Default::default() }))
+                Ok(named(&v1::HistoryResponse { events, items: Vec::new(), related: Vec::new(), ..page.clone() }))
             }
             _ => {
                 let of = oneof("Response");

@@ -7,6 +7,7 @@ mod backends;
 mod cases;
 mod event;
 pub(crate) mod frames;
+mod inbox;
 mod live;
 mod presence;
 mod reaction_lists;

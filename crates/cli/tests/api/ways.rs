@@ -60,7 +60,7 @@ impl Way {
     pub(crate) fn has(&self, call: &str, request: &Value) -> bool {
         let of_sdk = "Create AddParticipant RemoveParticipant Show List ListParticipants Update Send React Edit Delete Pin \
                       Vote EndPoll History GetSendState Get Set UpdateProfile GetProfiles SetView Block ListBlocked \
-                      ReadThread CountReceipts ChangeRole ListReactions";
+                      ReadThread CountReceipts ChangeRole ListReactions Inbox CountUnread";
         let is_said = |(of, field): &(&str, &str)| !call.ends_with(of) || request[field].is_null();
         match self {
             Self::Sdk(_) => {
@@ -77,13 +77,15 @@ impl Way {
 }
 
 /// Calls of the SDK, and fields that it has no words for.
-const UNSAID: [(&str, &str); 11] = [
+const UNSAID: [(&str, &str); 13] = [
     ("/ChangeRole", "expectVersion"),
     ("/Create", "firstTryMs"),
     ("/AddParticipant", "expectVersion"),
     ("/RemoveParticipant", "expectVersion"),
     ("/Update", "clientId"),
     ("/History", "held"),
+    ("/SetView", "hidden"),
+    ("Conversations/Delete", "conversation"),
     ("/Create", "withoutCaller"),
     ("/Create", "roles"),
     ("/Create", "details"),
@@ -304,6 +306,11 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
             refused(client.show(&id(&asked.conversation)?).await).map(|shown| named(&shown))
         }
         "Conversations/List" => list(client, request).await,
+        "Conversations/Inbox" => {
+            let asked: v1::InboxRequest = read(request);
+            refused(client.inbox(&asked.after, asked.limit).await).map(|page| named(&page))
+        }
+        "Users/CountUnread" => refused(client.count_unread().await).map(|total| named(&total)),
         "Conversations/ListParticipants" => {
             let asked: v1::ListParticipantsRequest = read(request);
             let page = client.participants(&id(&asked.conversation)?, &asked.after, asked.limit).await;
@@ -344,12 +351,25 @@ async fn history(client: &Client, request: &Value) -> Answer {
         linearizable: asked.linearizable,
         at_least_seq: Seq(asked.at_least_seq),
     };
+    if asked.messages_only || asked.around_ms.is_some() || !asked.seqs.is_empty() {
+        return filtered_history(client, asked, which).await;
+    }
     let page = refused(match asked.thread {
         0 => client.history(&id(&asked.conversation)?, which).await,
         of => client.thread(&id(&asked.conversation)?, Seq(of), which).await,
     })?;
     let events = page.items.into_iter().map(event).collect();
     Ok(named(&v1::HistoryResponse { events, head: page.head.0, more: page.more, ..Default::default() }))
+}
+
+async fn filtered_history(client: &Client, asked: v1::HistoryRequest, which: History) -> Answer {
+    let mut filter = stentor_client::HistoryFilter::default();
+    (filter.messages_only, filter.around) = (asked.messages_only, asked.around_ms.map(stentor_client::StampMs));
+    filter.seqs = asked.seqs.into_iter().map(Seq).collect();
+    let found = refused(client.history_filtered(&id(&asked.conversation)?, which, filter).await)?;
+    let [older_seq, newer_seq] = [found.older, found.newer].map(|seq| seq.map_or(0, |seq| seq.0));
+    let (events, head, more) = (found.page.items.into_iter().map(event).collect(), found.page.head.0, found.page.more);
+    Ok(named(&v1::HistoryResponse { events, head, more, older_seq, newer_seq, ..Default::default() }))
 }
 
 async fn reactions(client: &Client, asked: rpc::ListReactionsRequest) -> Answer {

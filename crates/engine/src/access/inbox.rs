@@ -19,6 +19,10 @@ impl View {
         self.participant.as_ref()?.own.as_deref()
     }
 
+    pub(super) fn has_deleted(&self, seq: u64) -> bool {
+        self.own().is_some_and(|own| seq <= own.cleared_seq || own.deleted.binary_search(&seq).is_ok())
+    }
+
     /// The same segments, with the reader's own deletions as hidden ranges.
     pub(super) fn without_own_deletions(&self, segments: Vec<Segment>) -> Vec<Segment> {
         let Some(own) = self.own().filter(|own| own.cleared_seq > 0 || !own.deleted.is_empty()) else {

@@ -124,9 +124,9 @@ impl View {
         Sight::new(self.sight().bits() & !(INVITES | INVITES_UNKNOWN) | invites)
     }
 
-    /// Whether the reader took part at this seq, also if its event has expired.
+    /// Whether the reader took part at this seq, also if its event has expired, and has not deleted it for themselves.
     pub(super) fn covers(&self, seq: u64) -> bool {
-        self.stays().iter().any(|stay| stay.from <= seq && (stay.to == 0 || seq <= stay.to))
+        self.stays().iter().any(|stay| stay.from <= seq && (stay.to == 0 || seq <= stay.to)) && !self.has_deleted(seq)
     }
 
     /// See [`conceals`]. An admin token is exempt.

@@ -3,6 +3,7 @@
 mod access;
 mod backends;
 mod basics;
+mod clearing;
 mod contacts;
 mod creating;
 mod cursors;
@@ -85,6 +86,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         reaction_lists::groups(),
         edits::groups(),
         deletions::groups(),
+        clearing::groups(),
         pins::groups(),
         moderation::groups(),
         polls::groups(),
