@@ -45,9 +45,11 @@ impl Selection {
         if self.members.get(id) == Some(&(Group::Own, 0)) {
             return None;
         }
+        // A pending message request has a view without the user's doing.
+        let is_used = listed.read > 0 || listed.view.as_ref().is_some_and(|view| !view.request);
         let group = match listed.adder {
             adder::UNKNOWN | adder::OWN => Group::Own,
-            other if listed.read > 0 || listed.view.is_some() => Group::Used(other),
+            other if is_used => Group::Used(other),
             other => Group::Unused(other),
         };
         self.insert(id, group, listed.user_seq)
