@@ -78,7 +78,7 @@ impl Search<'_> {
         next: ErasurePlace,
     ) -> UserData {
         let command = step.map(|step| command::encode(&command::forget(&self.app, id, &self.user, step)));
-        UserData { command: command.unwrap_or_default(), found: Some(found), next: Some(next) }
+        UserData { command: command.unwrap_or_default(), found: Some(found), next: Some(next), ..UserData::default() }
     }
 
     /// The next conversation that knows him, which he leaves.
@@ -100,7 +100,17 @@ impl Search<'_> {
         let found =
             EraseUserResponse { conversations: 1, held, direct: direct.into_iter().collect(), ..Default::default() };
         let leave = Step::Leave(ForgetParticipant { heir: self.heir(&id).await? });
-        Ok(self.response(&id, Some(leave), found, self.place(Stage::Events, &id)))
+        let blocker = self.blocker(&id).await?;
+        Ok(UserData { blocker, ..self.response(&id, Some(leave), found, self.place(Stage::Events, &id)) })
+    }
+
+    /// The other user of a direct conversation, if they block this one.
+    async fn blocker(&self, id: &ConversationId) -> Result<String, NotRead> {
+        let Some(Row::Details(row)) = self.hosted.reader.row(&self.entity(id).details()).await? else {
+            return Ok(String::new());
+        };
+        let block = row.blocked.iter().find(|block| !block.lifted && block.user != self.user.as_str());
+        Ok(block.map(|block| String::from_utf8_lossy(&block.user).into_owned()).unwrap_or_default())
     }
 
     /// Of the first other participants the one with the highest role, who has been there for longest.
@@ -195,6 +205,11 @@ impl Search<'_> {
         let own = user.key(Kind::User, &[]).name();
         rows.retain(|row| *row != own);
         rows.extend(next.is_none().then_some(own));
-        Ok(UserData { command: command::encode(&command::forget_user(&self.app, &self.user, rows)), found, next })
+        Ok(UserData {
+            command: command::encode(&command::forget_user(&self.app, &self.user, rows)),
+            found,
+            next,
+            ..UserData::default()
+        })
     }
 }

@@ -106,3 +106,22 @@ fn a_deleted_text_is_on_no_disk_unless_a_legal_hold_keeps_it() {
     eventually("what was held is gone", || (on_disk(HELD) == [0; 3]).then_some(()));
     cluster.verified(u64::from(SHARDS) + 1);
 }
+
+#[test]
+fn replaced_drafts_profiles_and_status_texts_leave_the_disks() {
+    let cluster = quick();
+    let tea = cluster.group(&["bob"]);
+    eventually("it is listed", || (cluster.says("conversation list").len() == 1).then_some(()));
+    // One at a time: any removal purges the log of the user's shard.
+    for (command, text) in [
+        (format!("conversation draft {tea}"), GONE),
+        ("profile set --name".into(), EDITED),
+        ("presence set busy --text".into(), HELD),
+    ] {
+        cluster.says(&format!("{command} {text}"));
+        cluster.until_on_disk(text, true);
+        cluster.says(&format!("{command} {STAYS}"));
+        cluster.until_on_disk(text, false);
+    }
+    cluster.until_on_disk(STAYS, true);
+}

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use stentor_engine::effect::Outcome;
+use stentor_engine::{command, effect::Outcome};
 use stentor_proto::{
     Message,
-    ids::{META_SHARD, ShardId, UserId},
+    ids::{AppId, META_SHARD, ShardId, UserId},
     internal::{ErasurePlace, Lookup, UserData, UserStatus, erasure_place::Stage, lookup, lookup_done},
     reason::Reason,
     v1::{EraseUserRequest, EraseUserResponse, Refusal},
@@ -88,6 +88,17 @@ impl Erasure<'_> {
         }
     }
 
+    /// Lifts another user's block of this one, so that it does not hit the next user of the id. `blocker` may be empty.
+    async fn lift_block(&self, blocker: &str) -> Result<(), Refusal> {
+        let (Ok(app), Ok(blocker), Ok(user)) = (AppId::new(self.app), UserId::new(blocker), UserId::new(self.user))
+        else {
+            return Ok(());
+        };
+        let shard = self.node.meta.view().and_then(|view| view.slots.shard_of_id(self.app, blocker.as_str()));
+        let lift = command::encode(&command::block(&app, &blocker, &user, true));
+        router::propose(self.node, shard.ok_or(Reason::Unavailable)?, lift).await?.into_result().map(drop)
+    }
+
     /// Removes what is found at one place; the next place.
     async fn step(&self, place: ErasurePlace, report: &mut EraseUserResponse) -> Result<Option<ErasurePlace>, Refusal> {
         let (shard, stage, pass, mut has_found) = (ShardId(place.shard), place.stage(), place.pass, place.found);
@@ -96,7 +107,9 @@ impl Erasure<'_> {
         let lookup_done::Result::UserData(user_data) = router::lookup(self.node, asked).await? else {
             return Err(Reason::Internal.refusal());
         };
-        let UserData { command, found, mut next } = *user_data;
+        let UserData { command, found, mut next, blocker } = *user_data;
+        // First, since the conversation is not found again afterwards.
+        self.lift_block(&blocker).await?;
         let outcome =
             if command.is_empty() { Outcome::Done } else { router::propose(self.node, shard, command).await? };
         match (outcome, &mut next) {

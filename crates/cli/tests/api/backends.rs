@@ -22,23 +22,23 @@ const GROUP: &str = "CONVERSATION_KIND_GROUP";
 
 /// A bearer credential at one node.
 #[derive(Clone)]
-struct Bearer(Channel, String);
+pub(super) struct Bearer(pub(super) Channel, pub(super) String);
 
 impl Bearer {
-    async fn call(&self, call: &str, request: Value) -> Answer {
+    pub(super) async fn call(&self, call: &str, request: Value) -> Answer {
         Way::Http(self.0.clone(), self.1.clone()).call(call, &request).await
     }
 
-    async fn ok(&self, call: &str, request: Value) -> Value {
+    pub(super) async fn ok(&self, call: &str, request: Value) -> Value {
         self.call(call, request).await.unwrap_or_else(|reason| panic!("{call}: {reason}"))
     }
 
-    async fn refusal(&self, call: &str, request: Value) -> String {
+    pub(super) async fn refusal(&self, call: &str, request: Value) -> String {
         self.call(call, request).await.expect_err(call)
     }
 
     /// Repeats a call until it is refused with this reason, or with `None` until it succeeds.
-    async fn until(&self, call: &str, request: Value, reason: Option<&str>) {
+    pub(super) async fn until(&self, call: &str, request: Value, reason: Option<&str>) {
         let deadline = Instant::now() + DEADLINE;
         while let answer = self.call(call, request.clone()).await
             && answer.as_ref().err().map(String::as_str) != reason
@@ -48,11 +48,11 @@ impl Bearer {
         }
     }
 
-    async fn send(&self, conversation: &str, text: &str) {
+    pub(super) async fn send(&self, conversation: &str, text: &str) {
         self.ok("Messages/Send", json!({ "conversation": conversation, "text": text })).await;
     }
 
-    async fn texts(&self, conversation: &str) -> Vec<String> {
+    pub(super) async fn texts(&self, conversation: &str) -> Vec<String> {
         let page = self.ok("Messages/History", json!({ "conversation": conversation })).await;
         page["events"].as_array().unwrap().iter().filter_map(|event| event["text"].as_str().map(Into::into)).collect()
     }
@@ -90,18 +90,18 @@ impl Stream {
     }
 }
 
-struct Nodes {
-    cluster: Processes,
-    gateway: Channel,
-    broker: Channel,
+pub(super) struct Nodes {
+    pub(super) cluster: Processes,
+    pub(super) gateway: Channel,
+    pub(super) broker: Channel,
 }
 
 impl Nodes {
-    fn user(&self, user: &str) -> Bearer {
+    pub(super) fn user(&self, user: &str) -> Bearer {
         Bearer(self.gateway.clone(), self.cluster.token(user, "phone"))
     }
 
-    fn admin(&self) -> Bearer {
+    pub(super) fn admin(&self) -> Bearer {
         Bearer(self.gateway.clone(), self.cluster.admin_token())
     }
 
@@ -110,7 +110,7 @@ impl Nodes {
         [&self.gateway, &self.broker].map(|node| Bearer(node.clone(), bearer.1.clone()))
     }
 
-    async fn set_policy(&self, policy: Value) {
+    pub(super) async fn set_policy(&self, policy: Value) {
         self.admin().ok("Admin/SetAppConfig", json!({ "config": { "policy": policy } })).await;
     }
 }

@@ -60,3 +60,21 @@ fn a_copy_from_a_backup_has_the_settings_whose_events_expired_and_can_be_erased_
     assert_eq!(cluster.says("admin erase-user bob")[0]["messages"], 2, "of both, though he had left");
     cluster.verified(u64::from(SHARDS) + 1);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn followers_learn_what_has_expired() {
+    use stentor_client::{Client, Incoming, Seq};
+    let cluster = quick();
+    cluster.run(&["admin", "import", "-"], old("tea", GONE).as_bytes()).well();
+    eventually("it is listed", || (cluster.says("conversation list").len() == 1).then_some(()));
+    let until = async |client: &Client, is_it: fn(&Incoming) -> bool| {
+        while !is_it(&tokio::time::timeout(crate::support::DEADLINE, client.next()).await.unwrap().unwrap()) {}
+    };
+    let has_expired = |next: &Incoming| matches!(next, Incoming::Expired { first: Seq(301), .. });
+    let nodes = crate::support::processes::Processes::existing(cluster.dir().into(), tempfile::tempdir().unwrap());
+    let live = nodes.client("ann", "desk").follow_all().connect().await.unwrap();
+    until(&live, |next| matches!(next, Incoming::UpToDate)).await;
+    cluster.says("conversation update tea --retention 30d");
+    until(&live, has_expired).await;
+    until(&nodes.client("ann", "laptop").follow_all().connect().await.unwrap(), has_expired).await;
+}

@@ -101,7 +101,11 @@ impl Operation for BlockTold {
         // It may have changed meanwhile.
         let Some(row) = row.filter(|row| has_row && row.seq == self.seq && !row.told) else { return Ok(Outcome::Done) };
         match row.lifted {
-            true => txn.rows.remove(&key),
+            true => {
+                txn.rows.remove(&key);
+                // The key may name an erased user.
+                txn.rows.scrub(&entity);
+            }
             false => txn.rows.put(key, BlockedRow { told: true, ..row }.into()),
         }
         let user = state::change::<UserRow>(txn.rows, &user_key)?;

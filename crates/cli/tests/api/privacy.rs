@@ -1,0 +1,81 @@
+//! Tests the invariants Visibility and Erasure on real processes, in history and in live streams. Each test shares one
+//! cluster between its checks.
+
+mod erasure;
+mod visibility;
+
+use std::time::Instant;
+
+use serde_json::{Value, json};
+use stentor_proto::v1::{Event, SubscribeRequest, SubscribeResponse, event::Content, messages_client::MessagesClient};
+use stentor_transport::grpc;
+use tonic::{Request, Streaming};
+
+use super::backends::{Bearer, Nodes};
+use crate::support::{DEADLINE, processes::Processes};
+
+fn nodes(cluster: Processes) -> Nodes {
+    let gateway = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    let broker = grpc::channel(cluster.api("broker-2"), &cluster.tls).unwrap();
+    Nodes { cluster, gateway, broker }
+}
+
+/// Creates a conversation of a kind such as `GROUP`.
+async fn create(by: &Bearer, kind: &str, id: &str, participants: &[&str]) {
+    let kind = format!("CONVERSATION_KIND_{kind}");
+    by.ok("Conversations/Create", json!({ "conversation": id, "kind": kind, "participants": participants })).await;
+}
+
+/// Makes a call about a conversation, which must succeed.
+async fn ok(by: &Bearer, call: &str, conversation: &str, mut request: Value) -> Value {
+    request["conversation"] = conversation.into();
+    by.ok(call, request).await
+}
+
+/// Repeats a call until its response passes the check.
+async fn until(by: &Bearer, call: &str, request: Value, check: impl Fn(&Value) -> bool) {
+    let deadline = Instant::now() + DEADLINE;
+    while let answer = by.call(call, request.clone()).await
+        && !answer.as_ref().is_ok_and(&check)
+    {
+        assert!(Instant::now() < deadline, "{call}: {answer:?}");
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    }
+}
+
+/// A live stream of one conversation.
+struct Live(Streaming<SubscribeResponse>);
+
+impl Live {
+    /// Returns once the stream is at the head.
+    async fn of(by: &Bearer, conversation: &str, with_erasures: bool) -> Self {
+        let asked = SubscribeRequest {
+            conversation: conversation.into(),
+            from_head: true,
+            with_erasures,
+            ..Default::default()
+        };
+        let mut request = Request::new(asked);
+        request.metadata_mut().insert("authorization", format!("Bearer {}", by.1).parse().unwrap());
+        let mut live = Self(MessagesClient::new(by.0.clone()).subscribe(request).await.unwrap().into_inner());
+        while !live.next().await.up_to_date {}
+        live
+    }
+
+    async fn next(&mut self) -> SubscribeResponse {
+        tokio::time::timeout(DEADLINE, self.0.message()).await.unwrap().unwrap().unwrap()
+    }
+
+    /// The events and hidden ranges before the message with this text.
+    async fn before(&mut self, text: &str) -> Vec<Event> {
+        let mut events = Vec::new();
+        loop {
+            for event in self.next().await.events {
+                if event.content == Some(Content::Text(text.into())) {
+                    return events;
+                }
+                events.push(event);
+            }
+        }
+    }
+}
