@@ -1,9 +1,10 @@
-//! Lists all pins for admins and owners. Pins of hidden messages count towards the limit, so their seqs are included.
+//! Lists all pins for moderators. Pins of hidden messages count towards the limit, so their seqs are included.
 
-use stentor_engine::{access, rows::Row};
+use stentor_engine::rows::Row;
 use stentor_proto::{
     ids::Seq,
-    v1::{ListPinsRequest, ListPinsResponse, PinnedMessage, Role},
+    reason::Reason,
+    v1::{ListPinsRequest, ListPinsResponse, PinnedMessage},
 };
 
 use super::{Context, Query, access::Member, reader::NotRead};
@@ -13,7 +14,9 @@ impl Query for ListPinsRequest {
     type Access = Member;
 
     async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
-        access::may_change(caller.view.rights(None).role(), Role::Reader)?;
+        if !caller.view.rights(None).moderates_pins() {
+            return Err(Reason::PermissionDenied.into());
+        }
         let Some(Row::Details(row)) = cx.hosted.reader.row(&caller.entity.details()).await? else {
             return Ok(ListPinsResponse::default());
         };

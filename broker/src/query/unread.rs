@@ -1,5 +1,5 @@
 //! Adds the time of the last activity, the unread count and the mentions to a list entry. However long the reader was
-//! away, it reads at most one page of events, the deleted messages beyond it, and the newest mentions.
+//! away, it reads a bounded part of the events, the deleted messages beyond it, and the newest mentions.
 
 use std::collections::BTreeSet;
 
@@ -22,6 +22,8 @@ use crate::replica::shard::HostedShard;
 
 /// So many events before the unread ones are looked through for a message, where the page has none.
 const LOOKED_BACK: u64 = 32;
+/// Bytes of events that are read while messages of the reader are still to come.
+const OWN_BYTES: usize = 8 * limits::PAGE_BYTES;
 /// Unread mentions that are told.
 const MENTIONS: usize = 100;
 
@@ -39,23 +41,29 @@ pub(crate) async fn add(
         shown.newest_ms = newest.last().map_or(Ok(0), |record| decoded(record).map(|header| header.shown_ms()))?;
     }
     let after = read.max(Seq(shown.since_seq.saturating_sub(1)));
-    let (mut unread, mut left) = (Unread::default(), limits::PAGE_BYTES);
-    for (from, to) in view.visible(after) {
-        let records = match left {
-            0 => Vec::new(),
-            _ => hosted.reader.events(entity, from, to, left).await?,
-        };
-        for record in &records {
-            left = left.saturating_sub(record.len());
-            unread.count(&decoded(record)?, user);
+    let (mut unread, mut bytes, mut beyond) = (Unread::default(), 0, Vec::new());
+    // Only the events themselves tell which messages are the reader's own.
+    let max_bytes = |next: Seq| if next <= view.sent_seq() { OWN_BYTES } else { limits::PAGE_BYTES };
+    for (mut next, to) in view.visible(after) {
+        while beyond.is_empty() && next <= to && bytes < max_bytes(next) {
+            let left = (max_bytes(next) - bytes).min(limits::PAGE_BYTES);
+            let records = hosted.reader.events(entity, next, to, left).await?;
+            for record in &records {
+                unread.count(&decoded(record)?, user);
+            }
+            // A page that ends early is full.
+            next = Seq(next.0 + records.len() as u64);
+            bytes += if next <= to { left } else { records.iter().map(Bytes::len).sum() };
         }
-        let rest = (to.0 - from.0 + 1).saturating_sub(records.len() as u64);
-        unread.beyond += rest;
-        if rest > 0 && view.has_erased() {
-            unread.erased += super::erased_messages::count(hosted, entity, (Seq(to.0 + 1 - rest), to)).await?;
+        beyond.extend((next <= to).then_some((next, to)));
+    }
+    if !beyond.is_empty() {
+        let hidden = view.deleted_after(unread.last_seq.max(after));
+        unread.beyond = hidden + beyond.iter().map(|(from, to)| to.0 - from.0 + 1).sum::<u64>();
+        unread.erased = hidden;
+        if view.has_erased() {
+            unread.erased += super::erased_messages::count(hosted, entity, &beyond).await?;
         }
-        // The page ends with the first event that is left out.
-        left = if rest > 0 { 0 } else { left };
     }
     if unread.beyond > 0 && unread.last_no.is_none() {
         unread.last_no = number_before(hosted, (entity, view), after).await?;
@@ -114,16 +122,18 @@ struct Unread {
     others: u64,
     /// The number of the last message up to the end of the page; 0: it was not counted.
     last_no: Option<u64>,
+    /// The last event of the page.
+    last_seq: Seq,
     /// Events beyond the page.
     beyond: u64,
-    /// Messages among those that have no content.
+    /// Messages among those that have no content, or that the reader has deleted for themselves.
     erased: u64,
 }
 
 impl Unread {
     fn count(&mut self, event: &EventHeader, user: &str) {
         self.others += u64::from(is_unread(event, user));
-        self.last_no = number(event).or(self.last_no);
+        (self.last_no, self.last_seq) = (number(event).or(self.last_no), Seq(event.seq));
     }
 
     /// Beyond the page the numbers of messages say how many there are, up to the last one. Where they do not, every event

@@ -128,6 +128,11 @@ impl Rights {
         if self.admin { Some(Role::Owner) } else { self.role }
     }
 
+    /// Whether the user may list and unpin the pins of hidden messages. A direct conversation has no admin to do it.
+    pub fn moderates_pins(&self) -> bool {
+        self.role().is_some_and(|role| role >= Role::Admin || self.kind == ConversationKind::Direct)
+    }
+
     /// The role that is needed at least.
     pub fn needed(&self, permission: Permission) -> Role {
         set(&self.set, permission).unwrap_or_else(|| usual(self.kind, permission))

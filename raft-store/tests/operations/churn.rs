@@ -256,7 +256,14 @@ impl Churn {
         let (user, by, links) = (self.user(), self.somebody(Role::Admin), self.world.links());
         let join = Join { actor: actor(user), client_key: self.key(), ..Join::default() };
         let applicants: Vec<_> = self.world.rows(Kind::Applicant).into_iter().map(|(user, _)| user).collect();
-        Some(match self.below(10) {
+        Some(match self.below(12) {
+            10 => Op::ChangeInvitation(ChangeInvitation { actor: actor(user), user: bytes(user), accept: true }),
+            11 => {
+                let Op::ChangeParticipant(add) = self.change(&by, user, Change::Add, Role::Unspecified) else {
+                    return None;
+                };
+                Op::ChangeParticipant(ChangeParticipant { admission: Admission::Invite.into(), ..add })
+            }
             0..5 => Op::Join(Join { hash: self.of(&links)?.hash, ..join }),
             5..7 => Op::Join(Join { space: bytes("space"), ..join }),
             7 => Op::Join(Join { actor: actor(&by), user: self.of(&applicants)?, refuse: self.below(4) == 0, ..join }),
@@ -310,10 +317,12 @@ impl Churn {
         }
     }
 
-    /// Receipts, thread positions, holds and retention.
+    /// Receipts, thread positions, holds, retention, and what users clear or delete for themselves.
     fn maintain(&mut self) -> Op {
         let (user, last) = (self.user(), self.world.head().next_seq - 1);
-        match self.below(12) {
+        match self.below(14) {
+            12 => Op::Clear(Clear { actor: actor(user), for_everybody: self.below(2) == 0, client_key: self.key() }),
+            13 => Op::DeleteForMe(DeleteForMe { actor: actor(user), seq: self.message().unwrap_or(1) }),
             0 => Op::Hold(Hold { actor: actor(BACKEND), release: self.below(3) > 0 }),
             1 => Op::Expire(Expire { first_seq: 1 + last / 2, rows: self.names(&[Kind::Related, Kind::Erased]) }),
             2 => {

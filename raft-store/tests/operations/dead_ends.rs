@@ -161,10 +161,13 @@ fn clear_limits(world: &Sandbox) -> Result<(), String> {
     left.iter().find(|(_, count)| *count > 0).map_or(Ok(()), |left| Err(format!("a moderator cannot remove {left:?}")))
 }
 
-/// An owner empties the limits of each message since their addition: reactions, votes and replies.
+/// An owner empties the limits of each message that they can read: reactions, votes and replies.
 fn clear_events(world: &Sandbox) -> Result<(), String> {
     let Some(owner) = owners(world).into_iter().find(|owner| can_act(world, owner)) else { return Ok(()) };
-    let since = world.participants()[&owner].stays.last().unwrap().from.max(world.head().first_seq);
+    let row = world.participants()[&owner];
+    let own =
+        row.own.iter().flat_map(|own| own.deleted.iter().chain([&own.cleared_seq])).max().map_or(0, |seq| seq + 1);
+    let since = row.stays.last().unwrap().from.max(world.head().first_seq).max(own);
     let mut probe = world.probe();
     for (&seq, row) in world.related().range(since..) {
         let about =

@@ -108,6 +108,7 @@ impl Meaning {
             Op::Restrict(op) => (&op.actor, &op.client_key),
             Op::ChangeLink(op) => (&op.actor, &op.client_key),
             Op::Join(op) => (&op.actor, &op.client_key),
+            Op::Clear(op) => (&op.actor, &op.client_key),
             _ => return Ok(()),
         };
         let key = (by.clone().unwrap().user, key.clone().unwrap().client_id);

@@ -271,8 +271,8 @@ impl Conversation {
     fn against_relation(&self, op: &Relate, now: u64) -> Vec<Reason> {
         use Relation::{Deleted, Edit, Pinned, PollEnded, ReactionAdded, Unpinned, Voted};
         let (actor, relation) = (op.actor.as_ref().unwrap(), op.relation());
-        let unpins =
-            relation == Unpinned && self.role(actor) >= Some(Role::Admin) && self.shown.pinned.contains(&op.seq);
+        let moderates = self.role(actor) >= Some(Role::Admin) || self.shown.kind == ConversationKind::Direct;
+        let unpins = relation == Unpinned && moderates && self.shown.pinned.contains(&op.seq);
         let event = self.event(op.seq).filter(|_| self.sees(actor, op.seq) || unpins);
         let is_own = event.is_some_and(|event| event.by == text(&actor.user));
         // Who is muted may still take back what is his own, and vote.

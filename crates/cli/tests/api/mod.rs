@@ -9,6 +9,7 @@ mod event;
 pub(crate) mod frames;
 mod inbox;
 mod live;
+mod meaning;
 mod presence;
 mod privacy;
 mod reaction_lists;

@@ -56,6 +56,16 @@ impl View {
         out
     }
 
+    /// The reader's last message that was not scheduled or silent; 0 if none is recorded.
+    pub fn sent_seq(&self) -> Seq {
+        Seq(self.own().map_or(0, |own| own.sent_seq))
+    }
+
+    /// How many single messages after this seq the reader has deleted for themselves.
+    pub fn deleted_after(&self, after: Seq) -> u64 {
+        self.own().map_or(0, |own| own.deleted.iter().filter(|&&seq| seq > after.0).count() as u64)
+    }
+
     /// Whether the head records the last message. One from below level 5 does so from its next message on.
     pub fn records_activity(&self) -> bool {
         self.conversation.last_ms > 0

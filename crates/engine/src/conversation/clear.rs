@@ -16,7 +16,7 @@ use crate::{
     command,
     dedup::{
         client_id::{self as keys, Known},
-        send_no::hash_words,
+        request,
     },
     effect::{Effect, Outcome},
     key::{Entity, RowKey},
@@ -48,7 +48,7 @@ impl Operation for Clear {
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let actor = self.actor.as_ref().ok_or(Reason::Malformed)?;
         let (entity, head) = load(txn)?;
-        let hash = hash_words([171, u64::from(self.for_everybody)]);
+        let hash = request::clear(self);
         let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match key.known {
             Known::First { .. } => return Ok(key.repeat(head.version)),

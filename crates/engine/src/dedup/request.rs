@@ -8,7 +8,7 @@ use bytes::Bytes;
 use stentor_proto::{
     Message,
     ids::ApplyLevel,
-    internal::{ChangeDetails, ChangeParticipant, Create, Relate, RunItem, Schedule, SetPermissions},
+    internal::{ChangeDetails, ChangeParticipant, Clear, Create, Relate, RunItem, Schedule, SetPermissions},
 };
 use twox_hash::XxHash3_64;
 
@@ -115,6 +115,10 @@ pub(crate) fn schedule(schedule: &Schedule) -> RequestHash {
     keys::hash_of_access(10, &Schedule { actor: None, client_key: None, item, found: None, ..schedule.clone() }).into()
 }
 
+pub(crate) fn clear(clear: &Clear) -> RequestHash {
+    keys::hash_of_access(171, &Clear { actor: None, client_key: None, ..clear.clone() }).into()
+}
+
 #[cfg(test)]
 mod tests {
     use prost::encoding::{WireType, encode_key};
@@ -149,11 +153,12 @@ mod tests {
     #[test]
     fn a_client_id_covers_every_field_of_its_command() {
         assert_eq!(unhashed(send), [1, 4, 7, 193, 194], "checksum, sender's clock, key, policy, predecessor");
-        assert_eq!(unhashed(create), [1, 5], "actor, key");
-        assert_eq!(unhashed(change_participant), [1, 6], "actor, key");
+        assert_eq!(unhashed(create), [1, 5, 130], "actor, key, policy");
+        assert_eq!(unhashed(change_participant), [1, 6, 130], "actor, key, policy");
         assert_eq!(unhashed(relate), [1, 5, 6, 9, 11, 162, 163, 191], "actor, key, lookups, policy");
         assert_eq!(unhashed(change_details), [1, 4], "actor, key");
         assert_eq!(unhashed(set_permissions), [1, 4], "actor, key");
+        assert_eq!(unhashed(clear), [1, 3], "actor, key");
         assert_eq!(unhashed(schedule), [1, 6, 161], "actor, key, lookup");
     }
 

@@ -5,7 +5,7 @@ use stentor_proto::{
     ids::{Seq, UserId},
     internal::{Relate, RelatedRow},
     reason::Reason,
-    v1::{Refusal, Relation, Role},
+    v1::{Refusal, Relation},
 };
 
 use crate::{
@@ -42,14 +42,14 @@ pub(super) fn user(relate: &Relate) -> &[u8] {
     other_user(relate).or(relate.actor.as_ref().map(|actor| &actor.user)).map_or(&[][..], |user| &user[..])
 }
 
-/// Whether an admin or owner unpins a pinned message. Pins from before they joined count towards the limit too.
+/// Whether a moderator unpins a pinned message. Pins of hidden messages count towards the limit too.
 pub(super) fn may_unpin_hidden<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,
     relate: &Relate,
     rights: &Rights,
 ) -> Result<bool, ApplyError> {
-    if txn.ctx.level < LEVEL_5 || relate.relation() != Relation::Unpinned || rights.role() < Some(Role::Admin) {
+    if txn.ctx.level < LEVEL_5 || relate.relation() != Relation::Unpinned || !rights.moderates_pins() {
         return Ok(false);
     }
     Ok(state::read::<RelatedRow>(txn.rows, &entity.related(Seq(relate.seq)))?.is_some_and(|row| row.pinned_seq > 0))
