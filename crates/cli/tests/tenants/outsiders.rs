@@ -40,7 +40,8 @@ struct Line {
 }
 
 fn table() -> Vec<Line> {
-    let lines = include_str!("outsiders.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let text: &str = std::fs::read_to_string("tests/tenants/outsiders.txt").unwrap().leak();
+    let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     let parse = |line: &'static str| {
         let cells: Vec<_> = line.split('|').map(str::trim).collect();
         let [method, a, b, c, d, request] = cells[..] else { panic!("not six cells: {line}") };
