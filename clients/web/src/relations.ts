@@ -44,16 +44,16 @@ export function relate(event: Event, later: Event, user: string): Event {
 
 /** `event` as it is once it was deleted or has vanished. */
 export function withoutContent(event: Event): Event {
-      return {
-        ...event,
-        deleted: true,
-        content: { case: undefined },
-        entities: [],
-        fields: {},
-        reactions: [],
-        pinned: false,
-        poll: undefined,
-      };
+  return {
+    ...event,
+    deleted: true,
+    content: { case: undefined },
+    entities: [],
+    fields: {},
+    reactions: [],
+    pinned: false,
+    poll: undefined,
+  };
 }
 
 function erase(event: Event, { contents, senders, subjects }: Erasure): Event {

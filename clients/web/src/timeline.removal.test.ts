@@ -17,6 +17,14 @@ class Conversation extends Emitter<Told> {
     super();
   }
 
+  tell(event: Event): void {
+    this.emit("event", event, "c");
+  }
+
+  expire(firstSeq: bigint): void {
+    this.emit("expired", "c", firstSeq);
+  }
+
   history(): Promise<HistoryResponse> {
     return Promise.resolve(create(HistoryResponseSchema, { events: this.events, head: this.events.at(-1)?.seq }));
   }
@@ -45,7 +53,7 @@ test("an erasure removes content and names at once, and reactions with the next 
   const erasure = { contents: [2n], senders: [2n] };
   const notice = create(EventSchema, { seq: 3n, relation: Relation.ERASED, fromSeq: 2n, aboutSeq: 2n, erasure });
   conversation.events = [said(1n, "ann"), create(EventSchema, { seq: 2n, deleted: true }), notice];
-  conversation.emit("event", notice, "c");
+  conversation.tell(notice);
   expect(lines(timeline)).toEqual(["1,ann,by ann,1", "2,,,0"]);
   await vi.advanceTimersByTimeAsync(0);
   expect(lines(timeline)).toEqual(["1,ann,by ann,0", "2,,,0"]);
@@ -53,7 +61,7 @@ test("an erasure removes content and names at once, and reactions with the next 
 
 test("expired events become one hidden range", async () => {
   const [conversation, timeline] = await open([1n, 2n, 3n].map((seq) => said(seq, "ann")));
-  conversation.emit("expired", "c", 3n);
+  conversation.expire(3n);
   expect(lines(timeline)).toEqual(["2,,,0", "3,ann,by ann,0"]);
   expect(timeline.events[0]?.hidden?.reason).toBe(HiddenReason.RETENTION);
 });

@@ -159,8 +159,11 @@ export class Timeline extends Emitter<{ change: [] }> {
     const left = (event: Event): Event => (vanishes(event) && event.vanishesMs <= now ? withoutContent(event) : event);
     if (this.events.some((event) => left(event) !== event)) this.events = this.events.map(left);
     if (this.events.some((event) => event.seq < this.#firstSeq && !event.hidden)) this.#dropExpired();
-    for (const [seq, event] of this.#found) if (event) this.#found.set(seq, seq < this.#firstSeq ? undefined : left(event));
-    const times = [...this.events, ...this.#found.values()].filter(vanishes).map((event) => Number(event.vanishesMs - now));
+    for (const [seq, event] of this.#found)
+      if (event) this.#found.set(seq, seq < this.#firstSeq ? undefined : left(event));
+    const times = [...this.events, ...this.#found.values()]
+      .filter(vanishes)
+      .map((event) => Number(event.vanishesMs - now));
     clearTimeout(this.#vanishTimer);
     if (times.length && this.#stops.length)
       this.#vanishTimer = setTimeout(() => this.#changed(), Math.min(...times, MAX_DELAY_MS));

@@ -18,7 +18,7 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes, Message,
     ids::{Seq, StampMs},
-    internal::{Actor, Command, command::Op},
+    internal::{AcceptRequest, Actor, ChangeInvitation, Clear, Command, DeleteConversation, DeleteForMe, command::Op},
     record::Event,
     v1::{AccessChange, Erasure, EventKind, Item, Relation, Restriction, Role, item},
 };
@@ -183,7 +183,15 @@ async fn check(
 
 /// A third user gets the same answer from an existing direct conversation as from one that does not exist.
 async fn probe(world: &mut World) -> Result<(), String> {
-    let mut op = world.of_conversation(DIRECT, USERS[2]).await;
+    let (actor, user) = (super::world::actor(USERS[2]), bytes(world.of(&USERS)));
+    let mut op = match world.of(&[0, 1, 2, 3, 4, 5, 5, 5, 5, 5, 5, 5]) {
+        0 => Op::Clear(Clear { actor, ..Clear::default() }),
+        1 => Op::DeleteForMe(DeleteForMe { actor, seq: 3 }),
+        2 => Op::DeleteConversation(DeleteConversation { actor, client_key: None }),
+        3 => Op::ChangeInvitation(ChangeInvitation { actor, accept: user == USERS[2], user }),
+        4 => Op::AcceptRequest(AcceptRequest { actor }),
+        _ => world.of_conversation(DIRECT, USERS[2]).await,
+    };
     match &mut op {
         Op::Relate(op) => op.actor = super::world::actor(USERS[2]),
         Op::SendRun(op) => op.send_no = 0,

@@ -26,6 +26,8 @@ impl Handlers {
             Some(Op::ChangeParticipant(op)) => (&op.actor, &op.user),
             Some(Op::Restrict(op)) => (&op.actor, &op.user),
             Some(Op::Join(op)) if !op.user.is_empty() => (&op.actor, &op.user),
+            Some(Op::Relate(op)) if !op.user.is_empty() => (&op.actor, &op.user),
+            Some(Op::Schedule(op)) if !op.user.is_empty() => (&op.actor, &op.user),
             _ => return Ok(()),
         };
         let needed = self.list_subscribers(app);
