@@ -177,7 +177,7 @@ pub(crate) mod v1_named {
         ListApplicantsResponse ListBlockedResponse
     }
 
-    named! { rpc: ListReactionsRequest ListReactionsResponse }
+    named! { rpc: ListReactionsRequest ListReactionsResponse InboxRequest InboxResponse UnreadTotal }
 
     named! {
         v1: CreateRequest CreateResponse ParticipantRequest ParticipantResponse ShowRequest Conversation ListRequest
@@ -189,7 +189,7 @@ pub(crate) mod v1_named {
         JoinResponse ListApplicantsResponse
         UpdateProfileRequest UpdateProfileResponse GetProfilesRequest GetProfilesResponse SetViewRequest SetViewResponse
         ReadThreadRequest CountReceiptsRequest CountReceiptsResponse
-        BlockRequest BlockResponse ListBlockedRequest ListBlockedResponse
+        BlockRequest BlockResponse ListBlockedRequest ListBlockedResponse SubscribeRequest
     }
 }
 
