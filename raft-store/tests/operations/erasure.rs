@@ -12,6 +12,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     Message,
+    ids::Seq,
     internal::{Join, command::Op},
     reason::Reason,
     record::Event,
@@ -106,7 +107,29 @@ async fn direct_begins_anew(world: &mut World, user: &'static str) -> Result<(),
     }
 }
 
+/// Checkpoints, restarts and snapshots bring nothing back.
+async fn replicas_agree(world: &World) -> Result<(), String> {
+    let entities = IDS.map(|id| Entity::conversation(APP, id)).into_iter().chain(USERS.map(|it| Entity::user(APP, it)));
+    for entity in entities {
+        let mut states = Vec::new();
+        for reader in world.replicas.readers() {
+            let events = match reader.row(&entity.head()).await.unwrap() {
+                Some(Row::Conversation(head)) if head.first_seq < head.next_seq => {
+                    reader.events(&entity, Seq(head.first_seq), Seq(u64::MAX), usize::MAX).await.unwrap()
+                }
+                _ => Vec::new(),
+            };
+            states.push((reader.scan(entity.as_bytes(), None, 100_000).await.unwrap(), events));
+        }
+        if states.iter().any(|state| *state != states[0]) {
+            return Err(format!("the replicas differ in {:?}", entity.head()));
+        }
+    }
+    Ok(())
+}
+
 async fn check(world: &mut World, user: &'static str) -> Result<(), String> {
+    replicas_agree(world).await?;
     no_copy_is_left(world, user).await?;
     streams_say_what_to_drop(world, user).await?;
     does_nothing_afterwards(world, user).await?;
@@ -135,7 +158,6 @@ async fn play(seed: u64) -> Result<BTreeSet<&'static str>, String> {
         world.erase(user).await;
         check(&mut world, user).await.map_err(|what| format!("Erasure: {what} ({user}, seed {seed})"))?;
     }
-    world.replicas.compare().await?;
     Ok(world.reached)
 }
 

@@ -251,6 +251,10 @@ impl Replicas {
         self.plain.reader()
     }
 
+    pub(super) fn readers(&self) -> [&ShardReader; 4] {
+        [&self.plain, &self.checkpoints, &self.restarts, &self.snapshots].map(One::reader)
+    }
+
     /// What is wrong, if they are not equal.
     pub(super) async fn compare(&self) -> Result<(), String> {
         if let Some(entry) = *self.told.1.lock() {
