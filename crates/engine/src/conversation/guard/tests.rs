@@ -380,7 +380,8 @@ fn a_direct_conversation_has_none_of_it() {
     let fixed = "DIRECT_IS_FIXED";
     assert_eq!(club.sets("ann", Permissions { send: role(Role::Reader), ..Permissions::default() }), fixed);
     assert_eq!(club.restricts("ann", "bob", Restriction::Ban, Some(0)), fixed);
-    assert_eq!((club.links("ann", 1, ChangeLink::default()), club.joins("eve", 1)), (fixed.into(), fixed.into()));
+    assert_eq!((club.links("ann", 1, ChangeLink::default()), club.joins("bob", 1)), (fixed.into(), fixed.into()));
+    assert_eq!(club.joins("eve", 1), "UNKNOWN_CONVERSATION");
 }
 
 #[test]
