@@ -307,7 +307,7 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
         }
         "Conversations/List" => list(client, request).await,
         "Conversations/Inbox" => {
-            let asked: v1::InboxRequest = read(request);
+            let asked: rpc::InboxRequest = read(request);
             refused(client.inbox(&asked.after, asked.limit).await).map(|page| named(&page))
         }
         "Users/CountUnread" => refused(client.count_unread().await).map(|total| named(&total)),
