@@ -2,6 +2,7 @@
 //! readers see. A failing seed prints a minimized list of commands; `STENTOR_SEED=N` runs one seed.
 
 mod churn;
+mod consent;
 mod dead_ends;
 mod draw;
 mod erasure;

@@ -220,6 +220,11 @@ async fn strangers_are_invited(app: &App) {
     let added = app.call("hal", "Conversations/AddParticipant", json!({ "conversation": "club", "user": "ned" })).await;
     assert_eq!((&added["invited"], &added["seq"]), (&json!(true), &Value::Null));
     app.has_invitations("ned", &["club"]).await;
+    app.create("ida", "gone", &["ned"]).await;
+    app.has_invitations("ned", &["club", "gone"]).await;
+    app.call("ida", "Conversations/Delete", json!({ "conversation": "gone" })).await;
+    app.has_invitations("ned", &["club"]).await;
+    app.call("ned", "Conversations/AnswerInvitation", json!({ "conversation": "gone", "decline": true })).await;
     app.erase("hal").await;
     app.has_invitations("ned", &[]).await;
     assert_eq!(app.refusal("ned", "Conversations/AnswerInvitation", club()).await, "UNKNOWN_INVITATION");
@@ -260,6 +265,11 @@ async fn a_stranger_sends_a_message_request(app: &App) {
     app.command("pam", &["request", "accept", second]);
     app.has_listed("pam", false, &[first, second]).await;
     assert!(sees_pam("roy").await);
+
+    app.direct("ron", "pam").await.unwrap();
+    app.has_listed("pam", true, &["direct/pam/ron"]).await;
+    app.call("pam", "Users/Block", json!({ "user": "ron" })).await;
+    app.has_listed("pam", true, &[]).await;
 }
 
 async fn the_backend_keeps_its_profile_fields(app: &App) {

@@ -38,6 +38,20 @@ pub(super) fn with_request(mut view: Option<ViewRow>, request: bool) -> Option<V
     view
 }
 
+/// Declines a list entry if it is an unanswered request. Returns whether it has changed `user`.
+pub(super) fn decline<R: Rows>(
+    txn: &mut Txn<'_, R>,
+    user: &mut UserRow,
+    key: RowKey,
+    mut row: UserConversationRow,
+) -> bool {
+    let Some(view) = row.view.as_mut().filter(|view| view.request && !view.declined) else { return false };
+    view.declined = true;
+    row.user_seq = super::change_list(txn, user).0;
+    txn.rows.put(key, row.into());
+    true
+}
+
 impl Operation for DeclineRequest {
     const SCOPE: Scope = Scope::User;
     const SINCE: ApplyLevel = LEVEL_5;
@@ -55,11 +69,11 @@ impl Operation for DeclineRequest {
         let entity = Entity::user(txn.app(), txn.target());
         let (user_key, key) = (user_key(&entity), conversation_key(&entity, command::text(&self.conversation)));
         let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
-        let mut row = state::read::<UserConversationRow>(txn.rows, &key)?.cloned().unwrap_or_default();
-        let view = row.view.as_mut().filter(|view| view.request).ok_or(Reason::UnknownRequest)?;
-        if !std::mem::replace(&mut view.declined, true) {
-            row.user_seq = super::change_list(txn, &mut user).0;
-            txn.rows.put(key, row.into());
+        let row = state::read::<UserConversationRow>(txn.rows, &key)?.cloned().unwrap_or_default();
+        if !row.view.as_ref().is_some_and(|view| view.request) {
+            return Err(Reason::UnknownRequest.into());
+        }
+        if decline(txn, &mut user, key, row) {
             txn.rows.put(user_key, user.into());
         }
         Ok(Outcome::Done)

@@ -1,8 +1,11 @@
 //! The state that a user's contacts and invitations share: their counters, and the effect of a block on both.
 
-use stentor_proto::internal::{BlockedRow, SocialRow, UserRow};
+use stentor_proto::{
+    ids::{ConversationId, UserId},
+    internal::{BlockedRow, SocialRow, UserConversationRow, UserRow},
+};
 
-use super::{blocked_key, contact::Side, invitations::Index, user_key};
+use super::{blocked_key, contact::Side, conversation_key, decline_request::decline, invitations::Index, user_key};
 use crate::{
     apply::{ApplyError, Txn},
     key::{Entity, Kind, RowKey},
@@ -63,10 +66,17 @@ impl Social {
     }
 }
 
-/// Ends the contact with a user who is being blocked, and drops that user's invitations. Nothing may be read afterwards.
+/// Ends the contact with a user who is being blocked, drops that user's invitations and declines that user's message
+/// request. Nothing may be read afterwards.
 pub(super) fn sever<R: Rows>(txn: &mut Txn<'_, R>, user: &mut UserRow, other: &str) -> Result<(), ApplyError> {
     let mut social = Social::read(txn)?;
     let (mut side, mut index) = (Side::read(txn, &social, other)?, Index::read(txn, &social)?);
+    if let (Ok(own), Ok(other)) = (UserId::new(txn.target()), UserId::new(other)) {
+        let key = conversation_key(&social.entity, ConversationId::direct(&own, &other).as_str());
+        if let Some(row) = state::read::<UserConversationRow>(txn.rows, &key)?.cloned() {
+            decline(txn, user, key, row);
+        }
+    }
     side.end();
     side.write(txn, &mut social);
     index.remove_inviter(other);
