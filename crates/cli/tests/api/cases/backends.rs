@@ -69,16 +69,16 @@ fn without_caller() -> Vec<Case> {
 }
 
 fn fields() -> Vec<Case> {
-    let case = |call, fields, told| within("fields", call, fields, told);
+    let case = |call, fields, told| within("custom", call, fields, told);
     let keyed = |order: &str| json!({ "text": "paid", "fields": { "order": order }, "clientId": "fields" });
     vec![
-        group("fields"),
+        group("custom"),
         case("Messages/Send", json!({ "text": "paid", "fields": { "order": "17" } }), seq(3)),
-        shown("fields", 3, json!({ "text": "paid", "fields": { "order": "17" } })),
+        shown("custom", 3, json!({ "text": "paid", "fields": { "order": "17" } })),
         case("Messages/Send", json!({ "text": "x", "fields": { "": "v" } }), Refused("BAD_FIELDS")),
         case("Messages/Send", json!({ "text": "x", "fields": { "k": "v".repeat(2_048) } }), Refused("BAD_FIELDS")),
         case("Messages/Edit", json!({ "seq": 3, "text": "sent", "fields": { "parcel": "9" } }), seq(4)),
-        shown("fields", 3, json!({ "text": "sent", "fields": { "order": null, "parcel": "9" } })),
+        shown("custom", 3, json!({ "text": "sent", "fields": { "order": null, "parcel": "9" } })),
         case("Messages/Delete", json!({ "seq": 3 }), seq(5)),
         case(
             "Messages/History",
