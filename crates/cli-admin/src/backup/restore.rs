@@ -26,6 +26,8 @@ use crate::ask;
 pub(super) struct Mode {
     merge: bool,
     dry_run: bool,
+    /// False for a drill's temporary cluster.
+    needs_safeguards: bool,
 }
 
 /// Brings a backup back.
@@ -44,7 +46,7 @@ pub(crate) async fn restore(args: RestoreArgs, for_app: Option<&str>, output: Ou
             check_choice(&place, &manifest, output).await?;
         }
         let cluster = Cluster::connect(&context::admin(&args.context)?).await?;
-        let mode = Mode { merge: args.merge, dry_run: args.dry_run };
+        let mode = Mode { merge: args.merge, dry_run: args.dry_run, needs_safeguards: true };
         return Box::pin(all(&place, &manifest, &cluster, mode, output)).await;
     };
     let manifest = place.manifest(args.backup.as_deref()).await.map_err(failed)?;
@@ -226,7 +228,9 @@ pub(super) async fn all(
     output: Output,
 ) -> Result<(), Failure> {
     let mut plan = Box::pin(Plan::new(place, manifest, cluster)).await?;
-    for name in manifest.safeguards.iter().filter(|name| !plan.state.safeguards.contains(*name)) {
+    for name in
+        manifest.safeguards.iter().filter(|name| mode.needs_safeguards && !plan.state.safeguards.contains(*name))
+    {
         output.notice(&format!(
             "the backup's cluster had the safeguard {name}, and this one has not: see `admin safeguards`"
         ));
@@ -264,7 +268,7 @@ pub(super) async fn all(
         && !cluster.put_rules(&app).await?
     {
         output.notice(&format!(
-            "it needs the operator or newer brokers, so the cluster may lack {}",
+            "the cluster may lack {}: limits need the operator, and the caller is never suspended",
             settings_words(&app)
         ));
     }

@@ -314,7 +314,7 @@ impl Cluster {
             match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
                 Err(failure) if is_not_built(&failure) => return self.put_keys(app, state).await.map(|()| false),
                 Err(failure) if is_wrong_app(&failure) => return Ok(false),
-                other => is_taken &= other.map(|taken| !taken.in_use && !taken.limits_skipped)?,
+                other => is_taken &= other.map(|taken| !taken.in_use && !taken.skipped)?,
             }
         }
         Ok(is_taken)
@@ -326,7 +326,7 @@ impl Cluster {
         for settings in rules(app)? {
             match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
                 Err(failure) if is_not_built(&failure) => return Ok(false),
-                other => is_taken &= !other?.limits_skipped,
+                other => is_taken &= !other?.skipped,
             }
         }
         Ok(is_taken)

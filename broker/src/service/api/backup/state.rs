@@ -111,7 +111,9 @@ pub(crate) async fn restore_settings(
     }
     let (is_operator, mut config) = (api.is_operator(metadata), settings.config.unwrap_or_default());
     config.tokens = config.tokens.map(|rules| token_rules::restored(node, &app, rules, is_operator)).transpose()?;
-    let limits_skipped = !api.may_set_limits(metadata) && config.limits.take().is_some();
+    let (of_caller, suspensions): (Vec<_>, Vec<_>) =
+        settings.suspensions.into_iter().partition(|it| app == admin.app && it.user == admin.user.as_str());
+    let skipped = (!api.may_set_limits(metadata) && config.limits.take().is_some()) || !of_caller.is_empty();
     let in_use = has_conversations(api, admin, &app).await?;
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let exists = view.apps.iter().any(|known| known.app == app.as_str());
@@ -135,12 +137,12 @@ pub(crate) async fn restore_settings(
     }
     if !in_use || app == admin.app || is_operator {
         commands.extend(settings.revocations.into_iter().map(|revocation| revoke(&app, revocation)));
-        commands.extend(settings.suspensions.into_iter().map(|it| command::restore_suspension(&app, it)));
+        commands.extend(suspensions.into_iter().map(|it| command::restore_suspension(&app, it)));
         commands.extend(sections(config).map(|section| command::restore_app_config(&app, section)));
     }
     commands.iter().try_for_each(command::validate)?;
     try_join_all(commands.into_iter().map(|command| propose(node, command))).await?;
-    Ok(RestoreSettingsResponse { in_use, limits_skipped })
+    Ok(RestoreSettingsResponse { in_use, skipped })
 }
 
 /// Each section by itself: together they may exceed the size of one command.
