@@ -124,7 +124,7 @@ async fn set_up_group(cluster: &Processes, group: &'static str) -> Scene {
     call(&ann, "Conversations/Restrict", ban("secret-banned")).await;
     let link = call(&ann, "Conversations/CreateLink", json!({ "approval": true })).await;
     user(cluster, "secret-applicant").call("Conversations/Join", &json!({ "token": link["token"] })).await.unwrap();
-    call(&bob, "Messages/Send", json!({ "text": "members only" })).await;
+    call(&ann, "Messages/Send", json!({ "text": "members only" })).await;
     let later = json!(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64 + 86_400_000);
     let schedule = json!({ "message": { "conversation": group, "text": "secret" }, "atMs": later });
     let scheduled = bob.call("Messages/Schedule", &schedule).await.unwrap()["id"].clone();
@@ -154,7 +154,7 @@ async fn inside(cluster: &Processes, admin: &Way, bob: &Way, group: &str) -> Vec
         (&ann, "Conversations/ListBans", &of_group),
         (&ann, "Conversations/ListLinks", &of_group),
         (&ann, "Conversations/ListApplicants", &of_group),
-        (&ann, "Messages/ListScheduled", &json!({ "conversation": group, "all": true })),
+        (bob, "Messages/ListScheduled", &of_group),
         (bob, "Users/ListDevices", &json!({})),
         (bob, "Users/ListContacts", &json!({})),
         (bob, "Messages/History", &json!({ "conversation": "direct/bob/carol" })),
