@@ -12,6 +12,7 @@ use crate::{
     apply::Txn,
     command,
     effect::Outcome,
+    key::Entity,
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, LEVEL_5, Rules},
@@ -66,6 +67,10 @@ impl Operation for Revoke {
             txn.rows.put(revoked_key(), RevokedRow { revoked: others }.into());
         }
         txn.rows.put(key, RevokedRow { revoked }.into());
+        if !self.replaces_user.is_empty() {
+            // This command names the erased user, too.
+            txn.rows.scrub(&Entity::meta());
+        }
         Ok(Outcome::Done)
     }
 }

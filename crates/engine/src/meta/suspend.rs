@@ -12,6 +12,7 @@ use crate::{
     apply::Txn,
     command,
     effect::Outcome,
+    key::Entity,
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_5, Rules},
@@ -82,6 +83,10 @@ impl Operation for Suspend {
             Err(_) if self.lift => {}
             Err(_) if all.len() >= MAX_SUSPENSIONS => return Err(Reason::TooManySuspensions.into()),
             Err(at) => all.insert(at, new.clone()),
+        }
+        if self.lift {
+            // The last step of a user's erasure.
+            txn.rows.scrub(&Entity::meta());
         }
         if all.is_empty() {
             txn.rows.remove(&key);
