@@ -31,9 +31,9 @@ impl From<u64> for RequestHash {
 }
 
 impl RequestHash {
-    /// Extends a released hash by the hash of the fields that it lacks.
+    /// Extends a released hash by the hash of the fields that it lacks. No released hash begins with the word 0.
     pub(super) fn extended(released: u64, rest: u64) -> Self {
-        Self { released, whole: hash_words([released, rest]) }
+        Self { released, whole: hash_words([0, released, rest]) }
     }
 
     fn of(released: u64, request: &impl Message) -> Self {
