@@ -54,6 +54,8 @@ async fn followers_learn_what_to_drop(nodes: &Nodes) {
     let (mut asks, mut does_not) = (Live::of(&ann, "tea", true).await, Live::of(&ann, "tea", false).await);
     let mut late = Live::of(&nodes.user("late"), "tea", true).await;
     erase(nodes, "eve").await;
+    let inbox = ann.ok("Conversations/Inbox", json!({})).await.to_string();
+    assert!(inbox.contains("tea") && !inbox.contains("private") && !inbox.contains("\"eve\""), "{inbox}");
     ann.send("tea", "end").await;
     let erasure = asks.before("end").await.remove(0).erasure.unwrap();
     assert_eq!((erasure.contents, erasure.senders, erasure.subjects), (vec![3], vec![3, 4], vec![2, 4]));

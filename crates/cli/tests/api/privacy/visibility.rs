@@ -16,6 +16,7 @@ async fn nothing_reveals_what_the_caller_may_not_read() {
         Box::pin(changes_to_hidden_messages_are_hidden(&nodes)).await;
         Box::pin(a_thread_works_without_its_root(&nodes)).await;
         Box::pin(a_newcomer_has_no_old_mentions(&nodes)).await;
+        Box::pin(the_inbox_shows_no_hidden_message(&nodes)).await;
         Box::pin(links_applicants_and_bans_are_for_admins(&nodes)).await;
         Box::pin(a_direct_conversation_of_others_looks_absent(&nodes)).await;
         Box::pin(subscribers_are_concealed(&nodes)).await;
@@ -87,6 +88,18 @@ async fn a_newcomer_has_no_old_mentions(nodes: &Nodes) {
     until(&dora, "Conversations/List", json!({}), |list| list["conversations"][0]["mentions"] == json!(["4"])).await;
 }
 
+async fn the_inbox_shows_no_hidden_message(nodes: &Nodes) {
+    let (ann, ida) = (nodes.user("ann"), nodes.user("ida"));
+    create(&ann, "GROUP", "attic", &[]).await;
+    ann.send("attic", "secret").await;
+    ok(&ann, "Conversations/AddParticipant", "attic", json!({ "user": "ida" })).await;
+    ok(&ann, "Messages/Edit", "attic", json!({ "seq": 2, "text": "secret!" })).await;
+    until(&ida, "Conversations/Inbox", json!({}), |inbox| !inbox["entries"][0].is_null()).await;
+    let inbox = ida.ok("Conversations/Inbox", json!({})).await;
+    let entry = &inbox["entries"][0];
+    assert!(entry["lastMessage"].is_null() && entry["conversation"]["unread"].is_null(), "{inbox}");
+}
+
 async fn links_applicants_and_bans_are_for_admins(nodes: &Nodes) {
     let (ann, bob) = (nodes.user("ann"), nodes.user("bob"));
     create(&ann, "GROUP", "club", &["bob"]).await;
@@ -120,7 +133,9 @@ async fn a_direct_conversation_of_others_looks_absent(nodes: &Nodes) {
     let mut calls: Vec<(String, Value)> = Vec::new();
     for (service, methods, request) in [
         ("Conversations", "Show ListParticipants ListBans ListLinks ListApplicants Explain CreateLink", &id),
-        ("Conversations", "AddParticipant RemoveParticipant AnswerApplicant Explain", &user),
+        ("Conversations", "Clear Delete ListInvited AnswerInvitation AnswerMessageRequest", &id),
+        ("Conversations", "AnswerInvitation AnswerMessageRequest", &json!({ "conversation": "$", "decline": true })),
+        ("Conversations", "AddParticipant RemoveParticipant AnswerApplicant Explain WithdrawInvitation", &user),
         ("Conversations", "Create", &json!({ "conversation": "$", "kind": 1, "participants": ["ann"] })),
         ("Conversations", "Create", &json!({ "conversation": "$", "kind": 2 })),
         ("Conversations", "Update", &json!({ "conversation": "$", "details": { "title": "x" } })),
@@ -129,8 +144,8 @@ async fn a_direct_conversation_of_others_looks_absent(nodes: &Nodes) {
         ("Conversations", "SetPermissions", &json!({ "conversation": "$", "permissions": { "send": 1 } })),
         ("Conversations", "Join", &json!({ "conversation": "$", "space": "of-dave" })),
         ("Conversations", "Join", &json!({ "conversation": "of-dave", "space": "$" })),
-        ("Messages", "History ListScheduled GetSendState CountReceipts", &id),
-        ("Messages", "Delete Pin Vote EndPoll ListReactions ReadThread", &seq),
+        ("Messages", "History ListScheduled GetSendState CountReceipts ListPins", &id),
+        ("Messages", "Delete DeleteForMe Pin Vote EndPoll ListReactions ReadThread", &seq),
         ("Messages", "React", &json!({ "conversation": "$", "seq": 3, "reaction": "x" })),
         ("Messages", "Edit", &json!({ "conversation": "$", "seq": 3, "text": "x" })),
         ("Messages", "Send", &json!({ "conversation": "$", "text": "x", "sendNo": 1 })),
