@@ -147,10 +147,11 @@ async fn play(seed: u64) -> Result<BTreeSet<&'static str>, String> {
             let (entity, is_by_user) = (Entity::conversation(APP, id), |it: &Event| it.header.sender == user);
             let events: Vec<_> = world.records(id, 1).await.iter().map(|record| decoded(id, record)).collect();
             let has_written = events.iter().any(|it| is_by_user(it) && it.header.kind() == EventKind::Message);
-            for (_, row) in world.rows(&entity).await {
+            for (key, row) in world.rows(&entity).await {
                 world.reached.extend(match row {
                     Row::Hold(_) if has_written => Some("hold"),
                     Row::Due(row) if row.actor == actor(user) => Some("scheduled"),
+                    Row::Invitation(row) if row.by == user || key.name().sub == user => Some("invitation"),
                     _ => None,
                 });
             }
@@ -164,7 +165,7 @@ async fn play(seed: u64) -> Result<BTreeSet<&'static str>, String> {
 #[test]
 fn an_erased_user_leaves_nothing_and_does_nothing() {
     let reached: BTreeSet<_> = (0..SEEDS).flat_map(|seed| simulate(seed, Box::pin(play(seed))).unwrap()).collect();
-    assert_eq!(reached, ["direct", "hold", "link", "scheduled"].into());
+    assert_eq!(reached, ["direct", "hold", "invitation", "link", "scheduled"].into());
 }
 
 #[test]

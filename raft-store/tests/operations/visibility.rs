@@ -194,6 +194,7 @@ async fn probe(world: &mut World) -> Result<(), String> {
     };
     match &mut op {
         Op::Relate(op) => op.actor = super::world::actor(USERS[2]),
+        Op::ChangeParticipant(op) => op.actor = super::world::actor(USERS[2]),
         Op::SendRun(op) => op.send_no = 0,
         Op::Receive(_) => return Ok(()),
         _ => {}

@@ -172,7 +172,8 @@ impl World {
         let (seq, is_rare) = (1 + self.below(events + 1), self.below(4) == 0);
         let ruler = actor(if self.below(2) == 0 && id != DIRECT { "backend" } else { user });
         let role = self.of(&[Role::Reader, Role::Writer, Role::Writer, Role::Admin, Role::Owner]);
-        match self.below(32) {
+        match self.below(35) {
+            32.. => self.invite_or_clear(ruler, user),
             0..6 => {
                 let change = self.of(&[Change::Add, Change::Add, Change::Add, Change::Remove, Change::Role]).into();
                 let role = role.into();
@@ -225,6 +226,21 @@ impl World {
             }
             _ => Op::Receive(Receive {
                 positions: vec![Position { user: bytes(user), delivered: events, read: events }],
+            }),
+        }
+    }
+
+    fn invite_or_clear(&mut self, ruler: Option<Actor>, user: &str) -> Op {
+        match self.below(12) {
+            0 => Op::Clear(Clear { actor: ruler, for_everybody: true, client_key: None }),
+            1..6 => Op::ChangeInvitation(ChangeInvitation { actor: actor(user), user: bytes(user), accept: true }),
+            _ => Op::ChangeParticipant(ChangeParticipant {
+                actor: actor(self.of(&[USERS[0], user])),
+                user: bytes(self.of(&USERS)),
+                change: Change::Add.into(),
+                admission: Admission::Invite.into(),
+                role: Role::Writer.into(),
+                ..Default::default()
             }),
         }
     }
