@@ -213,7 +213,8 @@ async fn a_full_app_takes_no_data_until_some_is_deleted(app: &App) {
     app.group("hal", "full", &["ida"]).await.unwrap();
     let (hal, large) = (app.user("hal"), json!({ "conversation": "full", "text": "x".repeat(60_000) }));
     let sent = join_all((0..10).map(|_| hal.call("Messages/Send", &large))).await;
-    let is_refused = async || hal.call("Users/UpdateProfile", &json!({})).await == Err("STORAGE_QUOTA".into());
+    let profile = json!({ "profile": { "name": "Hal" } });
+    let is_refused = async || hal.call("Users/UpdateProfile", &profile).await == Err("STORAGE_QUOTA".into());
     until("the quota is reached", async || app.usage().await["storageFull"] == true).await;
     let used: u64 = app.usage().await["storageBytes"].as_str().unwrap().parse().unwrap();
     assert!((400_000..800_000).contains(&used), "{used}");

@@ -54,8 +54,9 @@ pub(super) fn overflow(limits: &mut UserLimitsRow, adder: u32, beyond: u32) -> R
 mod tests {
     use bytes::BytesMut;
     use stentor_proto::{
-        ids::{AppId, ConversationId, Seq, StampMs, UserId},
-        internal::UserRow,
+        ids::{AppId, ConversationId, DeviceId, Seq, StampMs, UserId},
+        internal::{Create, CursorRow, UserRow},
+        v1::ConversationKind,
     };
 
     use super::*;
@@ -64,9 +65,9 @@ mod tests {
         command,
         effect::{Applied, Outcome},
         key::Entity,
-        rows::{MemoryRows, Rows},
+        rows::{MemoryRows, Row, Rows},
         rules::Rules,
-        user::user_key,
+        user::{conversation_key, user_key},
     };
 
     #[test]
@@ -87,5 +88,42 @@ mod tests {
         assert!(add(8), "a friend");
         assert_eq!((100..1_000).filter(|&adder| add(adder)).count(), OVERFLOW_ADDERS - 2);
         assert!(add(8) && add(OWN) && !add(UNKNOWN));
+    }
+
+    fn apply(rows: &mut MemoryRows, made: &Command) {
+        let (ctx, mut out) = (Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 }, Applied::default());
+        apply_command(rows, &ctx, &command::encode(made), &mut BytesMut::new(), &mut out).unwrap();
+        assert!(out.outcomes[0].refusal().is_none(), "{:?}", out.outcomes);
+    }
+
+    #[test]
+    fn an_outbox_item_says_who_added_the_user() {
+        let adders = |creator: &str, admin: bool| {
+            let (app, id) = (AppId::new("app").unwrap(), ConversationId::new("tea").unwrap());
+            let actor = Some(command::actor(&UserId::new(creator).unwrap(), None, admin));
+            let kind = ConversationKind::Group as i32;
+            let create = Create { actor, kind, participants: vec!["ann".into()], ..Create::default() };
+            let mut rows = MemoryRows::default();
+            apply(&mut rows, &command::create(&app, &id, create));
+            let adder = |row: &Row| if let Row::Outbox(item) = row { Some(item.adder) } else { None };
+            rows.rows.values().filter_map(adder).collect::<Vec<_>>()
+        };
+        let (bob, eve) = (adders("bob", false), adders("eve", false));
+        assert!(bob[0] == OWN && bob[1] > OWN && eve[1] > OWN && bob[1] != eve[1], "{bob:?} {eve:?}");
+        assert_eq!(adders("backend", true), [OWN, OWN]);
+    }
+
+    #[test]
+    fn cursors_go_from_a_conversation_that_was_just_left_and_stay_in_a_present_one() {
+        let (app, ann, phone) = (AppId::new("app").unwrap(), UserId::new("ann").unwrap(), DeviceId::new("p").unwrap());
+        let (mut rows, entity) = (MemoryRows::default(), Entity::user("app", "ann"));
+        for (name, removed) in [("left", true), ("present", false)] {
+            let id = ConversationId::new(name).unwrap();
+            apply(&mut rows, &command::user_conversation(&app, &ann, &id, Seq(1), removed));
+            rows.put(entity.delivered("p", name), CursorRow { seq: 1 }.into());
+            apply(&mut rows, &command::forget_cursors(&app, &ann, &id, std::slice::from_ref(&phone)));
+            assert_eq!(rows.rows.contains_key(&entity.delivered("p", name)), !removed);
+            assert!(rows.rows.contains_key(&conversation_key(&entity, name)), "it stops a late outbox item");
+        }
     }
 }
