@@ -19,7 +19,7 @@ interface Case {
 }
 
 /** No device makes these calls on its connection. */
-const OF_HTTP = /^Admin\/|^Gateways\/|\/(MoveCursors|ListDevices|RemoveDevice)$/;
+const OF_HTTP = /^Admin\/|^Gateways\/|\/(MoveCursors|ListDevices|RemoveDevice|Signal)$/;
 
 function has(value: unknown, wanted: JsonValue): boolean {
   if (wanted === null || typeof wanted !== "object") return (value ?? null) === wanted;
@@ -39,7 +39,8 @@ async function bySdk(client: JSHandle, call: string, request: JsonObject): Promi
   const methods = API.services.flatMap((service) => service.methods);
   const method = methods.find(({ parent, name }) => `${parent.name}/${name}` === call);
   if (!method) throw new Error(`the API lacks ${call}`);
-  const name = method.localName + (method.parent.name === "Presence" ? "Presence" : "");
+  const suffix = method.parent.name === "Presence" ? "Presence" : call === "Conversations/Delete" ? "Conversation" : "";
+  const name = method.localName + suffix;
   const answer = await client.evaluate(
     (client, { name, asked, conversation }) =>
       (name === "send" ? client.send(conversation, asked) : client[name](asked)).catch(

@@ -22,6 +22,14 @@ export class Client extends Core {
   readonly show = this.#wrap(Conversations.method.show);
   /** A page of the user's conversations, with unread counts. */
   readonly list = this.#wrap(Conversations.method.list);
+  /** A page of the user's conversations by last activity, with last messages and the unread total. */
+  readonly inbox = this.#wrap(Conversations.method.inbox);
+  /** The unread total, without muted, archived and hidden conversations. */
+  readonly countUnread = this.#wrap(Users.method.countUnread);
+  /** Deletes a conversation for everybody. */
+  readonly deleteConversation = this.#wrap(Conversations.method.delete);
+  /** Clears the history for the user, or for everybody. */
+  readonly clear = this.#wrap(Conversations.method.clear);
   /** Changes title, description, picture, vanishing, retention or a space's list. */
   readonly update = this.#wrap(Conversations.method.update);
   /** Adds a user. */
@@ -38,6 +46,8 @@ export class Client extends Core {
   readonly edit = this.#wrap(Messages.method.edit);
   /** Deletes a message for everybody. */
   readonly delete = this.#wrap(Messages.method.delete);
+  /** Hides a message from the user, on all devices. */
+  readonly deleteForMe = this.#wrap(Messages.method.deleteForMe);
   /** Pins a message, or unpins it. */
   readonly pin = this.#wrap(Messages.method.pin);
   /** Chooses in a poll. */

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { text } from "./content.js";
 import type { Told } from "./core.js";
 import { Emitter } from "./emitter.js";
-import { type HistoryResponse, HistoryResponseSchema } from "./gen/stentor/v1/client_pb.js";
+import { type HistoryResponse, HistoryResponseSchema, ViewChangedSchema } from "./gen/stentor/v1/client_pb.js";
 import { type Event, EventSchema, HiddenReason, Relation } from "./gen/stentor/v1/event_pb.js";
 import { Timeline } from "./timeline.js";
 
@@ -64,6 +64,18 @@ test("expired events become one hidden range", async () => {
   conversation.expire(3n);
   expect(lines(timeline)).toEqual(["2,,,0", "3,ann,by ann,0"]);
   expect(timeline.events[0]?.hidden?.reason).toBe(HiddenReason.RETENTION);
+});
+
+test("a clearing for everybody drops all earlier events", async () => {
+  const [conversation, timeline] = await open([1n, 2n].map((seq) => said(seq, "bob")));
+  conversation.emit("event", create(EventSchema, { seq: 3n, sender: "ann", relation: Relation.CLEARED }), "c");
+  expect(lines(timeline)).toEqual(["2,,,0", "3,ann,,0"]);
+});
+
+test("what the user has deleted on another device is dropped", async () => {
+  const [conversation, timeline] = await open([1n, 2n, 3n].map((seq) => said(seq, "bob")));
+  conversation.emit("view", create(ViewChangedSchema, { conversation: "c", view: { clearedSeq: 1n, deleted: [3n] } }));
+  expect(lines(timeline)).toEqual(["2,bob,by bob,0"]);
 });
 
 test("a message loses its content when it vanishes", async () => {

@@ -5,8 +5,8 @@ import { create } from "@bufbuild/protobuf";
 import type { Client } from "./client.js";
 import { Emitter } from "./emitter.js";
 import type { StentorError } from "./error.js";
-import type { HistoryResponse } from "./gen/stentor/v1/client_pb.js";
-import { type Event, EventSchema, HiddenReason, Relation } from "./gen/stentor/v1/event_pb.js";
+import type { ConversationView, HistoryResponse } from "./gen/stentor/v1/client_pb.js";
+import { type Event, EventKind, EventSchema, HiddenReason, Relation } from "./gen/stentor/v1/event_pb.js";
 import { max } from "./numbers.js";
 import { isChange, relate, withoutContent } from "./relations.js";
 import { firstSeq } from "./wire/record.js";
@@ -71,6 +71,7 @@ export class Timeline extends Emitter<{ change: [] }> {
       client.on("event", (event, of) => of === conversation && this.#live(event)),
       client.on("skipped", (of, head) => of === conversation && this.#missed(head)),
       client.on("expired", (of, firstSeq) => of === conversation && this.#expired(firstSeq)),
+      client.on("view", ({ conversation: of, view }) => of === conversation && view && this.#dropOwn(view)),
       client.on("status", (status) => status.state === "online" && this.#reconnected()),
     ];
     void this.latest();
@@ -175,6 +176,15 @@ export class Timeline extends Emitter<{ change: [] }> {
     this.#changed();
   }
 
+  /** Drops what the user has deleted or cleared for themselves, on any device. */
+  #dropOwn({ clearedSeq, deleted }: ConversationView): void {
+    const isKept = (seq: bigint): boolean => seq > clearedSeq && !deleted.includes(seq);
+    if (!clearedSeq && !deleted.length) return;
+    this.events = this.events.filter((event) => event.hidden || isKept(event.seq));
+    for (const seq of this.#found.keys()) if (!isKept(seq)) this.#found.set(seq, undefined);
+    this.#changed();
+  }
+
   /** One hidden range takes the place of the expired events, as in history. A thread has no hidden ranges. */
   #dropExpired(): void {
     const kept = this.events.filter((event) => event.seq >= this.#firstSeq);
@@ -263,6 +273,9 @@ export class Timeline extends Emitter<{ change: [] }> {
 
   #live(event: Event): void {
     this.#head = max(this.#head, event.seq);
+    // After a creation, earlier events belong to a deleted conversation with this id.
+    if (event.relation === Relation.CLEARED || event.kind === EventKind.CREATED)
+      this.#firstSeq = max(this.#firstSeq, event.seq);
     this.#meanwhile?.push(event);
     this.#apply(event);
     this.#changed();

@@ -100,6 +100,11 @@ function contentOf(contentType: string, body: Uint8Array): Event["content"] {
   return { case: "body", value: body.slice() };
 }
 
+/** Whether a request for history has a filter, so that the seqs of its page have gaps. */
+export function isFiltered({ messagesOnly, aroundMs, seqs }: Partial<HistoryRequest>): boolean {
+  return !!messagesOnly || aroundMs !== undefined || !!seqs?.length;
+}
+
 /** A page of history with its `events`, and in each what later events say of it. */
 export function readPage(app: string, asked: HistoryRequest, page: HistoryResponse): HistoryResponse {
   const key = keyCrc(app, asked.conversation);
@@ -108,7 +113,8 @@ export function readPage(app: string, asked: HistoryRequest, page: HistoryRespon
   const events = page.items.map((item) => {
     const event = readItem(item, key);
     const step = last === undefined ? 1n : firstSeq(event) - last;
-    if (step < 1n || (step > 1n && !asked.thread)) throw failure("DAMAGED", `event ${event.seq} does not follow`);
+    if (step < 1n || (step > 1n && !asked.thread && !isFiltered(asked)))
+      throw failure("DAMAGED", `event ${event.seq} does not follow`);
     last = event.seq;
     const about = related.get(event.seq);
     if (!about) return event;

@@ -151,7 +151,7 @@ export class Chat {
       void this.#list();
     });
     client.on("ended", (conversation, why) => {
-      if (why.reason === "NOT_A_PARTICIPANT") this.#drop(this.#rooms.get(conversation));
+      if (["NOT_A_PARTICIPANT", "UNKNOWN_CONVERSATION"].includes(why.reason)) this.#drop(this.#rooms.get(conversation));
     });
     client.on("signal", ({ conversation, user, contentType }) => {
       if (contentType === TYPING && user !== this.user) this.room(conversation).onTyping(user);

@@ -195,6 +195,10 @@ export class Room {
   onView(view: ConversationView | undefined): void {
     this.view.value = view;
     this.draft.told(view?.draft ?? "");
+    const seq = this.last.value?.seq;
+    if (!seq || !view || (seq > view.clearedSeq && !view.deleted.includes(seq))) return;
+    [this.last.value, this.#previewed] = [undefined, 0n];
+    void this.preview();
   }
 
   onEvent(event: Event): void {
@@ -206,6 +210,7 @@ export class Room {
       this.#endTyping(event.sender);
       return;
     }
+    if (event.relation === Relation.CLEARED && (this.last.value?.seq ?? 0n) < event.seq) this.last.value = undefined;
     if (this.last.value) this.last.value = relate(this.last.value, event, user);
     const changesShown =
       (!event.aboutSeq || OF_SHOWN.includes(event.relation)) && event.seq > (this.shown.value?.head ?? 0n);

@@ -71,6 +71,7 @@ function contentSummary(content: Content): string {
 }
 
 function happening(event: Event, name: Name): string {
+  if (event.hidden?.reason === HiddenReason.REDACTED) return "Deleted for you";
   if (event.hidden)
     return event.hidden.reason === HiddenReason.RETENTION
       ? "Older messages have expired"
@@ -84,6 +85,7 @@ function happening(event: Event, name: Name): string {
   if (details?.title) return `${who} named the conversation “${isolated(details.title)}”`;
   if (details?.vanishAfterMs !== undefined)
     return `${who} turned vanishing messages ${details.vanishAfterMs ? "on" : "off"}`;
+  if (relation === Relation.CLEARED) return `${who} cleared the history`;
   if (relation === Relation.PERMISSIONS) return `${who} changed the permissions`;
   if (relation === Relation.LINK) return `${who} ${access?.revoked ? "revoked" : "made"} a join link`;
   if (relation === Relation.ASKED_TO_JOIN)
