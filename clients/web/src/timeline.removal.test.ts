@@ -25,6 +25,10 @@ class Conversation extends Emitter<Told> {
     this.emit("expired", "c", firstSeq);
   }
 
+  deleteOwn(clearedSeq: bigint, deleted: bigint[]): void {
+    this.emit("view", create(ViewChangedSchema, { conversation: "c", view: { clearedSeq, deleted } }));
+  }
+
   history(): Promise<HistoryResponse> {
     return Promise.resolve(create(HistoryResponseSchema, { events: this.events, head: this.events.at(-1)?.seq }));
   }
@@ -68,13 +72,13 @@ test("expired events become one hidden range", async () => {
 
 test("a clearing for everybody drops all earlier events", async () => {
   const [conversation, timeline] = await open([1n, 2n].map((seq) => said(seq, "bob")));
-  conversation.emit("event", create(EventSchema, { seq: 3n, sender: "ann", relation: Relation.CLEARED }), "c");
+  conversation.tell(create(EventSchema, { seq: 3n, sender: "ann", relation: Relation.CLEARED }));
   expect(lines(timeline)).toEqual(["2,,,0", "3,ann,,0"]);
 });
 
 test("what the user has deleted on another device is dropped", async () => {
   const [conversation, timeline] = await open([1n, 2n, 3n].map((seq) => said(seq, "bob")));
-  conversation.emit("view", create(ViewChangedSchema, { conversation: "c", view: { clearedSeq: 1n, deleted: [3n] } }));
+  conversation.deleteOwn(1n, [3n]);
   expect(lines(timeline)).toEqual(["2,bob,by bob,0"]);
 });
 

@@ -5,8 +5,15 @@ import { create } from "@bufbuild/protobuf";
 import type { Client } from "./client.js";
 import { Emitter } from "./emitter.js";
 import type { StentorError } from "./error.js";
-import type { ConversationView, HistoryResponse } from "./gen/stentor/v1/client_pb.js";
-import { type Event, EventKind, EventSchema, HiddenReason, Relation } from "./gen/stentor/v1/event_pb.js";
+import type { HistoryResponse } from "./gen/stentor/v1/client_pb.js";
+import {
+  type ConversationView,
+  type Event,
+  EventKind,
+  EventSchema,
+  HiddenReason,
+  Relation,
+} from "./gen/stentor/v1/event_pb.js";
 import { max } from "./numbers.js";
 import { isChange, relate, withoutContent } from "./relations.js";
 import { firstSeq } from "./wire/record.js";

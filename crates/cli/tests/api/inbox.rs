@@ -92,6 +92,7 @@ async fn the_inbox_and_streams_follow_what_users_do() {
     Box::pin(order_previews_and_counts(&nodes)).await;
     Box::pin(muted_archived_and_hidden(&nodes)).await;
     Box::pin(a_late_joiner_gets_nothing_earlier(&nodes)).await;
+    Box::pin(heads_without_activity_are_read_from_events(&nodes)).await;
     Box::pin(a_large_channel_leaves_every_list(&nodes)).await;
     Box::pin(streams::positions_and_signals_come_only_on_request(&nodes)).await;
     Box::pin(streams::own_deletions_reach_other_devices(&nodes)).await;
@@ -182,6 +183,29 @@ async fn a_late_joiner_gets_nothing_earlier(nodes: &Nodes) {
         eve.at("late", "Messages/History", json!({ "aroundMs": time_ms, "limit": 2, "messagesOnly": true })).await;
     assert_eq!([&around["events"][0]["text"], &around["events"][1]["text"]], ["secret", "welcome"]);
     assert_eq!(number(&around["newerSeq"]), seq);
+}
+
+/// An imported head records no last message, like one from below apply level 5.
+async fn heads_without_activity_are_read_from_events(nodes: &Nodes) {
+    let participants = json!([{ "user": "lea", "role": "owner" }, { "user": "max", "role": "writer" }]);
+    let lines = [("old-1", 2_u64), ("old-2", 3), ("old-3", 1)].map(|(id, day)| {
+        let message = json!({ "sender": "lea", "time_ms": 1_000_000_000_000 + day * 86_400_000, "body": "old" });
+        format!("{}\n{message}\n", json!({ "id": id, "kind": "group", "participants": participants }))
+    });
+    nodes.cluster.run(&["admin", "import", "-"], lines.concat().as_bytes()).well();
+    let (lea, max) = (nodes.user("lea"), nodes.user("max"));
+    lea.shows("old-2:old:0 old-1:old:0 old-3:old:0", (0, 0)).await;
+    lea.send("old-3", "new").await;
+    max.shows("old-3:new:1 old-2:old:0 old-1:old:0", (1, 1)).await;
+    lea.at("old-3", "Conversations/Restrict", json!({ "user": "max", "restriction": "RESTRICTION_BAN" })).await;
+    max.shows("old-2:old:0 old-1:old:0", (0, 0)).await;
+    for call in ["Conversations/Delete", "Conversations/Clear", "Messages/DeleteForMe", "Messages/Signal"] {
+        assert_eq!(
+            max.call(call, &json!({ "conversation": "old-3" })).await.unwrap_err(),
+            "NOT_A_PARTICIPANT",
+            "{call}"
+        );
+    }
 }
 
 /// It has more participants than one step of the purge takes.

@@ -96,15 +96,16 @@ fn filtering() -> Vec<Case> {
         at("Messages/Delete", json!({ "seq": 5 }), seq(7)),
         send("filtered", "Messages/Send", 8),
         history(json!({ "messagesOnly": true }), page(&[3, 6, 8], None, None)),
-        history(json!({ "messagesOnly": true, "limit": 2 }), page(&[6, 8], Some("6"), None)),
-        history(json!({ "messagesOnly": true, "beforeSeq": 6 }), page(&[3], None, None)),
-        history(json!({ "messagesOnly": true, "afterSeq": 0, "limit": 2 }), page(&[3, 6], None, Some("6"))),
+        // A bound skips the other events that the scan has passed.
+        history(json!({ "messagesOnly": true, "limit": 2 }), page(&[6, 8], Some("4"), None)),
+        history(json!({ "messagesOnly": true, "beforeSeq": 4 }), page(&[3], None, None)),
+        history(json!({ "messagesOnly": true, "afterSeq": 0, "limit": 2 }), page(&[3, 6], None, Some("7"))),
         history(json!({ "seqs": [8, 4, 4, 5, 99, 0], "withDeleted": false }), page(&[4, 8], None, None)),
         history(json!({ "seqs": [8, 4, 3], "messagesOnly": true }), page(&[3, 8], None, None)),
         history(json!({ "aroundMs": 0, "limit": 4 }), page(&[1, 2], None, Some("2"))),
-        history(json!({ "aroundMs": 1_u64 << 50, "limit": 2, "messagesOnly": true }), page(&[6, 8], Some("6"), None)),
+        history(json!({ "aroundMs": 1_u64 << 50, "limit": 2, "messagesOnly": true }), page(&[6, 8], Some("4"), None)),
         at("Messages/Signal", json!({ "contentType": "typing" }), Fields(json!({}))),
-        at("Messages/Signal", json!({ "contentType": "x".repeat(5_000) }), Refused("BODY_TOO_LARGE")),
+        at("Messages/Signal", json!({ "contentType": "x".repeat(16_385) }), Refused("BODY_TOO_LARGE")),
     ]
 }
 
