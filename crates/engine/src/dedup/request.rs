@@ -21,23 +21,21 @@ pub(crate) struct RequestHash {
     /// Of levels 3 and 4.
     released: u64,
     whole: u64,
+    /// The bits of `whole` in which a stored hash may differ.
+    ignored: u64,
 }
 
 /// For a hash that has always covered the whole request.
 impl From<u64> for RequestHash {
     fn from(hash: u64) -> Self {
-        Self { released: hash, whole: hash }
+        Self { released: hash, whole: hash, ignored: 0 }
     }
 }
 
 impl RequestHash {
-    /// Extends a released hash by the hash of the fields that it lacks. No released hash begins with the word 0.
-    pub(super) fn extended(released: u64, rest: u64) -> Self {
-        Self { released, whole: hash_words([0, released, rest]) }
-    }
-
+    /// Extends a released hash by the fields that it lacks. No released hash begins with the word 0.
     fn of(released: u64, request: &impl Message) -> Self {
-        Self::extended(released, XxHash3_64::oneshot(&request.encode_to_vec()))
+        Self { released, whole: hash_words([0, released, XxHash3_64::oneshot(&request.encode_to_vec())]), ignored: 0 }
     }
 
     /// The hash that this level stores.
@@ -47,18 +45,30 @@ impl RequestHash {
 
     /// Whether a row with this hash was written for the same request.
     pub(crate) fn matches(self, stored: u64) -> bool {
-        stored == self.released || stored == self.whole
+        stored == self.released || (stored ^ self.whole) & !self.ignored == 0
     }
 }
 
-/// The hash of a send's fields that neither released hash covers; 0 if none is set. It is on the send path, so it does not
-/// copy the item.
-pub(super) fn send_options(item: &RunItem) -> u64 {
-    if (item.reply_to, item.vanish_after_ms, item.vanish_from_read) == (0, 0, false) && item.entities.is_empty() {
-        return 0;
+/// The bits of a numbered send's hash that its reply and entities change.
+const STRIPPED_BITS: u64 = (1 << 24) - 1;
+
+/// Extends the released hash of a numbered send. It is on the send path, so it does not copy the item.
+///
+/// A gateway that still assumes level 3 strips replies and entities, and a retry through it must not become a second
+/// message. A send without them therefore repeats one that had them. For a session, whose clock tells its sends apart, the
+/// reverse holds too.
+pub(super) fn numbered(released: u64, item: &RunItem, is_of_session: bool) -> RequestHash {
+    let kept = match (item.vanish_after_ms, item.vanish_from_read) {
+        (0, false) => released,
+        (after_ms, from_read) => hash_words([0, released, after_ms, u64::from(from_read)]),
+    };
+    if item.reply_to == 0 && item.entities.is_empty() {
+        return RequestHash { released, whole: kept ^ u64::from(!is_of_session), ignored: STRIPPED_BITS };
     }
     let entities = item.entities.iter().fold(0, |hash, it| XxHash3_64::oneshot_with_seed(hash, &it.encode_to_vec()));
-    hash_words([item.reply_to, item.vanish_after_ms, u64::from(item.vanish_from_read), entities])
+    // Bit 1 tells it from a send without them.
+    let stripped = (hash_words([item.reply_to, entities]) & STRIPPED_BITS) | 2;
+    RequestHash { released, whole: kept ^ stripped, ignored: 0 }
 }
 
 pub(crate) fn send(item: &RunItem) -> RequestHash {

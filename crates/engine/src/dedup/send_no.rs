@@ -8,7 +8,7 @@ use stentor_proto::{
 };
 use twox_hash::XxHash3_64;
 
-use super::request::{RequestHash, send_options};
+use super::request::{self, RequestHash};
 use crate::{
     apply::{ApplyError, Context, RUNS},
     conversation::extras,
@@ -44,13 +44,7 @@ impl Claim {
     /// The send at this place of a run.
     pub(crate) fn of(run: &SendRun, place: usize, item: &RunItem) -> Self {
         let &SendRun { send_no, done_no, session_no, .. } = run;
-        let released = extras::hash_item(hash(item), item);
-        let hash = match send_options(item) {
-            // A gateway that still assumes level 3 strips replies and entities, and the retry through another gateway must
-            // remain a repeat. The device's clock tells its sends apart.
-            0 if session_no > 0 => released.into(),
-            options => RequestHash::extended(released, options),
-        };
+        let hash = request::numbered(extras::hash_item(hash(item), item), item, session_no > 0);
         Self { send_no: send_no + place as u64, done_no, session_no, hash }
     }
 }
