@@ -181,7 +181,7 @@ fn direct() -> Vec<Case> {
         case("Conversations/AddParticipant", json!({ "user": "bob" }), Refused("DIRECT_IS_FIXED")),
         case("Conversations/RemoveParticipant", json!({ "user": "ann" }), Refused("DIRECT_IS_FIXED")),
         case("Conversations/ChangeRole", json!({ "user": "ann", "role": "ROLE_OWNER" }), Refused("DIRECT_IS_FIXED")),
-        case("bob:Conversations/Show", json!({}), Refused("NOT_A_PARTICIPANT")),
+        case("bob:Conversations/Show", json!({}), Refused("UNKNOWN_CONVERSATION")),
         case("Messages/Send", json!({ "text": "hi" }), seq(3)),
         case("Messages/Pin", json!({ "seq": 3 }), seq(4)),
         case("Conversations/Update", json!({ "details": { "title": "us" } }), changed(5, 3)),
