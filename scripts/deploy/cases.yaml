@@ -198,6 +198,18 @@ upgrades:
       - '{"name":"STENTOR_BACKUP_KEY_FILE","value":"/etc/stentor/backup/backup.key"}'
       - '{"name":"STENTOR_FOR_APP","value":"my-app"}'
     lacks: [ScheduleAnyway]
+  token rules reach the brokers, and the audience the chart's clients:
+    values:
+      apps: [{ name: shop, issuer: "https://login.example", audiences: [chat], admins: false, max_lifetime_s: 2592000 }]
+      broker: { settings: { token_audience: talk } }
+      backup: { enabled: true, url: s3://a/b }
+    cluster: []
+    has:
+      - 'issuer = "https://login.example"'
+      - 'audiences = ["chat"]'
+      - admins = false
+      - max_lifetime_s = 2592000
+      - '{ name: STENTOR_AUDIENCE, value: "talk" }'
   alerts link to the page that operators read:
     values: { monitoring: { rules: { enabled: true, runbookUrl: "https://docs.example/runbook" } } }
     cluster: []
