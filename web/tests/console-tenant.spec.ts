@@ -16,8 +16,8 @@ test("an app's admin sees the app and nothing of the cluster", async ({ page }) 
     ]);
     for (const [link, shown] of [
       ["tea", "bob"],
-      ["1", "Accepted"],
-      ["bob", "Devices and sessions"],
+      ["Event 1", "Accepted"],
+      ["ann", "Devices and sessions"],
       ["Apps", "EdDSA"],
     ] as const) {
       await page.getByRole("link", { name: link, exact: true }).first().click();

@@ -100,9 +100,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         app.suspended = suspensions.get(app.app.as_bytes()).map(|all| suspended::pack(all)).unwrap_or_default();
     }
     let slots = SlotMap::from_row(&placement)?;
-    let ids = brokers.iter().map(|info| BrokerId(info.broker));
-    let ids = ids.filter_map(|broker| Some(ReplicaId { broker, incarnation: all.get(&broker)?.current }));
-    let followers = ids.filter(|id| !slots.replicas(META_SHARD).contains(id)).collect();
+    let followers = followers(&brokers, &all, &slots);
     Ok(Some(MetaView {
         cluster_id: text(&cluster.cluster_id),
         level: upgrade::level(cluster.level),
@@ -129,6 +127,13 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         configs,
         suspensions,
     }))
+}
+
+/// The brokers without a vote in the meta shard.
+fn followers(brokers: &[BrokerInfo], all: &BTreeMap<BrokerId, Known>, slots: &SlotMap) -> Vec<ReplicaId> {
+    let ids = brokers.iter().map(|info| BrokerId(info.broker));
+    let ids = ids.filter_map(|broker| Some(ReplicaId { broker, incarnation: all.get(&broker)?.current }));
+    ids.filter(|id| !slots.replicas(META_SHARD).contains(id)).collect()
 }
 
 fn broker_of(key: &RowKey) -> Option<BrokerId> {
