@@ -172,7 +172,7 @@ async fn play(seed: u64) -> BTreeSet<&'static str> {
             play.check_conversation(id).await;
         }
     }
-    play.world.replicas.compare().await.unwrap();
+    super::erasure::replicas_agree(&play.world).await.unwrap();
     play.reached
 }
 

@@ -108,7 +108,7 @@ async fn direct_begins_anew(world: &mut World, user: &'static str) -> Result<(),
 }
 
 /// Checkpoints, restarts and snapshots bring nothing back.
-async fn replicas_agree(world: &World) -> Result<(), String> {
+pub(super) async fn replicas_agree(world: &World) -> Result<(), String> {
     let entities = IDS.map(|id| Entity::conversation(APP, id)).into_iter().chain(USERS.map(|it| Entity::user(APP, it)));
     for entity in entities {
         let mut states = Vec::new();
