@@ -13,6 +13,7 @@ use super::support::{Cluster, Device};
 struct Told {
     followed: BTreeSet<String>,
     left_out: BTreeSet<String>,
+    pages: usize,
 }
 
 impl Told {
@@ -31,7 +32,10 @@ impl Told {
                     self.left_out.remove(&state.conversation);
                     self.followed.insert(state.conversation.clone());
                 }
-                ServerFrame::Events(_) => device.send(v1::Credit { bytes: 1_000 }).await,
+                ServerFrame::Events(_) => {
+                    self.pages += 1;
+                    device.send(v1::Credit { bytes: 1_000 }).await;
+                }
                 _ => {}
             }
             if is_last(&frame) {
@@ -66,4 +70,24 @@ async fn a_strangers_groups_crowd_out_only_each_other() {
     told.events_of(&mut ann, &wanted).await;
     assert_eq!((told.followed.len(), told.left_out.len()), (SESSION_SUBSCRIPTIONS, 52));
     assert!(told.left_out.iter().all(|conversation| conversation.starts_with("eve-")));
+}
+
+#[tokio::test]
+async fn a_friend_does_not_wait_for_the_backlog_of_a_stranger() {
+    let cluster = Cluster::start().await;
+    (0..SESSION_SUBSCRIPTIONS + 1).for_each(|n| cluster.world.create(&format!("eve-{n}"), &["ann"], 1));
+    cluster.world.script(|script| script.hold_reads = true);
+    let (mut ann, mut told) = (cluster.device("ann", "phone").await, Told::default());
+    ann.send(v1::Resume::default()).await;
+    while told.followed.len() < SESSION_SUBSCRIPTIONS {
+        told.until(&mut ann, |_| true).await;
+    }
+    cluster.world.create("bob-new", &["bob"], 1);
+    cluster.world.add("bob-new", "ann");
+    while !told.followed.contains("bob-new") {
+        told.until(&mut ann, |_| true).await;
+    }
+    cluster.world.script(|script| script.hold_reads = false);
+    told.events_of(&mut ann, "bob-new").await;
+    assert!(told.pages < 100, "{} pages came first", told.pages);
 }

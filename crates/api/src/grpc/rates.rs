@@ -12,7 +12,7 @@ use tonic::{Status, Streaming};
 use super::Answers;
 use crate::{Budget, Handlers};
 
-/// A waiting stream checks again after this time, since the app's rates can change.
+/// The longest delay of a refusal. A waiting stream checks again after it, since the app's rates can change.
 const MAX_WAIT_MS: u64 = 1_000;
 
 /// Charges one request. The refusal is delayed, so that a caller who retries at once cannot keep the node busy.
@@ -20,7 +20,7 @@ pub(super) async fn admit(handlers: &Handlers, caller: &Caller, cost: Cost) -> R
     let admitted = Budget::of_caller(&*handlers.cluster, caller).try_admit(cost);
     let Err(limited) = admitted else { return Ok(()) };
     let refusal = limited.refusal(handlers.cluster.host().wall_ms());
-    sleep(Duration::from_millis(limited.wait_ms.min(limits::RATE_PAUSE_MS))).await;
+    sleep(Duration::from_millis(limited.wait_ms.clamp(limits::RATE_PAUSE_MS, MAX_WAIT_MS))).await;
     Err(from_refusal(&refusal))
 }
 

@@ -80,6 +80,12 @@ impl Selection {
         Some((if *group == Group::Own { 0 } else { self.groups.get(group)?.len() }, *position))
     }
 
+    /// Whether a conversation's adder is within the share. Such conversations catch up before the others.
+    pub fn is_within_share(&self, id: &ConversationId) -> bool {
+        let of_group = |(group, _): &(Group, u64)| excess(*group, self.groups.get(group)?);
+        self.members.get(id).and_then(of_group).is_none_or(|(_, beyond, ..)| beyond == 0)
+    }
+
     fn insert(&mut self, id: &ConversationId, group: Group, position: u64) -> Option<ConversationId> {
         self.remove(id);
         self.members.insert(id.clone(), (group, position));

@@ -1,7 +1,7 @@
 //! Follows the list of a user who has more conversations than a session can hold. Each round over the list first
 //! selects, and then begins the streams. The device is told of every conversation that is not followed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use stentor_engine::{
     limits::SESSION_SUBSCRIPTIONS,
@@ -13,7 +13,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{Session, refused_state};
+use super::{Session, Streams, refused_state};
 
 /// Only sessions at their limit have it.
 #[derive(Debug)]
@@ -23,6 +23,29 @@ pub(super) struct Crowd {
     waiting: BTreeMap<ConversationId, UserConversationState>,
     /// The next page, which is read when the device has taken the refusals of the last one.
     deferred: Option<Ask>,
+    /// Streams that need a page, of adders beyond their share. They get one when no other stream does.
+    backlog: VecDeque<u32>,
+}
+
+impl Streams {
+    /// A stream needs a page.
+    pub(super) fn wants_page(&mut self, id: u32) {
+        let bound = self.queue_bound();
+        match (&mut self.crowd, self.streams.get(&id)) {
+            (Some(crowd), Some(stream)) if !crowd.selection.is_within_share(&stream.conversation) => {
+                if crowd.backlog.len() >= bound {
+                    crowd.backlog.retain(|id| self.streams.contains_key(id));
+                }
+                crowd.backlog.push_back(id);
+            }
+            _ => self.push_hungry(id),
+        }
+    }
+
+    /// The stream that gets the next page.
+    pub(super) fn next_for_page(&mut self) -> Option<u32> {
+        self.hungry.pop_front().or_else(|| self.crowd.as_mut()?.backlog.pop_front())
+    }
 }
 
 impl Session {
@@ -33,7 +56,8 @@ impl Session {
             return false;
         }
         let selection = Selection::new(SESSION_SUBSCRIPTIONS);
-        self.streams.crowd = Some(Box::new(Crowd { selection, waiting: BTreeMap::new(), deferred: None }));
+        self.streams.crowd =
+            Some(Box::new(Crowd { selection, waiting: BTreeMap::new(), deferred: None, backlog: VecDeque::new() }));
         true
     }
 

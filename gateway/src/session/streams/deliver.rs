@@ -207,7 +207,7 @@ impl Session {
             && self.room_bytes() >= limits::SESSION_PAGE_BYTES
             && self.credit.left() > 0
         {
-            let Some(id) = self.streams.hungry.pop_front() else { return };
+            let Some(id) = self.streams.next_for_page() else { return };
             let audience = self.audience();
             let max_bytes = limits::SESSION_PAGE_BYTES.min(self.credit.left());
             let Some(stream) = self.streams.streams.get_mut(&id) else { continue };
@@ -276,7 +276,7 @@ impl Session {
         }
         match step.next {
             Next::Wait => {}
-            Next::Hungry => self.streams.push_hungry(id),
+            Next::Hungry => self.streams.wants_page(id),
             Next::Rest => self.streams.push_later(self.core.now_ms() + limits::RETRY_MS, id),
             Next::Stop(reason) => return self.stream_refused(id, reason.refusal()),
         }
