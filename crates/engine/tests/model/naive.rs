@@ -131,6 +131,13 @@ impl Naive {
         }
     }
 
+    /// A direct conversation exists only for its two users and for admin tokens.
+    fn exists_for(&self, id: &str, actor: &Actor) -> bool {
+        self.conversations.get(id).is_some_and(|there| {
+            there.kind != ConversationKind::Direct as i32 || actor.admin || there.roles.contains_key(&text(&actor.user))
+        })
+    }
+
     fn in_future(&self, key: Option<&ClientKey>) -> bool {
         key.is_some_and(|key| key.first_try_ms > self.now + 300_000)
     }
@@ -238,7 +245,7 @@ impl Naive {
         if send.body.is_empty() {
             return refused(Reason::EmptyBody);
         }
-        if !self.conversations.contains_key(id) {
+        if !self.exists_for(id, actor) {
             return refused(Reason::UnknownConversation);
         }
         let expected = (send.expect_version, send.expect_epoch);
@@ -277,7 +284,7 @@ impl Naive {
 
     fn change(&mut self, id: &str, change: &ChangeParticipant) -> Outcome {
         let actor = change.actor.clone().unwrap();
-        if !self.conversations.contains_key(id) {
+        if !self.exists_for(id, &actor) {
             return refused(Reason::UnknownConversation);
         }
         let content = format!("change {} {} {:?} {:?}", change.change, change.role, change.user, change.expect_version);
