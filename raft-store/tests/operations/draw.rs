@@ -1,18 +1,21 @@
 //! Generates random commands from the model, without using the engine. Few conversations and users make most commands
 //! hit something that exists.
 
+use std::collections::BTreeMap;
+
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use stentor_engine::command;
 use stentor_proto::{
+    Bytes,
     internal::{
-        Actor, ChangeDetails, ChangeParticipant, ClientKey, Command, Create, Hold, Position, Receive, Relate, Restrict,
+        Actor, ChangeDetails, ChangeParticipant, ClientKey, Command, Create, CreateSetup, Hold, Position, Receive, Relate, Restrict,
         RunItem, SendRun, SetPermissions, change_participant::Change, command::Op,
     },
     v1::{ConversationKind, Details, EventKind, Permissions, Relation, Restriction, Role},
 };
 
 use super::{
-    naive::{Naive, bytes, poll},
+    naive::{Naive, bytes, poll, text},
     seen::APP,
 };
 
@@ -216,14 +219,38 @@ impl Draw {
             (self.actor(id), others)
         };
         let history_full = id == "open";
+        let has_setup = kind != ConversationKind::Direct && self.below(2) == 0;
+        let setup = has_setup.then(|| Box::new(self.setup(&participants)));
+        let is_backend = setup.as_ref().is_some_and(|setup| setup.without_actor);
         Op::Create(Create {
-            actor,
+            actor: actor.map(|actor| Actor { admin: actor.admin || is_backend, ..actor }),
+            setup,
             kind: kind.into(),
             participants,
             history_full,
             client_key: self.key(),
             ..Create::default()
         })
+    }
+
+    /// A creator who does not join names an owner.
+    fn setup(&mut self, participants: &[Bytes]) -> CreateSetup {
+        let without_actor = self.below(3) == 0;
+        let role = if without_actor { Role::Owner } else { self.of(&[Role::Reader, Role::Admin, Role::Owner]) };
+        let details = Details { title: Some("a first title".into()), ..Details::default() };
+        let public = self.of(&[None, Some(true)]);
+        let permissions = Permissions { invite: Some(Role::Writer.into()), public, ..Permissions::default() };
+        CreateSetup {
+            without_actor,
+            roles: [(text(&participants[0]), i32::from(role))].into(),
+            details: (self.below(2) == 0).then_some(details),
+            permissions: (self.below(3) > 0).then_some(permissions),
+        }
+    }
+
+    /// Mostly none.
+    fn fields(&mut self) -> BTreeMap<String, String> {
+        (self.below(5) == 0).then(|| ("order".to_owned(), self.count.to_string())).into_iter().collect()
     }
 
     fn change_participant(&mut self, id: &str) -> Op {
@@ -247,6 +274,9 @@ impl Draw {
             reply_to: if self.below(3) == 0 { self.event(id) } else { 0 },
             client_key: if may_have_key { self.key() } else { None },
             expect_version: (self.below(30) == 0).then(|| self.below(9)),
+            fields: self.fields(),
+            silent: self.below(8) == 0,
+            system: self.below(16) == 0,
             ..RunItem::default()
         };
         command::checked_item(item, BODY_BYTES)
@@ -318,6 +348,7 @@ impl Draw {
             relation: relation.into(),
             reaction: bytes(reaction),
             body: body.into(),
+            fields: if relation == Relation::Edit { self.fields() } else { BTreeMap::new() },
             choices,
             client_key: self.key(),
             ..Relate::default()
@@ -347,6 +378,7 @@ impl Draw {
             invite: role(),
             delete_messages: role(),
             slow_mode_s: self.of(&[Some(0), Some(0), Some(2)]),
+            public: self.of(&[None, None, Some(true), Some(false)]),
             ..Permissions::default()
         };
         let (permissions, client_key) = (Some(permissions), self.key());

@@ -81,6 +81,15 @@ impl Conversation {
         }
     }
 
+    /// These become the permissions, by an event.
+    pub(super) fn permit(&mut self, permissions: Permissions, by: String, now: u64) -> Answer {
+        let seq = self.shown.events.len() as u64 + 1;
+        self.public_from = permissions.public.map(|_| self.public_from.unwrap_or(seq));
+        self.shown.permissions = permissions;
+        self.shown.version += 1;
+        self.push(Event { by, relation: Relation::Permissions, ..Event::default() }, now)
+    }
+
     pub(super) fn is_banned(&self, user: &str, now: u64) -> bool {
         self.bans.get(user).is_some_and(|until| *until > now)
     }
@@ -103,9 +112,11 @@ impl Naive {
             if let Some(seconds) = asked.slow_mode_s {
                 after.slow_mode_s = Some(seconds).filter(|seconds| *seconds > 0);
             }
+            after.public = asked.public.or(before.public).filter(|is_public| *is_public);
             let roles = ALL.map(|permission| (there.needed(before, permission), there.needed(after, permission)));
             let concerned = roles.into_iter().filter(|(before, after)| before != after);
             let highest = concerned.map(|(before, after)| before.max(after)).max().unwrap_or(Role::Reader);
+            let highest = if after.public == before.public { highest } else { Role::Owner };
             let mut against = there.against_rule(actor, highest, now);
             let wrong_version = op.expect_version.is_some_and(|version| version != there.shown.version);
             against.extend(wrong_version.then_some(Reason::WrongVersion));
@@ -115,10 +126,7 @@ impl Naive {
             if before == after {
                 return Answer::Done;
             }
-            there.shown.permissions = after;
-            there.shown.version += 1;
-            let (by, relation) = (text(&actor.user), Relation::Permissions);
-            there.push(Event { by, relation, ..Event::default() }, now)
+            there.permit(after, text(&actor.user), now)
         })
     }
 

@@ -25,8 +25,11 @@ pub(super) struct Event {
     /// What stands in history now.
     pub(super) text: String,
     pub(super) deleted: bool,
-    /// Its number among the messages.
+    /// Its number among the messages. A silent one has that of the message before it.
     pub(super) number: u64,
+    pub(super) silent: bool,
+    pub(super) system: bool,
+    pub(super) fields: BTreeMap<String, String>,
     /// In the order in which they were first used.
     pub(super) reactions: Vec<(String, BTreeSet<String>)>,
     pub(super) replies: u32,
@@ -65,6 +68,10 @@ pub(super) struct Conversation {
     pub(super) created_ms: u64,
     /// Everybody who was ever here.
     pub(super) known: BTreeSet<String>,
+    /// By user: the event of the last removal.
+    pub(super) left: BTreeMap<String, u64>,
+    /// The event that made it public.
+    pub(super) public_from: Option<u64>,
     /// What was deleted since the legal hold began.
     pub(super) kept: BTreeMap<u64, String>,
     /// By user: when a ban, a mute ends, and when he has sent last in slow mode.
@@ -170,23 +177,25 @@ impl Conversation {
     /// A new event for everybody who is here.
     pub(super) fn push(&mut self, event: Event, now: u64) -> Answer {
         let is_said = matches!(event.kind, EventKind::Message | EventKind::Action);
-        let number = if is_said { self.shown.events.iter().filter(|event| event.number > 0).count() + 1 } else { 0 };
+        let before = self.shown.events.iter().map(|event| event.number).max().unwrap_or(0);
+        let number = if is_said { before + u64::from(!event.silent) } else { 0 };
         let readers = self.shown.participants.keys().chain(&event.readers).cloned().collect();
         let text = event.said.clone();
-        self.shown.events.push(Event { number: number as u64, readers, text, ..event });
+        self.shown.events.push(Event { number, readers, text, ..event });
         let seq = self.shown.events.len() as u64;
         Answer::Event { seq, ms: now, repeat: false, version: self.shown.version }
     }
 
-    /// He sees what comes from now on, and the first time all of it where the conversation shows that.
+    /// He sees what comes from now on, and the first time all of it where the conversation shows that. In a public
+    /// conversation he also sees what an outsider sees, from his last removal on.
     pub(super) fn enter(&mut self, user: &str, role: Role) {
         let joined = self.shown.events.len() as u64 + 1;
         let since = if self.known.insert(user.into()) && self.history_full { 1 } else { joined };
-        if since == 1 {
-            self.shown.events.iter_mut().for_each(|event| {
-                event.readers.insert(user.into());
-            });
-        }
+        let public = self.public_from.map_or(joined, |from| if self.history_full { 1 } else { from });
+        let since = since.min(public.max(self.left.get(user).map_or(0, |left| left + 1)));
+        self.shown.events[since as usize - 1..].iter_mut().for_each(|event| {
+            event.readers.insert(user.into());
+        });
         self.shown.participants.insert(user.into(), Participant { role, since, received: since, read: since });
     }
 
@@ -195,6 +204,7 @@ impl Conversation {
         let event = self.event_mut(seq);
         let said = std::mem::take(&mut event.said);
         event.text.clear();
+        event.fields.clear();
         event.deleted = true;
         if self.shown.held {
             self.kept.insert(seq, said);

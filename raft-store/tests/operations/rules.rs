@@ -27,7 +27,8 @@ impl Naive {
         let (actor, kind) = (op.actor.as_ref().unwrap(), op.kind());
         let is_direct = kind == ConversationKind::Direct;
         self.conversations.entry(id.into()).or_default();
-        let what = format!("create {kind:?} {} {:?}", op.history_full, op.participants);
+        let what = format!("create {kind:?} {} {:?} {:?}", op.history_full, op.participants, op.setup);
+        let setup = op.setup.as_deref().cloned().unwrap_or_default();
         self.keyed(id, (actor, op.client_key.as_ref()), what, |there, now| {
             if !there.shown.events.is_empty() {
                 let (ms, version) = (there.created_ms, there.shown.version);
@@ -38,7 +39,9 @@ impl Naive {
             there.shown.kind = kind;
             (there.history_full, there.created_ms) = (op.history_full || is_direct, now);
             let own_role = if is_direct { Role::Writer } else { Role::Owner };
-            let others = op.participants.iter().map(|user| (text(user), default_role(kind)));
+            let own_role = if setup.without_actor { Role::Unspecified } else { own_role };
+            let role_of = |user: &str| setup.roles.get(user).map_or(default_role(kind), |&it| Role::try_from(it).unwrap());
+            let others = op.participants.iter().map(|user| (text(user), role_of(&text(user))));
             for (user, role) in [(by.clone(), own_role)].into_iter().chain(others) {
                 if there.known.contains(&user) {
                     continue;
@@ -46,9 +49,17 @@ impl Naive {
                 let is_first = there.shown.events.is_empty();
                 let kind = if is_first { EventKind::Created } else { EventKind::ParticipantAdded };
                 there.shown.version += 1;
-                there.enter(&user, role);
+                if role != Role::Unspecified {
+                    there.enter(&user, role);
+                }
                 let told = format!("{} as {role:?}", if is_first { "" } else { &user });
                 there.push(Event { by: by.clone(), kind, told, ..Event::default() }, now);
+            }
+            if let Some(details) = &setup.details {
+                there.describe(details, by.clone(), now);
+            }
+            if let Some(permissions) = setup.permissions {
+                there.permit(permissions, by, now);
             }
             Answer::Event { seq: 1, ms: now, repeat: false, version: there.shown.version }
         })
@@ -144,6 +155,7 @@ impl Naive {
             against.extend(there.waits(actor, now).then_some(Reason::SlowMode));
             let wrong_version = item.expect_version.is_some_and(|version| version != there.shown.version);
             against.extend(wrong_version.then_some(Reason::WrongVersion));
+            against.extend((item.system && !actor.admin).then_some(Reason::AdminOnly));
             let answers = item.reply_to;
             let is_reply =
                 |event: &Event| event.relation == Relation::Reply && event.about == answers && !event.deleted;
@@ -159,14 +171,15 @@ impl Naive {
             }
             there.has_sent(actor, now);
             let (by, said) = (text(&actor.user), text(&item.body));
-            there.push(Event { by, kind, relation, about: answers, said, ..Event::default() }, now)
+            let (silent, system, fields) = (item.silent, item.system, item.fields.clone());
+            there.push(Event { by, kind, relation, about: answers, said, silent, system, fields, ..Event::default() }, now)
         })
     }
 
     pub(super) fn relate(&mut self, id: &str, op: &Relate) -> Answer {
         let actor = op.actor.as_ref().unwrap();
         let words = [&op.reaction, &op.body].map(|words| text(words));
-        let what = format!("{:?} {} {words:?} {:?}", op.relation(), op.seq, op.choices);
+        let what = format!("{:?} {} {words:?} {:?} {:?}", op.relation(), op.seq, op.choices, op.fields);
         self.keyed(id, (actor, op.client_key.as_ref()), what, |there, now| {
             let against = there.against_relation(op, now);
             if !against.is_empty() {
@@ -185,7 +198,8 @@ impl Naive {
             }
             let (by, relation, about) = (text(&actor.user), op.relation(), op.seq);
             let told = format!("{}{:?}", text(&op.reaction), op.choices);
-            let answer = there.push(Event { by, relation, about, told, said: text(&op.body), ..Event::default() }, now);
+            let (said, fields) = (text(&op.body), op.fields.clone());
+            let answer = there.push(Event { by, relation, about, told, said, fields, ..Event::default() }, now);
             there.take_effect(op);
             answer
         })
@@ -201,10 +215,7 @@ impl Naive {
             if !against.is_empty() {
                 return refused(against);
             }
-            set(&mut there.shown.details, change);
-            there.shown.version += 1;
-            let (by, relation, told) = (text(&actor.user), Relation::Details, format!("{change:?}"));
-            there.push(Event { by, relation, told, ..Event::default() }, now)
+            there.describe(change, text(&actor.user), now)
         })
     }
 
@@ -251,6 +262,12 @@ fn set(now: &mut Details, change: &Details) {
 }
 
 impl Conversation {
+    fn describe(&mut self, change: &Details, by: String, now: u64) -> Answer {
+        set(&mut self.shown.details, change);
+        self.shown.version += 1;
+        self.push(Event { by, relation: Relation::Details, told: format!("{change:?}"), ..Event::default() }, now)
+    }
+
     pub(super) fn change(&mut self, user: String, change: Change, role: Role, (by, now): (String, u64)) -> Answer {
         let kind = match change {
             Change::Add => EventKind::ParticipantAdded,
@@ -259,7 +276,10 @@ impl Conversation {
         };
         match change {
             Change::Add => self.enter(&user, role),
-            Change::Remove => drop(self.shown.participants.remove(&user)),
+            Change::Remove => {
+                self.shown.participants.remove(&user);
+                self.left.insert(user.clone(), self.shown.events.len() as u64 + 1);
+            }
             _ => self.shown.participants.get_mut(&user).unwrap().role = role,
         }
         self.shown.version += 1;

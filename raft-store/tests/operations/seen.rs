@@ -73,6 +73,9 @@ fn event(record: &Bytes, id: &str) -> Event {
         said,
         deleted: header.erased,
         number: header.message_no,
+        silent: header.silent,
+        system: header.system,
+        fields: header.fields.clone(),
         ..Event::default()
     }
 }
