@@ -132,14 +132,22 @@ impl Service<Request<Body>> for Connect {
 
 /// Decompresses a gRPC request, and bounds its time unless it is a stream.
 fn of_grpc(mut request: Request<Body>, is_stream: bool) -> Request<Body> {
-    if !is_stream {
-        request = request.map(timed);
-    }
-    if request.headers().get("grpc-encoding").is_some_and(|encoding| encoding == "gzip") {
+    let is_gzip = request.headers().get("grpc-encoding").is_some_and(|encoding| encoding == "gzip");
+    if is_gzip {
         request.headers_mut().remove("grpc-encoding");
-        request = request.map(decompressed);
     }
-    request
+    match (is_stream, is_gzip) {
+        (true, true) => request.map(decompressed),
+        (true, false) => request,
+        (false, true) => request.map(|body| Body::from_stream(stream::once(only_decompressed(body)))),
+        (false, false) => request.map(timed),
+    }
+}
+
+/// Decompresses a request's one message when the request is complete. The token is checked only then, so a stranger could
+/// otherwise hold megabytes with each few kilobytes sent.
+async fn only_decompressed(body: Body) -> Result<Bytes, Status> {
+    Ok(envelope(0, &only(whole(body).await?, true)?))
 }
 
 /// A media type without its parameters.

@@ -166,6 +166,8 @@ async fn compressed_requests_are_served_in_every_form_and_bounded() {
     assert_eq!(call(&gzip(b"")).await.2, envelope(0, &[8, ServingStatus::Serving as u8]));
     assert_eq!(call(&gzip(b"\x0a\x01x")).await.1["grpc-status"], "5", "the service `x` is not found");
     assert_eq!(call(&bomb).await.1["grpc-status"], "8");
+    let several = envelope(1, &gzip(b"")).repeat(2);
+    assert_eq!(ask(&routes, post(CHECK, &grpc, several)).await.1["grpc-status"], "3", "a unary call has one message");
 }
 
 #[tokio::test(start_paused = true)]
