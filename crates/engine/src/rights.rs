@@ -185,6 +185,11 @@ impl Rights {
         if may { Ok(()) } else { Err(Reason::PermissionDenied.into()) }
     }
 
+    /// Whether the user has sent a message request that is still pending.
+    pub(crate) fn awaits_acceptance(&self) -> bool {
+        self.request_messages.is_some()
+    }
+
     /// Whether the user may send a signal.
     ///
     /// # Errors

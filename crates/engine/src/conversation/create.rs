@@ -95,6 +95,7 @@ impl Operation for Create {
             }
             return Ok(existing(self, &head, &key, txn.ctx.level));
         }
+        setup::check_request(self)?;
         let deleted = super::delete::predecessor(txn, &entity)?;
         let insert = keys::admit(txn, &entity, actor, key, hash)??;
         // A conversation of this id may have been lost in a rescue, and devices remember its seqs.

@@ -3,9 +3,9 @@
 use bytes::BytesMut;
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq, StampMs},
-    internal::{ClientKey, Command, Create, CreateSetup, Join, Predecessor, SendRun},
+    internal::{Admission, ClientKey, Command, Create, CreateSetup, Join, Predecessor, SendRun},
     record,
-    v1::{EventHeader, Permissions},
+    v1::{Details, EventHeader, Permissions},
 };
 
 use super::*;
@@ -130,4 +130,29 @@ fn a_stranger_cannot_take_over_an_empty_public_group() {
     apply(&mut rows, &leave, LEVEL).unwrap();
     let join = command::join(&app, &id, Join { actor: actor("eve"), public: true, ..Join::default() });
     assert_eq!(apply(&mut rows, &join, LEVEL), Err(Reason::PermissionDenied));
+}
+
+#[test]
+fn a_message_request_has_no_silent_messages_and_no_details() {
+    let (app, id) = (ids().0, ConversationId::new("direct/ann/bob").unwrap());
+    let request = |setup: Option<CreateSetup>| {
+        let create = Create {
+            actor: actor("ann"),
+            kind: ConversationKind::Direct as i32,
+            participants: vec!["bob".into()],
+            admissions: [("bob".to_owned(), Admission::Invite as i32)].into(),
+            setup: setup.map(Box::new),
+            ..Create::default()
+        };
+        command::create(&app, &id, create)
+    };
+    let silent = |user: &'static str| {
+        let item = command::checked_item(RunItem { body: "hi".into(), silent: true, ..RunItem::default() }, 100);
+        command::send_run(&app, &id, SendRun { actor: actor(user), items: vec![item], ..SendRun::default() }, LEVEL)
+    };
+    let details = Some(Details { title: Some("Buy now".into()), ..Details::default() });
+    let titled = request(Some(CreateSetup { details, ..CreateSetup::default() }));
+    let (mut rows, pending) = (MemoryRows::default(), Err(Reason::MessageRequestPending));
+    let commands = [titled, request(None), silent("ann"), silent("bob"), silent("ann")];
+    assert_eq!(commands.map(|command| apply(&mut rows, &command, LEVEL)), [pending, Ok(1), pending, Ok(3), Ok(4)]);
 }

@@ -220,6 +220,8 @@ impl Session {
                 ..Default::default()
             };
             let shard = stream.shard;
+            // A guest never reads as the participant of the same id.
+            let is_outside = audience == Audience::Guest || self.streams.outside.contains(&stream.place);
             let frame = Frame::Read(internal::Read {
                 id: 0,
                 shard: shard.0,
@@ -229,7 +231,7 @@ impl Session {
                 request: Some(request),
                 max_bytes: pull.max_bytes as u32,
                 upto_removal: true,
-                audience: if self.streams.outside.contains(&stream.place) { audience as i32 } else { 0 },
+                audience: if is_outside { audience as i32 } else { 0 },
             });
             self.streams.pulls += 1;
             let ticket = self.ticket(Purpose::Pull { stream: id });

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    internal::{Actor, ConversationRow, Create, CreateSetup, DetailsRow},
+    internal::{Actor, Admission, ConversationRow, Create, CreateSetup, DetailsRow},
     reason::Reason,
     v1::{AccessChange, ConversationKind, Details, EventHeader, Permissions, Refusal, Relation, Role},
 };
@@ -15,7 +15,7 @@ use crate::{
     conversation::{
         change_details, default_role,
         guard::set_permissions::{check_permissions, merge},
-        next_header, public,
+        invitation, next_header, public,
         send::crc_of,
     },
     key::Entity,
@@ -67,6 +67,14 @@ fn check_direct(setup: &CreateSetup, actor: &Actor) -> Result<(), Refusal> {
         );
     }
     Ok(())
+}
+
+/// The sender of a message request cannot set details, as with `ChangeDetails`.
+pub(super) fn check_request(create: &Create) -> Result<(), Reason> {
+    let has_details = create.setup.as_ref().is_some_and(|setup| setup.details.is_some());
+    let is_request = create.kind() == ConversationKind::Direct
+        && create.participants.iter().any(|user| invitation::admission(create, user) == Admission::Invite);
+    if has_details && is_request { Err(Reason::MessageRequestPending) } else { Ok(()) }
 }
 
 /// Appends the events and writes the rows. The caller writes the head.

@@ -4,6 +4,7 @@
 use stentor_proto::{
     ids::{Seq, StampMs},
     internal::{Actor, ConversationRow, ParticipantRow, RequestSide, RunItem},
+    reason::Reason,
     v1::Role,
 };
 
@@ -57,13 +58,17 @@ impl Voice {
         }
     }
 
-    /// Whether the sender may use the item's system flag and its mention of everybody.
+    /// Whether the sender may use the item's flags and its mention of everybody.
     pub(in crate::conversation) fn may_use(
         &self,
         item: &RunItem,
         actor: &Actor,
         head: Option<&ConversationRow>,
     ) -> Result<(), Denied> {
+        // A silent message has no number, so it would not count against the messages of a request.
+        if item.silent && self.rights.as_ref().is_some_and(Rights::awaits_acceptance) {
+            return Err(Reason::MessageRequestPending.into());
+        }
         Ok(head.map_or(Ok(()), |head| extras::authorize(item, actor, self.role, head))?)
     }
 
