@@ -8,8 +8,8 @@ use stentor_engine::command;
 use stentor_proto::{
     Bytes,
     internal::{
-        Actor, ChangeDetails, ChangeParticipant, ClientKey, Command, Create, CreateSetup, Hold, Position, Receive, Relate, Restrict,
-        RunItem, SendRun, SetPermissions, change_participant::Change, command::Op,
+        Actor, ChangeDetails, ChangeParticipant, ClientKey, Command, Create, CreateSetup, Hold, Position, Receive,
+        Relate, Restrict, RunItem, SendRun, SetPermissions, change_participant::Change, command::Op,
     },
     v1::{ConversationKind, Details, EventKind, Permissions, Relation, Restriction, Role},
 };

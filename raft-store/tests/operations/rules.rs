@@ -40,7 +40,8 @@ impl Naive {
             (there.history_full, there.created_ms) = (op.history_full || is_direct, now);
             let own_role = if is_direct { Role::Writer } else { Role::Owner };
             let own_role = if setup.without_actor { Role::Unspecified } else { own_role };
-            let role_of = |user: &str| setup.roles.get(user).map_or(default_role(kind), |&it| Role::try_from(it).unwrap());
+            let role_of =
+                |user: &str| setup.roles.get(user).map_or(default_role(kind), |&it| Role::try_from(it).unwrap());
             let others = op.participants.iter().map(|user| (text(user), role_of(&text(user))));
             for (user, role) in [(by.clone(), own_role)].into_iter().chain(others) {
                 if there.known.contains(&user) {
@@ -172,7 +173,10 @@ impl Naive {
             there.has_sent(actor, now);
             let (by, said) = (text(&actor.user), text(&item.body));
             let (silent, system, fields) = (item.silent, item.system, item.fields.clone());
-            there.push(Event { by, kind, relation, about: answers, said, silent, system, fields, ..Event::default() }, now)
+            there.push(
+                Event { by, kind, relation, about: answers, said, silent, system, fields, ..Event::default() },
+                now,
+            )
         })
     }
 

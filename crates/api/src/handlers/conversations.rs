@@ -214,7 +214,7 @@ fn id_for(host: &Host, claims: &Claims, request: &CreateRequest) -> Result<Conve
     conversation_id(&format!("c-{id}"))
 }
 
-pub(super) fn derived(claims: &Claims, client_id: &str) -> String {
+fn derived(claims: &Claims, client_id: &str) -> String {
     let key = format!("{}\0{}\0{client_id}", claims.app, claims.user);
     let half = |seed| twox_hash::XxHash3_64::oneshot_with_seed(seed, key.as_bytes());
     format!("{:016x}{:016x}", half(0), half(1))

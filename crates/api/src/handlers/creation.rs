@@ -11,7 +11,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, conversations::derived};
+use super::Handlers;
 
 impl Handlers {
     /// The `setup` of the command; `None` if the request has only the fields of release 0.2.0.
@@ -57,20 +57,8 @@ impl Handlers {
             ConversationKind::Direct => Ok(()),
             _ if request.conversation.is_empty() => Ok(()),
             _ if policy.backend_chooses_ids => refused("chooses ids; leave `conversation` empty"),
-            _ => check_chosen_id(claims, request),
+            _ => Ok(()),
         }
-    }
-}
-
-/// An assigned id follows from the creator and the client id, so another user could take it first.
-fn check_chosen_id(claims: &Claims, request: &CreateRequest) -> Result<(), Refusal> {
-    let is_hex = |digits: &&str| digits.len() == 32 && digits.bytes().all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'));
-    match request.conversation.strip_prefix("c-").filter(is_hex) {
-        Some(digits) if digits != derived(claims, &request.client_id) => {
-            let expected = "an id that is not `c-` and 32 hexadecimal digits, which the server assigns";
-            Err(Reason::BadId.invalid("conversation", quoted(&request.conversation), expected))
-        }
-        _ => Ok(()),
     }
 }
 

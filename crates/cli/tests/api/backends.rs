@@ -240,6 +240,8 @@ async fn the_policy_limits_creation(nodes: &Nodes) {
     let (ann, create) = (nodes.user("ann"), "Conversations/Create");
     let channel = json!({ "kind": "CONVERSATION_KIND_CHANNEL" });
     let direct = |other: &str| json!({ "kind": "CONVERSATION_KIND_DIRECT", "participants": [other] });
+    // Released programs may choose ids that look like assigned ones.
+    ann.ok(create, json!({ "kind": GROUP, "conversation": format!("c-{:032x}", 7) })).await;
     nodes
         .set_policy(json!({ "backendCreatesChannels": true, "backendCreatesDirect": true, "backendChoosesIds": true }))
         .await;

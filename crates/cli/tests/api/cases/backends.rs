@@ -22,7 +22,6 @@ fn setup() -> Vec<Case> {
             "permissions": { "pin": "ROLE_OWNER" }, "clientId": "setup",
         })
     };
-    let assigned = json!({ "kind": GROUP, "conversation": format!("c-{:032x}", 7) });
     vec![
         case("Conversations/Create", create("a\nb", "ROLE_ADMIN"), Refused("BAD_DETAILS")),
         case("Conversations/Create", json!({ "kind": GROUP, "roles": { "bob": "ROLE_ADMIN" } }), Refused("MALFORMED")),
@@ -39,7 +38,6 @@ fn setup() -> Vec<Case> {
             })),
         ),
         shown("setup", 3, json!({ "relation": "RELATION_DETAILS", "details": { "title": "Tea" } })),
-        ("Conversations/Create", assigned, Refused("BAD_ID")),
     ]
 }
 
