@@ -69,7 +69,7 @@ fn every_method_has_an_expectation() {
     assert!(different.is_empty(), "outsiders.txt and api.proto differ in {different:?}");
 }
 
-/// A group with a past that its outsiders must not see, and the values for the table's placeholders.
+/// A group with a past that its outsiders must not see, and the values of the table's variables.
 struct Scene {
     group: &'static str,
     values: Vec<(&'static str, Value)>,
