@@ -4,7 +4,7 @@ import { Client } from "@stentor/client";
 import { render } from "preact";
 import { takeFragment } from "../../shared/address.js";
 import "../../shared/theme.css";
-import { forgetToken, forgetUser, keepToken, keptToken } from "./model/account.js";
+import { browserDevice, forgetToken, forgetUser, keepToken, keptToken } from "./model/account.js";
 import { Chat } from "./model/chat.js";
 import { notifyOf } from "./model/notifications.js";
 import "./styles/layout.css";
@@ -34,7 +34,8 @@ function begin(token: string): void {
     ask(sentence(error));
     return;
   }
-  const client = new Client({ url: new URL("..", location.href).href, token, maxBacklog: MAX_BACKLOG });
+  const url = new URL("..", location.href).href;
+  const client = new Client({ url, token, device: browserDevice, maxBacklog: MAX_BACKLOG });
   const chat = new Chat(client, user);
   client.ready.then(
     () => keepToken(token, true),

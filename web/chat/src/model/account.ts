@@ -7,9 +7,14 @@ import { read, using } from "../../../shared/storage.js";
 const ACCOUNT = "stentor.account";
 const TOKEN = "stentor.token.";
 const NOTE = "stentor.note.";
+const DEVICE = "stentor.device";
+
+/** This browser's name, for tokens that name no device. */
+export const browserDevice: string = read("localStorage", DEVICE) ?? `web-${crypto.randomUUID()}`;
+using("localStorage", (storage) => storage.setItem(DEVICE, browserDevice));
 
 function keyOf(token: string): string {
-  return TOKEN + JSON.stringify(Object.values(identityOf(token)));
+  return TOKEN + JSON.stringify(Object.values(identityOf(token, browserDevice)));
 }
 
 /** Makes its user this tab's. One that no gateway has taken yet replaces no other. Throws for what is no token of a device. */
@@ -18,7 +23,7 @@ export function keepToken(token: string, isGood: boolean): Identity {
   if (isGood || !read("localStorage", key)) using("localStorage", (storage) => storage.setItem(key, token));
   if (isGood) using("localStorage", (storage) => storage.setItem(ACCOUNT, key));
   using("sessionStorage", (storage) => storage.setItem(ACCOUNT, key));
-  return identityOf(token);
+  return identityOf(token, browserDevice);
 }
 
 export function keptToken(): string | undefined {
