@@ -57,7 +57,9 @@ def latency(load: Load, report: Report, seconds: float) -> None:
 
 
 def erase_user(cluster: Cluster, user: str, expected_messages: int) -> float:
-    began, messages = time.monotonic(), 0
+    """The time of an erasure, without its wait for the next second after the revocation."""
+    time.sleep((0.5 - time.time()) % 1)
+    began, messages = time.monotonic() + 1 - time.time() % 1, 0
     part: Object = {"next": ""}
     while "next" in part:
         part = cluster.call("Admin/EraseUser", {"user": user, "after": part["next"]})
