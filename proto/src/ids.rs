@@ -220,6 +220,9 @@ number!(
 /// The meta shard: brokers, placement, apps, signing keys.
 pub const META_SHARD: ShardId = ShardId(0);
 
+/// The `user` of a revocation that covers all users of an app. It is no valid id.
+pub const ALL_USERS: &str = "/";
+
 impl Seq {
     /// The next seq.
     pub fn next(self) -> Self {

@@ -1,8 +1,8 @@
 //! Revokes tokens. A revocation is kept until the tokens it covers have expired. From level 5, each app has its own
-//! row and its own limit.
+//! row and its own limit, and a full app merges its oldest revocations.
 
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, DeviceId, UserId},
+    ids::{ALL_USERS, AppId, ApplyLevel, DeviceId, UserId},
     internal::{Command, Revoke, RevokedRow, command::Op},
     reason::Reason,
 };
@@ -21,6 +21,8 @@ use crate::{
 
 /// Bytes of a SHA-256.
 const DIGEST_BYTES: usize = 32;
+/// The age from which a revocation may be merged. Tokens that last no longer are never affected.
+const MERGED_AFTER_MS: u64 = 31 * 24 * 3_600 * 1_000;
 
 /// Refuses what `revoke` describes from now on.
 pub fn revoke(revoke: Revoke) -> Command {
@@ -32,7 +34,8 @@ impl Operation for Revoke {
     const SINCE: ApplyLevel = LEVEL_4;
 
     fn since(&self) -> ApplyLevel {
-        if self.lapsed_ms > 0 || !self.replaces_user.is_empty() { LEVEL_5 } else { Self::SINCE }
+        let is_new = self.lapsed_ms > 0 || !self.replaces_user.is_empty() || self.user == ALL_USERS;
+        if is_new { LEVEL_5 } else { Self::SINCE }
     }
 
     fn check(&self, _command: &Command, _rules: &Rules) -> Result<(), Reason> {
@@ -40,6 +43,10 @@ impl Operation for Revoke {
         if !self.token.is_empty() {
             let is_token = self.token.len() == DIGEST_BYTES && self.user.is_empty() && self.device.is_empty();
             return if is_token { Ok(()) } else { Err(Reason::Malformed) };
+        }
+        // A backup has merged revocations.
+        if self.user == ALL_USERS && self.device.is_empty() {
+            return Ok(());
         }
         id(UserId::check(&self.user))?;
         if self.device.is_empty() { Ok(()) } else { id(DeviceId::check(&self.device)).map(drop) }
@@ -62,7 +69,10 @@ impl Operation for Revoke {
         revoked.extend(own.revoked);
         let is_obsolete = |old: &Revoke| old.issued_ms < self.lapsed_ms || old.user == self.replaces_user;
         revoked.retain(|old| !old.token.is_empty() || !is_obsolete(old));
-        add(&mut revoked, self, now_ms, limit)?;
+        if add(&mut revoked, self, now_ms, limit).is_err() {
+            merge_oldest(&mut revoked, now_ms, limit);
+            add(&mut revoked, self, now_ms, limit)?;
+        }
         if has_moved {
             txn.rows.put(revoked_key(), RevokedRow { revoked: others }.into());
         }
@@ -94,6 +104,24 @@ fn add(revoked: &mut Vec<Revoke>, new: &Revoke, now_ms: u64, limit: usize) -> Re
         ..Revoke::default()
     });
     Ok(true)
+}
+
+/// Makes room for one revocation: the oldest ones of users and devices become one of all users.
+fn merge_oldest(revoked: &mut Vec<Revoke>, now_ms: u64, limit: usize) {
+    let is_old = |old: &Revoke| {
+        old.token.is_empty() && old.user != ALL_USERS && now_ms.saturating_sub(old.issued_ms) > MERGED_AFTER_MS
+    };
+    while revoked.len() >= limit {
+        let oldest = (0..revoked.len()).filter(|&at| is_old(&revoked[at])).min_by_key(|&at| revoked[at].issued_ms);
+        let Some(oldest) = oldest else { return };
+        let Revoke { app, issued_ms, until_ms, .. } = revoked.remove(oldest);
+        if let Some(merged) = revoked.iter_mut().find(|old| old.user == ALL_USERS) {
+            merged.issued_ms = merged.issued_ms.max(issued_ms);
+            merged.until_ms = merged.until_ms.max(until_ms);
+        } else {
+            revoked.push(Revoke { app, user: ALL_USERS.into(), issued_ms, until_ms, ..Revoke::default() });
+        }
+    }
 }
 
 /// Whether whatever `other` refuses is refused by `one` too, and for as long.
@@ -150,6 +178,29 @@ mod tests {
         // A maximum token lifetime makes room.
         assert_eq!(apply(&mut rows, 9, Revoke { lapsed_ms: 6, ..of_user("ann", "", 9) }), Outcome::Done);
         assert_eq!(kept(&rows), [of_user("ann", "", 9), foreign]);
+    }
+
+    #[test]
+    fn a_full_app_merges_its_oldest_revocations() {
+        let mut rows = MemoryRows::default();
+        let user = |n: u64| Revoke { user: n.to_string().into(), until_ms: u64::MAX, ..of_user("", "", n) };
+        let all = |n: u64| Revoke { user: ALL_USERS.into(), ..user(n) };
+        let limit = Rules::at(LEVEL).revocations as u64;
+        rows.put(revoked_key(), RevokedRow { revoked: (1..=limit).rev().map(user).collect() }.into());
+        let (now_ms, full) = (MERGED_AFTER_MS + 4, Outcome::refused(Reason::TooManyRevocations));
+        assert_eq!(apply_at(LEVEL_4, &mut rows, now_ms, user(now_ms)), full);
+        for (new, merged) in [(now_ms - 2, 2), (now_ms - 1, 3)] {
+            assert_eq!(apply(&mut rows, now_ms, user(new)), Outcome::Done);
+            let left = kept(&rows);
+            assert_eq!(left.len() as u64, limit);
+            assert!([all(merged), user(merged + 1), user(new)].iter().all(|wanted| left.contains(wanted)));
+        }
+        assert_eq!(apply(&mut rows, now_ms, user(now_ms)), full, "the others are too recent");
+
+        let mut restored = MemoryRows::default();
+        assert_eq!(command::since(&revoke(all(3))), LEVEL_5);
+        assert_eq!(apply(&mut restored, now_ms, all(3)), Outcome::Done);
+        assert_eq!(kept(&restored), [all(3)]);
     }
 
     #[test]

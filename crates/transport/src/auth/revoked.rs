@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ring::digest::{SHA256, digest};
 use rsa::BigUint;
-use stentor_proto::internal::Revoke;
+use stentor_proto::{ids::ALL_USERS, internal::Revoke};
 
 use crate::{auth::signed::Signed, token::Caller};
 
@@ -75,23 +75,30 @@ impl Revoked {
         }
         let mark = &caller.mark;
         let (app, user) = (caller.app.as_str(), caller.user.as_str());
-        let hits = |times: &Vec<(u64, u64)>| {
-            times.iter().any(|&(issued_ms, until_ms)| mark.issued_ms <= issued_ms && now_ms < until_ms)
-        };
-        let is_revoked = |user: &str, device: &str| self.issued.get(&key(app, user, device)).is_some_and(hits);
-        let has_revoked_device = || {
-            let prefix = key(app, user, "");
-            let of_user = self.issued.range(prefix.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
-            of_user.map(|(_, times)| times).any(hits)
+        let is_revoked = |user: &str, device: &str| {
+            self.issued.get(&key(app, user, device)).is_some_and(|times| hits(times, caller, now_ms))
         };
         let has_digest = |digest: &[u8; 32]| self.tokens.get(app).is_some_and(|tokens| tokens.contains(&digest[..]));
         is_revoked(user, "")
+            // Without the exception, it would lock out all users of an issuer that omits `iat`.
+            || mark.issued_ms > 0 && is_revoked(ALL_USERS, "")
             || self.has_erased && is_revoked(&erased_name(app, user), "")
             || caller.device.as_ref().is_some_and(|device| is_revoked(user, device.as_str()))
-            || mark.fits_any_device && has_revoked_device()
+            || mark.fits_any_device && self.has_any_device(caller, now_ms)
             || has_digest(&mark.token)
             || mark.twin.as_ref().is_some_and(has_digest)
     }
+
+    /// Whether any device of the caller was revoked since the token was issued.
+    pub(crate) fn has_any_device(&self, caller: &Caller, now_ms: u64) -> bool {
+        let prefix = key(caller.app.as_str(), caller.user.as_str(), "");
+        let mut of_user = self.issued.range(prefix.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
+        of_user.any(|(_, times)| hits(times, caller, now_ms))
+    }
+}
+
+fn hits(times: &[(u64, u64)], caller: &Caller, now_ms: u64) -> bool {
+    times.iter().any(|&(issued_ms, until_ms)| caller.mark.issued_ms <= issued_ms && now_ms < until_ms)
 }
 
 /// No id has a slash.

@@ -220,6 +220,33 @@ fn a_revoked_device_cannot_return_under_another_name() {
 }
 
 #[test]
+fn a_backends_token_names_no_device_after_one_was_revoked() {
+    let provider = Provider::new();
+    let token = provider.token(json!({ "app": "shop", "sub": "ann" }));
+    let keys = provider.keys(TokenRules::default());
+    let mut connected = keys.verify(&token, NOW_S).unwrap();
+    connected.name_device("device", b"laptop").unwrap();
+    let keys = keys.without(vec![revoke("ann", "phone", NOW_S, NOW_S + 999)]);
+    assert_eq!(keys.check(&connected, NOW_S), Err(BadToken::Revoked));
+    let mut backend = keys.verify(&token, NOW_S).unwrap();
+    assert_eq!(backend.name_device("device", b""), Ok(()));
+    for device in ["phone", "other"] {
+        assert_eq!(backend.name_device("device", device.as_bytes()).unwrap_err().reason, "TOKEN_REVOKED");
+    }
+}
+
+#[test]
+fn merged_revocations_refuse_older_tokens_of_all_users() {
+    let provider = Provider::new();
+    let merged = revoke(stentor_proto::ids::ALL_USERS, "", NOW_S - 90, NOW_S + 999);
+    let keys = provider.keys(rules("shop")).without(vec![merged]);
+    assert_eq!(app_of(&keys, &provider.token(json!({ "iat": NOW_S - 90 }))), Err(BadToken::Revoked));
+    for good in [json!({ "iat": NOW_S - 89 }), json!({ "iat": null })] {
+        assert_eq!(app_of(&keys, &provider.token(good)), Ok("shop".into()));
+    }
+}
+
+#[test]
 fn a_short_revocation_does_not_end_an_earlier_long_one() {
     let provider = Provider::new();
     let both = vec![revoke("ann", "", NOW_S - 90, NOW_S + 999), revoke("ann", "", NOW_S - 50, NOW_S - 1)];

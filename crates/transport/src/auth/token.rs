@@ -79,8 +79,10 @@ pub(crate) struct Mark {
     pub(crate) token: [u8; 32],
     /// The SHA-256 of an ES256 token with the other encoding of its signature.
     pub(crate) twin: Option<[u8; 32]>,
-    /// The token of an issuer names no device, so its bearer can pose as any of the user's.
+    /// The token names no device, and is an issuer's or has been used with one. Its bearer can pose as any of the user's.
     pub(crate) fits_any_device: bool,
+    /// The token names no device, and one of the user's was revoked since it was issued.
+    may_be_revoked_device: bool,
     /// The rules under which it was verified.
     rules: Arc<TokenRules>,
     /// The name and the bytes of the app's key that has signed it.
@@ -105,7 +107,11 @@ impl Caller {
     /// Takes the device that the client names in `field`, unless the token names one.
     pub fn name_device(&mut self, field: &str, device: &[u8]) -> Result<(), Refusal> {
         if self.claims.device.is_none() && !device.is_empty() {
+            if self.mark.may_be_revoked_device {
+                return Err(BadToken::Revoked.into());
+            }
             self.claims.device = Some(DeviceId::from_field(field, device)?);
+            self.mark.fits_any_device = true;
         }
         Ok(())
     }
@@ -228,7 +234,7 @@ impl Keys {
     /// Who the token's bearer is. `now_s` is the wall clock in seconds since the Unix epoch.
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Caller, BadToken> {
         let jwt = Jwt::parse(token)?;
-        let caller = self.read(&jwt, now_s)?;
+        let mut caller = self.read(&jwt, now_s)?;
         if caller.expires_s <= now_s {
             return Err(BadToken::Expired);
         }
@@ -241,6 +247,8 @@ impl Keys {
         if self.is_revoked(&caller, now_s) {
             return Err(BadToken::Revoked);
         }
+        caller.mark.may_be_revoked_device =
+            caller.device.is_none() && self.revoked.has_any_device(&caller, now_s.saturating_mul(1_000));
         super::suspended::check(&self.apps, &caller, now_s).map(|()| caller)
     }
 
@@ -360,6 +368,7 @@ impl Keys {
             token: digest,
             twin: (key.algorithm == Algorithm::ES256).then(|| revoked::twin_digest(jwt.text)).flatten(),
             fits_any_device: claims.device.is_none() && !rules.issuer.is_empty(),
+            may_be_revoked_device: false,
             rules: rules.clone(),
             kid: kid.clone(),
             key: key.bytes.clone(),
