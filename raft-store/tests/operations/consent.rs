@@ -36,6 +36,17 @@ impl Play {
         assert_eq!(self.world.apply(target, command.op.clone().unwrap()).await, Outcome::Done);
     }
 
+    /// The world sends invitations too. Its step begins at a new time, by which they are known.
+    async fn step_of_world(&mut self) {
+        self.world.step().await;
+        for (id, user) in IDS.into_iter().flat_map(|id| USERS.map(|user| (id, user))) {
+            let row = self.world.row(Entity::conversation(APP, id).invitation(user)).await;
+            if matches!(row, Some(Row::Invitation(row)) if row.invited_ms == self.world.now_ms) {
+                self.invited.insert((id, user));
+            }
+        }
+    }
+
     async fn step(&mut self) {
         let (id, user, other) = (self.world.of(&IDS[..3]), self.world.of(&USERS), self.world.of(&USERS));
         match self.world.of(&[0, 0, 0, 1, 1, 2, 3, 3, 4, 5]) {
@@ -160,7 +171,7 @@ impl Play {
 async fn play(seed: u64) -> BTreeSet<&'static str> {
     let mut play = Play { world: World::new(seed).await, invited: BTreeSet::new(), reached: BTreeSet::new() };
     for round in 1..=100 {
-        play.world.step().await;
+        play.step_of_world().await;
         for _ in 0..2 {
             play.step().await;
         }

@@ -161,7 +161,8 @@ fn one_inviter_does_not_use_up_the_invitations_of_another() {
 
 #[test]
 fn a_message_request_allows_three_messages_and_shows_no_receipt_until_it_is_accepted() {
-    let accepts: [fn(&mut Talk) -> Result<u64, Reason>; 2] =
+    type Accept = fn(&mut Talk) -> Result<u64, Reason>;
+    let accepts: [Accept; 2] =
         [|talk| talk.send("bob"), |talk| talk.apply(|id| command::accept_request(&app(), id, actor("bob")))];
     for accept in accepts {
         let mut talk = Talk::new("direct/ann/bob", ConversationKind::Direct, &[("bob", Admission::Invite)]);
