@@ -123,7 +123,11 @@ pub(super) fn at_creation<R: Rows>(
     (create, actor): (&Create, &Actor),
 ) {
     if head.kind() == ConversationKind::Direct {
-        return message_request::begin(txn, entity, head, create);
+        // New participant rows are part of no request, so there is nothing to reset.
+        if !create.admissions.is_empty() {
+            message_request::begin(txn, entity, head, create);
+        }
+        return;
     }
     let is_invited = |user: &&Bytes| **user != actor.user && admission(create, user) == Admission::Invite;
     for user in create.participants.iter().filter(is_invited).collect::<std::collections::BTreeSet<_>>() {
