@@ -49,6 +49,8 @@ pub(crate) struct Layer {
     pub(crate) removed: BTreeSet<Entity>,
     /// Slots, as keys begin with them, that have lost something which must leave the files.
     pub(crate) scrubbed: BTreeSet<[u8; 2]>,
+    /// Slots in which a draft, a profile or a status text was replaced.
+    pub(crate) replaced: BTreeSet<[u8; 2]>,
     /// Roughly what all of it costs in memory.
     pub(crate) bytes: usize,
 }
@@ -95,6 +97,7 @@ impl Layer {
         above.removed.iter().for_each(|entity| self.remove_events(entity));
         self.expired.extend(above.expired);
         self.scrubbed.extend(above.scrubbed);
+        self.replaced.extend(above.replaced);
         self.bytes += self.index.extend(above.index);
         for (key, row) in above.rows {
             self.insert(key, row);
@@ -412,6 +415,10 @@ impl Rows for Cache {
 
     fn scrub(&mut self, entity: &Entity) {
         self.dirty.scrubbed.extend(entity.as_bytes().first_chunk::<2>());
+    }
+
+    fn scrub_replaced(&mut self, entity: &Entity) {
+        self.dirty.replaced.extend(entity.as_bytes().first_chunk::<2>());
     }
 
     fn append_event(&mut self, conversation: &Entity, seq: Seq, record: &[u8]) {

@@ -196,6 +196,9 @@ impl Writer {
         }
         let mut stale = unsent(&job.layer);
         stale.extend(job.layer.scrubbed.iter().map(Vec::from));
+        if self.scrubs.covers_replaced() {
+            stale.extend(job.layer.replaced.iter().map(Vec::from));
+        }
         let is_less = erasing.is_any() || !stale.is_empty();
         if is_less {
             // Before the rows that say so: whoever stops in between applies them again.

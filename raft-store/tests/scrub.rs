@@ -10,7 +10,11 @@ use stentor_engine::{
     command,
     scrub::{Policy, SMALL_STORE_BYTES},
 };
-use stentor_proto::{ids::ShardId, internal::Send, v1::Relation};
+use stentor_proto::{
+    ids::{ShardId, UserId},
+    internal::{Send, SetStatus},
+    v1::Relation,
+};
 use stentor_raft_store::{DiskError, Store, StoreError};
 
 use crate::{
@@ -111,6 +115,30 @@ async fn a_large_store_batches_deletions_across_a_restart_and_keeps_its_budget()
     let stats = store.scrub_stats();
     assert_eq!((stats.backlog_age_ms, files_with(dir.path(), TEXT)), (None, 0), "the deadline wins");
     assert!(stats.written_bytes < bytes * 5 / 4, "20 deletions share one compaction: {stats:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn replaced_texts_start_no_batch_in_a_large_store_with_the_shortest_deadline() {
+    let place = Place::real();
+    let mut index = {
+        let store = place.open();
+        let mut replica = Replica::open(&store, 1, SLOTS).await;
+        let next = fill(&store, &mut replica, SMALL_STORE_BYTES * 5 / 4).await;
+        store.close().await;
+        next
+    };
+    let store = place.open();
+    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    for (policy, has_backlog) in [(POLICY.unbatched(), false), (POLICY, true)] {
+        store.scrub(policy, NOW_MS).await.unwrap();
+        for text in ["at work", "at home"] {
+            let status = SetStatus { text: text.into(), ..SetStatus::default() };
+            replica.command(index, &command::set_status(&app(), &UserId::new("ann").unwrap(), status)).await;
+            index += 1;
+        }
+        replica.checkpoint().await;
+        assert_eq!(store.scrub_stats().backlog_age_ms.is_some(), has_backlog, "{policy:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -47,6 +47,12 @@ impl Policy {
         Self { within_ms: self.within_ms.min(self.after_ms.saturating_add(work_ms(self.checkpoint_ms))), ..self }
     }
 
+    /// Whether replaced drafts, profiles and status texts count as erased data. Drafts change all the time in all tables,
+    /// so a large store that does not batch would rewrite itself without end.
+    pub fn covers_replaced(&self, store_bytes: u64) -> bool {
+        store_bytes <= SMALL_STORE_BYTES || self.unbatched() != *self
+    }
+
     /// The age from which a shard's erased data joins a batch.
     pub fn min_age_ms(&self) -> u64 {
         self.after_ms.min(self.latest_start_ms())

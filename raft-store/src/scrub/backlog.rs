@@ -143,6 +143,8 @@ struct Backlog {
     started: Option<Instant>,
     /// Since when some log has been waiting for its purge.
     purging_since: Option<Instant>,
+    /// Replaced texts do not enter the backlog.
+    skips_replaced: bool,
 }
 
 impl Backlog {
@@ -228,6 +230,15 @@ impl Scrubs {
 
     pub(crate) fn is_pending(&self, shard: ShardId) -> bool {
         self.0.lock().shards.contains_key(&shard)
+    }
+
+    /// Whether replaced drafts, profiles and status texts enter the backlog.
+    pub(crate) fn covers_replaced(&self) -> bool {
+        !self.0.lock().skips_replaced
+    }
+
+    pub(super) fn set_covers_replaced(&self, covers: bool) {
+        self.0.lock().skips_replaced = !covers;
     }
 
     /// Sets the wall clock. A backlog without a time, or with one in the future, counts from now.

@@ -66,8 +66,9 @@ impl Store {
     pub async fn scrub(&self, policy: Policy, now_ms: u64) -> Result<Duration, StoreError> {
         let scrubs = &self.parts.scrubs;
         scrubs.set_clock(now_ms);
-        let Some((age_ms, is_forced)) = scrubs.oldest() else { return Ok(POLL_INTERVAL) };
         let bytes = self.parts.state_db.table_bytes().map_err(|error| self.scrub_failed(error))?;
+        scrubs.set_covers_replaced(policy.covers_replaced(bytes));
+        let Some((age_ms, is_forced)) = scrubs.oldest() else { return Ok(POLL_INTERVAL) };
         let policy = if bytes <= SMALL_STORE_BYTES { policy.unbatched() } else { policy };
         let running = self.scrubber.running.lock().take();
         let Some(running) = running else { return self.begin_pass(&policy).await };

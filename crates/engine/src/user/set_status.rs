@@ -59,7 +59,7 @@ impl Operation for SetStatus {
             blocks: before.blocks,
         });
         if !before.text.is_empty() && before.text != status.text {
-            txn.rows.scrub(&entity);
+            txn.rows.scrub_replaced(&entity);
         }
         txn.rows.put(key, UserRow { status: Some(status.clone()), ..user }.into());
         Ok(Outcome::StatusSet(status))

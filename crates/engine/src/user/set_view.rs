@@ -103,7 +103,7 @@ impl Operation for SetView {
         }
         // From here on nothing is read.
         if replaces_draft {
-            txn.rows.scrub(&entity);
+            txn.rows.scrub_replaced(&entity);
         }
         match draft.filter(|_| has_new_words) {
             Some("") => txn.rows.remove(&draft_key),

@@ -103,7 +103,7 @@ impl Operation for UpdateProfile {
         }
         if before.is_some_and(|before| before != *now) {
             let user = Entity::user(txn.app(), txn.target());
-            txn.rows.scrub(&user);
+            txn.rows.scrub_replaced(&user);
         }
         if *now == Profile::default() {
             txn.rows.remove(&key)

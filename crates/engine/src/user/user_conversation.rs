@@ -106,7 +106,7 @@ impl Operation for UserConversation {
             user.marked = user.marked.saturating_sub(u32::from(view.unread));
             txn.rows.remove(&draft_key(&entity, command::text(&self.conversation)));
             if view.draft {
-                txn.rows.scrub(&entity);
+                txn.rows.scrub_replaced(&entity);
             }
         }
         let (view, adder) = (super::decline_request::with_request(view, self.request).filter(|_| is_in), self.adder);
