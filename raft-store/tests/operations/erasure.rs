@@ -159,13 +159,29 @@ async fn play(seed: u64) -> Result<BTreeSet<&'static str>, String> {
         world.erase(user).await;
         check(&mut world, user).await.map_err(|what| format!("Erasure: {what} ({user}, seed {seed})"))?;
     }
+    Box::pin(erase_after_deletions(&mut world)).await.map_err(|what| format!("Erasure: {what} (seed {seed})"))?;
     Ok(world.reached)
+}
+
+/// A last round, with a public conversation, deletions for oneself, and a deleted conversation.
+async fn erase_after_deletions(world: &mut World) -> Result<(), String> {
+    world.publish().await;
+    for _ in 0..STEPS / 2 {
+        world.step_or_own_change().await;
+    }
+    let (id, user) = (world.of(&IDS[..4]), world.of(&USERS));
+    world.delete(id).await;
+    world.erase(user).await;
+    replicas_agree(world).await?;
+    no_copy_is_left(world, user).await?;
+    streams_say_what_to_drop(world, user).await
 }
 
 #[test]
 fn an_erased_user_leaves_nothing_and_does_nothing() {
     let reached: BTreeSet<_> = (0..SEEDS).flat_map(|seed| simulate(seed, Box::pin(play(seed))).unwrap()).collect();
-    assert_eq!(reached, ["direct", "hold", "invitation", "link", "scheduled"].into());
+    let last_round = ["clear for oneself", "delete for oneself", "deleted conversation", "public join"];
+    assert_eq!(reached, ["direct", "hold", "invitation", "link", "scheduled"].into_iter().chain(last_round).collect());
 }
 
 #[test]

@@ -10,6 +10,7 @@ use stentor_engine::{
         sight::Sight,
     },
     command,
+    conversation::public,
     delivery::run_of_records,
     key::Entity,
     planted::{Bug, plant},
@@ -224,7 +225,36 @@ async fn play(seed: u64) -> Result<BTreeSet<&'static str>, String> {
             }
         }
     }
+    Box::pin(check_outsider(&mut world)).await.map_err(|what| format!("{what} (seed {seed})"))?;
     Ok(world.reached)
+}
+
+/// An outsider gets the messages since the conversation became public, and no more than a concealed subscriber.
+async fn check_outsider(world: &mut World) -> Result<(), String> {
+    let (entity, from) = (Entity::conversation(APP, "general"), world.publish().await);
+    for _ in 0..STEPS / 5 {
+        world.step().await;
+    }
+    let (head, access) = (world.head("general").await.unwrap(), world.row(entity.access()).await);
+    let Ok(view) = public::widen(View::new(head, None), (access.as_ref(), None), StampMs(world.now_ms)) else {
+        return Err("an outsider is refused".into());
+    };
+    let mut items = Vec::new();
+    for (from, to) in view.visible(Seq(0)) {
+        let records = world.replicas.reader().events(&entity, from, to, usize::MAX).await.unwrap();
+        items.extend(records.into_iter().map(|record| Item { item: Some(item::Item::Record(record)) }));
+    }
+    let history = events("general", &screen(public::NOBODY, view.sight()).page(&view, items).unwrap());
+    let allowed = Allowed { seqs: (from..head.next_seq).collect(), ..Allowed::default() };
+    for event in &history {
+        if let Some(what) = allowed.leak(("news", public::NOBODY), world.now_ms, event) {
+            return Err(format!("Visibility: history reveals {what} to an outsider: {event:?}"));
+        }
+    }
+    let stored = world.records("general", from).await;
+    let mut messages = stored.iter().map(|record| decoded("general", record)).filter(|it| it.header.message_no > 0);
+    let missing = messages.find(|message| history.iter().all(|event| event.header.seq != message.header.seq));
+    missing.map_or(Ok(()), |message| Err(format!("history withholds from an outsider: {message:?}")))
 }
 
 #[test]

@@ -142,6 +142,39 @@ impl World {
         }
     }
 
+    /// Makes `general` public, and returns the first seq that outsiders may read.
+    pub(super) async fn publish(&mut self) -> u64 {
+        let permissions = Some(Permissions { public: Some(true), ..Permissions::default() });
+        let op = SetPermissions { actor: actor("backend"), permissions, ..Default::default() };
+        let outcome = self.apply("general", Op::SetPermissions(op)).await;
+        assert!(matches!(outcome, Outcome::Accepted { .. }), "{outcome:?}");
+        self.written["general"].len() as u64
+    }
+
+    /// A step, or one of the operations that change what a user sees without an addition by somebody else.
+    pub(super) async fn step_or_own_change(&mut self) {
+        let (id, user) = (self.of(&IDS), self.of(&USERS));
+        let seq = 1 + self.below(self.written[id].len() as u64 + 1);
+        let (name, id, op) = match self.below(12) {
+            0 => ("clear for oneself", id, Op::Clear(Clear { actor: actor(user), ..Clear::default() })),
+            1 => ("delete for oneself", id, Op::DeleteForMe(DeleteForMe { actor: actor(user), seq })),
+            2 => ("public join", "general", Op::Join(Join { actor: actor(user), public: true, ..Join::default() })),
+            _ => return self.step().await,
+        };
+        if !matches!(self.apply(id, op).await, Outcome::Refused { .. }) {
+            self.reached.insert(name);
+        }
+    }
+
+    /// Deletes a conversation unless it is held, and leaves its purge pending. No step may follow.
+    pub(super) async fn delete(&mut self, id: &str) {
+        let client_key = Some(ClientKey { client_id: bytes("delete"), first_try_ms: 0 });
+        let op = Op::DeleteConversation(DeleteConversation { actor: actor("backend"), client_key });
+        if matches!(self.apply(id, op).await, Outcome::Accepted { .. }) {
+            self.reached.insert("deleted conversation");
+        }
+    }
+
     /// Every text has its author's name, so that a search for the name finds all copies.
     fn text(&self, user: &str) -> String {
         format!("{user} at {}", self.now_ms)
