@@ -27,7 +27,7 @@ impl Query for ShowRequest {
         add_details(cx.hosted, of, cx.lookup.read.is_some(), &mut shown).await?;
         shown.last_message_seq = cx.lookup.read.map_or(0, |_| caller.view.last_message_seq());
         match cx.lookup.read {
-            Some(read) => unread::add(cx.hosted, of, (&cx.lookup.user, Seq(read)), &mut shown).await?,
+            Some(read) => unread::add(cx, of, (&cx.lookup.user, Seq(read)), &mut shown).await?,
             None => permissions::add(cx.hosted, of, cx.now, &mut shown).await?,
         }
         Ok(shown)

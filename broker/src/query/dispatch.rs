@@ -35,12 +35,13 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read, at: Circumstances) -
     ConversationId::check(request.conversation.as_bytes()).map_err(bad_id)?;
     UserId::check(read.user.as_bytes()).map_err(bad_id)?;
     may_answer(hosted, request.linearizable).await?;
-    let visitor =
-        Visitor { app: &read.app, user: &read.user, admin: read.admin, audience: read.audience(), now: at.now };
+    // The stream of an admin token keeps to the stays of its user.
+    let admin = read.admin && !read.upto_removal;
+    let visitor = Visitor { app: &read.app, user: &read.user, admin, audience: read.audience(), now: at.now };
     let mut reader = visitor.open(hosted, &request.conversation).await?;
     // Own reactions, votes and read positions belong to participants.
     let (outsider, user) = if reader.view.is_outsider() { (true, "") } else { (false, read.user.as_str()) };
-    if request.held && read.admin {
+    if request.held && admin {
         reader.held = hosted.reader.row(&reader.entity.hold()).await?.is_some();
     }
     may_go_on(&reader.view, read)?;
@@ -68,8 +69,11 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read, at: Circumstances) -
     };
     let mut screen = screen::of(hosted, (&reader.entity, &reader.view), visitor.name(), at).await?;
     screen.with_erasures = request.with_erasures;
-    page.items = screen.page(&reader.view, page.items).map_err(|_| Reason::Damaged)?;
     page.sight = read.upto_removal.then(|| screen.sight.bits());
+    if read.admin {
+        screen.sight = screen.sight.of_admin();
+    }
+    page.items = screen.page(&reader.view, page.items).map_err(|_| Reason::Damaged)?;
     if reader.view.has_erased() && !request.with_deleted && !reader.held {
         deleted::hide(&mut page)?;
     }

@@ -14,10 +14,14 @@ use stentor_proto::{
     Bytes,
     ids::Seq,
     reason::Reason,
-    v1::{Conversation, EntityKind, EventHeader, EventKind, TextEntity},
+    v1::{Conversation, EntityKind, EventHeader, EventKind, Item, TextEntity, item},
 };
 
-use super::reader::NotRead;
+use super::{
+    Context,
+    reader::NotRead,
+    screen::{self, Circumstances},
+};
 use crate::replica::shard::HostedShard;
 
 /// So many events before the unread ones are looked through for a message, where the page has none.
@@ -28,18 +32,14 @@ const OWN_BYTES: usize = 8 * limits::PAGE_BYTES;
 const MENTIONS: usize = 100;
 
 /// Adds it to what `show` tells a user who has read up to `read`.
-pub(crate) async fn add(
-    hosted: &HostedShard,
+pub(super) async fn add(
+    cx: Context<'_>,
     (entity, view): (&Entity, &View),
     (user, read): (&str, Seq),
     shown: &mut Conversation,
 ) -> Result<(), NotRead> {
-    // All of its events may have expired.
-    shown.newest_ms = view.created_ms();
-    if let Some((_, last)) = view.visible(Seq(0)).next_back() {
-        let newest = hosted.reader.events_before(entity, last.next(), 1, 1).await?;
-        shown.newest_ms = newest.last().map_or(Ok(0), |record| decoded(record).map(|header| header.shown_ms()))?;
-    }
+    let hosted = cx.hosted;
+    shown.newest_ms = newest_ms(cx, (entity, view), user).await?;
     let after = read.max(Seq(shown.since_seq.saturating_sub(1)));
     let (mut unread, mut bytes, mut beyond) = (Unread::default(), 0, Vec::new());
     // Only the events themselves tell which messages are the reader's own.
@@ -73,6 +73,25 @@ pub(crate) async fn add(
         shown.mentions = mentions(hosted, (entity, view), (user, after)).await?;
     }
     Ok(())
+}
+
+/// The time of the last event that the reader gets, or that of the last message if many withheld events follow it.
+async fn newest_ms(cx: Context<'_>, (entity, view): (&Entity, &View), user: &str) -> Result<u64, NotRead> {
+    // All of its events may have expired.
+    let Some((first, last)) = view.visible(Seq(0)).next_back() else { return Ok(view.created_ms()) };
+    let at = Circumstances { now: cx.now, list_subscribers: cx.list_subscribers };
+    let screen = screen::of(cx.hosted, (entity, view), user, at).await?;
+    // The last event nearly always decides.
+    for limit in [1, LOOKED_BACK.min(last.0 - first.0 + 1) as usize] {
+        let records = cx.hosted.reader.events_before(entity, last.next(), limit, limits::PAGE_BYTES).await?;
+        for record in records.into_iter().rev() {
+            let whole = Item { item: Some(item::Item::Record(record)) };
+            if let Some(item::Item::Record(record)) = screen.item(view, whole).map_err(|_| Reason::Damaged)?.item {
+                return Ok(decoded(&record)?.shown_ms());
+            }
+        }
+    }
+    Ok(view.activity(view.head(), 0, None).time_ms.max(view.created_ms()))
 }
 
 /// The newest messages of others behind `after` that mention a user and are not deleted.

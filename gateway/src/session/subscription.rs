@@ -57,6 +57,7 @@ pub(crate) fn subscribe(
     let who = Who { app: caller.app.clone(), user: caller.user.clone(), device };
     let rates = Rates::open(core, &who, caller)?;
     let mut session = Session::new(core, who, greeted()?, Arc::new(Inbox::of(caller.clone())), rates);
+    session.admin = caller.admin;
     session.with_deleted = request.with_deleted;
     session.with_erasures = request.with_erasures;
     session.with_read_moves = request.with_read_positions;

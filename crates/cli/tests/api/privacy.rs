@@ -55,11 +55,15 @@ impl Live {
             with_erasures,
             ..Default::default()
         };
-        let mut request = Request::new(asked);
-        request.metadata_mut().insert("authorization", format!("Bearer {}", by.1).parse().unwrap());
-        let mut live = Self(MessagesClient::new(by.0.clone()).subscribe(request).await.unwrap().into_inner());
+        let mut live = Self::start(by, asked).await;
         while !live.next().await.up_to_date {}
         live
+    }
+
+    async fn start(by: &Bearer, asked: SubscribeRequest) -> Self {
+        let mut request = Request::new(asked);
+        request.metadata_mut().insert("authorization", format!("Bearer {}", by.1).parse().unwrap());
+        Self(MessagesClient::new(by.0.clone()).subscribe(request).await.unwrap().into_inner())
     }
 
     async fn next(&mut self) -> SubscribeResponse {

@@ -46,6 +46,15 @@ impl Sight {
         u64::from_le_bytes(self.0)
     }
 
+    /// For the stream of an admin token: the stays of its user, with the right to all lists.
+    #[must_use]
+    pub fn of_admin(self) -> Self {
+        if self == Self::UNKNOWN {
+            return self;
+        }
+        Self::new(self.bits() & (SINCE | HAS_EARLIER_STAYS) | MANAGES | INVITES)
+    }
+
     fn has(self, flag: u64) -> bool {
         self.bits() & flag != 0
     }

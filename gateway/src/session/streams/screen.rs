@@ -30,7 +30,7 @@ impl Sights {
         self.0.binary_search_by_key(&place, |entry| entry.0)
     }
 
-    fn get(&self, place: Place) -> Sight {
+    pub(super) fn get(&self, place: Place) -> Sight {
         self.find(place).map_or(Sight::PLAIN, |at| self.0[at].1)
     }
 
@@ -52,12 +52,17 @@ impl Sights {
 }
 
 impl Session {
+    fn sight(&self, place: Place) -> Sight {
+        let sight = self.streams.sights.get(place);
+        if self.admin { sight.of_admin() } else { sight }
+    }
+
     /// How this session gets a push.
     pub(super) fn screen_push(&self, place: Place, push: &Push) -> Live {
         if push.run.restricted.is_empty() {
             return Live::Shared;
         }
-        let sight = self.streams.sights.get(place);
+        let sight = self.sight(place);
         // A broker of an earlier release would not screen the page either.
         if sight == Sight::UNKNOWN && self.core.level() < LEVEL_5 {
             return Live::Shared;
@@ -82,7 +87,7 @@ impl Session {
             }
             return true;
         }
-        let sight = self.streams.sights.get(place);
+        let sight = self.sight(place);
         is(v1::Received::default().into()) && sight.conceals(self.list_subscribers(sight))
     }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use stentor_client::{About, ConversationId, From, Incoming};
-use stentor_proto::v1::{Event, GetPresenceRequest, Relation, presence_client::PresenceClient};
+use stentor_proto::v1::{Event, GetPresenceRequest, Relation, SubscribeRequest, presence_client::PresenceClient};
 use tonic::Request;
 
 use super::{Live, Nodes, create, nodes, ok, until};
@@ -18,6 +18,7 @@ async fn nothing_reveals_what_the_caller_may_not_read() {
         Box::pin(a_newcomer_has_no_old_mentions(&nodes)).await;
         Box::pin(the_inbox_shows_no_hidden_message(&nodes)).await;
         Box::pin(links_applicants_and_bans_are_for_admins(&nodes)).await;
+        Box::pin(a_ban_reaches_a_backend_and_leaves_no_time_in_lists(&nodes)).await;
         Box::pin(a_direct_conversation_of_others_looks_absent(&nodes)).await;
         Box::pin(subscribers_are_concealed(&nodes)).await;
     };
@@ -121,6 +122,29 @@ async fn links_applicants_and_bans_are_for_admins(nodes: &Nodes) {
     assert_eq!(ann.refusal("Conversations/AddParticipant", add).await, "BANNED");
     ok(&ann, "Conversations/ChangeRole", "club", json!({ "user": "bob", "role": "ROLE_ADMIN" })).await;
     assert_eq!(round("fred", "trudy").await[1..], [Relation::Link, Relation::AskedToJoin, Relation::Restricted]);
+}
+
+async fn a_ban_reaches_a_backend_and_leaves_no_time_in_lists(nodes: &Nodes) {
+    let (ann, una, backend) = (nodes.user("ann"), nodes.user("una"), nodes.admin());
+    let created = json!({ "kind": "CONVERSATION_KIND_GROUP", "participants": ["ann", "una"] });
+    ok(&backend, "Conversations/Create", "desk", created).await;
+    let history = ok(&backend, "Messages/History", "desk", json!({})).await;
+    let name = &history["events"][0]["sender"];
+    ok(&backend, "Conversations/ChangeRole", "desk", json!({ "user": "ann", "role": "ROLE_OWNER" })).await;
+    ok(&ann, "Conversations/ChangeRole", "desk", json!({ "user": name, "role": "ROLE_WRITER" })).await;
+    let mut live = Live::of(&backend, "desk", false).await;
+    until(&una, "Conversations/List", json!({}), |list| !list["conversations"][0].is_null()).await;
+    let newest_ms = async || una.ok("Conversations/List", json!({})).await["conversations"][0]["newestMs"].take();
+    let before = newest_ms().await;
+    ok(&ann, "Conversations/Restrict", "desk", json!({ "user": "mallory", "restriction": "RESTRICTION_BAN" })).await;
+    assert!(before.is_string() && newest_ms().await == before);
+    ok(&ann, "Conversations/SetPermissions", "desk", json!({ "permissions": { "invite": "ROLE_OWNER" } })).await;
+    ok(&ann, "Conversations/CreateLink", "desk", json!({})).await;
+    ann.send("desk", "end").await;
+    assert_eq!(relations(&live.before("end").await), [Relation::Restricted, Relation::Permissions, Relation::Link]);
+    let asked = SubscribeRequest { conversation: "desk".into(), ..SubscribeRequest::default() };
+    let caught_up = relations(&Live::start(&backend, asked).await.before("end").await);
+    assert!(caught_up.ends_with(&[Relation::Restricted, Relation::Permissions, Relation::Link]), "{caught_up:?}");
 }
 
 async fn a_direct_conversation_of_others_looks_absent(nodes: &Nodes) {
