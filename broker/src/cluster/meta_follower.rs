@@ -57,41 +57,44 @@ pub(crate) enum MetaError {
     Placement(#[from] placement::BadPlacement),
 }
 
+async fn all_rows(reader: &ShardReader) -> Result<Vec<(RowKey, Row)>, ReadError> {
+    let (entity, mut all) = (Entity::meta(), Vec::<(RowKey, Row)>::new());
+    loop {
+        let rows = reader.scan(entity.as_bytes(), all.last().map(|(key, _)| key), SCAN_ROWS).await?;
+        let is_last = rows.len() < SCAN_ROWS;
+        all.extend(rows);
+        if is_last {
+            return Ok(all);
+        }
+    }
+}
+
 async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<MetaView>, MetaError> {
-    let (entity, position) = (Entity::meta(), reader.applied().borrow().map_or(0, |id| id.index));
+    let position = reader.applied().borrow().map_or(0, |id| id.index);
     let (mut cluster, mut placement, mut brokers, mut apps) = (None, None, Vec::new(), Vec::new());
     let (mut revoked, mut retentions, mut configs) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
     let (mut all, mut removed, mut suspensions) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
-    let mut after: Option<RowKey> = None;
-    loop {
-        let rows = reader.scan(entity.as_bytes(), after.as_ref(), SCAN_ROWS).await?;
-        let last = rows.len() < SCAN_ROWS;
-        after = rows.last().map(|(key, _)| key.clone());
-        for (key, row) in rows {
-            match row {
-                Row::Cluster(row) => cluster = Some(row),
-                Row::Placement(row) => placement = Some(row),
-                Row::Broker(row) => {
-                    let known = Known::of(&row);
-                    let state = known.state;
-                    all.extend(broker_of(&key).map(|broker| (broker, known)));
-                    // Without an address a number was given, and has not reached a disk yet.
-                    let Some(put) = row.broker else { continue };
-                    match state {
-                        BrokerState::Removed => drop(removed.insert(text(&put.name))),
-                        _ => brokers.push(broker_info(&put)),
-                    }
+    for (key, row) in all_rows(reader).await? {
+        match row {
+            Row::Cluster(row) => cluster = Some(row),
+            Row::Placement(row) => placement = Some(row),
+            Row::Broker(row) => {
+                let known = Known::of(&row);
+                let state = known.state;
+                all.extend(broker_of(&key).map(|broker| (broker, known)));
+                // Without an address a number was given, and has not reached a disk yet.
+                let Some(put) = row.broker else { continue };
+                match state {
+                    BrokerState::Removed => drop(removed.insert(text(&put.name))),
+                    _ => brokers.push(broker_info(&put)),
                 }
-                Row::App(row) => apps.extend(app_info(&key, row.keys)),
-                Row::AppConfig(row) => drop(configs.insert(key.name().sub, row.config.unwrap_or_default())),
-                Row::Suspended(row) => drop(suspensions.insert(key.name().sub, row.suspensions)),
-                Row::Revoked(row) => revoked.extend(row.revoked),
-                Row::Retention(row) => drop(retentions.insert(key.name().sub, row.retention_ms)),
-                _ => {}
             }
-        }
-        if last {
-            break;
+            Row::App(row) => apps.extend(app_info(&key, row.keys)),
+            Row::AppConfig(row) => drop(configs.insert(key.name().sub, row.config.unwrap_or_default())),
+            Row::Suspended(row) => drop(suspensions.insert(key.name().sub, row.suspensions)),
+            Row::Revoked(row) => revoked.extend(row.revoked),
+            Row::Retention(row) => drop(retentions.insert(key.name().sub, row.retention_ms)),
+            _ => {}
         }
     }
     let (Some(cluster), Some(placement)) = (cluster, placement) else { return Ok(None) };

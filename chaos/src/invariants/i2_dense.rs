@@ -83,7 +83,10 @@ fn hidden<'i>(
         let Item::Hidden { from, to } = item else { continue };
         let (from, to) = (*from, (*to).min(last.head));
         let mut visible = conversation.membership.visible(user);
-        if let Some(stay) = visible.find(|stay| stay.from <= to && from <= stay.to) {
+        // Within a stay, only the change of a message that the user may not see is hidden.
+        let is_withheld =
+            |seq| conversation.events.get(&seq).is_some_and(|event| !conversation.membership.may_see(user, event));
+        if let Some(stay) = visible.find(|stay| !(from.max(stay.from)..=to.min(stay.to)).all(is_withheld)) {
             out.add(name, || {
                 let upto = stay.to.min(last.head);
                 format!("{from} to {to} was hidden from {user}, who may see {} to {upto}", stay.from)

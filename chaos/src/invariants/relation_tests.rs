@@ -124,3 +124,25 @@ fn i4_old_words_or_invented_ones_or_deleted_ones_in_the_end() {
         assert_eq!(broken(changed), ["I4"], "{seq} {body}");
     }
 }
+
+#[test]
+fn a_late_joiner_gets_the_changes_of_later_messages_only() {
+    let mut s = Story::new(&ann(), &[], false);
+    s.send(&ann(), "before"); // 2
+    s.done(&ann(), Call::Add("bob".into())); // 3
+    s.send(&ann(), "after"); // 4
+    s.done(&ann(), about(Relation::Edit, 2, "before, now")); // 5
+    s.done(&ann(), about(Relation::Edit, 4, "after, now")); // 6
+    s.subscribe(&bob(), Start::After(4));
+    s.deliver(0);
+    let correct = s.end(&ann());
+    assert_eq!(correct.streams[0].items[0].1, Item::Hidden { from: 5, to: 5 });
+    assert!(judge(&correct).broken().is_empty());
+    for (at, item, invariant) in
+        [(0, correct.finals[0].items[4].clone(), "I7"), (1, Item::Hidden { from: 6, to: 6 }, "I2")]
+    {
+        let mut history = correct.clone();
+        history.streams[0].items[at].1 = item;
+        assert_eq!(judge(&history).broken(), [invariant]);
+    }
+}

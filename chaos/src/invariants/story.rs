@@ -178,13 +178,13 @@ impl Story {
 
     /// Everything from after a seq on, as one user sees it; he ends with his last stay.
     pub(super) fn items(&self, user: &str, after: u64, in_history: bool) -> Vec<Item> {
-        let stays: Vec<_> = self.membership().visible(user).collect();
-        let upto = stays.last().map_or(0, |stay| stay.to).min(self.head());
+        let membership = self.membership();
+        let upto = membership.visible(user).last().map_or(0, |stay| stay.to).min(self.head());
         let mut items: Vec<Item> = Vec::new();
         for seq in after + 1..=upto {
-            let shown = stays.iter().any(|stay| (stay.from..=stay.to).contains(&seq));
-            match (shown, items.last_mut()) {
-                (true, _) => items.push(Item::Event(self.shown(seq, in_history))),
+            let event = self.shown(seq, in_history);
+            match (membership.may_see(user, &event), items.last_mut()) {
+                (true, _) => items.push(Item::Event(event)),
                 (false, Some(Item::Hidden { to, .. })) => *to = seq,
                 (false, _) => items.push(Item::Hidden { from: seq, to: seq }),
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use stentor_client::EventKind;
+use stentor_proto::v1::Relation;
 
 use super::{Event, Name};
 
@@ -51,6 +52,15 @@ impl Membership {
     /// Whether the user is a participant once everything up to `seq`, and nothing else, has been applied.
     pub fn is_in(&self, user: &str, seq: u64) -> bool {
         self.stays(user).iter().any(|stay| stay.from <= seq && seq < stay.to)
+    }
+
+    /// Whether an event is for the user: it lies in one of the user's stays, and so does the message that it changes.
+    pub fn may_see(&self, user: &str, event: &Event) -> bool {
+        let changed = event.about.as_ref().filter(|about| about.relation != Relation::Reply).map(|about| about.seq);
+        changed
+            .into_iter()
+            .chain([event.seq])
+            .all(|seq| self.visible(user).any(|stay| (stay.from..=stay.to).contains(&seq)))
     }
 
     /// What the user may see, ascending: from each adding to the removal that followed, both included. The first one

@@ -71,7 +71,7 @@ async fn a_create_is_the_same_create_when_it_goes_again() {
         peer.respond(asked, response::Result::Create(created)).await;
         peer
     };
-    let (created, _peer) = soon("both", async { tokio::join!(create, server) }).await;
+    let (created, _peer) = Box::pin(soon("both", async { tokio::join!(create, server) })).await;
     assert_eq!(created.unwrap().seq, Seq(2));
 }
 

@@ -52,7 +52,7 @@ pub struct PlaceArgs {
 #[derive(Debug, Subcommand)]
 pub enum BackupVerb {
     /// Back up all conversations, users and settings while the cluster works; it reads only what has changed
-    Create(CreateArgs),
+    Create(Box<CreateArgs>),
     /// Which backups there are
     List(PlaceArgs),
     /// Read every byte of a backup and check all checksums

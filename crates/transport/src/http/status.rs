@@ -115,29 +115,24 @@ fn code(reason: Reason) -> Code {
     use Reason::*;
     match reason {
         Internal => Code::Internal,
-        OperatorOnly | UserSuspended => Code::PermissionDenied,
-        TooManySuspensions => Code::ResourceExhausted,
         Unavailable | Draining | UnknownKey => Code::Unavailable,
         OutcomeUnknown => Code::DeadlineExceeded,
         Overloaded | RateLimited | TooManyParticipants | TooManyConversations | TooManyDevices | TooManyStays
         | TooManySubscriptions | TooManyOpenSends | TooManyRevocations | BodyTooLarge | FrameTooLarge | SlowMode
         | TooManyReactions | TooManyPins | TooManyScheduled | TooManyReplies | TooManyLinks | TooManyBlocks
-        | TooManySaved | TooManyDeleted | DiskFull => Code::ResourceExhausted,
-        UnknownConversation | UnknownDevice | UnknownShard | UnknownBroker | UnknownLink | UnknownEvent => {
-            Code::NotFound
-        }
-        NotAParticipant | PermissionDenied | WrongApp | AdminOnly | Banned | Muted => Code::PermissionDenied,
-        NotAContact => Code::PermissionDenied,
-        TooManyContacts | TooManyInvitations => Code::ResourceExhausted,
-        UnknownRequest | UnknownInvitation => Code::NotFound,
+        | TooManySaved | TooManyDeleted | TooManySuspensions | TooManyContacts | TooManyInvitations
+        | TooManyConnections | StorageQuota | DiskFull => Code::ResourceExhausted,
+        UnknownConversation | UnknownDevice | UnknownShard | UnknownBroker | UnknownLink | UnknownEvent
+        | UnknownRequest | UnknownInvitation => Code::NotFound,
+        NotAParticipant | PermissionDenied | WrongApp | AdminOnly | Banned | Muted | OperatorOnly | UserSuspended
+        | NotAContact | GuestReadOnly | MentionDenied => Code::PermissionDenied,
         Unauthenticated | TokenExpired | TokenRevoked => Code::Unauthenticated,
         AlreadyExists | AlreadyParticipant | ClientIdReused => Code::AlreadyExists,
         EmptyBody | BadContentType | BadKind | BadId | Malformed | FirstTryInFuture | BadReaction | BadVote
-        | BadDetails | BadTime | BadEntity | BadProfile => Code::InvalidArgument,
+        | BadDetails | BadTime | BadEntity | BadProfile | BadFields => Code::InvalidArgument,
         CursorBeyondHead | BehindRetention => Code::OutOfRange,
         OutOfOrder | SendNoTaken | DeletionUnderWay => Code::Aborted,
         NotBuilt => Code::Unimplemented,
-        TooManyConnections | StorageQuota => Code::ResourceExhausted,
         Damaged => Code::DataLoss,
         _ => Code::FailedPrecondition,
     }
