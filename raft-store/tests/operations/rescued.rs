@@ -8,7 +8,7 @@ use stentor_proto::internal::{Command, command::Op};
 
 use super::{
     draw::{CONVERSATIONS, Step, Then, proposed, steps},
-    naive::{Answer, Naive, text},
+    naive::{self, Answer, Naive, text},
     replicas::Replicas,
 };
 use crate::support::{Place, simulate};
@@ -38,10 +38,32 @@ impl Numbering {
     }
 }
 
+/// By device, send number and the model's seq: the real seq that a send has replied to.
+#[derive(Default)]
+struct Replies(BTreeMap<(naive::Place, u64, u64), u64>);
+
+impl Replies {
+    /// A retry repeats its request, also if a rescue has since renumbered the future event that it names.
+    fn keep(&mut self, naive: &Naive, asked: &Command, real: &mut Command) {
+        let (Some(Op::SendRun(run)), Some(Op::SendRun(renumbered))) = (&asked.op, &mut real.op) else { return };
+        let Some(actor) = run.actor.as_ref().filter(|_| run.send_no > 0) else { return };
+        let place = (text(&asked.target), text(&actor.user), text(&actor.device));
+        let last = naive.sends.get(&place).map_or(0, |sends| sends.all.len() as u64);
+        for ((number, item), sent) in (run.send_no..).zip(&run.items).zip(&mut renumbered.items) {
+            let first = self.0.entry((place.clone(), number, item.reply_to)).or_insert(sent.reply_to);
+            if number > last {
+                *first = sent.reply_to;
+            }
+            sent.reply_to = *first;
+        }
+    }
+}
+
 async fn play(seed: u64) {
     let (mut replicas, mut naive, mut numbering) =
         (Replicas::new(Place::twin).await, Naive::default(), Numbering::default());
     let (mut open, mut entries, mut above) = (Vec::new(), 0u64, 0);
+    let mut replies = Replies::default();
     for step in steps(seed) {
         let (after_ms, then) = match step {
             Step::Ask(id, head, op) => {
@@ -63,8 +85,10 @@ async fn play(seed: u64) {
         let (mut commands, mut wanted) = (Vec::new(), Vec::new());
         for (id, head, op) in open.drain(..) {
             let Some(command) = proposed(id, head, &op, &naive) else { continue };
+            let mut real = numbering.command(id, command.clone());
+            replies.keep(&naive, &command, &mut real);
             wanted.extend(naive.apply(&command).into_iter().map(|answer| (answer, command.clone())));
-            commands.push(numbering.command(id, command));
+            commands.push(real);
         }
         let outcomes = replicas.apply(&commands, naive.now, then).await;
         assert_eq!(outcomes.len(), wanted.len(), "seed {seed}");
