@@ -1,6 +1,7 @@
 //! `stentor admin export` and `import`: conversations as JSON lines (docs/cli.md, "Export and import"). Import uses the
 //! restore path of backups, so each conversation appears completely or not at all.
 
+mod activity;
 mod archive;
 mod args;
 mod completeness;

@@ -28,6 +28,7 @@ use stentor_proto::{
 };
 
 use super::{
+    activity::Activity,
     event_line::EventLine,
     line::{About, Given, Hidden, Member, conversation_kind, role},
     related::Totals,
@@ -63,6 +64,8 @@ pub(super) struct Conversation {
     pub(super) guard: Recount,
     /// What vanishes, and what is gone.
     pub(super) leaving: Leaving,
+    /// What the inbox sorts and counts by.
+    pub(super) activity: Activity,
     /// Who takes part still.
     pub(super) present: Vec<UserId>,
     pub(super) events: u64,
@@ -93,6 +96,7 @@ impl Conversation {
             details: DetailsRow::default(),
             guard: Recount::default(),
             leaving: Leaving::default(),
+            activity: Activity::default(),
             present: Vec::new(),
             events: 0,
             known: HashSet::new(),
@@ -149,6 +153,7 @@ impl Conversation {
         self.head.details = self.details != DetailsRow::default();
         self.guard.note(&header, &body);
         self.leaving.note(&header);
+        self.activity.note(&header);
         let body_crc = self.check(&header, &body).map_err(|reason| format!("{} ({})", reason.text(), reason.code()))?;
         let mut record = Vec::with_capacity(256 + body.len());
         record::encode(&header, &body, self.key_crc, body_crc, &mut record);

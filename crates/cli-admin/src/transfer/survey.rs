@@ -211,7 +211,12 @@ impl Parts<'_> {
         if let Some(reading) = &mut self.reading {
             match (reading.next()?, &mut self.related) {
                 (Some((_, taken)), related) => {
-                    let taken = taken.map_err(io::Error::other)?;
+                    let mut taken = taken.map_err(io::Error::other)?;
+                    if let Taken::Members(members) = &mut taken {
+                        for (user, row) in members {
+                            self.survey.conversation.activity.complete_participant(user, row);
+                        }
+                    }
                     related.as_mut().map_or(Ok(()), |related| count(related, &taken)).map_err(io::Error::other)?;
                     self.ready.extend(self.cutter.take(taken));
                 }
@@ -231,6 +236,7 @@ impl Parts<'_> {
         self.is_over = true;
         let conversation = &self.survey.conversation;
         let mut head = ConversationRow { related: self.has_related, ..conversation.head };
+        conversation.activity.complete_head(&mut head);
         let leaving = conversation.leaving.rows(&conversation.details, &mut head);
         let guard = conversation.guard.rows(&mut head).into_iter().chain(leaving).chain(conversation.strangers());
         let guard = guard.map(|(kind, sub, row)| parts::told(kind, sub, row));

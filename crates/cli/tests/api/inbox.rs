@@ -92,7 +92,7 @@ async fn the_inbox_and_streams_follow_what_users_do() {
     Box::pin(order_previews_and_counts(&nodes)).await;
     Box::pin(muted_archived_and_hidden(&nodes)).await;
     Box::pin(a_late_joiner_gets_nothing_earlier(&nodes)).await;
-    Box::pin(heads_without_activity_are_read_from_events(&nodes)).await;
+    Box::pin(imported_and_copied_conversations(&nodes)).await;
     Box::pin(a_large_channel_leaves_every_list(&nodes)).await;
     Box::pin(streams::positions_and_signals_come_only_on_request(&nodes)).await;
     Box::pin(streams::own_deletions_reach_other_devices(&nodes)).await;
@@ -185,8 +185,8 @@ async fn a_late_joiner_gets_nothing_earlier(nodes: &Nodes) {
     assert_eq!(number(&around["newerSeq"]), seq);
 }
 
-/// An imported head records no last message, like one from below apply level 5.
-async fn heads_without_activity_are_read_from_events(nodes: &Nodes) {
+/// The head of a copy records no last message, like one from below apply level 5.
+async fn imported_and_copied_conversations(nodes: &Nodes) {
     let participants = json!([{ "user": "lea", "role": "owner" }, { "user": "max", "role": "writer" }]);
     let lines = [("old-1", 2_u64), ("old-2", 3), ("old-3", 1)].map(|(id, day)| {
         let message = json!({ "sender": "lea", "time_ms": 1_000_000_000_000 + day * 86_400_000, "body": "old" });
@@ -195,6 +195,12 @@ async fn heads_without_activity_are_read_from_events(nodes: &Nodes) {
     nodes.cluster.run(&["admin", "import", "-"], lines.concat().as_bytes()).well();
     let (lea, max) = (nodes.user("lea"), nodes.user("max"));
     lea.shows("old-2:old:0 old-1:old:0 old-3:old:0", (0, 0)).await;
+    let folder = tempfile::tempdir().unwrap();
+    let place = folder.path().to_str().unwrap();
+    nodes.cluster.run(&["admin", "backup", "create", place], b"").well();
+    nodes.cluster.run(&["admin", "restore", place, "--conversation", "old-2", "--copy-to", "copy"], b"").well();
+    lea.shows("copy:old:0 old-2:old:0 old-1:old:0 old-3:old:0", (0, 0)).await;
+    lea.at("copy", "Conversations/Delete", json!({})).await;
     lea.send("old-3", "new").await;
     max.shows("old-3:new:1 old-2:old:0 old-1:old:0", (1, 1)).await;
     lea.at("old-3", "Conversations/Restrict", json!({ "user": "max", "restriction": "RESTRICTION_BAN" })).await;

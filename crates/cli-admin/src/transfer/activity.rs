@@ -1,0 +1,44 @@
+//! Rebuilds what sends record for the inbox: the last messages in the head, and each sender's last one in their row.
+
+use std::collections::HashMap;
+
+use stentor_proto::{
+    Bytes,
+    ids::UserId,
+    internal::{ConversationRow, ParticipantRow},
+    v1::{EventHeader, EventKind},
+};
+
+/// Of the events so far. The numbers are the head's fields of the same names.
+#[derive(Debug, Default)]
+pub(super) struct Activity {
+    last_ms: u64,
+    last_seq: u64,
+    run_seq: u64,
+    prior_seq: u64,
+    sent: HashMap<Bytes, u64>,
+}
+
+impl Activity {
+    pub(super) fn note(&mut self, event: &EventHeader) {
+        if !matches!(event.kind(), EventKind::Message | EventKind::Action) || event.silent {
+            return;
+        }
+        if event.seq != self.last_seq + 1 {
+            (self.prior_seq, self.run_seq) = (self.last_seq, event.seq);
+        }
+        (self.last_ms, self.last_seq) = (event.shown_ms(), event.seq);
+        self.sent.insert(event.sender.clone(), event.seq);
+    }
+
+    pub(super) fn complete_head(&self, head: &mut ConversationRow) {
+        head.last_ms = if self.last_seq > 0 { self.last_ms } else { head.created_ms }.max(1);
+        (head.last_seq, head.run_seq, head.prior_seq) = (self.last_seq, self.run_seq, self.prior_seq);
+    }
+
+    pub(super) fn complete_participant(&self, user: &UserId, row: &mut ParticipantRow) {
+        if let Some(&seq) = self.sent.get(user.as_str().as_bytes()) {
+            row.own.get_or_insert_default().sent_seq = seq;
+        }
+    }
+}
