@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Measures what one user who sends and creates as fast as possible does to the other users' latency, under the preset
 // for people. The others are `stentor bench send`. Exits with 1 if their p99 more than doubles.
-// Usage: flood.mjs STENTOR [--seconds 20] [--rounds 3] [--users 200] [--rate 400] [--no-preset]
+// Usage: flood.mjs STENTOR [--seconds 20] [--rounds 3] [--users 200] [--rate 400] [--calls 16] [--no-preset]
 import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -20,13 +20,14 @@ const { values: options, positionals } = parseArgs({
     rounds: number(3),
     users: number(200),
     rate: number(400),
+    calls: number(16),
     "no-preset": { type: "boolean" },
   },
 });
 const [binary] = positionals;
 if (!binary) throw new Error("name the stentor binary");
 /** Unanswered calls on each of the flooder's four unary transports. */
-const CALLS_IN_FLIGHT = 16;
+const CALLS_IN_FLIGHT = Number(options.calls);
 const dir = mkdtempSync(join(tmpdir(), "stentor-flood."));
 const stentor = async (...args) => (await promisify(execFile)(binary, [...args, "--dir", dir])).stdout.trim();
 
@@ -103,6 +104,7 @@ async function flood(cluster, user) {
   const token = (device) => stentor("token", "--user", user, "--device", device);
   const [api, websocket] = [await token("api"), await token("websocket")];
   const sessions = [cluster.gateway, cluster.broker].map((at) => connect(`https://${at}`, { ca: cluster.ca }));
+  const streams = [];
   let isOn = true;
   const loop = async (session, calls) => {
     for (let n = 0; isOn; n++) {
@@ -114,6 +116,7 @@ async function flood(cluster, user) {
     for (let n = 0; n < CALLS_IN_FLIGHT; n++) [JSON_CALLS, GRPC_CALLS].forEach((calls) => void loop(session, calls));
     const stream = open(session, "Messages/SendStream", api, "application/grpc").resume();
     pour(stream, Buffer.concat(Array(100).fill(grpcMessage(SEND))));
+    streams.push(stream);
   }
   const socket = await floodWebSocket(cluster, websocket, counts);
   const quic = spawn(binary, ["send", "flood", "--stdin", "--user", user, "--timeout", "3600", "--dir", dir], {
@@ -122,10 +125,11 @@ async function flood(cluster, user) {
   pour(quic.stdin, Buffer.from("spam\n".repeat(1_000)));
   return () => {
     isOn = false;
-    const hasEnded = socket.destroyed || quic.exitCode !== null;
+    const hasEnded = socket.destroyed || quic.exitCode !== null || streams.some((stream) => stream.readableEnded || stream.closed);
     quic.kill();
     for (const part of [socket, ...sessions]) part.destroy();
     if (hasEnded || counts.failed) throw new Error(`a transport of the flood has failed: ${JSON.stringify(counts)}`);
+    if (!counts.ok || !(counts.limited || options["no-preset"])) throw new Error(`no flood: ${JSON.stringify(counts)}`);
     return counts;
   };
 }

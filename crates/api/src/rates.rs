@@ -2,8 +2,12 @@
 //! a user no more. `cost` says what a method costs.
 
 use parking_lot::Mutex;
-use stentor_engine::rate::{Class, Connection, Cost, Limited, Limiter, Payer, Rates, Terms};
+use stentor_engine::{
+    limits,
+    rate::{Class, Connection, Cost, Limited, Limiter, Payer, Rates, Terms},
+};
 use stentor_proto::{
+    ids::Slot,
     reason::Reason,
     v1::{Refusal, Sent},
 };
@@ -12,12 +16,27 @@ use tokio::time::Instant;
 
 use crate::{Cluster, Handlers};
 
+/// The locks over which buckets are spread, so that the sends of different users rarely wait for each other.
+const STRIPES: usize = 64;
+
+/// One lock, on cache lines of its own.
+#[derive(Debug)]
+#[repr(align(128))]
+struct Stripe(Mutex<Limiter>);
+
+fn stripes(capacity: usize) -> Box<[Stripe]> {
+    (0..STRIPES).map(|_| Stripe(Mutex::new(Limiter::with_capacity(capacity)))).collect()
+}
+
 /// A node's rate limiter. The default has no rates of its own, and applies only those of presets and apps.
 #[derive(Debug)]
 pub struct RateLimiter {
     /// From the node's configuration.
     node: Rates,
-    limiter: Mutex<Limiter>,
+    by_user: Box<[Stripe]>,
+    /// For apps with rates of their own: a request is charged to its user and its app under one lock.
+    by_app: Box<[Stripe]>,
+    connections: Mutex<Limiter>,
     began: Instant,
 }
 
@@ -30,12 +49,20 @@ impl Default for RateLimiter {
 impl RateLimiter {
     /// A limiter with a node's configured rates.
     pub fn new(node: Rates) -> Self {
-        Self { node, limiter: Mutex::default(), began: Instant::now() }
+        let (by_user, by_app) = (stripes(limits::RATES_REMEMBERED / STRIPES), stripes(limits::RATES_REMEMBERED));
+        Self { node, by_user, by_app, connections: Mutex::default(), began: Instant::now() }
     }
 
     /// Ends what [`Budget::connect`] began.
     pub fn disconnect(&self, connection: Connection) {
-        self.limiter.lock().disconnect(connection);
+        self.connections.lock().disconnect(connection);
+    }
+
+    /// The limiter that has a payer's buckets.
+    fn stripe(&self, payer: Payer<'_>, terms: &Terms) -> &Mutex<Limiter> {
+        let (stripes, user) =
+            if terms.has_app_rates() { (&self.by_app, "") } else { (&self.by_user, payer.user.as_str()) };
+        &stripes[usize::from(Slot::of(payer.app.as_str(), user).0) % STRIPES].0
     }
 
     fn now_ms(&self) -> u64 {
@@ -73,7 +100,8 @@ impl<'a> Budget<'a> {
     /// The budget for gRPC and JSON. A gateway's `sends` and `send_bytes` do not apply to backends there.
     pub(crate) fn of_caller(cluster: &'a dyn Cluster, caller: &'a Caller) -> Self {
         let class = Self::class_of(caller);
-        let mut budget = Self::of_device(cluster, Payer { app: &caller.app, user: &caller.owner().user, class });
+        let mut budget =
+            Self::of_device(cluster, Payer { app: &caller.app, user: &caller.owner().user, class, device: None });
         if class == Class::Backend {
             budget.terms.node = budget.terms.node.without_sends();
         }
@@ -87,7 +115,8 @@ impl<'a> Budget<'a> {
         }
         let rates = self.cluster.rate_limiter();
         let now_ms = rates.now_ms();
-        let (admitted, limited) = rates.limiter.lock().admit(self.payer, &self.terms, costs, now_ms);
+        let (admitted, limited) =
+            rates.stripe(self.payer, &self.terms).lock().admit(self.payer, &self.terms, costs, now_ms);
         if limited.is_some() {
             self.cluster.rate_limited();
         }
@@ -108,12 +137,12 @@ impl<'a> Budget<'a> {
     pub fn charge_stranger(&self, sends: usize) {
         let rates = self.cluster.rate_limiter();
         let now_ms = rates.now_ms();
-        rates.limiter.lock().charge_stranger(self.payer, &self.terms.node, sends, now_ms);
+        rates.stripe(self.payer, &self.terms).lock().charge_stranger(self.payer, &self.terms.node, sends, now_ms);
     }
 
     /// Counts a connection until [`RateLimiter::disconnect`], or refuses it with `TOO_MANY_CONNECTIONS`.
     pub fn connect(&self) -> Result<Connection, Refusal> {
-        let connected = self.cluster.rate_limiter().limiter.lock().connect(self.payer, &self.terms);
+        let connected = self.cluster.rate_limiter().connections.lock().connect(self.payer, &self.terms);
         connected.inspect_err(|_| self.cluster.rate_limited())
     }
 }
@@ -124,7 +153,7 @@ pub(crate) fn charge_stranger(handlers: &Handlers, claims: &Claims, send_no: u64
     // Only a device numbers its sends, so this is no admin who acts as a user.
     let is_numbered = send_no > 0 && claims.device.is_some() && !claims.admin;
     if is_numbered && matches!(reason, Some(Reason::NotAParticipant | Reason::UnknownConversation)) {
-        let payer = Payer { app: &claims.app, user: &claims.user, class: Class::User };
+        let payer = Payer { app: &claims.app, user: &claims.user, class: Class::User, device: None };
         Budget::of_device(&*handlers.cluster, payer).charge_stranger(1);
     }
 }

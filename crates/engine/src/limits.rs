@@ -32,9 +32,10 @@ pub const CONNECTION_CALLS: Rate = Rate { per_s: 10_000, burst: 20_000 };
 pub const USER_SESSIONS: Rate = Rate { per_s: 50, burst: 1_000 };
 /// Recently active callers per app whose token buckets a node keeps.
 pub const RATES_REMEMBERED: usize = 100_000;
-/// A gateway stops reading a connection for [`RATE_PAUSE_MS`] after so many of its requests were over a rate.
+/// A gateway stops reading a connection for [`RATE_PAUSE_MS`] after so many of its requests were over a user's or an
+/// app's rate.
 pub const RATE_PAUSE_REFUSALS: usize = 64;
-/// The length of that pause, and the shortest delay of an API call's `RATE_LIMITED`.
+/// The length of that pause. Unread frames stay in the sender's buffers, so the pause holds no memory here.
 pub const RATE_PAUSE_MS: u64 = 100;
 /// The longest interval between checks of a token's expiry, since the wall clock can jump.
 pub const TOKEN_CHECK_MS: u64 = 60 * 60 * 1_000;

@@ -23,6 +23,8 @@ pub(super) struct Rates {
     held_back: HeldBack,
     /// Requests that were refused since the last pause.
     refused: usize,
+    /// Whose rate the last refused send exceeded.
+    layer: Layer,
     /// No frame is read before this time.
     paused_until_ms: u64,
     /// When the last refused send is within the rates, by the wall clock.
@@ -33,10 +35,19 @@ impl Rates {
     /// Admits a new session.
     pub(super) fn open(core: &Arc<Core>, who: &Who, caller: &Caller) -> Result<Self, Refusal> {
         let class = Budget::class_of(caller);
-        let budget = budget(core, who, class);
+        let budget = Budget::of_device(&**core, Payer { app: &who.app, user: &who.user, class, device: None });
         budget.admit(Cost::of(Meter::Sessions, 1))?;
         let (connection, held_back) = (Some(budget.connect()?), HeldBack::default());
-        Ok(Self { core: core.clone(), connection, class, held_back, refused: 0, paused_until_ms: 0, retry_at_ms: 0 })
+        Ok(Self {
+            core: core.clone(),
+            connection,
+            class,
+            held_back,
+            refused: 0,
+            layer: Layer::Node,
+            paused_until_ms: 0,
+            retry_at_ms: 0,
+        })
     }
 
     /// The end of the present pause.
@@ -44,8 +55,12 @@ impl Rates {
         Some(self.paused_until_ms).filter(|&until_ms| until_ms > now_ms)
     }
 
-    /// A device that ignores refusals is read more slowly, so that refusing it costs little.
-    fn note_refused(&mut self, count: usize) {
+    /// A device that ignores refusals is read more slowly, so that refusing it costs little. A gateway's own
+    /// rates never pause a connection: they also apply to released programs.
+    fn note_refused(&mut self, layer: Layer, count: usize) {
+        if layer == Layer::Node {
+            return;
+        }
         self.refused += count;
         if self.refused >= limits::RATE_PAUSE_REFUSALS {
             self.pause();
@@ -65,13 +80,12 @@ impl Drop for Rates {
     }
 }
 
-fn budget<'a>(core: &'a Core, who: &'a Who, class: Class) -> Budget<'a> {
-    Budget::of_device(core, Payer { app: &who.app, user: &who.user, class })
-}
-
 impl Session {
+    /// The instances of a backend often share one user, so each of its devices has the gateway's rates.
     fn budget(&self) -> Budget<'_> {
-        budget(&self.core, &self.who, self.rates.class)
+        let (who, class) = (&self.who, self.rates.class);
+        let device = (class == Class::Backend).then_some(&who.device);
+        Budget::of_device(&*self.core, Payer { app: &who.app, user: &who.user, class, device })
     }
 
     /// How many of these consecutive sends, with the bytes of each, are admitted now, and why the others are not.
@@ -85,7 +99,7 @@ impl Session {
             if reason != Reason::RateLimited {
                 return (0, Err(reason.refusal()));
             }
-            self.rates.note_refused(sizes.len());
+            self.rates.note_refused(self.rates.layer, sizes.len());
             return (0, Err(Refusal { until_ms: self.rates.retry_at_ms, ..reason.refusal() }));
         }
         if self.server.is_stuck(shard, self.core.now_ms()) {
@@ -99,8 +113,8 @@ impl Session {
         let Some(limited) = limited else { return (count, Ok(())) };
         let refusal = limited.refusal(self.core.wall_ms());
         self.rates.held_back.refused(conversation, send_no + count as u64, Reason::RateLimited);
-        self.rates.retry_at_ms = refusal.until_ms;
-        self.rates.note_refused(sizes.len() - count);
+        (self.rates.retry_at_ms, self.rates.layer) = (refusal.until_ms, limited.layer);
+        self.rates.note_refused(limited.layer, sizes.len() - count);
         (count, Err(refusal))
     }
 
@@ -111,8 +125,10 @@ impl Session {
 
     /// Charges a call, a subscription or a signal.
     pub(super) fn charge(&mut self, cost: Cost) -> Result<(), Refusal> {
-        let admitted = self.budget().admit(cost);
-        admitted.inspect_err(|_| self.rates.note_refused(1))
+        let admitted = self.budget().try_admit(cost);
+        let Err(limited) = admitted else { return Ok(()) };
+        self.rates.note_refused(limited.layer, 1);
+        Err(limited.refusal(self.core.wall_ms()))
     }
 
     /// Charges a frame of cursor moves. The SDKs do not repeat a refused move, so above the user's or the app's rate
@@ -121,10 +137,7 @@ impl Session {
         let admitted = self.budget().try_admit(Cost::of(Meter::Calls, 1));
         match admitted {
             Ok(()) => {}
-            Err(limited) if limited.layer == Layer::Node => {
-                self.rates.note_refused(1);
-                return Err(limited.refusal(self.core.wall_ms()));
-            }
+            Err(limited) if limited.layer == Layer::Node => return Err(limited.refusal(self.core.wall_ms())),
             Err(_) => self.rates.pause(),
         }
         Ok(())

@@ -83,7 +83,7 @@ fn route(
     }
     match request.uri().path() {
         "/stentor.v1.Messages/SendStream" => {
-            serve!(streaming, ProstCodec::default(), |it| send_stream(&handlers, it))
+            serve!(streaming, ProstCodec::default(), |it| ready(send_stream(&handlers, it)))
         }
         "/stentor.v1.Messages/Subscribe" => {
             serve!(server_streaming, ProstCodec::default(), |it| subscribe(&handlers, it))
@@ -114,7 +114,7 @@ async fn unary(
     let handler = if caller.guest { for_guests.ok_or_else(read_only)? } else { handler };
     let via = if request.extensions().get::<ReadsJson>().is_some() { Via::Json } else { Via::Grpc };
     let call = v1::request::Call::Rpc(v1::Rpc { method: String::new(), request: request.into_inner() });
-    rates::admit(handlers, &caller, cost::of(path, &call)).await?;
+    rates::admit(handlers, &caller, cost::of(path, &call))?;
     match handler(handlers, &caller.claims, call, via).await {
         Ok(v1::response::Result::Rpc(response)) => Ok(Response::new(response)),
         Ok(_) => Err(from_refusal(&Reason::Internal.refusal())),
@@ -122,13 +122,13 @@ async fn unary(
     }
 }
 
-async fn send_stream(
+fn send_stream(
     handlers: &Handlers,
     request: Request<Streaming<v1::Send>>,
 ) -> Result<Response<Answers<SendAnswer>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
     let sends = request.into_inner();
-    rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1)).await?;
+    rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1))?;
     let sends = rates::paced(handlers.clone(), caller.clone(), sends);
     let answers = send_stream::answers(handlers.clone(), caller.claims.clone(), sends);
     Ok(Response::new(while_good(handlers, caller, answers)))
@@ -139,7 +139,7 @@ async fn subscribe(
     request: Request<SubscribeRequest>,
 ) -> Result<Response<Answers<SubscribeResponse>>, Status> {
     let caller = caller_or_guest(&*handlers.cluster, request.metadata())?;
-    rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1)).await?;
+    rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1))?;
     let events = handlers.cluster.clone().subscribe(&caller, request.get_ref()).map_err(|it| from_refusal(&it))?;
     Ok(Response::new(keep_alive::add(started(events).await?, request.get_ref().keep_alive)))
 }
@@ -150,7 +150,7 @@ async fn watch(
 ) -> Result<Response<Answers<GetPresenceResponse>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
     let keep_alive = request.get_ref().keep_alive;
-    rates::admit(handlers, &caller, Cost::of(Meter::Calls, cost::WIDE_READ)).await?;
+    rates::admit(handlers, &caller, Cost::of(Meter::Calls, cost::WIDE_READ))?;
     let changes = started(handlers.watch_presence(&caller, request.into_inner())).await?;
     Ok(Response::new(while_good(handlers, caller, keep_alive::add(changes, keep_alive))))
 }

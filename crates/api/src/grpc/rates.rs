@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::{limits, rate::Cost};
+use stentor_engine::rate::Cost;
 use stentor_proto::{Message, v1::Send};
 use stentor_transport::{status::from_refusal, token::Caller};
 use tokio::time::sleep;
@@ -12,16 +12,12 @@ use tonic::{Status, Streaming};
 use super::Answers;
 use crate::{Budget, Handlers};
 
-/// The longest delay of a refusal. A waiting stream checks again after it, since the app's rates can change.
+/// A waiting stream checks again after this time, since the app's rates can change.
 const MAX_WAIT_MS: u64 = 1_000;
 
-/// Charges one request. The refusal is delayed, so that a caller who retries at once cannot keep the node busy.
-pub(super) async fn admit(handlers: &Handlers, caller: &Caller, cost: Cost) -> Result<(), Status> {
-    let admitted = Budget::of_caller(&*handlers.cluster, caller).try_admit(cost);
-    let Err(limited) = admitted else { return Ok(()) };
-    let refusal = limited.refusal(handlers.cluster.host().wall_ms());
-    sleep(Duration::from_millis(limited.wait_ms.clamp(limits::RATE_PAUSE_MS, MAX_WAIT_MS))).await;
-    Err(from_refusal(&refusal))
+/// Charges one request.
+pub(super) fn admit(handlers: &Handlers, caller: &Caller, cost: Cost) -> Result<(), Status> {
+    Budget::of_caller(&*handlers.cluster, caller).admit(cost).map_err(|refusal| from_refusal(&refusal))
 }
 
 /// Slows a stream of sends down to its caller's rates. Refusing some of them instead would let later ones overtake.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use stentor_proto::{
-    ids::{AppId, UserId},
+    ids::{AppId, DeviceId, UserId},
     reason::Reason,
     v1::Refusal,
 };
@@ -27,6 +27,8 @@ pub struct Payer<'a> {
     pub user: &'a UserId,
     /// Callers of different classes never share buckets, even under the same name.
     pub class: Class,
+    /// If set, the node's rates count for this device alone.
+    pub device: Option<&'a DeviceId>,
 }
 
 /// What kind of token a caller has.
@@ -114,6 +116,8 @@ impl Account {
 struct Caller {
     node: Account,
     user: Account,
+    /// In place of `node`, by [`Payer::device`].
+    devices: BTreeMap<DeviceId, Box<Account>>,
 }
 
 #[derive(Debug, Default)]
@@ -133,14 +137,27 @@ pub struct Connection {
     user: Option<(Class, UserId)>,
 }
 
-/// All buckets and connection counts of a node.
-#[derive(Debug, Default)]
+/// Buckets and connection counts.
+#[derive(Debug)]
 pub struct Limiter {
     apps: BTreeMap<AppId, App>,
     sweep_at_ms: u64,
+    /// The most callers of one app and class.
+    capacity: usize,
+}
+
+impl Default for Limiter {
+    fn default() -> Self {
+        Self::with_capacity(limits::RATES_REMEMBERED)
+    }
 }
 
 impl Limiter {
+    /// A limiter that keeps the buckets of so many callers of each app and class.
+    pub fn with_capacity(capacity: usize) -> Self {
+        Self { apps: BTreeMap::new(), sweep_at_ms: 0, capacity }
+    }
+
     /// Charges requests in order, up to the first that exceeds a rate. Returns how many were admitted, and why the next
     /// one was not. A request that costs more than a burst needs a full bucket and leaves it in debt.
     pub fn admit(
@@ -150,7 +167,8 @@ impl Limiter {
         costs: impl IntoIterator<Item = Cost>,
         now_ms: u64,
     ) -> (usize, Option<Limited>) {
-        self.with_accounts(payer, now_ms, |app, Caller { node, user }| {
+        self.with_accounts(payer, now_ms, |app, caller| {
+            let (node, user) = caller.accounts(payer.device);
             let mut admitted = 0;
             for cost in costs {
                 let waits = [
@@ -174,7 +192,8 @@ impl Limiter {
     /// without it.
     pub fn charge_stranger(&mut self, payer: Payer<'_>, node: &Rates, sends: usize, now_ms: u64) {
         let Some(rate) = node.meters[Meter::Sends as usize] else { return };
-        self.with_accounts(payer, now_ms, |_, Caller { node, .. }| {
+        self.with_accounts(payer, now_ms, |_, caller| {
+            let (node, _) = caller.accounts(payer.device);
             let bucket = &mut node.buckets[Meter::Sends as usize];
             bucket.charge(rate, (sends as u64).saturating_mul(limits::STRANGERS_SEND_COST * SCALE), now_ms);
             node.full_at_ms = node.full_at_ms.max(now_ms.saturating_add(bucket.wait_ms(rate, rate.burst, now_ms)));
@@ -224,7 +243,7 @@ impl Limiter {
         }
         let mut caller = Caller::default();
         let result = run(&mut app.account, &mut caller);
-        if caller.is_in_use(now_ms) && callers.len() < limits::RATES_REMEMBERED {
+        if caller.is_in_use(now_ms) && callers.len() < self.capacity {
             callers.insert(payer.user.clone(), Box::new(caller));
         }
         result
@@ -234,15 +253,28 @@ impl Limiter {
     fn sweep(&mut self, now_ms: u64) {
         self.sweep_at_ms = now_ms.saturating_add(SWEEP_MS);
         self.apps.retain(|_, app| {
-            app.callers.iter_mut().for_each(|callers| callers.retain(|_, caller| caller.is_in_use(now_ms)));
+            for callers in &mut app.callers {
+                callers.retain(|_, caller| {
+                    caller.devices.retain(|_, account| account.full_at_ms > now_ms);
+                    caller.is_in_use(now_ms)
+                });
+            }
             app.connections > 0 || app.account.full_at_ms > now_ms || app.callers.iter().any(|all| !all.is_empty())
         });
     }
 }
 
 impl Caller {
+    /// The accounts for the node's rates and for the user's.
+    fn accounts(&mut self, device: Option<&DeviceId>) -> (&mut Account, &mut Account) {
+        match device {
+            Some(device) => (self.devices.entry(device.clone()).or_default().as_mut(), &mut self.user),
+            None => (&mut self.node, &mut self.user),
+        }
+    }
+
     fn is_in_use(&self, now_ms: u64) -> bool {
-        self.node.full_at_ms.max(self.user.full_at_ms) > now_ms
+        self.node.full_at_ms.max(self.user.full_at_ms) > now_ms || !self.devices.is_empty()
     }
 }
 
@@ -255,11 +287,13 @@ mod tests {
         Rates::default().with(meter, Rate { per_s, burst })
     }
 
-    /// `who` is `app/user`, or `app/user/` for a backend.
+    /// `who` is `app/user`, or `app/user/device` for a backend, whose device may be empty.
     fn with_payer<T>(who: &str, run: impl FnOnce(Payer<'_>) -> T) -> T {
         let names: Vec<_> = who.split('/').collect();
         let (app, user) = (AppId::new(names[0]).unwrap(), UserId::new(names[1]).unwrap());
-        run(Payer { app: &app, user: &user, class: if names.len() > 2 { Class::Backend } else { Class::User } })
+        let device = names.get(2).and_then(|name| DeviceId::new(name).ok());
+        let class = if names.len() > 2 { Class::Backend } else { Class::User };
+        run(Payer { app: &app, user: &user, class, device: device.as_ref() })
     }
 
     fn admit(limiter: &mut Limiter, who: &str, terms: &Terms, costs: &[Cost], now_ms: u64) -> (usize, Option<Limited>) {
@@ -278,6 +312,16 @@ mod tests {
         assert_eq!(admit(&mut limiter, "b/eve/", &terms, &ten, 0).0, 2, "a backend has buckets of its own");
         assert_eq!(admit(&mut limiter, "a/eve", &terms, &ten, 999).0, 0);
         assert_eq!(admit(&mut limiter, "a/eve", &terms, &ten, 1_000).0, 1, "at the time that the refusal named");
+    }
+
+    #[test]
+    fn a_backends_devices_each_have_the_nodes_rates_and_share_the_apps() {
+        let terms = Terms { node: rates(Meter::Sends, 1, 3), app: rates(Meter::Sends, 1, 8), ..Terms::default() };
+        let (mut limiter, ten) = (Limiter::default(), [Cost::send(1); 10]);
+        let devices = ["a/bot/x", "a/bot/x", "a/bot/y", "a/bot/z"];
+        assert_eq!(devices.map(|who| admit(&mut limiter, who, &terms, &ten, 0).0), [3, 0, 3, 2]);
+        limiter.sweep(8_000);
+        assert!(limiter.apps.is_empty());
     }
 
     #[test]

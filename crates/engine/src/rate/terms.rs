@@ -200,6 +200,11 @@ impl Terms {
         Self { user, ..Self::of_backend(node, config) }
     }
 
+    /// Whether all callers of the app share some bucket.
+    pub fn has_app_rates(&self) -> bool {
+        !self.app.is_unlimited()
+    }
+
     /// Whether nothing needs to be counted.
     pub fn is_unlimited(&self) -> bool {
         self.node.is_unlimited() && self.user.is_unlimited() && self.app.is_unlimited()
