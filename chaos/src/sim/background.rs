@@ -2,6 +2,8 @@
 //! It runs during the faults, with users and conversations of its own, so the invariants of the main workload need no
 //! exception for content that disappears.
 
+mod across_shards;
+
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::{join_all, try_join_all};
@@ -12,6 +14,7 @@ use stentor_client::{
 };
 use tokio::time::{Instant, sleep, timeout};
 
+use self::across_shards::AcrossShards;
 use super::Cluster;
 use crate::{
     oracle::{Device, Fact, Outcome, Promises},
@@ -38,6 +41,7 @@ pub(super) struct Background<'a> {
     /// A group that keeps its messages, and one with a retention.
     kept: ConversationId,
     expiring: ConversationId,
+    across_shards: AcrossShards,
     promises: Mutex<Promises>,
 }
 
@@ -76,7 +80,8 @@ impl<'a> Background<'a> {
             client.create_conversation(Create::direct(user(other))).await.map(|_| client)
         });
         let blockers = try_join_all(blockers).await?;
-        Ok(Self { cluster, owner, erased, blockers, kept, expiring, promises: Mutex::default() })
+        let across_shards = Box::pin(AcrossShards::begin(cluster, seed)).await?;
+        Ok(Self { cluster, owner, erased, blockers, kept, expiring, across_shards, promises: Mutex::default() })
     }
 
     /// Makes all calls, spread over about the first 14 s.
@@ -84,7 +89,8 @@ impl<'a> Background<'a> {
         let mut dice = Dice::new(seed).fork("background");
         let blocks: Vec<_> = (0..PAIRS.len()).map(|pair| self.block(pair, dice.fork("block"))).collect();
         let (schedule, send, erase) = (dice.fork("schedule"), dice.fork("send"), dice.fork("erase"));
-        tokio::join!(join_all(blocks), self.schedule(schedule), self.send(send), self.erase(erase));
+        let across_shards = Box::pin(self.across_shards.run(dice.fork("across shards")));
+        tokio::join!(join_all(blocks), self.schedule(schedule), self.send(send), self.erase(erase), across_shards);
     }
 
     async fn block(&self, pair: usize, mut dice: Dice) {
@@ -156,8 +162,9 @@ impl<'a> Background<'a> {
     pub(super) async fn settle(&self, within: Duration) -> Vec<String> {
         let (began, mut delay) = (Instant::now(), RETRY_DELAY);
         loop {
-            let broken = match timeout(CALL_TIMEOUT, self.observe()).await {
-                Ok(Ok(facts)) => self.promises.lock().broken(&facts),
+            let observed = async { Ok::<_, ClientError>((self.observe().await?, self.across_shards.broken().await?)) };
+            let broken = match timeout(CALL_TIMEOUT, Box::pin(observed)).await {
+                Ok(Ok((facts, others))) => [self.promises.lock().broken(&facts), others].concat(),
                 Ok(Err(error)) => vec![format!("L: the result of background work cannot be read: {error}")],
                 Err(_) => vec!["L: reading the result of background work times out".into()],
             };

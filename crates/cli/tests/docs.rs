@@ -303,7 +303,7 @@ fn every_threat_has_tests_that_exist() {
 /// The function below an attribute that ends here, in what follows its word `test`.
 fn test_name(after: &str) -> Option<&str> {
     let (attribute, function) = after.split_once("fn ")?;
-    let is_attribute = attribute.starts_with(']') || attribute.starts_with("(flavor");
+    let is_attribute = ["]", "(flavor", "(start_paused"].iter().any(|start| attribute.starts_with(start));
     (is_attribute && attribute.lines().count() < 5).then(|| function.split(['(', '<']).next())?
 }
 
