@@ -14,7 +14,7 @@ use stentor_transport::{
     token::{self, Claims},
 };
 
-use super::{levels::operator_only, meta};
+use super::{levels::operator_only, meta, settings_budget};
 use crate::node::{Node, router};
 
 /// An app as callers see it.
@@ -59,7 +59,9 @@ pub(super) async fn put(node: &Node, claims: &Claims, is_confined: bool, app: Ap
     {
         return Err(Reason::PermissionDenied.with("the brokers' configuration says which keys this app has"));
     }
-    router::propose(node, META_SHARD, command::encode(&command::put_app(&name, keys))).await?.into_result().map(drop)
+    let put = command::put_app(&name, keys);
+    settings_budget::check(node, &put)?;
+    router::propose(node, META_SHARD, command::encode(&put)).await?.into_result().map(drop)
 }
 
 /// Sets an app's retention if one is given, and tells it.

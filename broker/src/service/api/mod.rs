@@ -15,6 +15,7 @@ mod remove_app;
 mod revoke;
 mod safeguards;
 mod scrub;
+mod settings_budget;
 mod status;
 mod suspend;
 mod token_rules;
