@@ -224,6 +224,8 @@ wrong:
   - { values: { image: { tag: 1.10 } }, says: "want string" }
   - { values: { apps: [{ name: a }] }, says: "oneOf" }
   - { values: { apps: [{ name: a, keys: { k: "-----BEGIN PRIVATE KEY-----" } }] }, says: "does not match pattern" }
+  - { values: { image: { tag: 0.2.0 }, apps: [{ name: a, issuer: "https://a.example" }] }, says: "need an image of 0.3.0" }
+  - { values: { image: { tag: 0.2.0 }, gateway: { settings: { trusted_proxies: [10.0.0.1] } } }, says: "need an image of 0.3.0" }
   - { values: { certificates: { source: secrets } }, says: "minLength" }
   - { values: { certificates: { renewBeforeDays: 14 } }, says: "minimum" }
   - { values: { gateway: { replicas: 12, autoscaling: { enabled: true } } }, says: "gateway.autoscaling.maxReplicas is 10" }

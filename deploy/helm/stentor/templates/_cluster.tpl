@@ -100,6 +100,9 @@ key = "/etc/stentor/tls/tls.key"
 app = "operator"
 keys = "/etc/stentor/operator/operator.pub"
 {{- range .Values.apps }}
+{{- if and (omit . "name" "keys" "url") (not (include "stentor.hasCommands" $)) }}
+{{- fail (printf "the token rules of the app %s need an image of 0.3.0 or later: an older broker would not start" .name) }}
+{{- end }}
 
 [[apps]]
 app = {{ toJson .name }}
