@@ -59,13 +59,19 @@ fn growth<'a>(view: &MetaView, command: &'a Command, now_ms: u64) -> Option<(&'a
         }
         Op::Revoke(new) => {
             let is_lapsed = |old: &Revoke| old.token.is_empty() && old.issued_ms < new.lapsed_ms;
-            let ended = view.revoked.iter().filter(|old| old.app == new.app && (old.until_ms <= now_ms || is_lapsed(old)));
+            let ended =
+                view.revoked.iter().filter(|old| old.app == new.app && (old.until_ms <= now_ms || is_lapsed(old)));
             (&new.app[..], entry_bytes(new), ended.map(entry_bytes).sum::<usize>(), Reason::TooManyRevocations)
         }
         Op::Suspend(put) if !put.lift => {
             let (new, old) = (put.suspension.as_ref()?, view.suspensions.get(&put.app).into_iter().flatten());
             let ended = old.filter(|old| old.user == new.user || (1..=now_ms).contains(&old.until_ms));
-            (&put.app[..], suspension_bytes(new), ended.map(suspension_bytes).sum::<usize>(), Reason::TooManySuspensions)
+            (
+                &put.app[..],
+                suspension_bytes(new),
+                ended.map(suspension_bytes).sum::<usize>(),
+                Reason::TooManySuspensions,
+            )
         }
         _ => return None,
     };

@@ -164,7 +164,8 @@ mod tests {
                 missing.extend(known.filter(|key| !table.contains_key(*key)).map(|key| format!("{path}/{key}")));
                 table.keys().cloned().collect()
             }
-            Value::Array(list) => (0..list.len()).map(|place| place.to_string()).collect(),
+            // The last section of a list shows all keys.
+            Value::Array(list) => list.len().checked_sub(1).iter().map(usize::to_string).collect(),
             _ => Vec::new(),
         };
         missing.extend(below.iter().flat_map(|key| self::missing::<T>(file, &format!("{path}/{key}"))));
@@ -191,7 +192,9 @@ mod tests {
         };
         let broker = "name = \"broker-1\"\ndata_dir = \"/var/lib/stentor\"\npeer_listen = \"0.0.0.0:7411\"\napi_listen = \"0.0.0.0:7410\"\nhttp_listen = \"0.0.0.0:7490\"\n";
         let peers = "peers = [{ broker = 1, name = \"broker-1\", peer_addr = \"broker-1.internal:7411\", api_addr = \"broker-1.internal:7410\" }]\n";
-        is_the_default::<BrokerConfig>(BROKER, &[broker, peers, &tls("broker-1")].concat());
+        let operator = "apps = [{ app = \"operator\", keys = \"/etc/stentor/operator.pub\" }]\n";
+        let safeguards = "bootstrap = { cluster_id = \"prod-1\", isolate_apps = true, people_rates = true }\n";
+        is_the_default::<BrokerConfig>(BROKER, &[broker, peers, operator, safeguards, &tls("broker-1")].concat());
         let gateway = "name = \"gateway-1\"\nquic_listen = \"0.0.0.0:7443\"\nhttp_listen = \"0.0.0.0:7490\"\n";
         let brokers = "brokers = [{ broker = 1, name = \"broker-1\", peer_addr = \"broker-1.internal:7411\" }]\n";
         is_the_default::<GatewayConfig>(GATEWAY, &[gateway, brokers, &tls("gateway-1")].concat());
