@@ -46,11 +46,15 @@ pub(super) async fn run(batch: &Batch<'_>) -> Option<()> {
     batch.propose(step(names, true)).await.map(drop)
 }
 
-/// Takes the conversation off a participant's list. Other rows need no report.
+/// Takes the conversation off a participant's list, or off an invitee's index. Other rows need no report.
 async fn report(batch: &Batch<'_>, (id, seq): (&ConversationId, Seq), key: &RowKey, row: &Row) -> Option<()> {
-    if !matches!(row, Row::Participant(row) if access::role(row).is_some()) {
-        return Some(());
-    }
-    let user = UserId::new(&key.name().sub).ok()?;
-    batch.propose(command::user_conversation(&batch.app, &user, id, seq, true)).await.map(drop)
+    let user = || UserId::new(&key.name().sub).ok();
+    let removal = match row {
+        Row::Participant(row) if access::role(row).is_some() => {
+            command::user_conversation(&batch.app, &user()?, id, seq, true)
+        }
+        Row::Invitation(row) => command::note_invitation(&batch.app, &user()?, id, None, row.version),
+        _ => return Some(()),
+    };
+    batch.propose(removal).await.map(drop)
 }

@@ -224,6 +224,8 @@ async fn strangers_are_invited(app: &App) {
     app.has_invitations("ned", &["club", "gone"]).await;
     app.call("ida", "Conversations/Delete", json!({ "conversation": "gone" })).await;
     app.has_invitations("ned", &["club"]).await;
+    let is_last_page = async || app.call("ned", "Users/ListInvitations", json!({ "limit": 1 })).await["next"].is_null();
+    until("the deleted conversation leaves the index", is_last_page).await;
     app.call("ned", "Conversations/AnswerInvitation", json!({ "conversation": "gone", "decline": true })).await;
     app.erase("hal").await;
     app.has_invitations("ned", &[]).await;
