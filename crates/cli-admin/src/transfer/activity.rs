@@ -24,7 +24,10 @@ impl Activity {
         if !matches!(event.kind(), EventKind::Message | EventKind::Action) || event.silent {
             return;
         }
-        if event.seq != self.last_seq + 1 {
+        if event.erased {
+            // An import writes no `ErasedRow`, so the inbox would count it as a part of the run.
+            (self.prior_seq, self.run_seq) = (event.seq, event.seq + 1);
+        } else if event.seq != self.last_seq + 1 {
             (self.prior_seq, self.run_seq) = (self.last_seq, event.seq);
         }
         (self.last_ms, self.last_seq) = (event.shown_ms(), event.seq);
@@ -40,5 +43,25 @@ impl Activity {
         if let Some(&seq) = self.sent.get(user.as_str().as_bytes()) {
             row.own.get_or_insert_default().sent_seq = seq;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deleted_message_ends_the_run() {
+        let (mut activity, mut head) = (Activity::default(), ConversationRow::default());
+        for seq in 2..=6 {
+            activity.note(&EventHeader {
+                seq,
+                kind: EventKind::Message.into(),
+                erased: seq == 4,
+                ..Default::default()
+            });
+        }
+        activity.complete_head(&mut head);
+        assert_eq!((head.prior_seq, head.run_seq, head.last_seq), (4, 5, 6));
     }
 }
