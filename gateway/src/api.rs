@@ -66,6 +66,10 @@ impl Cluster for Core {
         Ok(self.keys().check_suspension(user, self.wall_ms() / 1_000)?)
     }
 
+    fn has_suspensions(&self, app: &AppId) -> bool {
+        self.keys().has_suspensions(app)
+    }
+
     async fn disowned(&self, caller: &Caller) -> Refusal {
         let judge = |caller: &Caller, now_s| self.keys().check(caller, now_s);
         until_disowned(self.watch_keys(), (self.host(), caller), judge).await

@@ -41,6 +41,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// Refuses a suspended user, in whose name an admin wants to act.
     fn check_suspension(&self, user: &Claims) -> Result<(), Refusal>;
 
+    /// Whether any user of the app may be suspended.
+    fn has_suspensions(&self, app: &AppId) -> bool;
+
     /// Waits until a caller's token is good no longer: it has expired, or was revoked.
     async fn disowned(&self, caller: &Caller) -> Refusal;
 

@@ -103,6 +103,10 @@ impl Cluster for Api {
         Ok(view.keys.check_suspension(user, self.node.host.wall_ms() / 1_000)?)
     }
 
+    fn has_suspensions(&self, app: &AppId) -> bool {
+        self.node.meta.view().is_some_and(|view| view.keys.has_suspensions(app))
+    }
+
     async fn disowned(&self, caller: &Caller) -> Refusal {
         let judge =
             |caller: &Caller, now_s| self.node.meta.view().map_or(Ok(()), |view| view.keys.check(caller, now_s));

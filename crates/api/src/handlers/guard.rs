@@ -13,10 +13,11 @@ use stentor_proto::{
     Bytes,
     ids::{ClientId, ConversationId},
     internal::{ChangeLink, Command, Join, Restrict, Salt, SetPermissions},
+    method::conversations::ListLinks,
     reason::Reason,
     v1::{
-        AnswerApplicantRequest, CreateLinkRequest, CreateLinkResponse, JoinLink, JoinRequest, JoinResponse, Refusal,
-        RestrictRequest, RevokeLinkRequest, SetPermissionsRequest, UpdateResponse,
+        AnswerApplicantRequest, CreateLinkRequest, CreateLinkResponse, JoinLink, JoinRequest, JoinResponse,
+        ListLinksRequest, Refusal, RestrictRequest, RevokeLinkRequest, SetPermissionsRequest, UpdateResponse,
     },
 };
 use stentor_transport::{join_token, token::Claims};
@@ -122,6 +123,9 @@ impl Handlers {
         }
         let conversation = join_token::conversation(&request.token).ok_or_else(|| Reason::UnknownLink.refusal())?;
         self.check_new_users(&claims.app, &[claims.user.as_str()]).await?;
+        if self.cluster.has_suspensions(&claims.app) {
+            Box::pin(self.check_link_creator(claims, &conversation, &request.token)).await?;
+        }
         let join = Join {
             actor: Some(actor(claims)),
             hash: Bytes::copy_from_slice(&join_token::hash(&request.token)),
@@ -139,6 +143,35 @@ impl Handlers {
             Err(refusal) => return Err(refusal),
         };
         Ok(JoinResponse { conversation: conversation.to_string(), seq, waiting: seq == 0 })
+    }
+
+    /// Refuses a newcomer whose link was created by a suspended user. `apply` cannot see suspensions.
+    async fn check_link_creator(
+        &self,
+        claims: &Claims,
+        conversation: &ConversationId,
+        token: &str,
+    ) -> Result<(), Refusal> {
+        let admin = Claims { admin: true, ..claims.clone() };
+        let request = ListLinksRequest { conversation: conversation.to_string() };
+        let links = match self.query::<ListLinks>(&admin, conversation.as_str(), &request).await {
+            Ok(listed) => listed.links,
+            Err(refusal) if refusal.retryable => return Err(refusal),
+            // `apply` decides what the caller may learn about the conversation.
+            Err(_) => return Ok(()),
+        };
+        let name = link_name(&join_token::hash(token)[..LINK_NAME_BYTES]);
+        let creator = links.iter().find(|link| link.link == name).and_then(|link| user_id(&link.created_by).ok());
+        let Some(user) = creator else { return Ok(()) };
+        match self.cluster.check_suspension(&Claims { user, ..claims.clone() }) {
+            Err(refusal) if refusal.reason == Reason::UserSuspended.code() => {}
+            other => return other,
+        }
+        // The retry of a join that succeeded must succeed too.
+        match self.state(claims, conversation).await {
+            Err(refusal) if !refusal.retryable => Err(Reason::LinkEnded.refusal()),
+            other => other.map(drop),
+        }
     }
 
     /// Lets a participant of a space into a conversation that is open to it, or any user into a public one.

@@ -20,6 +20,8 @@ async fn a_suspended_user_is_cut_off_on_every_transport_in_time() {
     run(&cluster, "send tea before --user ann --device phone").well();
     let mut all = open(&cluster, "gateway-1", "ann").await;
     all.extend(open(&cluster, "gateway-2", "ann").await);
+    let link = ann.call("Conversations/CreateLink", &json!({ "conversation": "tea" })).await.unwrap();
+    let (join, cem) = (json!({ "token": link["token"] }), way(&cluster, cluster.token("cem", "phone")));
     let at_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64 + 3_000;
     for (author, text, at_ms) in [(&ann, "scheduled", at_ms), (&bob, "marker", at_ms + 500)] {
         let request = json!({ "atMs": at_ms, "message": { "conversation": "tea", "text": text } });
@@ -38,9 +40,12 @@ async fn a_suspended_user_is_cut_off_on_every_transport_in_time() {
     let tea = || json!({ "conversation": "tea" });
     let has_marker = |answer: &Answer| answer.as_ref().is_ok_and(|page| page.to_string().contains("marker"));
     until(&bob, "Messages/History", tea(), has_marker).await.unwrap();
+    assert_eq!(cem.call("Conversations/Join", &join).await, refused("LINK_ENDED"));
+    bob.call("Conversations/Join", &join).await.expect("a participant is not refused");
     run(&cluster, "admin suspend ann --lift").well();
     let scheduled = until(&ann, "Messages/ListScheduled", tea(), Result::is_ok).await.unwrap();
     assert_eq!(scheduled["messages"][0]["refusal"], "USER_SUSPENDED");
+    cem.call("Conversations/Join", &join).await.expect("the link admits again");
     let history = ann.call("Messages/History", &tea()).await.unwrap().to_string();
     assert!(history.contains("before") && !history.contains("scheduled"), "{history}");
 

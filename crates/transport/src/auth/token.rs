@@ -305,6 +305,11 @@ impl Keys {
         super::suspended::check(&self.apps, user, now_s)
     }
 
+    /// Whether the app lists any suspension, also one that has ended.
+    pub fn has_suspensions(&self, app: &AppId) -> bool {
+        self.apps.iter().any(|info| !info.suspended.is_empty() && info.app == app.as_str())
+    }
+
     fn check_guest(&self, caller: &Caller) -> Result<(), BadToken> {
         let is_refused = caller.guest && !self.config(&caller.app).policy.as_ref().is_some_and(|policy| policy.guests);
         if is_refused { Err(BadToken::NoGuests) } else { Ok(()) }
