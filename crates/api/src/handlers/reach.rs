@@ -1,5 +1,5 @@
 //! Decides whom a user may reach, from the app's policy and from the contacts and blocks in the other users' shards.
-//! Under the policies `contacts` and `consent`, a blocked user gets the same responses as any other stranger.
+//! Under the policies `contacts` and `consent`, a blocked user's additions get the same responses as any other stranger's.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,7 +69,8 @@ impl Handlers {
         let others: BTreeSet<String> = users.iter().filter(is_other).cloned().collect();
         let mut theirs = self.relations_to_caller(claims, others).await?;
         // If the caller has just accepted a request, only the caller's own shard knows it.
-        let asked = theirs.iter().filter(|(_, relation)| relation.contact() == ContactState::Outgoing);
+        let needs_contact = matches!(reach, Reach::Contacts | Reach::Consent);
+        let asked = theirs.iter().filter(|(_, relation)| needs_contact && relation.contact() == ContactState::Outgoing);
         let asked: Vec<String> = asked.map(|(user, _)| user.clone()).collect();
         for (user, own) in self.relations_of_caller(claims, asked).await? {
             theirs.entry(user).or_default().contact = own.contact;

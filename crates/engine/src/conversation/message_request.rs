@@ -46,15 +46,19 @@ fn set_side<R: Rows>(txn: &mut Txn<'_, R>, key: &RowKey, side: RequestSide, limi
 /// Decides whether a direct conversation is a request, after this command has added one of its users or both. It must have
 /// read or written both participant rows.
 pub(super) fn begin<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, head: &ConversationRow, create: &Create) {
-    let (Some(actor), [other], true) = (&create.actor, &create.participants[..], txn.ctx.level >= LEVEL_5) else {
-        return;
+    let (sender, other) = match (&create.actor, &create.participants[..]) {
+        _ if txn.ctx.level < LEVEL_5 => return,
+        (Some(actor), [other]) => (&actor.user, other),
+        // An admin who does not join. This ends a request whose other user was erased.
+        (_, [one, other]) => (one, other),
+        _ => return,
     };
     let limit = u32::try_from(head.messages).unwrap_or(u32::MAX).saturating_add(MESSAGES);
     let sides = match invitation::admission(create, other) {
         Admission::Invite => [(RequestSide::Sender, limit), (RequestSide::Recipient, 0)],
         _ => [(RequestSide::None, 0); 2],
     };
-    for (user, (side, limit)) in [&actor.user, other].into_iter().zip(sides) {
+    for (user, (side, limit)) in [sender, other].into_iter().zip(sides) {
         let before = set_side(txn, &entity.participant(command::text(user)), side, limit);
         if (before == RequestSide::Recipient) != (side == RequestSide::Recipient) {
             outbox(txn, entity, Seq(head.next_seq.saturating_sub(1)), user, false);

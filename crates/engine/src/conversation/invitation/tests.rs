@@ -2,7 +2,9 @@
 
 use bytes::BytesMut;
 use stentor_proto::{
-    internal::{ClientKey, ForgetParticipant, Position, Relate, RequestSide, Restrict, Send, forget::Step},
+    internal::{
+        ClientKey, CreateSetup, ForgetParticipant, Position, Relate, RequestSide, Restrict, Send, forget::Step,
+    },
     v1::{Relation, Restriction},
 };
 
@@ -183,4 +185,33 @@ fn a_message_request_allows_three_messages_and_shows_no_receipt_until_it_is_acce
         assert_eq!(["ann", "bob"].map(|name| talk.participant(name).unwrap().request()), [RequestSide::None; 2]);
         assert_eq!((talk.send("ann"), read(&mut talk)), (Ok(7), 5));
     }
+}
+
+#[test]
+fn the_sender_of_a_message_request_edits_only_after_its_acceptance() {
+    let mut talk = Talk::new("direct/ann/bob", ConversationKind::Direct, &[("bob", Admission::Invite)]);
+    assert_eq!(talk.send("ann"), Ok(3));
+    let edit = |talk: &mut Talk| {
+        let (by, relation) = (Some(actor("ann")), Relation::Edit.into());
+        let edit = Relate { actor: by, seq: 3, relation, author: bytes("ann"), body: "ho".into(), ..Relate::default() };
+        talk.apply(|id| relate(&app(), id, edit))
+    };
+    assert_eq!(edit(&mut talk), Err(Reason::MessageRequestPending));
+    assert_eq!(talk.send("bob"), Ok(4));
+    assert_eq!(edit(&mut talk), Ok(5));
+}
+
+#[test]
+fn an_admin_who_restores_a_direct_conversation_ends_the_request_to_its_erased_user() {
+    let mut talk = Talk::new("direct/ann/bob", ConversationKind::Direct, &[("bob", Admission::Invite)]);
+    talk.apply(|id| command::forget(&app(), id, &user("bob"), Step::Leave(ForgetParticipant::default()))).unwrap();
+    let create = Create {
+        actor: Some(command::actor(&user("backend"), None, true)),
+        kind: ConversationKind::Direct.into(),
+        participants: vec![bytes("ann"), bytes("bob")],
+        setup: Some(Box::new(CreateSetup { without_actor: true, ..CreateSetup::default() })),
+        ..Create::default()
+    };
+    talk.apply(|id| command::create(&app(), id, create)).unwrap();
+    assert_eq!(["ann", "bob"].map(|name| talk.participant(name).unwrap().request()), [RequestSide::None; 2]);
 }

@@ -190,6 +190,10 @@ fn allowed(kind: &dyn Kind, relate: &Relate, by: &By, view: &View) -> Result<(),
             }
         }
     }
+    // Edits and votes are not counted, so they would let the sender of a message request write without limit.
+    if by.rights.awaits_acceptance() && matches!(relate.relation(), Relation::Edit | Relation::Voted) {
+        return Err(Reason::MessageRequestPending.into());
+    }
     // Who could not read a message names no author: such a command is there for the first answer to a repeat.
     let is_read = match relate.relation() {
         Relation::ReactionAdded | Relation::ReactionRemoved | Relation::Voted => true,
