@@ -27,6 +27,8 @@ use crate::{
 
 /// How long a call is tried: an election and a bit.
 const TRY_FOR: Duration = Duration::from_secs(20);
+/// The response of `GetBackupState` has the revocations of all apps.
+const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
 /// Between two rounds over all brokers.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
@@ -101,7 +103,7 @@ impl Api {
         channel: Channel,
         request: M::Request,
     ) -> Result<Response<M::Response>, Status> {
-        let mut grpc = Grpc::new(channel);
+        let mut grpc = Grpc::new(channel).max_decoding_message_size(MAX_RESPONSE_BYTES);
         grpc.ready().await.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
         grpc.unary(self.request(request), PathAndQuery::from_static(M::PATH), ProstCodec::default()).await
     }

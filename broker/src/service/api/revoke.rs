@@ -15,7 +15,6 @@ use stentor_transport::{
     token::{Claims, ISSUED_AHEAD_MS},
 };
 
-use super::settings_budget;
 use crate::node::{Node, router};
 
 /// The end of a revocation whose tokens can have any lifetime: the last second of the year 9999.
@@ -49,7 +48,6 @@ async fn commit(node: &Node, revoke: Revoke) -> Result<RevokeResponse, Refusal> 
     if command::since(&made) > node.levels.active() {
         return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
     }
-    settings_budget::check(node, &made)?;
     router::propose(node, META_SHARD, command::encode(&made)).await?.into_result()?;
     // Most issuers round `iat` down to seconds. A token issued after the response must fall into a later one.
     let now_ms = node.wall_ms();

@@ -1,19 +1,19 @@
-//! Bounds the keys, configuration, revocations and suspensions of all apps together.
+//! Bounds the keys, configuration and suspensions of all apps together. Revocations travel app by app, and do not count.
 //!
-//! Gateways get them in one message, and so does a backup. Without this bound, a few apps at their own limits would cut all
+//! Gateways get them in one message. Without this bound, a few apps at their own limits would cut all
 //! gateways off from placements. The check reads this broker's view, so concurrent calls can exceed the bound a little.
 
 use stentor_engine::rules::LEVEL_5;
 use stentor_proto::{
     Message,
-    internal::{Command, Revoke, SigningKey, command::Op},
+    internal::{Command, SigningKey, command::Op},
     reason::Reason,
     v1::{AppConfig, Refusal, Suspension},
 };
 
 use crate::node::{Node, meta_view::MetaView};
 
-/// All apps together. The response of `GetBackupState` must stay below gRPC's default limit of 4 MiB.
+/// All apps together. It is about half of a message between nodes.
 const TOTAL_BYTES: usize = 3_840 * 1024;
 /// Above this total only small apps may grow, so that large ones cannot use up the space of the others.
 const LARGE_APPS_BYTES: usize = 3_072 * 1024;
@@ -30,10 +30,8 @@ pub(super) fn check(node: &Node, command: &Command) -> Result<(), Refusal> {
     if view.level < LEVEL_5 || fits(added, used(&view, |name| name == app), used(&view, |_| true)) {
         return Ok(());
     }
-    Err(reason.with(
-        "the cluster has no space for further keys, configuration, revocations or suspensions of this app; lift suspensions, \
-         or set a maximum token lifetime so that revocations expire",
-    ))
+    Err(reason
+        .with("the cluster has no space for further keys, configuration or suspensions of this app; lift suspensions"))
 }
 
 fn fits(added: usize, of_app: usize, total: usize) -> bool {
@@ -57,12 +55,6 @@ fn growth<'a>(view: &MetaView, command: &'a Command, now_ms: u64) -> Option<(&'a
             };
             (&put.app[..], new.encoded_len(), replaced.encoded_len(), Reason::Malformed)
         }
-        Op::Revoke(new) => {
-            let is_lapsed = |old: &Revoke| old.token.is_empty() && old.issued_ms < new.lapsed_ms;
-            let ended =
-                view.revoked.iter().filter(|old| old.app == new.app && (old.until_ms <= now_ms || is_lapsed(old)));
-            (&new.app[..], entry_bytes(new), ended.map(entry_bytes).sum::<usize>(), Reason::TooManyRevocations)
-        }
         Op::Suspend(put) if !put.lift => {
             let (new, old) = (put.suspension.as_ref()?, view.suspensions.get(&put.app).into_iter().flatten());
             let ended = old.filter(|old| old.user == new.user || (1..=now_ms).contains(&old.until_ms));
@@ -82,9 +74,8 @@ fn growth<'a>(view: &MetaView, command: &'a Command, now_ms: u64) -> Option<(&'a
 fn used(view: &MetaView, is_chosen: impl Fn(&[u8]) -> bool) -> usize {
     let keys = view.apps.iter().filter(|it| is_chosen(it.app.as_bytes())).map(|it| it.app.len() + keys_bytes(&it.keys));
     let configs = view.configs.iter().filter(|(app, _)| is_chosen(&app[..])).map(|(_, config)| entry_bytes(config));
-    let revoked = view.revoked.iter().filter(|it| is_chosen(&it.app[..])).map(entry_bytes);
     let suspended = view.suspensions.iter().filter(|(app, _)| is_chosen(&app[..])).flat_map(|(_, all)| all);
-    keys.chain(configs).chain(revoked).chain(suspended.map(suspension_bytes)).sum()
+    keys.chain(configs).chain(suspended.map(suspension_bytes)).sum()
 }
 
 fn entry_bytes<T: Message>(entry: &T) -> usize {

@@ -15,9 +15,14 @@ use crate::{Budget, Handlers};
 /// A waiting stream checks again after this time, since the app's rates can change.
 const MAX_WAIT_MS: u64 = 1_000;
 
-/// Charges one request.
+/// Charges one request. A refusal has `retry-after`, by which the transport also recognizes a flood.
 pub(super) fn admit(handlers: &Handlers, caller: &Caller, cost: Cost) -> Result<(), Status> {
-    Budget::of_caller(&*handlers.cluster, caller).admit(cost).map_err(|refusal| from_refusal(&refusal))
+    Budget::of_caller(&*handlers.cluster, caller).admit(cost).map_err(|refusal| {
+        let mut status = from_refusal(&refusal);
+        let seconds = refusal.until_ms.saturating_sub(handlers.cluster.host().wall_ms()).div_ceil(1_000).max(1);
+        status.metadata_mut().insert("retry-after", seconds.into());
+        status
+    })
 }
 
 /// Slows a stream of sends down to its caller's rates. Refusing some of them instead would let later ones overtake.

@@ -88,6 +88,8 @@ pub(super) struct EventLine {
     pub(super) silent: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) system: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) confidential: bool,
     /// Its sender or its subject is erased, and has no name.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) erased_user: bool,
@@ -164,6 +166,7 @@ impl EventLine {
             fields: header.fields.clone(),
             silent: header.silent,
             system: header.system,
+            confidential: header.confidential,
             erased_user: header.sender.is_empty() || has_subject(header.kind()) && header.subject.is_empty(),
             pinned: related.is_some_and(|related| related.pinned),
             poll: related.and_then(|related| related.poll.as_ref()).map(stentor_cli_core::event_line::poll),
@@ -240,6 +243,7 @@ impl EventLine {
             fields: self.fields,
             silent: self.silent,
             system: self.system,
+            confidential: self.confidential,
             time_ms: if shown_ms == stamp_ms { 0 } else { shown_ms },
         };
         Ok(record::Event { header, body })
@@ -341,6 +345,7 @@ mod tests {
             fields: [("order".to_owned(), "17".to_owned())].into(),
             silent: true,
             system: true,
+            confidential: true,
             version: 5,
             epoch: 6,
             ..EventHeader::default()

@@ -164,8 +164,11 @@ mod tests {
                 missing.extend(known.filter(|key| !table.contains_key(*key)).map(|key| format!("{path}/{key}")));
                 table.keys().cloned().collect()
             }
-            // The last section of a list shows all keys.
-            Value::Array(list) => list.len().checked_sub(1).iter().map(usize::to_string).collect(),
+            // The operator's section follows one that shows all keys of an app.
+            Value::Array(list) => {
+                let is_example = |place: &usize| list[*place].get("app").and_then(Value::as_str) != Some("operator");
+                (0..list.len()).filter(is_example).map(|place| place.to_string()).collect()
+            }
             _ => Vec::new(),
         };
         missing.extend(below.iter().flat_map(|key| self::missing::<T>(file, &format!("{path}/{key}"))));

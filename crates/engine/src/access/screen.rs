@@ -93,8 +93,9 @@ impl Restricted {
         let is_mute = change.restriction() == Restriction::Mute;
         let audience = match relation {
             Relation::Erased => Audience::Erasure { from: header.from_seq },
+            // Mutes, and events of earlier releases, which all participants have got.
+            Relation::Link | Relation::AskedToJoin | Relation::Restricted if !header.confidential => Audience::Listers,
             Relation::Link | Relation::AskedToJoin => Audience::Inviters,
-            Relation::Restricted if is_mute => Audience::Listers,
             Relation::Restricted => Audience::Managers,
             _ if header.about_seq > 0 => Audience::ReadersOf(header.about_seq),
             _ if !matches!(kind, EventKind::Unspecified | EventKind::Created) => Audience::Listers,

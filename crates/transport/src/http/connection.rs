@@ -13,14 +13,15 @@ use std::{
 };
 
 use http_body_util::BodyExt;
-use hyper::{Request, body::Incoming, service::service_fn};
+use hyper::{Request, body::Incoming, header::RETRY_AFTER, service::service_fn};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto,
 };
+use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
-    time::{Sleep, sleep},
+    time::{Instant, Sleep, sleep},
 };
 use tokio_util::sync::CancellationToken;
 use tonic::{
@@ -50,6 +51,10 @@ const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const IDLE_PERIOD: Duration = Duration::from_secs(150);
 /// How long a client may accept no byte while the server has some to write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(120);
+/// Refusals for a rate that a connection gets at once per [`FLOOD_PERIOD`]. Further ones keep their stream for one period.
+/// HTTP/2 has no other back-pressure that spares the other callers on the connection.
+const PROMPT_REFUSALS: u32 = 32;
+const FLOOD_PERIOD: Duration = Duration::from_secs(1);
 
 /// The other end of a connection.
 pub(super) struct Caller {
@@ -73,13 +78,18 @@ where
             request.extensions_mut().insert(tls.clone());
         }
         let (call, response) = (Call::begin(&counted), request_body::route(routes.clone(), request));
+        let calls = counted.clone();
         async move {
             // The call lasts as long as its response body. `map_err` keeps the body's length known.
             let hold = move |error| {
                 let _ = &call;
                 error
             };
-            Ok::<_, Infallible>(response.await?.map(|body| body.map_err(hold)))
+            let response = response.await?;
+            if response.headers().contains_key(RETRY_AFTER) && calls.is_flooding() {
+                sleep(FLOOD_PERIOD).await;
+            }
+            Ok::<_, Infallible>(response.map(|body| body.map_err(hold)))
         }
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
@@ -110,6 +120,8 @@ where
 struct Calls {
     begun: AtomicU64,
     ended: AtomicU64,
+    /// The start of the current period, and its refusals.
+    refusals: Mutex<Option<(Instant, u32)>>,
 }
 
 /// Counts one call while it lives.
@@ -129,6 +141,15 @@ impl Drop for Call {
 }
 
 impl Calls {
+    /// Counts a refusal for a rate, and tells whether the client goes on regardless of them.
+    fn is_flooding(&self) -> bool {
+        let mut refusals = self.refusals.lock();
+        refusals.take_if(|(since, _)| since.elapsed() >= FLOOD_PERIOD);
+        let (_, count) = refusals.get_or_insert_with(|| (Instant::now(), 0));
+        *count = count.saturating_add(1);
+        *count > PROMPT_REFUSALS
+    }
+
     /// Asks an idle client to leave, and returns if it does not. A call that crosses the request is still served.
     async fn close_when_idle(&self, stop: &CancellationToken) {
         sleep(FIRST_REQUEST_TIMEOUT).await;

@@ -20,7 +20,7 @@ use stentor_proto::{
         AccessRow, Actor, ApplicantRow, BanRow, ClientKey, ConversationRow, LinkRow, LinksRow, ParticipantRow, Salt,
     },
     reason::Reason,
-    v1::{AccessChange, ConversationKind, EventHeader, JoinLink, Relation},
+    v1::{AccessChange, ConversationKind, EventHeader, JoinLink, Relation, Restriction},
 };
 
 pub use self::{link_use::is_suspended, owners::is_ownerless, recount::Recount};
@@ -38,6 +38,7 @@ use crate::{
     operation::Stop,
     rights::{self, Denied, Rights},
     rows::Rows,
+    rules::LEVEL_5,
     state,
 };
 
@@ -135,10 +136,13 @@ impl<'c> Change<'c> {
         change: &AccessChange,
     ) -> Result<Seq, ApplyError> {
         let seq = Seq(self.head.next_seq);
+        let is_listed =
+            matches!(relation, Relation::Link | Relation::AskedToJoin) || change.restriction() == Restriction::Ban;
         let header = EventHeader {
             client_id: client_id(client_key),
             subject: subject.clone(),
             relation: relation as i32,
+            confidential: txn.ctx.level >= LEVEL_5 && is_listed,
             ..next_header(txn, &self.head, self.actor)
         };
         let body = change.encode_to_vec();

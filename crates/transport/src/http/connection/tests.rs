@@ -16,6 +16,7 @@ fn connect(is_client: bool) -> (DuplexStream, JoinHandle<()>) {
     type Chunk = Result<&'static str, Infallible>;
     let router = Router::new()
         .route("/", get(async || "served"))
+        .route("/limited", get(async || [(RETRY_AFTER, "1")]))
         .route("/quiet", get(async || Body::from_stream(stream::pending::<Chunk>())))
         .route("/endless", get(async || Body::from_stream(stream::repeat::<Chunk>(Ok("more")))));
     let (client, server) = duplex(4_096);
@@ -65,4 +66,20 @@ async fn a_refused_request_leaves_its_connection_usable_or_says_that_it_closes()
     let (first, last) = responses.split_once("served").unwrap();
     assert!(first.contains(" 404 ") && first.contains("content-length: 6"), "{responses}");
     assert!(!first.contains("connection: close") && last.contains("connection: close"), "{responses}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flood_of_refused_calls_is_slowed_down_and_other_calls_are_not() {
+    let (mut calls, connection) = h2::client::handshake(connect(true).0).await.unwrap();
+    tokio::spawn(connection);
+    let mut timed = async |path: &str| {
+        let (request, began) = (Request::get(format!("https://localhost{path}")).body(()).unwrap(), Instant::now());
+        calls.send_request(request, true).unwrap().0.await.unwrap();
+        began.elapsed()
+    };
+    for _ in 0..PROMPT_REFUSALS {
+        assert_eq!(timed("/limited").await, Duration::ZERO);
+    }
+    assert_eq!([timed("/").await, timed("/limited").await], [Duration::ZERO, FLOOD_PERIOD]);
+    assert_eq!(timed("/limited").await, Duration::ZERO, "a new period");
 }
