@@ -51,10 +51,10 @@ const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const IDLE_PERIOD: Duration = Duration::from_secs(150);
 /// How long a client may accept no byte while the server has some to write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Refusals for a rate that a connection gets at once per [`FLOOD_PERIOD`]. Further ones keep their stream for one period.
-/// HTTP/2 has no other back-pressure that spares the other callers on the connection.
+/// A connection gets one refusal for a rate per interval, after a burst. A waiting refusal keeps its stream, which slows a
+/// flood down. HTTP/2 has no other back-pressure that spares the other callers on the connection.
+const REFUSAL_INTERVAL: Duration = Duration::from_millis(10);
 const PROMPT_REFUSALS: u32 = 32;
-const FLOOD_PERIOD: Duration = Duration::from_secs(1);
 
 /// The other end of a connection.
 pub(super) struct Caller {
@@ -86,8 +86,8 @@ where
                 error
             };
             let response = response.await?;
-            if response.headers().contains_key(RETRY_AFTER) && calls.is_flooding() {
-                sleep(FLOOD_PERIOD).await;
+            if response.headers().contains_key(RETRY_AFTER) {
+                sleep(calls.pace_refusal()).await;
             }
             Ok::<_, Infallible>(response.map(|body| body.map_err(hold)))
         }
@@ -120,8 +120,8 @@ where
 struct Calls {
     begun: AtomicU64,
     ended: AtomicU64,
-    /// The start of the current period, and its refusals.
-    refusals: Mutex<Option<(Instant, u32)>>,
+    /// When the refusals so far would have ended, at one per interval.
+    paced_until: Mutex<Option<Instant>>,
 }
 
 /// Counts one call while it lives.
@@ -141,13 +141,13 @@ impl Drop for Call {
 }
 
 impl Calls {
-    /// Counts a refusal for a rate, and tells whether the client goes on regardless of them.
-    fn is_flooding(&self) -> bool {
-        let mut refusals = self.refusals.lock();
-        refusals.take_if(|(since, _)| since.elapsed() >= FLOOD_PERIOD);
-        let (_, count) = refusals.get_or_insert_with(|| (Instant::now(), 0));
-        *count = count.saturating_add(1);
-        *count > PROMPT_REFUSALS
+    /// Counts a refusal for a rate, and returns how long its response waits.
+    fn pace_refusal(&self) -> Duration {
+        let (mut paced_until, now) = (self.paced_until.lock(), Instant::now());
+        // Cancelled calls must not add up to an endless wait.
+        let debt = paced_until.map_or(Duration::ZERO, |until| until - now).min(REFUSAL_INTERVAL * MAX_STREAMS);
+        *paced_until = Some(now + debt + REFUSAL_INTERVAL);
+        debt.saturating_sub(REFUSAL_INTERVAL * PROMPT_REFUSALS)
     }
 
     /// Asks an idle client to leave, and returns if it does not. A call that crosses the request is still served.

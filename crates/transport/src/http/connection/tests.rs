@@ -77,9 +77,10 @@ async fn a_flood_of_refused_calls_is_slowed_down_and_other_calls_are_not() {
         calls.send_request(request, true).unwrap().0.await.unwrap();
         began.elapsed()
     };
-    for _ in 0..PROMPT_REFUSALS {
+    for _ in 0..=PROMPT_REFUSALS {
         assert_eq!(timed("/limited").await, Duration::ZERO);
     }
-    assert_eq!([timed("/").await, timed("/limited").await], [Duration::ZERO, FLOOD_PERIOD]);
-    assert_eq!(timed("/limited").await, Duration::ZERO, "a new period");
+    assert_eq!([timed("/").await, timed("/limited").await], [Duration::ZERO, REFUSAL_INTERVAL]);
+    sleep(REFUSAL_INTERVAL).await;
+    assert_eq!(timed("/limited").await, Duration::ZERO, "after a pause");
 }
