@@ -114,6 +114,10 @@ export class Client extends Core {
   readonly listInvitations = this.#wrap(Users.method.listInvitations);
   /** Accepts or declines an invitation. */
   readonly answerInvitation = this.#wrap(Conversations.method.answerInvitation);
+  /** Lists the users who are invited to a conversation and have not answered. */
+  readonly listInvited = this.#wrap(Conversations.method.listInvited);
+  /** Withdraws a user's invitation. */
+  readonly withdrawInvitation = this.#wrap(Conversations.method.withdrawInvitation);
   /** Accepts or declines a message request. */
   readonly answerMessageRequest = this.#wrap(Conversations.method.answerMessageRequest);
   #typed = { conversation: "", at: 0 };

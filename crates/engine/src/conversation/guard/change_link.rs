@@ -66,7 +66,7 @@ impl Operation for ChangeLink {
         let mut row = change.links(txn)?;
         let link = if self.revoke {
             let Some(at) = row.links.iter().position(|link| link.hash.starts_with(&self.hash)) else {
-                return Ok(Outcome::Done);
+                return change.unchanged(txn);
             };
             row.links.remove(at)
         } else {

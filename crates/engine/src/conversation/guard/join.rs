@@ -140,7 +140,7 @@ fn come<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
         return enter(txn, join, change, (user, &subject), Some(row)).inspect(|_| used.write(txn));
     }
     if subject.gate.asked_by.is_some() {
-        return Ok(Outcome::Done);
+        return change.unchanged(txn);
     }
     let name = state::own(&link.hash.slice(..LINK_NAME_BYTES));
     let insert = change.admit(txn)?;
@@ -156,7 +156,7 @@ fn let_in<R: Rows>(txn: &mut Txn<'_, R>, join: &Join) -> Result<Outcome, Stop> {
     let mut change = begin(txn, join)?;
     change.rights.may_admit(default_role(change.head.kind()), txn.ctx.shown())?;
     let subject = Subject::read(txn, &change.entity, command::text(&join.user), &change.head)?;
-    let Some(name) = subject.gate.asked_by.clone() else { return Ok(Outcome::Done) };
+    let Some(name) = subject.gate.asked_by.clone() else { return change.unchanged(txn) };
     if !join.refuse {
         let mut row = change.links(txn)?;
         let used = LinkUse::count(txn, &change, (&mut row, &name[..]), &join.user)?;

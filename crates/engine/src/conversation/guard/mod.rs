@@ -127,6 +127,12 @@ impl<'c> Change<'c> {
         Ok(keys::admit(txn, &self.entity, self.actor, self.key.clone(), self.hash)??)
     }
 
+    /// Ends a command that changes nothing. From level 5 it keeps its client key, so that a late retry changes nothing either.
+    fn unchanged<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let insert = if txn.ctx.level >= LEVEL_5 { self.admit(txn)? } else { None };
+        Ok(self.end(txn, insert, Seq(0)))
+    }
+
     /// Appends the event that tells the participants, and writes the head.
     fn tell<R: Rows>(
         &mut self,

@@ -90,10 +90,10 @@ fn mute<R: Rows>(
     }
     let key = change.entity.participant(command::text(&restrict.user));
     let Some(before_ms) = state::read::<ParticipantRow>(txn.rows, &key)?.map(|row| row.muted_until_ms) else {
-        return Ok(Outcome::Done);
+        return change.unchanged(txn);
     };
     if is_same(before_ms, until_ms, txn.ctx.shown()) {
-        return Ok(Outcome::Done);
+        return change.unchanged(txn);
     }
     let insert = change.admit(txn)?;
     state::change::<ParticipantRow>(txn.rows, &key)?.muted_until_ms = until_ms;
@@ -112,7 +112,7 @@ fn ban<R: Rows>(
     let user = command::text(&restrict.user);
     let is_in = subject.role.filter(|_| !restrict.lift);
     if is_in.is_none() && is_same(subject.gate.banned_until_ms, until_ms, txn.ctx.shown()) {
-        return Ok(Outcome::Done);
+        return change.unchanged(txn);
     }
     if let Some(role) = is_in {
         judge_remove(&change.head, role)?;

@@ -75,7 +75,7 @@ impl Operation for SetPermissions {
             return Err(Reason::WrongVersion.into());
         }
         if then == now {
-            return Ok(Outcome::Done);
+            return change.unchanged(txn);
         }
         let insert = change.admit(txn)?;
         let key = change.entity.access();

@@ -235,6 +235,20 @@ fn who_is_muted_writes_again_when_that_ends() {
 }
 
 #[test]
+fn a_late_retry_of_a_lift_that_changed_nothing_lifts_no_later_restriction() {
+    for restriction in [Restriction::Mute, Restriction::Ban] {
+        let mut club = Club::new(ConversationKind::Group);
+        let client_key = Some(stentor_proto::internal::ClientKey { client_id: "key".into(), first_try_ms: 0 });
+        let (actor, user) = (Some(actor("ann")), "bob".into());
+        let lift = Restrict { actor, user, restriction: restriction as i32, lift: true, for_ms: 0, client_key };
+        let lift = command::restrict(&app(), &club.id(), lift);
+        assert_eq!(club.apply(&lift, LEVEL).outcomes, [Outcome::Done]);
+        club.restricts("ann", "bob", restriction, Some(0));
+        assert_eq!(club.apply(&lift, LEVEL).outcomes, [Outcome::Done], "{restriction:?}");
+    }
+}
+
+#[test]
 fn a_numbered_send_is_told_the_same_again() {
     let mut club = Club::new(ConversationKind::Group);
     club.restricts("ann", "bob", Restriction::Mute, Some(500));
