@@ -1,9 +1,43 @@
 // The SDK as one module, which gateways serve at /stentor.js.
 
-import { defineConfig } from "vite";
+import { fromBinary, toBinary } from "@bufbuild/protobuf";
+import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
+import { type DescriptorProto, FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
+import { defineConfig, type Plugin } from "vite";
 import { CREDIT, PAGES } from "../../web/shared/page.ts";
 
+/** The descriptor of api.proto without what only `Admin` needs. Generated code finds messages by index, so their names stay. */
+function withoutAdmin(encoded: string): string {
+  const file = fromBinary(FileDescriptorProtoSchema, base64Decode(encoded));
+  for (const service of file.service) if (service.name === "Admin") service.method = [];
+  const typesOf = (message: DescriptorProto): string[] => [
+    ...message.field.map((field) => field.typeName),
+    ...message.nestedType.flatMap(typesOf),
+  ];
+  const methods = file.service.flatMap((service) => service.method);
+  const used = new Set(methods.flatMap((method) => [method.inputType, method.outputType]));
+  const messages = new Map(file.messageType.map((message) => [`.${file.package}.${message.name}`, message]));
+  // The loop also visits the names that it adds.
+  for (const name of used) {
+    const message = messages.get(name);
+    for (const type of message ? typesOf(message) : []) used.add(type);
+  }
+  for (const [name, message] of messages) {
+    if (!used.has(name)) Object.assign(message, { field: [], nestedType: [], oneofDecl: [] });
+  }
+  return base64Encode(toBinary(FileDescriptorProtoSchema, file));
+}
+
+/** This module does not export `Admin`. */
+const dropAdmin: Plugin = {
+  name: "drop-admin",
+  enforce: "pre",
+  transform: (code, id) =>
+    id.endsWith("/api_pb.ts") ? code.replace(/(?<=fileDesc\(")[^"]+/, withoutAdmin) : undefined,
+};
+
 export default defineConfig({
+  plugins: [dropAdmin],
   build: {
     outDir: PAGES,
     emptyOutDir: false,
