@@ -186,8 +186,8 @@ impl Conversation {
         Answer::Event { seq, ms: now, repeat: false, version: self.shown.version }
     }
 
-    /// He sees what comes from now on, and the first time all of it where the conversation shows that. In a public
-    /// conversation he also sees what an outsider sees, from his last removal on.
+    /// Adds a participant, who sees later events, and on the first join all events if the history is full. In a public
+    /// conversation the participant also sees the public events since their last removal.
     pub(super) fn enter(&mut self, user: &str, role: Role) {
         let joined = self.shown.events.len() as u64 + 1;
         let since = if self.known.insert(user.into()) && self.history_full { 1 } else { joined };
