@@ -147,6 +147,11 @@ reasons! {
     BadFields = 170, "BAD_FIELDS", false, "a custom field is invalid, or there are more than 32, or more than 2 KiB of `fields` and `entities`";
     MentionDenied = 171, "MENTION_DENIED", false, "the app's policy does not allow the user's role to mention everybody";
     GuestReadOnly = 172, "GUEST_READ_ONLY", false, "a guest can only list, show and read public conversations";
+    UnknownFile = 180, "UNKNOWN_FILE", false, "there is no such file, or the caller may not use it";
+    FileIncomplete = 181, "FILE_INCOMPLETE", false, "the upload of the file is not complete";
+    FileTooLarge = 182, "FILE_TOO_LARGE", false, "the file is over the size limit";
+    FileTypeDenied = 183, "FILE_TYPE_DENIED", false, "the app's policy does not allow files of this type";
+    FileRejected = 184, "FILE_REJECTED", false, "the scanner has rejected the file";
 }
 
 impl Reason {

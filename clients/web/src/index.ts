@@ -5,7 +5,7 @@ export { type Button, type Content, contentOf, isLink, messageOf, text } from ".
 export type { Message, Told } from "./core.js";
 export { IndexedDbStore, MemoryStore, type Store } from "./device/store.js";
 export { StentorError } from "./error.js";
-export { Conversations, Messages, Presence, Users } from "./gen/stentor/v1/api_pb.js";
+export { Conversations, Files, Messages, Presence, Users } from "./gen/stentor/v1/api_pb.js";
 export * from "./gen/stentor/v1/client_pb.js";
 export * from "./gen/stentor/v1/event_pb.js";
 export type { Transport } from "./link/link.js";

@@ -58,6 +58,7 @@ pub fn routes(handlers: Handlers, beside: impl FnOnce(Routes) -> Routes) -> Resu
         .add_service(Api::<1>(handlers.clone()))
         .add_service(Api::<2>(handlers.clone()))
         .add_service(Api::<3>(handlers.clone()))
+        .add_service(Api::<4>(handlers.clone()))
         .add_service(Api::<{ SERVICES.len() - 1 }>(handlers))
         .add_service(health)
         .add_service(reflection().build_v1()?)

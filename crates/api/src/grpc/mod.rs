@@ -38,11 +38,12 @@ use crate::{
 };
 
 /// The services that [`Api`] serves. Brokers implement `Admin` themselves, and gateways pass it on.
-pub(crate) const SERVICES: [&str; 5] = [
+pub(crate) const SERVICES: [&str; 6] = [
     "stentor.v1.Conversations",
     "stentor.v1.Messages",
     "stentor.v1.Users",
     "stentor.v1.Presence",
+    "stentor.v1.Files",
     "stentor.v1.Gateways",
 ];
 

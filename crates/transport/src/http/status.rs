@@ -121,15 +121,17 @@ fn code(reason: Reason) -> Code {
         | TooManySubscriptions | TooManyOpenSends | TooManyRevocations | BodyTooLarge | FrameTooLarge | SlowMode
         | TooManyReactions | TooManyPins | TooManyScheduled | TooManyReplies | TooManyLinks | TooManyBlocks
         | TooManySaved | TooManyDeleted | TooManySuspensions | TooManyContacts | TooManyInvitations
-        | TooManyConnections | StorageQuota | DiskFull => Code::ResourceExhausted,
+        | TooManyConnections | StorageQuota | DiskFull | FileTooLarge => Code::ResourceExhausted,
         UnknownConversation | UnknownDevice | UnknownShard | UnknownBroker | UnknownLink | UnknownEvent
-        | UnknownRequest | UnknownInvitation => Code::NotFound,
+        | UnknownRequest | UnknownInvitation | UnknownFile => Code::NotFound,
         NotAParticipant | PermissionDenied | WrongApp | AdminOnly | Banned | Muted | OperatorOnly | UserSuspended
         | NotAContact | GuestReadOnly | MentionDenied => Code::PermissionDenied,
         Unauthenticated | TokenExpired | TokenRevoked => Code::Unauthenticated,
         AlreadyExists | AlreadyParticipant | ClientIdReused => Code::AlreadyExists,
         EmptyBody | BadContentType | BadKind | BadId | Malformed | FirstTryInFuture | BadReaction | BadVote
-        | BadDetails | BadTime | BadEntity | BadProfile | BadFields => Code::InvalidArgument,
+        | BadDetails | BadTime | BadEntity | BadProfile | BadFields | FileTypeDenied | FileRejected => {
+            Code::InvalidArgument
+        }
         CursorBeyondHead | BehindRetention => Code::OutOfRange,
         OutOfOrder | SendNoTaken | DeletionUnderWay => Code::Aborted,
         NotBuilt => Code::Unimplemented,

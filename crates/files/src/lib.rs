@@ -1,0 +1,1 @@
+//! Stores the encrypted bytes of files in a folder or an object store.

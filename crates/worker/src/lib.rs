@@ -1,0 +1,1 @@
+//! Work that runs beside the log: thumbnails and scanning of files.

@@ -1,0 +1,3 @@
+// English texts: sign-in and settings.
+
+export const account = {};

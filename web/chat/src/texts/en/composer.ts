@@ -1,0 +1,3 @@
+// English texts: the composer and the emoji picker.
+
+export const composer = {};

@@ -1,0 +1,3 @@
+// English texts: the menus and settings of messages and conversations.
+
+export const controls = {};

@@ -1,0 +1,14 @@
+// The English catalogue. Its type defines what every other language must provide.
+
+import { account } from "./account.js";
+import { composer } from "./composer.js";
+import { controls } from "./controls.js";
+import { core } from "./core.js";
+import { list } from "./list.js";
+import { media } from "./media.js";
+import { people } from "./people.js";
+import { spaces } from "./spaces.js";
+
+export const en = { account, composer, controls, core, list, media, people, spaces };
+
+export type Catalogue = typeof en;

@@ -1,0 +1,3 @@
+// English texts: files, players, recording, stickers and locations.
+
+export const media = {};

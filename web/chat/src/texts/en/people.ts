@@ -1,0 +1,3 @@
+// English texts: the directory, contacts and profiles.
+
+export const people = {};

@@ -1,0 +1,3 @@
+// English texts: spaces, posts, invitations and moderation.
+
+export const spaces = {};

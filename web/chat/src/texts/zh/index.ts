@@ -1,0 +1,13 @@
+// The catalogue in Simplified Chinese.
+
+import type { Catalogue } from "../en/index.js";
+import { account } from "./account.js";
+import { composer } from "./composer.js";
+import { controls } from "./controls.js";
+import { core } from "./core.js";
+import { list } from "./list.js";
+import { media } from "./media.js";
+import { people } from "./people.js";
+import { spaces } from "./spaces.js";
+
+export const zh: Catalogue = { account, composer, controls, core, list, media, people, spaces };
