@@ -7,6 +7,7 @@ import { read, using } from "../../../shared/storage.js";
 const ACCOUNT = "stentor.account";
 const TOKEN = "stentor.token.";
 const NOTE = "stentor.note.";
+const DATA = "stentor.data.";
 const DEVICE = "stentor.device";
 
 /** This browser's name, for tokens that name no device. */
@@ -55,8 +56,20 @@ export function note(...names: string[]): Note {
   };
 }
 
-/** Of this tab's user: the token and all notes. */
+function dataPrefix(): string {
+  return `${DATA}${JSON.stringify(read("sessionStorage", ACCOUNT) ?? "")}.`;
+}
+
+/** A `localStorage` key of this tab's account. Call it after sign-in, not at import. Sign-out removes all such keys. */
+export function accountKey(...names: string[]): string {
+  return dataPrefix() + JSON.stringify(names);
+}
+
+/** Of this tab's user: the token, all data and all notes. */
 export function forgetUser(): void {
+  using("localStorage", (storage) => {
+    for (const key of Object.keys(storage)) if (key.startsWith(dataPrefix())) storage.removeItem(key);
+  });
   using("localStorage", (storage) => storage.removeItem(read("sessionStorage", ACCOUNT) ?? ""));
   using("sessionStorage", (storage) => {
     for (const key of Object.keys(storage)) if (key.startsWith(NOTE)) storage.removeItem(key);
