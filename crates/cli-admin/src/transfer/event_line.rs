@@ -216,6 +216,7 @@ impl EventLine {
             name => conversation_kind(name)?,
         };
         let header = EventHeader {
+            files: Vec::new(),
             seq: self.seq,
             kind: kind.into(),
             sender: self.sender.into(),
