@@ -40,7 +40,8 @@ async function bySdk(client: JSHandle, call: string, request: JsonObject): Promi
   const method = methods.find(({ parent, name }) => `${parent.name}/${name}` === call);
   if (!method) throw new Error(`the API lacks ${call}`);
   const suffix = method.parent.name === "Presence" ? "Presence" : call === "Conversations/Delete" ? "Conversation" : "";
-  const name = method.localName + suffix;
+  const ofFiles = method.parent.name === "Files" && (method.name === "Copy" ? "File" : "Files");
+  const name = method.localName + (ofFiles || suffix);
   const answer = await client.evaluate(
     (client, { name, asked, conversation }) =>
       (name === "send" ? client.send(conversation, asked) : client[name](asked)).catch(

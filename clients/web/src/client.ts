@@ -5,7 +5,7 @@ import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } fro
 import { checked } from "./calls.js";
 import { messageOf } from "./content.js";
 import { Core } from "./core.js";
-import { Conversations, Messages, Presence, Users } from "./gen/stentor/v1/api_pb.js";
+import { Conversations, Files, Messages, Presence, Users } from "./gen/stentor/v1/api_pb.js";
 import * as pb from "./gen/stentor/v1/client_pb.js";
 import { ConversationKind } from "./gen/stentor/v1/event_pb.js";
 import { readPage } from "./wire/record.js";
@@ -60,6 +60,12 @@ export class Client extends Core {
   readonly readThread = this.#wrap(Messages.method.readThread);
   /** How many participants have received and read events. */
   readonly countReceipts = this.#wrap(Messages.method.countReceipts);
+  /** Describes up to 50 files of a conversation, with their addresses. `FileCache` batches and renews this. */
+  readonly getFiles = this.#wrap(Files.method.get);
+  /** A page of a conversation's files, the newest first. */
+  readonly listFiles = this.#wrap(Files.method.list);
+  /** Copies a file into a conversation as an unsent upload, for forwarding. */
+  readonly copyFile = this.#wrap(Files.method.copy);
   /** Sends a message later. */
   readonly schedule = this.#wrap(Messages.method.schedule);
   /** Takes a scheduled message back. */

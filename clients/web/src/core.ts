@@ -80,6 +80,8 @@ export class Core extends Emitter<Told> {
   readonly #stop = new AbortController();
   #status: Status = { state: "connecting" };
   #identity: Identity | undefined;
+  /** The options, with a source of tokens that checks their identity. */
+  #bound: ClientOptions | undefined;
   #port: Port | undefined;
   /** Commands that wait for the first device. */
   #early: Command[] | undefined = [];
@@ -125,6 +127,13 @@ export class Core extends Emitter<Told> {
   /** Whom the token names, and from the first connection whom the gateway has verified; none until there is a token. */
   get identity(): Identity | undefined {
     return this.#identity;
+  }
+
+  /** For HTTP requests: the base URLs of the given gateways and of the connected one, and a source of tokens. */
+  get endpoint(): { urls: string[]; token(): Promise<string>; http?: ClientOptions["http"] } {
+    const connected = this.#status.state === "online" ? this.#status.url : undefined;
+    const urls = [...new Set(urlsOf(this.options).concat(connected ?? []))];
+    return { urls, token: () => tokenOf(this.#bound ?? this.options), http: this.options.http };
   }
 
   /** The sends of this device that have no answer yet, in their order. */
@@ -256,6 +265,7 @@ export class Core extends Emitter<Told> {
     const options = boundTo(this.#identity, this.options);
     const start = (tell: (notice: Notice) => void): Port => new Device(options, store, tell);
     this.#store = store;
+    this.#bound = options;
     // In a turn of its own: listeners may call back into the device.
     const notice = (notice: Notice): void => queueMicrotask(() => this.#notice(notice));
     this.#port = hasTabs()

@@ -5,6 +5,11 @@ export { type Button, type Content, contentOf, isLink, messageOf, text } from ".
 export type { Message, Told } from "./core.js";
 export { IndexedDbStore, MemoryStore, type Store } from "./device/store.js";
 export { StentorError } from "./error.js";
+export { FileCache, type FileState, withAbsoluteUrls } from "./files/cache.js";
+export type { Http, HttpRequest, HttpResponse } from "./files/http.js";
+export type { TransferOptions } from "./files/transfer.js";
+export { downloadFile, removeUpload, type UploadOptions, uploadFile } from "./files/upload.js";
+export type { File as FileInfo } from "./gen/stentor/v1/api_pb.js";
 export { Conversations, Files, Messages, Presence, Users } from "./gen/stentor/v1/api_pb.js";
 export * from "./gen/stentor/v1/client_pb.js";
 export * from "./gen/stentor/v1/event_pb.js";

@@ -2,6 +2,7 @@
 
 import Socket from "ws";
 import { Client as AnyClient } from "./client.js";
+import { nodeHttp } from "./files/node.js";
 import type { ClientOptions as AnyOptions } from "./options.js";
 import { MAX_FRAME_BYTES } from "./wire/frames.js";
 
@@ -16,6 +17,6 @@ export class Client extends AnyClient {
   constructor({ ca, ...options }: ClientOptions) {
     const webSocket = (url: string): WebSocket =>
       new Socket(url, { ca, maxPayload: 4 * MAX_FRAME_BYTES }) as unknown as WebSocket;
-    super({ webSocket, ...options });
+    super({ webSocket, http: nodeHttp(ca), ...options });
   }
 }

@@ -3,6 +3,7 @@
 import { base64Decode } from "@bufbuild/protobuf/wire";
 import type { Store } from "./device/store.js";
 import { failure } from "./error.js";
+import type { Http } from "./files/http.js";
 import type { Refusal } from "./gen/stentor/v1/event_pb.js";
 import type { Opener, Transport } from "./link/link.js";
 import { webSockets } from "./link/websocket.js";
@@ -31,6 +32,8 @@ export interface ClientOptions {
   store?: Store;
   /** Makes the WebSockets, where the global class does not do. */
   webSocket?: (url: string) => WebSocket;
+  /** Makes the requests for files, where there is no `XMLHttpRequest`. The client for Node has its own. */
+  http?: Http;
 }
 
 export interface Identity {
@@ -42,7 +45,7 @@ export interface Identity {
 export type Status =
   | { state: "connecting" }
   /** `upToDate`: everything that the device has missed has arrived. `identity`: as the gateway has verified it. */
-  | { state: "online"; gateway: string; transport: Transport; upToDate: boolean; identity?: Identity }
+  | { state: "online"; gateway: string; url?: string; transport: Transport; upToDate: boolean; identity?: Identity }
   /** `retryAtMs` is the time of the next attempt, in ms since 1970. */
   | { state: "offline"; cause: string; retryAtMs: number }
   /** For good: by `close`, or since the gateway refuses the session. */

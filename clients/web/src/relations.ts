@@ -50,6 +50,7 @@ export function withoutContent(event: Event): Event {
     content: { case: undefined },
     entities: [],
     fields: {},
+    files: [],
     reactions: [],
     pinned: false,
     poll: undefined,

@@ -200,7 +200,7 @@ export class Driver {
         this.dialer.learn(link.url, output.welcome.gateways);
         const { gateway, app, user, device } = output.welcome;
         const identity = { app, user, device };
-        this.#tell({ state: "online", gateway, transport: link.transport, upToDate: false, identity });
+        this.#tell({ state: "online", gateway, url: link.url, transport: link.transport, upToDate: false, identity });
       } else if (output.type === "upToDate" && this.status.state === "online") {
         this.#tell({ ...this.status, upToDate: true });
       } else if (output.type === "gateways" && link && output.gateways.length) {

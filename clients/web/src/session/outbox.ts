@@ -35,6 +35,8 @@ export const JUDGED: string[] = [
   "FIRST_TRY_IN_FUTURE",
   "WRONG_VERSION",
   "UNKNOWN_EVENT",
+  "UNKNOWN_FILE",
+  "FILE_INCOMPLETE",
   "WRONG_EPOCH",
 ];
 const TOO_OLD = "DEDUP_WINDOW_PASSED";

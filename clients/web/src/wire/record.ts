@@ -85,6 +85,7 @@ function named({ $typeName, $unknown, erased, ...header }: EventHeader, body: Ui
     content: hasContent ? contentOf(contentType, body) : undefined,
     timeMs: header.timeMs || header.stampMs,
     deleted: erased,
+    files: erased ? [] : header.files,
     details: header.relation === Relation.DETAILS ? fromBinary(DetailsSchema, body) : undefined,
     erasure: header.relation === Relation.ERASED ? fromBinary(ErasureSchema, body) : undefined,
     access: OF_ACCESS.includes(header.relation) ? fromBinary(AccessChangeSchema, body) : undefined,
