@@ -1,1 +1,16 @@
-//! Work that runs beside the log: thumbnails and scanning of files.
+//! Work that runs beside the log, inside gateways: the inspection of uploaded files. Brokers decode no pictures and call no
+//! scanner.
+
+#![forbid(unsafe_code)]
+
+mod config;
+mod inspect;
+mod media_type;
+mod picture;
+mod scanner;
+#[cfg(test)]
+mod tests;
+
+pub use config::{BadWorkerConfig, ScannerConfig, WorkerConfig};
+pub use inspect::{BY_CONTENT, Content, Inspected, Worker};
+pub use picture::{Preview, thumbnail_type};

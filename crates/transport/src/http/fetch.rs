@@ -105,7 +105,7 @@ pub async fn https(url: &str, ca: Option<&Path>, max_bytes: usize) -> Result<Vec
     }
 }
 
-fn trusting(ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
+pub(crate) fn trusting(ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let mut roots = RootCertStore::empty();
     match ca {
         None => drop(roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs)),
@@ -119,6 +119,10 @@ fn trusting(ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     if roots.is_empty() {
         return Err(TlsError::NoAuthority);
     }
+    with_roots(roots)
+}
+
+pub(crate) fn with_roots(roots: RootCertStore) -> Result<ClientConfig, TlsError> {
     let builder = ClientConfig::builder_with_provider(tls::provider()).with_safe_default_protocol_versions();
     Ok(builder.map_err(TlsError::Provider)?.with_root_certificates(roots).with_no_client_auth())
 }

@@ -10,6 +10,7 @@ cfg_if::cfg_if! {
         pub mod connect;
         mod connection;
         pub mod fetch;
+        pub mod hook;
         pub mod grpc;
         pub mod origins;
         pub mod plain;
