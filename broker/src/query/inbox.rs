@@ -89,16 +89,17 @@ async fn read_cursors(
     Ok(cursors)
 }
 
-/// The whole views of these conversations.
+/// These conversations with their whole views.
 async fn views(cx: Context<'_>, user: &Entity, ids: &[String]) -> Result<InboxListResponse, NotRead> {
     check_ids(ids.iter())?;
-    let keys = ids.iter().flat_map(|id| [user::conversation_key(user, id), user::draft_key(user, id)]).collect();
-    let rows = cx.hosted.reader.rows(keys).await?;
-    let conversations = ids.iter().zip(rows.chunks(2)).filter_map(|(id, rows)| {
-        let [Some(Row::UserConversation(listed)), draft] = rows else { return None };
+    let keys_of = |id: &String| [user::conversation_key(user, id), user::draft_key(user, id), user::read_key(user, id)];
+    let rows = cx.hosted.reader.rows(ids.iter().flat_map(keys_of).collect()).await?;
+    let conversations = ids.iter().zip(rows.chunks(3)).filter_map(|(id, rows)| {
+        let [Some(Row::UserConversation(listed)), draft, cursor] = rows else { return None };
+        let read = if let Some(Row::Cursor(cursor)) = cursor { cursor.seq } else { 0 };
         let draft = if let Some(Row::Draft(draft)) = draft { draft.text.clone() } else { String::new() };
         let view = listed.view.as_ref().map(|view| set_view::shown(view, draft, cx.now.0));
-        Some(InboxListed { conversation: id.clone(), view, ..InboxListed::default() })
+        Some(InboxListed { conversation: id.clone(), read, joined_ms: listed.joined_ms, view })
     });
     Ok(InboxListResponse { conversations: conversations.collect(), next: String::new() })
 }
@@ -187,10 +188,14 @@ impl Query for InboxEntryRequest {
 
     async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
         // A cursor at the head skips the count, and with it the mentions.
-        let known = self.unread.filter(|&unread| unread == 0 || !caller.view.has_mentions());
-        let shown =
-            listed(cx, &self.conversation, if known.is_some() { caller.view.head().0 } else { self.read }).await?;
-        let conversation = Conversation { read: self.read, unread: known.unwrap_or(shown.unread), ..shown };
+        let (head, read) = (caller.view.head().0, self.read.max(caller.view.sent_seq().0));
+        let mut known = self.unread.filter(|&unread| head == self.head && (unread == 0 || !caller.view.has_mentions()));
+        let mut shown = listed(cx, &self.conversation, if known.is_some() { head } else { read }).await?;
+        // Clients add the events after `head` to the count, so it must cover all events up to there.
+        if known.take_if(|_| shown.head != head).is_some() {
+            shown = listed(cx, &self.conversation, read).await?;
+        }
+        let conversation = Conversation { read, unread: known.unwrap_or(shown.unread), ..shown };
         let last_message = match self.with_last_message {
             true => Some(filtered::last_message(cx, &self.conversation, conversation.last_message_seq).await?),
             false => None,

@@ -55,11 +55,13 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         "Users/MoveCursors" | "Messages/ReadThread" => read,
         // Drafts are saved while the user types.
         "Users/SetView" => read.and(Meter::SendBytes, bytes),
-        "Conversations/List"
-        | "Conversations/ListPublic"
-        | "Users/ListInvitations"
-        | "Conversations/Inbox"
-        | "Users/CountUnread" => Cost::of(Meter::Calls, WIDE_READ),
+        "Conversations/Inbox" => match count::<conversations::Inbox>(call, |request| request.conversations.len()) {
+            0 => Cost::of(Meter::Calls, WIDE_READ),
+            named => Cost::of(Meter::Calls, named.min(WIDE_READ)),
+        },
+        "Conversations/List" | "Conversations/ListPublic" | "Users/ListInvitations" | "Users/CountUnread" => {
+            Cost::of(Meter::Calls, WIDE_READ)
+        }
         _ if is_write(path) => writes(1),
         _ => read,
     }

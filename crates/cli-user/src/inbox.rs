@@ -49,7 +49,12 @@ pub(crate) async fn run(args: InboxArgs, output: Output) -> Result<(), Failure> 
     let total = loop {
         let limit = args.limit.saturating_sub(entries.len() as u32);
         let page = api
-            .call::<conversations::Inbox>(InboxRequest { after, limit, archived: args.archived, requests: false })
+            .call::<conversations::Inbox>(InboxRequest {
+                after,
+                limit,
+                archived: args.archived,
+                ..InboxRequest::default()
+            })
             .await?;
         entries.extend(page.entries);
         if page.next.is_empty() || entries.len() >= args.limit as usize {

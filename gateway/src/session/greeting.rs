@@ -118,6 +118,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     session.frame_bytes = frames::longest(&hello, core.config.limits.max_frame_bytes);
     session.with_deleted = hello.with_deleted;
     session.with_erasures = hello.with_erasures;
+    session.with_read_moves = hello.with_read_positions;
     session.appear(status);
     if is_limited {
         session.watch_sign_in();

@@ -76,7 +76,7 @@ struct Session {
     with_deleted: bool,
     /// It takes the notices of erased and expired events.
     with_erasures: bool,
-    /// It takes the moves of the user's read cursors. Devices do not: for them the frame is an acknowledgement.
+    /// It takes the moves of the user's read cursors. Only on request: the same frame acknowledges a device's own moves.
     with_read_moves: bool,
     server: Server,
     credit: Credit,

@@ -21,7 +21,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, conversations::is_gone};
+use super::{Handlers, conversation_id, conversations::is_gone};
 use crate::event;
 
 /// Queries that one call has in flight.
@@ -55,6 +55,17 @@ impl Ranked {
         self.view.as_ref().filter(|view| view.request).map_or(!requests, |view| requests && !view.declined)
     }
 
+    fn is_unread(&self) -> bool {
+        self.activity.unread > 0 || self.view.as_ref().is_some_and(|view| view.unread)
+    }
+
+    fn passes(&self, filters: &InboxRequest) -> bool {
+        self.is_in(filters.requests)
+            && self.is_archived() == filters.archived
+            && (!filters.unread || self.is_unread())
+            && (!filters.favourites || self.view.as_ref().is_some_and(|view| view.favourite > 0))
+    }
+
     fn counts_in_total(&self) -> bool {
         self.view.as_ref().is_none_or(|view| !view.archived && !view.muted && !view.request)
     }
@@ -71,13 +82,10 @@ impl Handlers {
         let after = parse_cursor(&request.after)?;
         let limit = if request.limit == 0 { limits::INBOX_PAGE } else { request.limit.min(limits::LIST_PAGE) } as usize;
         let claims = &Claims { admin: false, ..claims.clone() };
-        let mut all = self.ranked(claims).await?;
+        let is_named = !request.conversations.is_empty();
+        let mut all = if is_named { self.named(claims, &request).await? } else { self.ranked(claims).await? };
         // The wanted conversations come first, each group in the order of the inbox.
-        let is_wanted = |it: &Ranked| {
-            it.is_in(request.requests)
-                && it.is_archived() == request.archived
-                && after.is_none_or(|after| it.order() > after)
-        };
+        let is_wanted = |it: &Ranked| (is_named || it.passes(&request)) && after.is_none_or(|after| it.order() > after);
         let wanted = all.iter().filter(|it| is_wanted(it)).count();
         all.sort_by_cached_key(|it| !is_wanted(it));
         let count = wanted.min(limit);
@@ -93,7 +101,7 @@ impl Handlers {
         }
         let kept = fit(&mut page, max_bytes.saturating_sub(TRAILER_BYTES));
         let next = all[..kept].last().filter(|_| kept < wanted).map(Ranked::cursor).unwrap_or_default();
-        let unread = Some(self.total(claims, all).await?);
+        let unread = if is_named { None } else { Some(self.total(claims, all).await?) };
         Ok(InboxResponse { entries: page.into_iter().take(kept).flatten().collect(), next, unread })
     }
 
@@ -105,21 +113,48 @@ impl Handlers {
 
     /// All conversations of the caller that are not hidden, in the order of the inbox. It fails if one shard does.
     async fn ranked(&self, claims: &Claims) -> Result<Vec<Ranked>, Refusal> {
-        let (mut by_shard, mut request) =
-            (BTreeMap::<ShardId, Vec<Vec<InboxListed>>>::new(), InboxListRequest::default());
+        let (mut listed, mut request) = (Vec::new(), InboxListRequest::default());
         loop {
             let page = self.query::<List>(claims, claims.user.as_str(), &request).await?;
-            for listed in page.conversations {
-                let batches = by_shard.entry(self.shard_of(&claims.app, &listed.conversation)?).or_default();
-                match batches.last_mut().filter(|batch| batch.len() < Activity::CONVERSATIONS) {
-                    Some(batch) => batch.push(listed),
-                    None => batches.push(vec![listed]),
-                }
-            }
+            listed.extend(page.conversations);
             if page.next <= request.after {
                 break;
             }
             request.after = page.next;
+        }
+        let mut all = self.rank(claims, listed).await?;
+        all.retain(|it| !is_hidden(it.view.as_ref(), it.activity.last_message_seq));
+        Ok(all)
+    }
+
+    /// The conversations that a request names, without reading the caller's other ones.
+    async fn named(&self, claims: &Claims, request: &InboxRequest) -> Result<Vec<Ranked>, Refusal> {
+        let ids = &request.conversations;
+        Reason::Malformed.at_most("conversations", ids.len(), limits::LIST_PAGE as usize, "entries")?;
+        if request.requests || request.archived || request.unread || request.favourites {
+            return Err(Reason::Malformed.with("`conversations` cannot be combined with a filter"));
+        }
+        // A new conversation may not have reached the caller's list yet.
+        let mut listed = BTreeMap::new();
+        for id in ids {
+            conversation_id(id)?;
+            listed.insert(id.clone(), InboxListed { conversation: id.clone(), ..InboxListed::default() });
+        }
+        let request = InboxListRequest { only: ids.clone(), after: String::new() };
+        let found = self.query::<List>(claims, claims.user.as_str(), &request).await?.conversations;
+        listed.extend(found.into_iter().map(|it| (it.conversation.clone(), it)));
+        self.rank(claims, listed.into_values().collect()).await
+    }
+
+    /// Those of these conversations that the caller is in, in the order of the inbox.
+    async fn rank(&self, claims: &Claims, conversations: Vec<InboxListed>) -> Result<Vec<Ranked>, Refusal> {
+        let mut by_shard = BTreeMap::<ShardId, Vec<Vec<InboxListed>>>::new();
+        for listed in conversations {
+            let batches = by_shard.entry(self.shard_of(&claims.app, &listed.conversation)?).or_default();
+            match batches.last_mut().filter(|batch| batch.len() < Activity::CONVERSATIONS) {
+                Some(batch) => batch.push(listed),
+                None => batches.push(vec![listed]),
+            }
         }
         let queries: Vec<_> = by_shard.into_values().flatten().map(|batch| self.activities(claims, batch)).collect();
         let mut all: Vec<Ranked> = stream::iter(queries).buffer_unordered(QUERIES_AT_ONCE).try_concat().await?;
@@ -135,9 +170,7 @@ impl Handlers {
         let activities = self.query::<Activity>(claims, &first.conversation, &request).await?.activities;
         let all = request.conversations.into_iter().zip(views).zip(activities);
         let all = all.map(|((listed, view), activity)| Ranked { id: listed.conversation, view, activity });
-        Ok(all
-            .filter(|it| it.activity.is_participant && !is_hidden(it.view.as_ref(), it.activity.last_message_seq))
-            .collect())
+        Ok(all.filter(|it| it.activity.is_participant).collect())
     }
 
     /// Describes these conversations; `None` for one that the caller has lost since.
@@ -158,7 +191,8 @@ impl Handlers {
         with_last_message: bool,
     ) -> Result<Option<InboxEntryResponse>, Refusal> {
         let unread = (!activity.is_lower_bound).then_some(activity.unread);
-        let request = InboxEntryRequest { conversation: id.clone(), read: activity.read, unread, with_last_message };
+        let (read, head) = (activity.read, activity.head);
+        let request = InboxEntryRequest { conversation: id.clone(), read, unread, with_last_message, head };
         match self.query::<Entry>(claims, id, &request).await {
             Err(refusal) if is_gone(&refusal) => Ok(None),
             described => described.map(Some),
@@ -198,10 +232,9 @@ impl Handlers {
         let open = all.iter().take(limits::INBOX_RECOUNTS).filter(|it| it.activity.is_lower_bound).count();
         let described = self.entries(claims, &all[..open], false).await?;
         all.iter_mut().zip(described).for_each(|(listed, described)| settle(listed, described.as_ref()));
-        let is_unread = |it: &&Ranked| it.activity.unread > 0 || it.view.as_ref().is_some_and(|view| view.unread);
         Ok(UnreadTotal {
             requests,
-            conversations: all.iter().filter(is_unread).count() as u32,
+            conversations: all.iter().filter(|it| it.is_unread()).count() as u32,
             messages: all.iter().map(|it| it.activity.unread).sum(),
             more_messages: all.iter().any(|it| it.activity.is_lower_bound),
         })

@@ -91,6 +91,7 @@ async fn the_inbox_and_streams_follow_what_users_do() {
     }
     Box::pin(order_previews_and_counts(&nodes)).await;
     Box::pin(muted_archived_and_hidden(&nodes)).await;
+    Box::pin(filters_and_named_conversations(&nodes)).await;
     Box::pin(a_late_joiner_gets_nothing_earlier(&nodes)).await;
     Box::pin(imported_and_copied_conversations(&nodes)).await;
     Box::pin(a_large_channel_leaves_every_list(&nodes)).await;
@@ -163,6 +164,32 @@ async fn muted_archived_and_hidden(nodes: &Nodes) {
     assert_eq!(cem.call("Conversations/Delete", &request).await.unwrap_err(), "PERMISSION_DENIED");
     for call in ["Conversations/Delete", "Conversations/Clear", "Messages/DeleteForMe", "Messages/Signal"] {
         assert_eq!(stranger.call(call, &request).await.unwrap_err(), "UNKNOWN_CONVERSATION", "{call}");
+    }
+}
+
+async fn filters_and_named_conversations(nodes: &Nodes) {
+    let (fay, gil) = (nodes.user("fay"), nodes.user("gil"));
+    for id in ["f1", "f2", "f3"] {
+        gil.create(id, &["fay"]).await;
+        gil.send(id, "hi").await;
+    }
+    gil.create("f4", &[]).await;
+    fay.shows("f3:hi:1 f2:hi:1 f1:hi:1", (3, 3)).await;
+    fay.call("Users/MoveCursors", &json!({ "read": [{ "conversation": "f2", "seq": 3 }] })).await.unwrap();
+    fay.at("f1", "Users/SetView", json!({ "favourite": 1 })).await;
+    assert_eq!(summary(&fay.inbox(json!({ "unread": true })).await), "f3:hi:1 f1:hi:1");
+    assert_eq!(summary(&fay.inbox(json!({ "favourites": true })).await), "f1:hi:1");
+
+    fay.at("f3", "Users/SetView", json!({ "archived": true })).await;
+    let named = fay.inbox(json!({ "conversations": ["f2", "f3", "f3", "f4", "absent"] })).await;
+    assert_eq!((summary(&named).as_str(), &named["unread"]), ("f3:hi:1 f2:hi:0", &Value::Null));
+    assert_eq!(named["entries"][0]["conversation"]["view"]["archived"], true);
+    for (request, reason) in [
+        (json!({ "conversations": ["f1"], "unread": true }), "MALFORMED"),
+        (json!({ "conversations": vec!["f1"; 101] }), "MALFORMED"),
+        (json!({ "conversations": [""] }), "BAD_ID"),
+    ] {
+        assert_eq!(fay.call("Conversations/Inbox", &request).await.unwrap_err(), reason);
     }
 }
 

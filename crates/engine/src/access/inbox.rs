@@ -104,6 +104,7 @@ impl View {
         let own = own.filter(|&&seq| count(seq, seq) > 0 && !parts.iter().any(|it| (it.from..=it.to).contains(&seq)));
         ConversationActivity {
             is_participant: true,
+            head: self.head().0,
             time_ms: match (last_message_seq, joined_ms) {
                 (1.., _) => head.last_ms,
                 (0, 0) => head.created_ms,
