@@ -64,6 +64,7 @@ impl Access for Inviter {
 
 /// Any user of the app, with their rights in a conversation that exists.
 pub(super) struct Standing {
+    conceal_subscribers: bool,
     entity: Entity,
     pub(super) rights: Rights,
     kind: ConversationKind,
@@ -101,7 +102,8 @@ impl Standing {
         let participant = if let Some(Row::Participant(row)) = participant { Some(row) } else { None };
         let access = if let Some(Row::Access(row)) = access { Some(row) } else { None };
         let banned_until_ms = if let Some(Row::Ban(row)) = ban { row.until_ms } else { 0 };
-        Ok(Self { rights: Rights::new(head, participant, access, admin), kind: head.kind(), entity, banned_until_ms })
+        let (rights, conceal_subscribers) = (Rights::new(head, participant, access, admin), head.conceal_subscribers);
+        Ok(Self { rights, kind: head.kind(), conceal_subscribers, entity, banned_until_ms })
     }
 
     pub(super) fn check_manager(&self, cx: Context<'_>) -> Result<(), NotRead> {
@@ -110,7 +112,8 @@ impl Standing {
     }
 
     pub(super) fn check_listing(&self, cx: Context<'_>) -> Result<(), NotRead> {
-        check_listing(sight::conceals(self.kind, self.rights.role(), cx.list_subscribers))
+        let needed = sight::listing_role(cx.list_subscribers, self.conceal_subscribers);
+        check_listing(sight::conceals(self.kind, self.rights.role(), needed))
     }
 }
 

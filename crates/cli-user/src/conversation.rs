@@ -109,7 +109,7 @@ fn with_setup(mut request: CreateRequest, setup: SetupArgs) -> CreateRequest {
     request.participants.extend(setup.owners);
     request.details = setup.title.map(|title| v1::Details { title: Some(title), ..Default::default() });
     request.permissions = setup.public.then(|| v1::Permissions { public: Some(true), ..Default::default() });
-    CreateRequest { without_caller: setup.without_caller, ..request }
+    CreateRequest { without_caller: setup.without_caller, conceal_subscribers: setup.conceal_subscribers, ..request }
 }
 
 fn participant_request(conversation: &str, user: &str, role: Option<Role>) -> Result<ParticipantRequest, Failure> {

@@ -217,6 +217,7 @@ impl View {
             role: self.role().unwrap_or(Role::Unspecified) as i32,
             since_seq: self.stays().last().map_or(0, |s| s.from),
             ownerless: crate::conversation::guard::is_ownerless(&self.conversation),
+            conceal_subscribers: self.conversation.conceal_subscribers,
             request_pending: self.participant.as_ref().is_some_and(|row| row.request != 0),
             ..v1::Conversation::default()
         })

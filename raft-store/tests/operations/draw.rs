@@ -242,6 +242,7 @@ impl Draw {
         let permissions = Permissions { invite: Some(Role::Writer.into()), public, ..Permissions::default() };
         CreateSetup {
             without_actor,
+            conceal_subscribers: false,
             roles: [(text(&participants[0]), i32::from(role))].into(),
             details: (self.below(2) == 0).then_some(details),
             permissions: (self.below(3) > 0).then_some(permissions),

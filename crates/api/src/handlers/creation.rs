@@ -31,6 +31,7 @@ impl Handlers {
         }
         let setup = CreateSetup {
             without_actor: request.without_caller,
+            conceal_subscribers: request.conceal_subscribers,
             roles: request.roles.clone(),
             details: request.details.clone().filter(|details| *details != Details::default()),
             permissions: request.permissions.filter(|permissions| *permissions != Permissions::default()),

@@ -106,7 +106,8 @@ impl Handlers {
         if !claims.admin {
             let show = ShowRequest { conversation: id.to_string(), linearizable: false };
             let shown = self.describe(claims, show, None).await?;
-            if sight::conceals(shown.kind(), Some(shown.role()), self.list_subscribers(&claims.app)) {
+            let needed = sight::listing_role(self.list_subscribers(&claims.app), shown.conceal_subscribers);
+            if sight::conceals(shown.kind(), Some(shown.role()), needed) {
                 return Err(sight::concealed());
             }
             if shown.participants as usize > MOST_USERS {

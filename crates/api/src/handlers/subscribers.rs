@@ -1,4 +1,4 @@
-//! The policy `list_subscribers` for writes and presence: their refusals would tell who is in a channel.
+//! Concealed subscribers for writes and presence: their refusals would tell who is in a channel.
 
 use stentor_engine::access::sight::{self, Sight};
 use stentor_proto::{
@@ -31,7 +31,7 @@ impl Handlers {
             _ => return Ok(()),
         };
         let needed = self.list_subscribers(app);
-        let actor = actor.as_ref().filter(|actor| needed > Role::Reader && !actor.admin && actor.user != subject);
+        let actor = actor.as_ref().filter(|actor| !actor.admin && actor.user != subject);
         let Some(actor) = actor else { return Ok(()) };
         let heads = Heads {
             shard: self.shard_of(app, conversation.as_str())?.0,

@@ -355,7 +355,8 @@ fn identity(about: &About) -> Result<(ConversationId, ConversationRow), String> 
         return Err("a direct conversation, and no other, has the id `direct/USER/USER`".into());
     }
     let (history_full, created_ms) = (about.history_full.unwrap_or_default(), about.created_ms.unwrap_or_default());
-    Ok((id, ConversationRow { kind: kind.into(), history_full, created_ms, ..ConversationRow::default() }))
+    let (kind, conceal_subscribers) = (kind.into(), about.conceal_subscribers);
+    Ok((id, ConversationRow { kind, history_full, conceal_subscribers, created_ms, ..ConversationRow::default() }))
 }
 
 fn are_in_order(stays: &[Stay]) -> bool {

@@ -43,6 +43,8 @@ pub(super) struct About {
     /// Not known to a user who exports what he may read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) history_full: Option<bool>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) conceal_subscribers: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) created_ms: Option<u64>,
     #[serde(default)]

@@ -88,6 +88,7 @@ impl Listing {
             id: id.clone(),
             kind: short(row.kind().as_str_name(), "CONVERSATION_KIND_"),
             history_full: Some(row.history_full),
+            conceal_subscribers: row.conceal_subscribers,
             created_ms: Some(row.created_ms),
             participants: Vec::new(),
         };

@@ -130,6 +130,9 @@ pub struct SetupArgs {
     /// Any user of the app can find, read and join it
     #[arg(long)]
     pub(crate) public: bool,
+    /// Only the admins and owners of this channel learn who is in it
+    #[arg(long)]
+    pub(crate) conceal_subscribers: bool,
     /// Create it with an admin token, without joining it; needs --owner, or two participants if it is direct
     #[arg(long)]
     pub(crate) without_caller: bool,

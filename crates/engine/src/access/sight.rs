@@ -18,7 +18,8 @@ const INVITES: u64 = 1 << 56;
 const INVITES_UNKNOWN: u64 = 1 << 57;
 const IS_CHANNEL: u64 = 1 << 58;
 const IS_UNKNOWN: u64 = 1 << 59;
-const IS_OUTSIDER: u64 = 1 << 60;
+/// The participants are hidden whatever the policy says: from an outsider, or by the channel's own setting.
+const IS_CONCEALED: u64 = 1 << 60;
 /// The role in a channel is stored from this bit up.
 const ROLE_SHIFT: u32 = 61;
 
@@ -80,9 +81,9 @@ impl Sight {
         self.has(IS_CHANNEL | IS_UNKNOWN)
     }
 
-    /// Whether the participants are hidden from this reader: by the policy `list_subscribers`, or as from any outsider.
+    /// Whether the participants are hidden from this reader: by the policy `list_subscribers`, or regardless of it.
     pub fn conceals(self, list_subscribers: Role) -> bool {
-        self.has(IS_OUTSIDER) || self.may_be_channel() && self.bits() >> ROLE_SHIFT < list_subscribers as u64
+        self.has(IS_CONCEALED) || self.may_be_channel() && self.bits() >> ROLE_SHIFT < list_subscribers as u64
     }
 }
 
@@ -91,9 +92,15 @@ pub fn conceals(kind: ConversationKind, role: Option<Role>, list_subscribers: Ro
     kind == ConversationKind::Channel && role.unwrap_or(Role::Unspecified) < list_subscribers
 }
 
+/// The minimum role to learn who is in a channel: the policy's, and at least admin with the channel's `conceal_subscribers`.
+pub fn listing_role(list_subscribers: Role, conceal_subscribers: bool) -> Role {
+    if conceal_subscribers { list_subscribers.max(Role::Admin) } else { list_subscribers }
+}
+
 /// The refusal of a call that would name those participants.
 pub fn concealed() -> Refusal {
-    Reason::PermissionDenied.with("the app's `listSubscribers` hides the participants of this channel from your role")
+    Reason::PermissionDenied
+        .with("`listSubscribers` or `concealSubscribers` hides the participants of this channel from your role")
 }
 
 /// Whether a conversation must look to a user as if it did not exist: a direct one that is not theirs.
@@ -109,7 +116,7 @@ impl View {
         // A mute ends without an event.
         let was_muted = rights.mute(StampMs(0)).0;
         for (is_set, flag) in [
-            (self.is_outsider(), IS_OUTSIDER),
+            (self.is_outsider() || self.conceals(Role::Unspecified), IS_CONCEALED),
             (self.stays().len() > 1, HAS_EARLIER_STAYS),
             (rights.role() >= Some(Role::Admin), MANAGES),
             (rights.role() >= Some(rights.needed(Permission::Invite)), INVITES),
@@ -140,7 +147,8 @@ impl View {
 
     /// See [`conceals`]. An admin token is exempt.
     pub fn conceals(&self, list_subscribers: Role) -> bool {
-        !self.admin && conceals(self.conversation.kind(), self.role(), list_subscribers)
+        let needed = listing_role(list_subscribers, self.conversation.conceal_subscribers);
+        !self.admin && conceals(self.conversation.kind(), self.role(), needed)
     }
 
     /// See [`is_foreign_direct`].

@@ -20,6 +20,7 @@ async fn nothing_reveals_what_the_caller_may_not_read() {
         Box::pin(links_applicants_and_bans_are_for_admins(&nodes)).await;
         Box::pin(a_ban_reaches_a_backend_and_leaves_no_time_in_lists(&nodes)).await;
         Box::pin(a_direct_conversation_of_others_looks_absent(&nodes)).await;
+        Box::pin(a_channel_conceals_its_subscribers(&nodes)).await;
         Box::pin(subscribers_are_concealed(&nodes)).await;
     };
     tokio::join!(checks, Box::pin(a_presence_watch_learns_of_a_newcomer(&nodes)));
@@ -195,6 +196,30 @@ async fn a_direct_conversation_of_others_looks_absent(nodes: &Nodes) {
             break assert_eq!(refusal.reason, "UNKNOWN_CONVERSATION");
         }
     }
+}
+
+async fn a_channel_conceals_its_subscribers(nodes: &Nodes) {
+    let (ann, bob, carol) = (nodes.user("ann"), nodes.user("bob"), nodes.user("carol"));
+    let request = |kind: &str| json!({ "conversation": "diary", "kind": kind, "participants": ["bob", "carol"], "concealSubscribers": true });
+    assert_eq!(ann.refusal("Conversations/Create", request("CONVERSATION_KIND_GROUP")).await, "BAD_KIND");
+    ann.ok("Conversations/Create", request("CONVERSATION_KIND_CHANNEL")).await;
+    ann.send("diary", "today").await;
+    let (id, denied) = (json!({ "conversation": "diary" }), Some("PERMISSION_DENIED"));
+    bob.until("Conversations/ListParticipants", id.clone(), denied).await;
+    let mut live = Live::of(&bob, "diary", false).await;
+    ok(&carol, "Messages/React", "diary", json!({ "seq": 4, "reaction": "+" })).await;
+    assert_eq!(bob.refusal("Presence/Get", json!({ "conversations": ["diary"] })).await, "PERMISSION_DENIED");
+    let reactions = json!({ "conversation": "diary", "seq": 4 });
+    assert_eq!(bob.refusal("Messages/ListReactions", reactions).await, "PERMISSION_DENIED");
+    for call in ["Conversations/RemoveParticipant", "Conversations/AddParticipant"] {
+        let of = |user: &str| bob.call(call, json!({ "conversation": "diary", "user": user }));
+        assert_eq!(format!("{:?}", of("carol").await), format!("{:?}", of("nobody").await), "{call}");
+    }
+    assert_eq!(ann.ok("Conversations/ListParticipants", id).await["participants"][2]["user"], "carol");
+    ok(&carol, "Conversations/RemoveParticipant", "diary", json!({ "user": "carol" })).await;
+    ann.send("diary", "end").await;
+    let got = format!("{:?} {}", live.before("end").await, ok(&bob, "Messages/History", "diary", json!({})).await);
+    assert!(!got.contains("carol"), "{got}");
 }
 
 async fn subscribers_are_concealed(nodes: &Nodes) {

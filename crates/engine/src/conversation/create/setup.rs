@@ -46,6 +46,9 @@ pub(super) fn check(create: &Create, actor: &Actor, rules: &Rules) -> Result<(),
     }
     setup.details.as_ref().map_or(Ok(()), change_details::check_details)?;
     setup.permissions.as_ref().map_or(Ok(()), check_permissions)?;
+    if setup.conceal_subscribers && create.kind() != ConversationKind::Channel {
+        return Err(Reason::BadKind.with("`concealSubscribers` needs the `kind` CONVERSATION_KIND_CHANNEL"));
+    }
     if create.kind() == ConversationKind::Direct {
         return check_direct(setup, actor);
     }
@@ -84,6 +87,7 @@ pub(super) fn write<R: Rows>(
     (actor, setup): (&Actor, &CreateSetup),
     head: &mut ConversationRow,
 ) {
+    head.conceal_subscribers = setup.conceal_subscribers;
     if let Some(asked) = &setup.details {
         let mut details = Details::default();
         change_details::change(&mut details, asked);
