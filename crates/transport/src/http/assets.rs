@@ -21,8 +21,9 @@ use twox_hash::XxHash3_64;
 use crate::origins::Origins;
 
 /// Up to the places that a page may connect to besides its own.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; worker-src 'self'; \
-    base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; connect-src 'self'";
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; \
+    media-src 'self' blob:; worker-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
+    require-trusted-types-for 'script'; connect-src 'self'";
 
 /// A file. One that is called `index.html` is also its folder's page.
 #[derive(Debug, Clone, Copy)]
