@@ -13,8 +13,9 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::{
     Client, ClientError, CursorStore, From, MemoryCursors,
-    dial::{self, Dialer},
+    dial::{self, Dialer, Known},
     driver::Driver,
+    files::Transfers,
     shared::{Command, OnFailure, Shared},
     token::TokenSource,
 };
@@ -36,6 +37,7 @@ pub struct Builder {
     window: usize,
     connect_timeout: Duration,
     request_timeout: Duration,
+    transfer_timeout: Duration,
     config: Config,
     on_failure: Option<OnFailure>,
     host: Host,
@@ -64,6 +66,7 @@ impl Builder {
             window: 256,
             connect_timeout: Duration::from_secs(30),
             request_timeout: Duration::from_secs(15),
+            transfer_timeout: Duration::from_secs(60),
             // Moves are gathered before the session sees them.
             config: Config { agent, cursor_interval_ms: 0, ..Config::default() },
             on_failure: None,
@@ -184,30 +187,48 @@ impl Builder {
         self
     }
 
+    /// Sets how long an upload or a download is retried without progress. The default is 60 s.
+    pub fn transfer_timeout(mut self, timeout: Duration) -> Self {
+        self.transfer_timeout = timeout;
+        self
+    }
+
     /// Replaces the real network, clock and randomness, for simulations.
     pub fn host(mut self, host: Host) -> Self {
         self.host = host;
         self
     }
 
-    /// Connects and returns when a gateway has accepted the session. It fails without waiting for the timeout if no gateway
-    /// has a trusted certificate. The client's task is spawned on the current tokio runtime, which needs timers and IO.
-    pub async fn connect(self) -> Result<Client, ClientError> {
+    /// Checks the addresses and loads the trusted authorities.
+    fn check(&self) -> Result<ClientTls, ClientError> {
         // One that can be dialled is enough, as it is when the others are down.
         match self.gateways.iter().map(|gateway| dial::address(gateway)).reduce(|any, next| any.or(next)) {
             Some(Ok(_)) => {}
             Some(Err(bad)) => return Err(ClientError::Config(bad.to_string())),
             None => return Err(ClientError::Config("no gateway was given".into())),
         }
-        let tls = match (self.tls, self.ca) {
-            (Some(tls), _) => tls,
-            (None, Some(ca)) => ClientTls::public(&ca).map_err(|e| ClientError::Config(e.to_string()))?,
-            (None, None) => ClientTls::system().map_err(|e| ClientError::Config(e.to_string()))?,
-        };
+        match (&self.tls, &self.ca) {
+            (Some(tls), _) => Ok(tls.clone()),
+            (None, Some(ca)) => ClientTls::public(ca).map_err(|e| ClientError::Config(e.to_string())),
+            (None, None) => ClientTls::system().map_err(|e| ClientError::Config(e.to_string())),
+        }
+    }
+
+    /// Prepares uploads and downloads without a session, for a backend. A device uses [`Client::transfers`].
+    pub fn transfers(self) -> Result<Transfers, ClientError> {
+        let tls = self.check()?;
+        Ok(Transfers::new(Known::new(self.gateways.into()), tls, self.token, self.host, self.transfer_timeout))
+    }
+
+    /// Connects and returns when a gateway has accepted the session. It fails without waiting for the timeout if no gateway
+    /// has a trusted certificate. The client's task is spawned on the current tokio runtime, which needs timers and IO.
+    pub async fn connect(self) -> Result<Client, ClientError> {
+        let tls = self.check()?;
         let shared = Arc::new(Shared::new(self.config.credit_bytes, self.host.clone(), self.on_failure));
         let (commands, receiver) = mpsc::channel::<Command>(COMMANDS);
         let (first, welcomed) = oneshot::channel();
-        let dialer = Dialer::new(self.gateways, tls, self.host);
+        let dialer = Dialer::new(self.gateways, tls.clone(), self.host.clone());
+        let transfers = Transfers::new(dialer.known(), tls, self.token.clone(), self.host, self.transfer_timeout);
         let mut driver =
             Driver::new(self.config, dialer, self.token, self.cursors, Arc::clone(&shared), receiver, first);
         for (conversation, from) in &self.streams {
@@ -231,6 +252,7 @@ impl Builder {
             window: Arc::new(Semaphore::new(self.window)),
             window_sends: self.window as u32,
             request_timeout: self.request_timeout,
+            transfers,
         })
     }
 }

@@ -28,6 +28,7 @@ pub struct Client {
     pub(crate) window: Arc<Semaphore>,
     pub(crate) window_sends: u32,
     pub(crate) request_timeout: Duration,
+    pub(crate) transfers: crate::files::Transfers,
 }
 
 /// The future result of a pipelined send. Dropping it does not cancel the send.
@@ -73,7 +74,7 @@ impl Client {
         self.send_with_extras(conversation, message, options, crate::Extras::default()).await
     }
 
-    /// Like [`Client::send_with`], with custom fields, or as a silent or a system message.
+    /// Like [`Client::send_with`], with custom fields or files, or as a silent or a system message.
     pub async fn send_with_extras(
         &self,
         conversation: &ConversationId,
@@ -83,7 +84,7 @@ impl Client {
     ) -> Result<Sent> {
         let SendOptions { reply_to, entities, vanish_after, vanish_from_read } = options;
         let entities = checked(entities, &message)?;
-        let crate::Extras { fields, silent, system } = extras;
+        let crate::Extras { fields, silent, system, files } = extras;
         stentor_engine::fields::check(&fields, &entities).map_err(|refusal| ClientError::Refused(refusal.into()))?;
         let (reply_to, vanish_after_ms) = (reply_to.map_or(0, |seq| seq.0), access::ms(vanish_after));
         let send = v1::Send {
@@ -94,6 +95,7 @@ impl Client {
             fields,
             silent,
             system,
+            files,
             ..self.made(message)
         };
         self.queue(conversation, send).await?.await

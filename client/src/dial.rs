@@ -3,6 +3,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use rand::{Rng, RngCore};
 use stentor_engine::session::client::{Backoff, Draws};
 use stentor_proto::{
@@ -11,7 +12,7 @@ use stentor_proto::{
     v1::LocateResponse,
 };
 use stentor_transport::{
-    Address, BadAddress, Host,
+    Address, BadAddress, Host, exchange,
     quic::{FrameReader, FrameWriter, QuicConnection, QuicError},
     tls::ClientTls,
     websocket,
@@ -79,10 +80,36 @@ impl Link {
     }
 }
 
+/// The gateways for file transfers: the configured ones, followed by those that the session has learned.
+#[derive(Debug, Clone)]
+pub(crate) struct Known {
+    named: Arc<[String]>,
+    learned: Arc<Mutex<Arc<[String]>>>,
+}
+
+impl Known {
+    pub(crate) fn new(named: Arc<[String]>) -> Self {
+        Self { learned: Arc::new(Mutex::new(named.clone())), named }
+    }
+
+    /// The position of a random configured gateway.
+    pub(crate) fn first(&self, random: u32) -> usize {
+        random as usize % self.named.len().max(1)
+    }
+
+    /// The gateway at a position, which wraps around, and the number of gateways.
+    pub(crate) fn get(&self, at: usize) -> (String, usize) {
+        let learned = self.learned.lock().clone();
+        let others = learned.iter().filter(|gateway| !self.named.contains(gateway));
+        let all: Vec<&String> = self.named.iter().chain(others).collect();
+        (all.get(at % all.len().max(1)).map(|&gateway| gateway.clone()).unwrap_or_default(), all.len())
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Dialer {
-    /// The gateways that the application configured.
-    named: Arc<[String]>,
+    /// The gateways that the application configured, and a copy of `gateways`.
+    known: Known,
     /// The gateways that the last one advertised, best first, followed by the remaining configured ones.
     gateways: Arc<[String]>,
     /// The prefix of the last address that was tried.
@@ -100,7 +127,12 @@ impl Dialer {
     pub(crate) fn new(gateways: Vec<String>, tls: ClientTls, host: Host) -> Self {
         let next = host.rng().random_range(0..gateways.len().max(1));
         let (draws, named) = (Draws::new(host.random()), Arc::<[String]>::from(gateways));
-        Self { gateways: named.clone(), named, way: "", tls, host, next, failures: 0, at_once: true, draws }
+        let known = Known::new(named.clone());
+        Self { gateways: named, known, way: "", tls, host, next, failures: 0, at_once: true, draws }
+    }
+
+    pub(crate) fn known(&self) -> Known {
+        self.known.clone()
     }
 
     /// Generates a session nonce.
@@ -143,7 +175,7 @@ impl Dialer {
         }
         let others = others.into_iter().map(|other| format!("{}{other}", self.way));
         let mut all: Vec<String> = others.filter(|other| address(other).is_ok()).collect();
-        let mut rest: Vec<_> = self.named.iter().filter(|named| !all.contains(named)).cloned().collect();
+        let mut rest: Vec<_> = self.known.named.iter().filter(|named| !all.contains(named)).cloned().collect();
         // Where the network lets one of the two kinds through only, that is found out soon.
         let other_kind = rest.iter().position(|named| named.starts_with(WEBSOCKET) != (self.way == WEBSOCKET));
         let place = all.len().min(1);
@@ -154,6 +186,7 @@ impl Dialer {
         // Whatever ends the present connection, the first one is the next.
         self.next = all.len().saturating_sub(1);
         self.gateways = all.into();
+        *self.known.learned.lock() = self.gateways.clone();
     }
 
     /// The number of gateways to try.
@@ -192,6 +225,23 @@ async fn connect(host: &Host, gateway: &str, tls: &ClientTls, failover: Duration
             Ok(Ok(link)) => return Ok(link),
             Ok(Err(no_link)) => last = no_link,
             Err(_) => last = format!("{found} does not answer").into(),
+        }
+    }
+    Err(last)
+}
+
+/// Connects to a gateway by HTTPS, which has the same port number as its other transports.
+pub(crate) async fn connect_http(host: &Host, gateway: &str, tls: &ClientTls) -> Result<exchange::Connection, NoLink> {
+    let candidates = match gateway.strip_prefix(LOCATOR) {
+        Some(locator) => locate(host, locator, tls).await?,
+        None => vec![gateway.to_owned()],
+    };
+    let mut last = NoLink::from("it knows no gateway".to_owned());
+    for candidate in candidates {
+        let address = address(&candidate).map_err(|bad| bad.to_string())?;
+        match host.connect_http(&address, tls).await {
+            Ok(connection) => return Ok(connection),
+            Err(error) => last = error.into(),
         }
     }
     Err(last)

@@ -1,4 +1,4 @@
-//! Custom fields, silent messages and system messages. The released message and event types cannot gain fields, so these
+//! Custom fields, files, silent messages and system messages. The released message and event types cannot gain fields, so these
 //! are sent as [`Extras`] and read through methods of [`Event`].
 
 use std::collections::BTreeMap;
@@ -17,6 +17,8 @@ pub struct Extras {
     pub silent: bool,
     /// A message of the application itself. Only an admin token can send one.
     pub system: bool,
+    /// The ids of the message's [files](crate::files): at most 10.
+    pub files: Vec<String>,
 }
 
 impl Extras {
@@ -42,14 +44,16 @@ impl Extras {
 
 /// The value of [`Event::related`] for an event without later events. Most events have none, which costs no allocation.
 pub(crate) fn related_of(header: &mut EventHeader) -> Option<Box<Related>> {
-    let extras = Extras { fields: std::mem::take(&mut header.fields), silent: header.silent, system: header.system };
-    (extras != Extras::default()).then(|| Box::new(Related { extras, ..Related::default() }))
+    let files: Vec<_> = std::mem::take(&mut header.files).into_iter().map(crate::files::attachment).collect();
+    let (fields, ids) = (std::mem::take(&mut header.fields), files.iter().map(|file| file.id.clone()).collect());
+    let extras = Extras { fields, silent: header.silent, system: header.system, files: ids };
+    (extras != Extras::default()).then(|| Box::new(Related { extras, files, ..Related::default() }))
 }
 
 impl Event {
     /// The custom fields and flags of a message, or the new fields of an edit.
     pub fn extras(&self) -> &Extras {
-        static NONE: Extras = Extras { fields: BTreeMap::new(), silent: false, system: false };
+        static NONE: Extras = Extras { fields: BTreeMap::new(), silent: false, system: false, files: Vec::new() };
         self.related.as_ref().map_or(&NONE, |related| &related.extras)
     }
 }

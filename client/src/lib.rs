@@ -23,6 +23,7 @@
 //!   event was created, [`ClientError::Unknown`] that one may have been. [`Client::send_pipelined`] keeps many in flight.
 //! - **Streams** resume after a reconnect. Keep calling [`Client::next`]: the buffer is bounded, and the server holds the rest.
 //! - **Cursors** move only through [`Client::delivered`]. After a restart, a stream starts at the last stored cursor.
+//! - **Files** are uploaded and downloaded through [`Client::transfers`]; see [`files`].
 //! - **Other methods**, and fields added after release 0.2, are available through [`Client::call`] and [`rpc`].
 
 #![forbid(unsafe_code)]
@@ -41,6 +42,7 @@ mod driver;
 mod erasure;
 mod error;
 mod extras;
+pub mod files;
 mod inbox;
 mod message;
 mod relations;

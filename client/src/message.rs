@@ -22,7 +22,7 @@ pub struct Message {
     pub kind: EventKind,
     /// Empty means `text/plain; charset=utf-8`.
     pub content_type: String,
-    /// The content, at least one byte.
+    /// The content: at least one byte, unless the message has files.
     pub body: Bytes,
     /// An idempotency key: a later send with the same key returns the first result.
     pub client_id: Option<ClientId>,
@@ -214,6 +214,7 @@ pub struct Related {
     /// The result of a poll that has votes or has ended.
     pub poll: Option<PollResult>,
     pub(crate) extras: Extras,
+    pub(crate) files: Vec<crate::files::Attachment>,
 }
 
 /// How an event relates to an earlier event, named by its seq, or to the conversation. Except for replies, such events have

@@ -16,7 +16,7 @@ pub mod tls;
 pub use self::{
     address::{Address, BadAddress},
     host::Host,
-    http::websocket,
+    http::{exchange, websocket},
     tls::role,
 };
 

@@ -1,6 +1,7 @@
 //! Everything over TCP and HTTP: gRPC, Connect, WebSocket, web assets, probes and outgoing HTTPS.
 
 pub(crate) mod dial;
+pub mod exchange;
 pub mod websocket;
 
 cfg_if::cfg_if! {

@@ -1,0 +1,288 @@
+//! Uploads by tus 1.0. After a failure the server is asked how much it has, and the upload continues from there.
+
+use std::{
+    io::{self, SeekFrom},
+    time::Duration,
+};
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use bytes::Bytes;
+use stentor_transport::exchange::{Request, Response};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeek, AsyncSeekExt};
+
+use super::{
+    FileKind,
+    transfers::{Attempts, Progress, STALL_TIMEOUT, Setback, TransferError, Transfers, path, within},
+};
+use crate::{ClientId, ConversationId};
+
+/// The largest body of one request. Some proxies refuse bodies above 100 MB.
+const REQUEST_BYTES: u64 = 64 * 1024 * 1024;
+/// How much of the source is read at a time.
+const READ_BYTES: u64 = 256 * 1024;
+/// The time for a response that may wait for the thumbnail and the scanner.
+const COMPLETION_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Describes a new file. Start from [`Upload::new`] and assign the fields that you need.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Upload {
+    /// The name that readers see, at most 255 bytes.
+    pub name: String,
+    /// The media type. The server finds that of pictures, audio and video from the content.
+    pub content_type: String,
+    /// How to show it; `None`: by its content.
+    pub kind: Option<FileKind>,
+    /// Of a video, in pixels.
+    pub width: u32,
+    /// Of a video, in pixels.
+    pub height: u32,
+    /// Of audio and video.
+    pub duration: Duration,
+    /// Of a voice message: up to 128 amplitudes.
+    pub waveform: Vec<u8>,
+    /// An idempotency key: a later upload with the same key continues this one and has its id.
+    pub client_id: Option<ClientId>,
+}
+
+impl Upload {
+    /// A file with this name.
+    pub fn new(name: impl Into<String>) -> Self {
+        Self { name: name.into(), ..Self::default() }
+    }
+
+    /// The value of `Upload-Metadata`.
+    fn metadata(&self, conversation: &ConversationId, client_id: String) -> String {
+        let number = |value: u64| if value == 0 { String::new() } else { value.to_string() };
+        let kind = self.kind.map(|kind| match kind {
+            FileKind::Unspecified => "file".to_owned(),
+            kind => kind.as_str_name().trim_start_matches("FILE_KIND_").to_ascii_lowercase(),
+        });
+        let pairs = [
+            ("conversation", conversation.to_string()),
+            ("client_id", client_id),
+            ("filename", self.name.clone()),
+            ("filetype", self.content_type.clone()),
+            ("kind", kind.unwrap_or_default()),
+            ("width", number(self.width.into())),
+            ("height", number(self.height.into())),
+            ("duration_ms", number(self.duration.as_millis() as u64)),
+            ("waveform", BASE64_STANDARD.encode(&self.waveform)),
+        ];
+        let given = pairs.iter().filter(|(_, value)| !value.is_empty());
+        given.map(|(key, value)| format!("{key} {}", BASE64_STANDARD.encode(value))).collect::<Vec<_>>().join(",")
+    }
+}
+
+fn tus(headers: &[(&'static str, String)]) -> Vec<(&'static str, String)> {
+    [&[("tus-resumable", "1.0.0".to_owned())], headers].concat()
+}
+
+fn number(response: &Response, header: &str) -> Result<u64, TransferError> {
+    let value = response.header(header).and_then(|value| value.parse().ok());
+    value.ok_or_else(|| TransferError::Damaged(format!("it has no valid `{header}`")))
+}
+
+impl Transfers {
+    /// Uploads the whole of `source` and returns the file's id, which [`Client::send_files`](crate::Client::send_files)
+    /// takes. An upload that is not sent expires after a day.
+    pub async fn upload(
+        &self,
+        conversation: &ConversationId,
+        upload: &Upload,
+        mut source: impl AsyncRead + AsyncSeek + Unpin,
+        progress: impl FnMut(Progress),
+    ) -> Result<String, TransferError> {
+        let size = source.seek(SeekFrom::End(0)).await?;
+        let id = self.create_upload(conversation, upload, size).await?;
+        self.resume_upload(conversation, &id, source, progress).await?;
+        Ok(id)
+    }
+
+    /// Creates an upload of `size` bytes and returns its id. Store the id to resume the upload after a restart.
+    pub async fn create_upload(
+        &self,
+        conversation: &ConversationId,
+        upload: &Upload,
+        size: u64,
+    ) -> Result<String, TransferError> {
+        let key = upload.client_id.as_ref().map_or_else(|| self.new_key(), |id| id.as_str().to_owned());
+        let headers = tus(&[("upload-length", size.to_string()), ("upload-metadata", upload.metadata(conversation, key))]);
+        let mut attempts = self.attempts();
+        let response = loop {
+            match exchange(&mut attempts, ("POST", "/files"), headers.clone(), COMPLETION_TIMEOUT).await {
+                Ok(response) => break response,
+                Err(setback) => attempts.recover(setback).await?,
+            }
+        };
+        let id = response.header("location").and_then(|location| location.rsplit_once('.'));
+        id.map(|(_, id)| id.to_owned()).ok_or_else(|| TransferError::Damaged("it has no valid `location`".into()))
+    }
+
+    /// Sends what the server lacks of an upload. `source` has the whole file, unchanged since the upload began.
+    pub async fn resume_upload(
+        &self,
+        conversation: &ConversationId,
+        id: &str,
+        mut source: impl AsyncRead + AsyncSeek + Unpin,
+        progress: impl FnMut(Progress),
+    ) -> Result<(), TransferError> {
+        let (path, size) = (path(conversation, id)?, source.seek(SeekFrom::End(0)).await?);
+        let mut sending = Sending { attempts: self.attempts(), path, source, size, stored: 0, progress };
+        loop {
+            match Box::pin(sending.attempt()).await {
+                Ok(()) => return Ok(()),
+                Err(setback) => sending.attempts.recover(setback).await?,
+            }
+        }
+    }
+
+    /// Removes an upload that was not sent.
+    pub async fn remove_upload(&self, conversation: &ConversationId, id: &str) -> Result<(), TransferError> {
+        let (path, mut attempts) = (path(conversation, id)?, self.attempts());
+        loop {
+            match exchange(&mut attempts, ("DELETE", &path), tus(&[]), STALL_TIMEOUT).await {
+                Ok(_) => return Ok(()),
+                Err(setback) => attempts.recover(setback).await?,
+            }
+        }
+    }
+
+    /// Sets the poster of an uploaded video before it is sent: a picture of at most 1 MiB.
+    pub async fn set_thumbnail(
+        &self,
+        conversation: &ConversationId,
+        id: &str,
+        picture: impl Into<Bytes>,
+    ) -> Result<(), TransferError> {
+        let (path, picture): (_, Bytes) = (format!("{}/thumbnail", path(conversation, id)?), picture.into());
+        let mut attempts = self.attempts();
+        loop {
+            let attempt = async {
+                let headers = vec![("content-length", picture.len().to_string())];
+                let mut request = attempts.request(("PUT", &path), headers, true).await?;
+                if write(&mut request, picture.clone()).await? {
+                    let _ = request.end();
+                }
+                attempts.accept(within(STALL_TIMEOUT, request.response()).await?).await
+            };
+            let outcome = attempt.await;
+            match outcome {
+                Ok(_) => return Ok(()),
+                Err(setback) => attempts.recover(setback).await?,
+            }
+        }
+    }
+}
+
+/// A request without a body.
+async fn exchange(
+    attempts: &mut Attempts<'_>,
+    line: (&str, &str),
+    headers: Vec<(&str, String)>,
+    limit: Duration,
+) -> Result<Response, Setback> {
+    let request = attempts.request(line, headers, false).await?;
+    attempts.accept(within(limit, request.response()).await?).await
+}
+
+/// Sends bytes of a body. Returns false if the request has ended early; its response then has the cause.
+async fn write(request: &mut Request, mut data: Bytes) -> Result<bool, Setback> {
+    while !data.is_empty() {
+        if !within(STALL_TIMEOUT, async { Ok(request.write(&mut data).await.is_ok()) }).await? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+struct Sending<'a, S, P> {
+    attempts: Attempts<'a>,
+    path: String,
+    source: S,
+    size: u64,
+    /// The most bytes that the server has confirmed.
+    stored: u64,
+    progress: P,
+}
+
+impl<S: AsyncRead + AsyncSeek + Unpin, P: FnMut(Progress)> Sending<'_, S, P> {
+    async fn attempt(&mut self) -> Result<(), Setback> {
+        let head = exchange(&mut self.attempts, ("HEAD", &self.path), tus(&[]), COMPLETION_TIMEOUT).await?;
+        let length = number(&head, "upload-length")?;
+        if length != self.size {
+            let why = format!("the upload has {length} bytes, and its source has {}", self.size);
+            return Err(TransferError::Config(why).into());
+        }
+        let mut offset = self.confirmed(&head)?;
+        while offset < self.size {
+            let response = self.patch(offset, self.size.min(offset + REQUEST_BYTES)).await?;
+            if response.status() == 409 {
+                return Err(Setback::Retry("another request has written to the upload".into()));
+            }
+            let response = self.attempts.accept(response).await?;
+            if std::mem::replace(&mut offset, self.confirmed(&response)?) >= offset {
+                return Err(Setback::Retry("the gateway has stored nothing".into()));
+            }
+        }
+        Ok(())
+    }
+
+    /// The offset that a response reports.
+    fn confirmed(&mut self, response: &Response) -> Result<u64, TransferError> {
+        let offset = number(response, "upload-offset")?;
+        if offset > self.size {
+            return Err(TransferError::Damaged(format!("the offset {offset} lies beyond the file")));
+        }
+        if offset > self.stored {
+            self.stored = offset;
+            self.attempts.progressed();
+        }
+        (self.progress)(Progress { done: offset, total: self.size });
+        Ok(offset)
+    }
+
+    async fn patch(&mut self, mut offset: u64, end: u64) -> Result<Response, Setback> {
+        let headers = tus(&[
+            ("content-type", "application/offset+octet-stream".to_owned()),
+            ("content-length", (end - offset).to_string()),
+            ("upload-offset", offset.to_string()),
+        ]);
+        self.source.seek(SeekFrom::Start(offset)).await.map_err(TransferError::Io)?;
+        let mut request = self.attempts.request(("PATCH", &self.path), headers, true).await?;
+        while offset < end {
+            let length = READ_BYTES.min(end - offset);
+            let mut buffer = vec![0; length as usize];
+            self.source.read_exact(&mut buffer).await.map_err(unreadable)?;
+            if !write(&mut request, buffer.into()).await? {
+                return within(STALL_TIMEOUT, request.response()).await;
+            }
+            offset += length;
+            (self.progress)(Progress { done: offset, total: self.size });
+        }
+        // If this fails, so does the response, or it has the cause.
+        let _ = request.end();
+        within(if end == self.size { COMPLETION_TIMEOUT } else { 2 * STALL_TIMEOUT }, request.response()).await
+    }
+}
+
+fn unreadable(error: io::Error) -> TransferError {
+    match error.kind() {
+        io::ErrorKind::UnexpectedEof => io::Error::new(error.kind(), "the file became shorter during its upload").into(),
+        _ => error.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn metadata_has_only_what_is_set_and_any_name_stays_one_value() {
+        let mut upload = Upload::new("a, b\r\n");
+        let tea = ConversationId::new("tea").unwrap();
+        assert_eq!(upload.metadata(&tea, "k".into()), "conversation dGVh,client_id aw==,filename YSwgYg0K");
+        (upload.kind, upload.waveform) = (Some(FileKind::Voice), vec![255]);
+        assert!(upload.metadata(&tea, "k".into()).ends_with(",kind dm9pY2U=,waveform L3c9PQ=="));
+    }
+}
