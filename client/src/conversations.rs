@@ -310,7 +310,8 @@ pub(crate) fn verify(page: v1::HistoryResponse, crc: u32, after: Option<Seq>, de
         let v1::Related { edited_seq, reactions, replies, unread_replies, pinned, poll, .. } = about;
         let (edited, reactions, poll) = (edited_seq > 0, list(reactions), poll.map(Into::into));
         let files = event.files().to_vec();
-        event.related = Some(Box::new(Related { edited, reactions, replies, unread_replies, pinned, poll, extras, files }));
+        event.related =
+            Some(Box::new(Related { edited, reactions, replies, unread_replies, pinned, poll, extras, files }));
     }
     Ok(HistoryPage { items, head: Seq(page.head), more: page.more })
 }

@@ -62,6 +62,7 @@ pub struct Progress {
 #[derive(Clone)]
 pub struct Transfers(Arc<Settings>);
 
+#[derive(Clone)]
 struct Settings {
     gateways: Known,
     tls: ClientTls,
@@ -79,6 +80,12 @@ impl std::fmt::Debug for Transfers {
 impl Transfers {
     pub(crate) fn new(gateways: Known, tls: ClientTls, token: TokenSource, host: Host, patience: Duration) -> Self {
         Self(Arc::new(Settings { gateways, tls, token, host, patience }))
+    }
+
+    /// The same with another [timeout](crate::Builder::transfer_timeout).
+    #[must_use]
+    pub fn with_timeout(&self, timeout: Duration) -> Self {
+        Self(Arc::new(Settings { patience: timeout, ..Settings::clone(&self.0) }))
     }
 
     pub(super) fn attempts(&self) -> Attempts<'_> {

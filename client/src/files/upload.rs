@@ -107,7 +107,8 @@ impl Transfers {
         size: u64,
     ) -> Result<String, TransferError> {
         let key = upload.client_id.as_ref().map_or_else(|| self.new_key(), |id| id.as_str().to_owned());
-        let headers = tus(&[("upload-length", size.to_string()), ("upload-metadata", upload.metadata(conversation, key))]);
+        let headers =
+            tus(&[("upload-length", size.to_string()), ("upload-metadata", upload.metadata(conversation, key))]);
         let mut attempts = self.attempts();
         let response = loop {
             match exchange(&mut attempts, ("POST", "/files"), headers.clone(), COMPLETION_TIMEOUT).await {
@@ -268,7 +269,9 @@ impl<S: AsyncRead + AsyncSeek + Unpin, P: FnMut(Progress)> Sending<'_, S, P> {
 
 fn unreadable(error: io::Error) -> TransferError {
     match error.kind() {
-        io::ErrorKind::UnexpectedEof => io::Error::new(error.kind(), "the file became shorter during its upload").into(),
+        io::ErrorKind::UnexpectedEof => {
+            io::Error::new(error.kind(), "the file became shorter during its upload").into()
+        }
         _ => error.into(),
     }
 }

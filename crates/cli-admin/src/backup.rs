@@ -9,7 +9,7 @@ mod state;
 
 use serde_json::json;
 use stentor_backup::{BackupError, Key, Manifest, Place};
-use stentor_cli_core::{VerbFuture, cluster_file::ClusterFile, context, failure::Failure, output::Output};
+use stentor_cli_core::{VerbFuture, cluster_file::ClusterFile, context, failure::Failure, files::size, output::Output};
 use stentor_engine::health::in_short;
 use stentor_proto::ids::ShardId;
 use stentor_transport::tls;
@@ -88,16 +88,6 @@ fn sentence(manifest: &Manifest) -> String {
     let counts = format!("{} conversations, {} events, {} users", totals.conversations, totals.events, totals.users);
     let lacks = if manifest.is_partial() { format!(" ({})", partial(&manifest.missing)) } else { String::new() };
     format!("{}: {counts}, {}{lacks}", manifest.id, size(totals.bytes))
-}
-
-/// Bytes for people.
-fn size(bytes: u64) -> String {
-    let units = ["bytes", "kB", "MB", "GB"];
-    let (mut amount, mut unit) = (bytes as f64, 0);
-    while amount >= 1_000.0 && unit + 1 < units.len() {
-        (amount, unit) = (amount / 1_000.0, unit + 1);
-    }
-    if unit == 0 { format!("{bytes} bytes") } else { format!("{amount:.1} {}", units[unit]) }
 }
 
 async fn list(args: &PlaceArgs, output: Output) -> Result<(), Failure> {

@@ -74,7 +74,7 @@ pub(super) async fn held(
         for item in &page.items {
             if let Some(item::Item::Record(event)) = &item.item {
                 let event = Event::from(record::decode(event, crc).map_err(Failure::failed)?);
-                event_line::print_of_app(output, Some(app), &conversation, &event)?;
+                event_line::print_of_app(output, Some(app), &conversation, &event, &Default::default())?;
             }
         }
     }

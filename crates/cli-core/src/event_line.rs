@@ -10,12 +10,15 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use chrono::{Local, TimeZone};
 use serde::Serialize;
 use serde_json::{Value, json};
-use stentor_client::{About, AccessChange, Event, EventKind, Hidden, Item, Related, Restriction, Role};
+use stentor_client::{
+    About, AccessChange, Client, ConversationId, Event, EventKind, Hidden, Item, Related, Restriction, Role,
+};
 use stentor_proto::v1::{Details, Permissions, PollResult};
 
 use self::parts::{DetailsLine, EntityLine};
 use crate::{
     failure::Failure,
+    files::{Descriptions, FileLine},
     output::Output,
     text::{columns, one_line},
 };
@@ -75,6 +78,8 @@ struct Line<'a> {
     silent: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     system: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    files: Vec<FileLine<'a>>,
 }
 
 /// What an event does about an earlier one, or its conversation.
@@ -168,23 +173,41 @@ pub fn short(name: &str, prefix: &str) -> String {
     name.strip_prefix(prefix).unwrap_or(name).to_ascii_lowercase()
 }
 
-/// Prints an item of a history page.
-pub fn print_item(output: Output, conversation: &str, item: &Item) -> Result<(), Failure> {
-    match item {
-        Item::Event(event) => print(output, conversation, event),
+/// Prints items of a history page, with the names of their files.
+pub async fn print_items(
+    output: Output,
+    client: &Client,
+    conversation: &ConversationId,
+    items: &[Item],
+) -> Result<(), Failure> {
+    let files = Descriptions::of_items(client, conversation, items).await;
+    items.iter().try_for_each(|item| match item {
+        Item::Event(event) => print_of_app(output, None, conversation.as_str(), event, &files),
         Item::Hidden(hidden) => print_hidden(output, hidden),
-    }
+    })
 }
 
-/// Prints one event.
-pub fn print(output: Output, conversation: &str, event: &Event) -> Result<(), Failure> {
-    print_of_app(output, None, conversation, event)
+/// Prints one event, with the names of its files.
+pub async fn print(
+    output: Output,
+    client: &Client,
+    conversation: &ConversationId,
+    event: &Event,
+) -> Result<(), Failure> {
+    let files = Descriptions::fetch(client, conversation, &event.extras().files).await;
+    print_of_app(output, None, conversation.as_str(), event, &files)
 }
 
 /// Prints one event; its JSON names the app, if one is given.
-pub fn print_of_app(output: Output, app: Option<&str>, conversation: &str, event: &Event) -> Result<(), Failure> {
+pub fn print_of_app(
+    output: Output,
+    app: Option<&str>,
+    conversation: &str,
+    event: &Event,
+    files: &Descriptions,
+) -> Result<(), Failure> {
     if !output.json() {
-        return output.text(&human(event));
+        return output.text(&human(event, files));
     }
     let body = std::str::from_utf8(&event.body).ok();
     let related = event.related.as_deref();
@@ -219,6 +242,7 @@ pub fn print_of_app(output: Output, app: Option<&str>, conversation: &str, event
         fields: event.extras().fields.clone(),
         silent: event.extras().silent,
         system: event.extras().system,
+        files: files.lines(event),
     })
 }
 
@@ -241,8 +265,10 @@ pub fn print_hidden(output: Output, hidden: &Hidden) -> Result<(), Failure> {
     output.text(&format!("{:>7}  … {} hidden: {reason}", hidden.from.0, hidden.to))
 }
 
-fn human(event: &Event) -> String {
-    let text = one_line(&words::content(event).unwrap_or_else(|| String::from_utf8_lossy(&event.body).into_owned()));
+fn human(event: &Event, files: &Descriptions) -> String {
+    let text = words::content(event).unwrap_or_else(|| String::from_utf8_lossy(&event.body).into_owned());
+    let separator = if text.is_empty() || event.files().is_empty() { "" } else { " " };
+    let text = one_line(&format!("{text}{separator}{}", files.words(event)));
     let (sender, subject) = (one_line(words::name(&event.sender)), one_line(words::name(&event.subject)));
     let blanks = " ".repeat(SENDER.saturating_sub(columns(&sender)));
     let said = match (event.kind, &event.about) {
@@ -346,7 +372,8 @@ mod tests {
     fn nothing_that_was_written_steers_a_terminal() {
         let (kind, sender) = (EventKind::Message.into(), "eve\u{202e}nna".into());
         let header = EventHeader { kind, sender, ..EventHeader::default() };
-        let line = human(&record::Event { header, body: "pay\x1b[2J\n\u{202e}001".into() }.into());
+        let line =
+            human(&record::Event { header, body: "pay\x1b[2J\n\u{202e}001".into() }.into(), &Descriptions::default());
         assert!(line.contains("eve\\u{202e}nna") && line.ends_with("pay␛[2J ⏎ \\u{202e}001"), "{line}");
     }
 

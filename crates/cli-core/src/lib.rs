@@ -8,6 +8,7 @@ pub mod credential;
 mod devices;
 pub mod event_line;
 pub mod failure;
+pub mod files;
 pub mod keys;
 pub mod listing;
 pub mod lock_file;

@@ -95,6 +95,16 @@ impl Output {
         bar
     }
 
+    /// A progress bar for the bytes of a file, hidden unless stderr is a terminal.
+    pub fn transfer(self, bytes: u64, name: &str) -> ProgressBar {
+        let bar = self.progress(bytes, &crate::text::fit(&one_line(name), 20));
+        let template = "{msg} {wide_bar} {decimal_bytes}/{decimal_total_bytes} {decimal_bytes_per_sec} {eta}";
+        if let Ok(style) = ProgressStyle::with_template(template) {
+            bar.set_style(style);
+        }
+        bar
+    }
+
     /// A line on stderr that lives while something goes on, hidden unless a person looks at it.
     pub fn spinner(self) -> ProgressBar {
         let target = if self.json { ProgressDrawTarget::hidden() } else { ProgressDrawTarget::stderr() };

@@ -134,18 +134,20 @@ async fn ascending(
     loop {
         let (items, more) = query.page(client, History::after(Seq(after)).limit(PAGE)).await?;
         let last = items.last().map(last_seq);
+        let (mut wanted, mut is_done) = (Vec::new(), false);
         for item in items {
-            if left == 0 || before.is_some_and(|before| first_seq(&item) >= before) {
-                return Ok(());
+            is_done = left == 0 || before.is_some_and(|before| first_seq(&item) >= before);
+            if is_done {
+                break;
             }
             if query.wants(&item) {
-                let item = below(item, before);
-                event_line::print_item(output, query.conversation.as_str(), &item)?;
                 left -= u64::from(is_event(&item));
+                wanted.push(below(item, before));
             }
         }
+        event_line::print_items(output, client, &query.conversation, &wanted).await?;
         match last {
-            Some(last) if more => after = last,
+            Some(last) if more && !is_done => after = last,
             _ => return Ok(()),
         }
     }
@@ -164,17 +166,19 @@ async fn filtered(client: &Client, query: &Query, args: &HistoryArgs, output: Ou
         (true, false) => which.after_seq = Some(Seq(args.after_seq.unwrap_or(0))),
         (false, _) => {}
     }
-    let print = |item: &Item| event_line::print_item(output, query.conversation.as_str(), item);
     let is_below = |seq: u64| args.before_seq.is_none_or(|before| seq < before);
     let (mut left, mut older_pages) = (args.limit, Vec::new());
     loop {
         which.limit = left.map_or(0, |left| left.min(u64::from(PAGE)) as u32);
-        let read =
+        let mut read =
             client.history_filtered(&query.conversation, which, filter.clone()).await.map_err(session::failure)?;
         left = left.map(|left| left.saturating_sub(read.page.items.len() as u64));
         match is_backward {
             true => older_pages.push(read.page.items),
-            false => read.page.items.iter().filter(|item| is_below(first_seq(item))).try_for_each(print)?,
+            false => {
+                read.page.items.retain(|item| is_below(first_seq(item)));
+                event_line::print_items(output, client, &query.conversation, &read.page.items).await?;
+            }
         }
         match (read.older, read.newer) {
             _ if left == Some(0) || filter.around.is_some() => break,
@@ -184,7 +188,8 @@ async fn filtered(client: &Client, query: &Query, args: &HistoryArgs, output: Ou
             _ => break,
         }
     }
-    older_pages.iter().rev().flatten().try_for_each(print)
+    let items: Vec<Item> = older_pages.into_iter().rev().flatten().collect();
+    event_line::print_items(output, client, &query.conversation, &items).await
 }
 
 /// The last `limit` events below `before` (or the head): collected from the end, printed ascending.
@@ -211,7 +216,7 @@ async fn last(
             kept.push_front(item);
         }
     }
-    kept.iter().try_for_each(|item| event_line::print_item(output, query.conversation.as_str(), item))
+    event_line::print_items(output, client, &query.conversation, kept.make_contiguous()).await
 }
 
 #[cfg(test)]

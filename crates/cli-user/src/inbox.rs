@@ -94,7 +94,10 @@ fn value(entry: InboxEntry) -> Value {
 
 fn row(entry: InboxEntry) -> Vec<String> {
     let shown = entry.conversation.unwrap_or_default();
-    let preview = |message: Event| format!("{}: {}", message.sender, text(&message).unwrap_or(&message.content_type));
+    let preview = |message: Event| {
+        let files = if message.files.is_empty() { "" } else { "[file] " };
+        format!("{}: {files}{}", message.sender, text(&message).unwrap_or(&message.content_type))
+    };
     let preview = clip(&one_line(&entry.last_message.map(preview).unwrap_or_default()), PREVIEW_COLUMNS);
     let unread = format!("{}{}", shown.unread, if shown.mentions.is_empty() { "" } else { " @" });
     vec![shown.conversation, moment(entry.activity_ms), unread, preview]

@@ -4,6 +4,7 @@ mod access;
 pub mod canary;
 mod contact;
 mod conversation;
+mod file;
 mod history;
 mod inbox;
 mod message;
@@ -19,6 +20,7 @@ use stentor_cli_core::{VerbFuture, output::Output};
 use crate::{
     contact::args::{ContactVerb, InvitationVerb, RequestVerb},
     conversation::args::ConversationVerb,
+    file::FileVerb,
     history::HistoryArgs,
     inbox::InboxArgs,
     message::args::MessageVerb,
@@ -39,6 +41,9 @@ pub enum UserVerb {
     Message(MessageVerb),
     /// Send messages to a conversation, one a line
     Send(SendArgs),
+    /// Download, list and forward the files of messages
+    #[command(subcommand)]
+    File(FileVerb),
     /// Follow a conversation
     Tail(TailArgs),
     /// Read a conversation's events
@@ -69,6 +74,7 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::Conversation(verb) => Box::pin(conversation::run(verb, output)),
         UserVerb::Message(verb) => Box::pin(message::run(verb, output)),
         UserVerb::Send(args) => Box::pin(send::run(args, output)),
+        UserVerb::File(verb) => Box::pin(file::run(verb, output)),
         UserVerb::Tail(args) => Box::pin(tail::run(args, output)),
         UserVerb::History(args) => Box::pin(history::run(args, output)),
         UserVerb::Inbox(args) => Box::pin(inbox::run(args, output)),

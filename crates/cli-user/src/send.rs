@@ -1,8 +1,12 @@
 //! `stentor send`: sends one message per line, pipelined. Each response is printed once, in line order. A line without
 //! a response is reported as unknown, not as refused.
 
+mod files;
+
 use std::{
     io::{BufRead, Read},
+    path::PathBuf,
+    pin::Pin,
     time::Duration,
 };
 
@@ -16,7 +20,7 @@ use stentor_cli_core::{
     session,
     wait_notice::WaitNotice,
 };
-use stentor_client::{Client, ClientError, Connection, EventKind, Message, Reason, SendHandle};
+use stentor_client::{Client, ClientError, Connection, EventKind, Message, Reason, Sent, files::FileKind};
 use stentor_proto::{
     ids::{ClientId, ConversationId},
     record::MAX_BODY_BYTES,
@@ -39,8 +43,10 @@ struct Pending {
     /// As the caller chose it.
     client_id: Option<String>,
     /// An error when the SDK itself did not take it.
-    handle: Result<SendHandle, ClientError>,
+    handle: Result<Answer, ClientError>,
 }
+
+type Answer = Pin<Box<dyn Future<Output = Result<Sent, ClientError>>>>;
 
 /// How the lines fared.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -57,11 +63,17 @@ pub struct SendArgs {
     /// The conversation
     pub(crate) conversation: String,
     /// The message
-    #[arg(required_unless_present = "stdin", conflicts_with = "stdin")]
+    #[arg(required_unless_present_any = ["stdin", "files"], conflicts_with = "stdin")]
     pub(crate) text: Option<String>,
     /// Send every line of the standard input, as the bytes that it is
     #[arg(long)]
     pub(crate) stdin: bool,
+    /// Attach this file; up to 10 times
+    #[arg(long = "file", value_name = "PATH", conflicts_with = "stdin")]
+    pub(crate) files: Vec<PathBuf>,
+    /// How clients show the files: file, picture, video, audio, voice or sticker; default: by their content
+    #[arg(long, value_name = "KIND", requires = "files", value_parser = stentor_cli_core::files::kind_from_name)]
+    pub(crate) file_kind: Option<FileKind>,
     /// An idempotency key: a repeat gets the first result (with --stdin: ID-<line>)
     #[arg(long, value_name = "ID")]
     pub(crate) client_id: Option<String>,
@@ -89,13 +101,16 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
         ClientId::new(id)?;
     }
     let window = args.window as usize;
+    let locals = files::open(&args)?;
     let session = Box::pin(session::connect(&args.context, window)).await?;
     let (lines_in, lines) = mpsc::channel(window);
     read_lines(&args, lines_in);
     let (pending_in, pending) = mpsc::channel(window);
     let timeout = Duration::from_secs(args.timeout);
+    let transfers = session.client.transfers().with_timeout(timeout);
+    let files = Box::pin(files::upload(&transfers, &conversation, locals, output)).await?;
     let bar = output.progress(0, "sent");
-    let sending = send_lines(&session.client, &conversation, &args, lines, pending_in);
+    let sending = send_lines(&session.client, &conversation, (&args, files), lines, pending_in);
     let printing = print_answers(&session.client, pending, timeout, output, &bar);
     tokio::pin!(sending, printing);
     let tally = tokio::select! {
@@ -118,7 +133,8 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
 
 /// Reads on a thread of its own: standard input cannot be waited for otherwise. It ends with the process.
 fn read_lines(args: &SendArgs, to: mpsc::Sender<Line>) {
-    if let Some(text) = &args.text {
+    if !args.stdin {
+        let text = args.text.as_deref().unwrap_or_default();
         let _ = to.try_send(Line { number: 1, body: Bytes::copy_from_slice(text.as_bytes()) });
         return;
     }
@@ -152,7 +168,7 @@ fn next_line(input: &mut impl BufRead) -> Option<Vec<u8>> {
 async fn send_lines(
     client: &Client,
     conversation: &ConversationId,
-    args: &SendArgs,
+    (args, files): (&SendArgs, Vec<String>),
     mut lines: mpsc::Receiver<Line>,
     to: mpsc::Sender<Pending>,
 ) {
@@ -170,7 +186,15 @@ async fn send_lines(
             false => id.clone(),
         });
         let handle = match client_id.as_ref().map(ClientId::new).transpose() {
-            Ok(id) => client.send_pipelined(conversation, message(args, id, line.body)).await,
+            Ok(id) if files.is_empty() => {
+                let queued = client.send_pipelined(conversation, message(args, id, line.body)).await;
+                queued.map(|handle| Box::pin(handle) as Answer)
+            }
+            Ok(id) => {
+                let (client, to, message, files) =
+                    (client.clone(), conversation.clone(), message(args, id, line.body), files.clone());
+                Ok(Box::pin(async move { client.send_files(&to, message, files).await }) as Answer)
+            }
             // With its line's number behind it, it became too long.
             Err(bad) => Err(ClientError::Refused(Reason::BadId.with(bad.to_string()))),
         };

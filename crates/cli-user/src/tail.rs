@@ -50,7 +50,7 @@ pub(crate) async fn run(args: TailArgs, output: Output) -> Result<(), Failure> {
         match incoming {
             Some(Incoming::Event { conversation, event }) => {
                 if kind.is_none_or(|kind| kind == event.kind) {
-                    event_line::print(output, conversation.as_str(), &event)?;
+                    event_line::print(output, &session.client, &conversation, &event).await?;
                     left = left.map(|n| n - 1);
                 }
                 session.client.delivered(&conversation, event.seq);

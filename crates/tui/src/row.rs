@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use stentor_cli_core::event_line::words;
+use stentor_cli_core::{event_line::words, files::Descriptions};
 use stentor_client::{About, EntityKind, Event, EventKind, Hidden, HiddenReason, Identity, Item};
 
 use super::text;
@@ -53,12 +53,12 @@ impl Said {
 }
 
 impl Row {
-    pub(crate) fn event(event: &Event, me: &Identity) -> Self {
+    pub(crate) fn event(event: &Event, me: &Identity, files: &Descriptions) -> Self {
         let sender = text::one_line(words::name(&event.sender));
         let subject = text::one_line(words::name(&event.subject));
         let said = match event.kind {
             _ if event.deleted => deleted(&sender),
-            EventKind::Message | EventKind::Action => message(event),
+            EventKind::Message | EventKind::Action => message(event, files),
             EventKind::Created => Said::Notice(format!("{sender} created the conversation")),
             EventKind::ParticipantAdded if event.sender == event.subject => Said::Notice(format!("{subject} joined")),
             EventKind::ParticipantAdded => Said::Notice(format!("{sender} added {subject}")),
@@ -106,9 +106,9 @@ impl Row {
         Self { from, to, said, sender: String::new(), time_ms: 0, is_own: false, vanishes_ms: None, ends: None }
     }
 
-    pub(crate) fn item(item: &Item, me: &Identity) -> Self {
+    pub(crate) fn item(item: &Item, me: &Identity, files: &Descriptions) -> Self {
         match item {
-            Item::Event(event) => Self::event(event, me),
+            Item::Event(event) => Self::event(event, me, files),
             Item::Hidden(hidden) => Self::hidden(hidden),
         }
     }
@@ -138,12 +138,16 @@ fn deleted(sender: &str) -> Said {
 }
 
 /// A message with what it answers, its links, and what later events say of it.
-fn message(event: &Event) -> Said {
+fn message(event: &Event, files: &Descriptions) -> Said {
     let mut said = match words::content(event) {
         Some(words) => Said::Text(text::harmless(&words)),
         None => body(&event.content_type, &covered(event), event.kind == EventKind::Action),
     };
     if let Said::Text(text) | Said::Action(text) | Said::Bytes(text) = &mut said {
+        if !event.files().is_empty() {
+            *text += if text.is_empty() { "" } else { " " };
+            *text += &text::one_line(&files.words(event));
+        }
         if let Some(About::Reply(seq)) = event.about {
             text.insert_str(0, &format!("(to {seq}) "));
         }

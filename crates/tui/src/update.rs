@@ -125,11 +125,16 @@ impl Model {
         match incoming {
             Incoming::Event { conversation, event } => {
                 let by_us = *event.sender == *self.me.user.as_str() && *event.device == *self.me.device.as_str();
-                let row = Row::event(&event, &self.me);
+                let row = Row::event(&event, &self.me, &Default::default());
                 // Commands are not among the messages that wait.
                 self.came(&conversation, row, by_us && event.about.is_none(), effects);
                 if let (Some(about), Some(c)) = (&event.about, self.conversations.get_mut(conversation.as_str())) {
                     c.changed(about);
+                }
+                // An event has no file names; they come with the row when it is read again.
+                if let Some(c) = self.conversations.get_mut(conversation.as_str()).filter(|_| !event.files().is_empty())
+                {
+                    c.mark_stale(event.seq.0);
                 }
             }
             Incoming::Hidden { conversation, hidden } => {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stentor_cli_core::failure::Failure;
+use stentor_cli_core::{failure::Failure, files::Descriptions};
 use stentor_client::{
     Client, ClientError, Conversation, ConversationId, Create, EntityKind, From, History, Identity, Item, Message,
     Role, Seq, UserId,
@@ -131,7 +131,8 @@ impl Work {
             Page::After(seq) => History::after(Seq(seq)),
         };
         let page = self.client.history(id, which.limit(limit)).await?;
-        Ok((page.items.iter().map(|item| Row::item(item, &self.me)).collect(), page.head.0))
+        let files = Descriptions::of_items(&self.client, id, &page.items).await;
+        Ok((page.items.iter().map(|item| Row::item(item, &self.me, &files)).collect(), page.head.0))
     }
 
     async fn refresh(&self, conversation: ConversationId, seq: u64, uncovered: bool) -> Option<Input> {
@@ -145,7 +146,8 @@ impl Work {
             return None;
         };
         event.entities.retain(|entity| !uncovered || entity.kind() != EntityKind::Spoiler);
-        Some(Input::Refreshed { conversation, row: Ok(Row::event(&event, &self.me)) })
+        let files = Descriptions::fetch(&self.client, &conversation, &event.extras().files).await;
+        Some(Input::Refreshed { conversation, row: Ok(Row::event(&event, &self.me, &files)) })
     }
 
     /// A conversation does not list its participants, but its first events name them.

@@ -52,7 +52,7 @@ pub(super) async fn saved(api: &Api, context: &ContextArgs, output: Output) -> R
         }
         for seq in saved {
             let page = session.client.history(&id, History::after(Seq(seq.saturating_sub(1))).limit(1)).await;
-            print(&id, &page.map_err(failure)?.items, output)?;
+            event_line::print_items(output, &session.client, &id, &page.map_err(failure)?.items).await?;
         }
     }
     session.client.close().await;
@@ -63,7 +63,7 @@ async fn thread(client: &Client, id: &ConversationId, of: Seq, read: bool, outpu
     let mut after = of;
     loop {
         let page = client.thread(id, of, History::after(after)).await.map_err(failure)?;
-        print(id, &page.items, output)?;
+        event_line::print_items(output, client, id, &page.items).await?;
         let Some(Item::Event(last)) = page.items.last() else { break };
         after = last.seq;
         if !page.more {
@@ -71,8 +71,4 @@ async fn thread(client: &Client, id: &ConversationId, of: Seq, read: bool, outpu
         }
     }
     if read { client.read_thread(id, of, Some(after)).await.map_err(failure) } else { Ok(()) }
-}
-
-fn print(id: &ConversationId, items: &[Item], output: Output) -> Result<(), Failure> {
-    items.iter().try_for_each(|item| event_line::print_item(output, id.as_str(), item))
 }
