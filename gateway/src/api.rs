@@ -70,6 +70,10 @@ impl Cluster for Core {
         self.keys().has_suspensions(app)
     }
 
+    async fn record_sign_out(&self, sign_out: stentor_proto::internal::Revoke) -> Result<(), Refusal> {
+        crate::sign_out::record(self, sign_out).await
+    }
+
     async fn disowned(&self, caller: &Caller) -> Refusal {
         let judge = |caller: &Caller, now_s| self.keys().check(caller, now_s);
         until_disowned(self.watch_keys(), (self.host(), caller), judge).await

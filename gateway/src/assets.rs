@@ -1,6 +1,7 @@
 //! Serves the web assets (chat, console, SDK), and decides which origins may connect. The binary embeds the assets and
 //! hands them in, so that an edit of them does not recompile the gateway. No file is read at run time.
 
+use serde::Serialize;
 use stentor_gossip::Gossip;
 use stentor_transport::{
     assets::{self, File},
@@ -8,12 +9,19 @@ use stentor_transport::{
     origins::Origins,
 };
 
-use crate::{ConfigError, GatewayConfig, config::WebApps};
+use crate::{ConfigError, GatewayConfig, config::WebApps, oidc::Oidc};
+
+/// How the pages sign people in.
+#[derive(Serialize)]
+struct SignIn<'a> {
+    oidc: Option<&'a Oidc>,
+}
 
 /// Adds the assets that the configuration enables to `routes`.
-pub(crate) fn beside(routes: Routes, assets: &[File], on: WebApps, origins: &Origins) -> Routes {
+pub(crate) fn beside(routes: Routes, assets: &[File], on: &WebApps, origins: &Origins) -> Routes {
     let is_off = |path: &str| path.starts_with("/chat/") && !on.chat || path.starts_with("/console/") && !on.console;
     let files: Vec<File> = assets.iter().filter(|file| !is_off(file.path)).copied().collect();
+    let routes = assets::with_document(routes, "/sign-in.json", &SignIn { oidc: on.oidc.as_ref() });
     assets::beside(routes, &files, on.chat.then_some("/chat/"), origins)
 }
 
@@ -22,5 +30,6 @@ pub(crate) fn origins(config: &GatewayConfig, gossip: Gossip) -> Result<Origins,
     let listed = Origins::new(&config.origins).map_err(|bad| ConfigError::Contradiction(bad.to_string()))?;
     // Also those that are down: their pages are the ones that come here.
     let gateways = move || gossip.nodes().into_iter().map(|node| node.card.devices).collect();
-    Ok(listed.with_loopback(config.development).with_gateways(gateways))
+    let provider = config.pages.oidc.as_ref().map(Oidc::origins).unwrap_or_default();
+    Ok(listed.with_loopback(config.development).with_provider(provider).with_gateways(gateways))
 }

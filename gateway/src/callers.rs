@@ -45,7 +45,7 @@ impl Callers {
         };
         let routes = webtransport::beside(routes, keys, core.host.clone());
         let routes = origins.govern(websocket::beside(routes, origins.clone(), serve));
-        let routes = assets::beside(routes, assets, core.config.pages, origins);
+        let routes = assets::beside(routes, assets, &core.config.pages, origins);
         let plain = if core.config.development { Plain::OnLoopback } else { Plain::Refused };
         let serving =
             grpc::serve_browsers(listener, &served, (routes, plain, admission), stop.clone().cancelled_owned());

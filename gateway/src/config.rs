@@ -77,18 +77,21 @@ pub struct GatewayConfig {
 }
 
 /// The web apps that the gateway serves; all by default.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default, expecting = "struct Pages")]
 pub struct WebApps {
     /// At `/chat/`.
     pub chat: bool,
     /// At `/console/`.
     pub console: bool,
+    /// The provider at which people sign in; without one, they need a link or a token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oidc: Option<crate::oidc::Oidc>,
 }
 
 impl Default for WebApps {
     fn default() -> Self {
-        Self { chat: true, console: true }
+        Self { chat: true, console: true, oidc: None }
     }
 }
 
@@ -189,6 +192,7 @@ impl NodeConfig for GatewayConfig {
         let origins = Origins::new(&self.origins).err().map(|bad| format!("`origins`: {bad}"));
         let proxies = self.admission().err().map(|bad| format!("`trusted_proxies`: {bad}"));
         let mut found: Vec<String> = origins.into_iter().chain(proxies).collect();
+        found.extend(self.pages.oidc.iter().flat_map(|oidc| oidc.problems(self.development)));
         let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));
         unless(!self.brokers.is_empty(), "`brokers` is empty");
         let mut numbers: Vec<u32> = self.brokers.iter().map(|b| b.broker.0).collect();

@@ -106,6 +106,8 @@ pub(crate) struct Core {
     pub(crate) draining: watch::Sender<bool>,
     /// The apps whose keys the brokers are to fetch.
     pub(crate) unknown_keys: UnknownKeys,
+    /// For calls to the peer port of brokers; set at the start.
+    pub(crate) peer_tls: std::sync::OnceLock<stentor_transport::tls::ClientTls>,
     view: ArcSwap<View>,
     keys: watch::Sender<Arc<Keys>>,
     placed: watch::Sender<bool>,
@@ -137,6 +139,7 @@ impl Core {
             traces,
             draining: watch::channel(false).0,
             unknown_keys: UnknownKeys::default(),
+            peer_tls: std::sync::OnceLock::new(),
             view: ArcSwap::default(),
             keys: watch::Sender::new(Arc::new(keys)),
             placed: watch::channel(false).0,

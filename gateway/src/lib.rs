@@ -20,11 +20,13 @@ mod inbox;
 mod link;
 mod metrics;
 mod neighbours;
+pub mod oidc;
 mod placement;
 mod scrape;
 mod session;
 mod sessions;
 mod shard;
+mod sign_out;
 
 use std::{future::pending, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -171,6 +173,7 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     let admission = config.admission().map_err(|bad| ConfigError::Contradiction(bad.to_string()))?;
     let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces));
     scrape::begin(&core);
+    core.peer_tls.get_or_init(|| peer_tls.clone());
     let (callers, health) = Callers::serve(&core, api, &keys, assets, (&origins, admission.clone()))?;
     tasks.spawn(keys.follow(host));
     tasks.spawn(placement::watch(core.clone(), peer_tls));

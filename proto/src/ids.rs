@@ -223,6 +223,9 @@ pub const META_SHARD: ShardId = ShardId(0);
 /// The `user` of a revocation that covers all users of an app. It is no valid id.
 pub const ALL_USERS: &str = "/";
 
+/// How the `user` of a sign-out begins; a hash of the user's id follows. No valid id begins so.
+pub const SIGNED_OUT: &str = "/out:";
+
 impl Seq {
     /// The next seq.
     pub fn next(self) -> Self {

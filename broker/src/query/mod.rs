@@ -29,6 +29,7 @@ mod receipts;
 mod related;
 mod scheduled;
 pub(crate) mod screen;
+mod sign_in_code;
 mod signal;
 mod social;
 mod threads;
@@ -76,6 +77,7 @@ public_queries! {
     inbox_queries::Activity,
     inbox_queries::Entry,
     inbox_queries::List,
+    stentor_proto::method::gateways::RedeemSignInCode,
     messages::CountReceipts,
     messages::ListPins,
     messages::ListReactions,

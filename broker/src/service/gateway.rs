@@ -81,6 +81,14 @@ impl Broker for GatewayService {
         Ok(Response::new(Box::pin(views.flatten())))
     }
 
+    async fn record_sign_out(
+        &self,
+        request: Request<stentor_proto::internal::Revoke>,
+    ) -> Result<Response<stentor_proto::v1::SignOutResponse>, Status> {
+        let recorded = super::sign_out::record(&self.node, request.into_inner()).await;
+        recorded.map(|()| Response::new(Default::default())).map_err(|it| crate::status::from_refusal(&it))
+    }
+
     async fn fetch_keys(&self, request: Request<FetchKeysRequest>) -> Result<Response<FetchKeysResponse>, Status> {
         let apps = request.into_inner().apps;
         for configured in self.node.config.apps.iter().filter(|configured| apps.contains(&configured.app)) {

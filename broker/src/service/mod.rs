@@ -5,3 +5,4 @@ pub(crate) mod gateway;
 pub(crate) mod peer;
 mod revocations;
 pub(crate) mod scrape;
+mod sign_out;

@@ -277,6 +277,8 @@ fn contacts() -> Vec<Op> {
         op!(NoteInvitation { conversation: "i".into(), inviter: "ann".into(), version: 1 }),
         op!(UserConversation { conversation: "direct/ann/cat".into(), seq: 2, request: true }),
         op!(DeclineRequest { conversation: "direct/ann/cat".into() }),
+        op!(PutSignInCode { hash: vec![1; 32].into(), sealed_token: "x".into(), lifetime_s: 600 }),
+        op!(UseSignInCode { hash: vec![1; 32].into(), redeemer: vec![2; 32].into() }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Cat".into()) })), backend_fields: vec!["@name".into()] }),
     ]
 }
@@ -295,6 +297,7 @@ fn meta() -> Vec<Op> {
         op!(RaiseLevel { level: LEVEL.0, is_new_cluster: true }),
         op!(PutGossipKey { key: vec![7; 32].into() }),
         op!(Revoke { app: "a".into(), user: "bob".into(), issued_ms: 1, until_ms: 900_000 }),
+        op!(Revoke { app: "a".into(), token: vec![1; 32].into(), user: "/out:x".into(), issued_ms: 1, until_ms: 900_000 }),
         op!(Revoke { app: "a".into(), user: "x".into(), until_ms: 900_000, lapsed_ms: 2, replaces_user: "bob".into() }),
         op!(FenceBrokers { fences: vec![Fence { broker: 1, incarnation: 1 }], holders: vec![Holder { shard: 1, replica: 2 << 32 | 2 }], ends_lineage: true }),
         op!(NoteBackup { begun_ms: 1 }),

@@ -44,6 +44,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// Whether any user of the app may be suspended.
     fn has_suspensions(&self, app: &AppId) -> bool;
 
+    /// Commits a sign-out in the meta shard. It may be committed more than once.
+    async fn record_sign_out(&self, sign_out: stentor_proto::internal::Revoke) -> Result<(), Refusal>;
+
     /// Waits until a caller's token is good no longer: it has expired, or was revoked.
     async fn disowned(&self, caller: &Caller) -> Refusal;
 

@@ -97,6 +97,8 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         users::CountUnread => h.count_unread(claims, request),
         users::ListDevices => h.list_devices(claims, request),
         users::RemoveDevice => h.remove_device(claims, request),
+        users::SignOut => h.sign_out(claims, request),
+        users::CreateSignInCode => h.create_sign_in_code(claims, request),
         users::UpdateProfile => h.update_profile(claims, request),
         users::GetProfiles => h.profiles(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
         users::SetView => h.set_view(claims, request),
@@ -109,6 +111,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         presence::Get => h.presence(claims, request),
         presence::Set => h.set_presence(claims, request),
         gateways::Locate => ready(Ok(h.locate(&request))),
+        gateways::RedeemSignInCode => h.redeem_sign_in_code(request),
     };
     Ok(handler)
 }
@@ -123,6 +126,7 @@ pub(crate) fn guest_handler(path: &str) -> Result<Handler, Refusal> {
             serve::<messages::History, _>(call, move |request| history(h, (claims, Audience::Guest), request, via))
         },
         conversations::ListPublic::PATH | gateways::Locate::PATH => return handler(path),
+        gateways::RedeemSignInCode::PATH => return handler(path),
         _ => return Err(Reason::GuestReadOnly.refusal()),
     };
     Ok(allowed)

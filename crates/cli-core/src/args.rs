@@ -74,6 +74,10 @@ pub struct TokenArgs {
     /// How long it is good for: 10m, 8h, 30d [default: 1h, and 30d with the key of --dir]
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     pub lasts: Option<Duration>,
+    /// Print a link to the chat, or with --admin to the console, with a one-time code that lasts an hour; it needs no --device
+    /// [default URL: the first gateway of --dir]
+    #[arg(long, value_name = "URL", num_args = 0..=1, conflicts_with = "guest")]
+    pub link: Option<Option<String>>,
 }
 
 /// Parses `name=value`.

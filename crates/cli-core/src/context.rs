@@ -409,7 +409,7 @@ mod tests {
         let empty = tempfile::tempdir().unwrap();
         let nowhere = ContextArgs { dir: Some(empty.path().into()), ..args() };
         assert!(matches!(session(&nowhere), Err(Failure::Misuse(_))));
-        let nobody = TokenArgs { context: in_dir, admin: false, guest: false, lasts: None };
+        let nobody = TokenArgs { context: in_dir, admin: false, guest: false, lasts: None, link: None };
         assert!(matches!(minted(&nobody), Err(Failure::Misuse(_))));
     }
 
@@ -453,7 +453,13 @@ mod tests {
         std::fs::write(&key, "no key").unwrap();
         assert!(matches!(admin(&alone), Err(Failure::Failed(why)) if why.contains("2026-11.pem")));
 
-        let day = TokenArgs { context: of_folder, admin: true, guest: false, lasts: Some(Duration::from_secs(86_400)) };
+        let day = TokenArgs {
+            context: of_folder,
+            admin: true,
+            guest: false,
+            lasts: Some(Duration::from_secs(86_400)),
+            link: None,
+        };
         let day = TokenArgs { context: ContextArgs { signing_key: None, ..day.context }, ..day };
         let [_, says] = said(&minted(&day).unwrap());
         assert_eq!(says["exp"].as_u64().unwrap() - says["iat"].as_u64().unwrap(), 86_400);

@@ -86,7 +86,7 @@ async fn serve(args: &DevArgs, plan: Option<demo::Plan>, cluster: &DevCluster, o
     }
     output.news("running; Ctrl-C stops it");
     // Not before the demo is done: its proof would not know what a person writes.
-    urls::print(cluster.file(), cluster.file().gateways().first().copied(), open.as_ref(), output)?;
+    urls::print(cluster.file(), cluster.file().gateways().first().copied(), open.as_ref(), output).await?;
     tokio::select! {
         () = stop => outcome,
         failed = cluster.failed() => Err(failed),

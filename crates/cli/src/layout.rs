@@ -481,7 +481,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let mut file = create(dir.path(), Size { gateways: 2, ..SIZE }, None, &mut Ports::lock()).unwrap();
         for (name, at) in ["gateway-1", "gateway-2"].into_iter().zip(file.gateways()) {
-            assert_eq!(file.console, Some(format!("http://{at}/console/#token={}", file.admin_token)));
+            let console = file.console.as_ref().unwrap();
+            assert!(
+                console.starts_with(&format!("http://{at}/console/#token=")) && !console.contains(&file.admin_token)
+            );
             for (user, end) in file.users.iter().zip(["&with=bob", "&with=ann"]) {
                 let chat = user.chat.as_ref().unwrap();
                 assert!(chat.starts_with(&format!("http://{at}/chat/#token=")) && chat.ends_with(end), "{chat}");

@@ -22,7 +22,7 @@ mod runtime;
 use std::{io::IsTerminal, process::ExitCode};
 
 use clap::error::ErrorKind;
-use stentor_cli_core::{context, failure::Failure, output::Output};
+use stentor_cli_core::{failure::Failure, output::Output};
 
 use crate::{
     args::{Cli, Verb},
@@ -93,7 +93,7 @@ async fn dispatch(verb: Verb, output: Output) -> Result<(), Failure> {
         Verb::Dev(args) => Box::pin(dev::run(args, output)).await,
         Verb::Broker(args) => Box::pin(node::broker(&args)).await,
         Verb::Gateway(args) => Box::pin(node::gateway(&args)).await,
-        Verb::Token(args) => output.text(&context::minted(&args)?),
+        Verb::Token(args) => Box::pin(dev::urls::token(args, output)).await,
         Verb::User(verb) => stentor_cli_user::run(verb, output).await,
         Verb::Admin(verb) => stentor_cli_admin::run(verb, drill::run, output).await,
         Verb::Cluster(verb) => Box::pin(cluster::run(verb, output)).await,

@@ -68,7 +68,7 @@ fn the_ready_users_are_in_the_conversations_when_their_addresses_are_printed() {
         asked.map(|args| support::run(&[args, &["--user", "bob", "--json", "--dir", &folder]].concat(), b""));
     dev.kill().unwrap();
     dev.wait().unwrap();
-    assert!(chat.contains("/chat/#token=") && chat.ends_with("&with=ann&open=talk"), "{chat}");
+    assert!(chat.contains("/chat/#code=") && chat.ends_with("&with=ann&open=talk"), "{chat}");
     assert!(history.well().rows().iter().any(|row| row["body"] == "the first line"));
     assert_eq!(profile.well().rows()[0]["name"], "Bob");
 }

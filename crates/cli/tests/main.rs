@@ -41,6 +41,7 @@ mod rescue;
 mod resume;
 mod revocation;
 mod rotation;
+mod sign_in;
 mod slow_link;
 mod support;
 mod tasks;

@@ -299,6 +299,8 @@ row_kinds! {
     0x27 Draft: Draft(DraftRow),                                   4 Id        Owned     Never   Rows     IfAbsent;
     /// A block of another user. Sub key: that user.
     0x28 Blocked: Blocked(BlockedRow),                             4 Id        Owned     Never   Rows     IfAbsent;
+    /// The user's one-time sign-in codes. A restore must not bring a used one back.
+    0x29 SignInCodes: SignInCodes(SignInCodesRow),                 5 Empty     Owned     Never   Local    Refused;
     /// The user's signed-in devices, and the overflow of a full conversation list.
     0x2b UserLimits: UserLimits(UserLimitsRow),                    5 Empty     Owned     Never   Rows     IfAbsent;
     /// The counters of the user's contacts and invitations.
@@ -323,6 +325,8 @@ row_kinds! {
     0x47 AppConfig: AppConfig(AppConfigRow, Box),                  5 Id        NoName    Never   Manifest Refused;
     /// An app's revoked tokens. Sub key: app.
     0x48 AppRevoked = Revoked,                                     5 Id        Stays     Never   Manifest Refused;
+    /// The tokens with which an app's users have signed out. Sub key: app.
+    0x49 SignedOut = Revoked,                                      5 Id        Stays     Never   Manifest Refused;
     /// An app's suspended users. Sub key: app.
     0x4a Suspended: Suspended(SuspendedRow),                       5 Id        Lifted    Never   Manifest Refused;
     /// How far a replica has applied its log.

@@ -196,6 +196,7 @@ operations! {
     DeleteConversation Clear Purge DeleteForMe
     ReadThread Forget ForgetUser PutRetention
     PutAppConfig PutSafeguards Suspend
+    PutSignInCode UseSignInCode
 }
 
 /// Validates a command's app and target, then its operation.

@@ -30,7 +30,7 @@ async fn every_built_file_is_served_under_the_policy() {
         assert!(head.starts_with("200") && head.contains("policy: default-src 'none';"), "{path}: {head}");
         assert!(!head.contains("octet-stream"), "{path}");
     }
-    assert!(ask(&cluster, "GET /", "").await.contains("location: /chat/"));
+    assert!(ask(&cluster, "GET /", "").await.contains("location: chat/"));
     assert!(ask(&cluster, "GET /chat/../../Cargo.toml", "").await.starts_with("404"));
     assert!(ask(&cluster, "GET /stentor.js", "origin: https://any.example\r\n").await.contains("allow-origin: *"));
 }
@@ -58,6 +58,19 @@ async fn a_page_that_is_turned_off_is_not_found() {
             assert!(head.starts_with(if is_on { "200" } else { "404" }), "{path}: {head}");
         }
     }
+}
+
+#[tokio::test]
+async fn pages_may_call_the_identity_provider_but_its_pages_may_not_call_the_gateway() {
+    let oidc = stentor_gateway::oidc::Oidc {
+        issuer: "https://login.example/realms/team".into(),
+        client_id: "chat".into(),
+        ..Default::default()
+    };
+    let cluster = Cluster::configured(|it| it.pages.oidc = Some(oidc.clone())).await;
+    assert!(ask(&cluster, "GET /chat/", "").await.contains(" https://login.example"));
+    assert!(ask(&cluster, "GET /sign-in.json", "").await.contains("application/json"));
+    assert!(!ask(&cluster, "GET /gateways", "origin: https://login.example\r\n").await.contains("allow-origin"));
 }
 
 #[tokio::test]

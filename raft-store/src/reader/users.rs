@@ -26,6 +26,11 @@ fn owner<'a>(key: &'a [u8], app: &str) -> Option<&'a str> {
     str::from_utf8(parts.id).ok()
 }
 
+/// A sign-in code that was made for an id does not make it a user.
+fn is_code(key: &[u8]) -> bool {
+    Parts::of(key).is_some_and(|it| it.kind == stentor_engine::key::Kind::SignInCodes)
+}
+
 fn users(core: &ShardCore, db: &Db, app: &str, from: Vec<u8>, limit: usize) -> Result<Vec<String>, ReadError> {
     let (start, end) = key_range(&core.slots);
     let from = from.max(start);
@@ -38,7 +43,7 @@ fn users(core: &ShardCore, db: &Db, app: &str, from: Vec<u8>, limit: usize) -> R
     for layer in state.cache.frozen().map(AsRef::as_ref).into_iter().chain([state.cache.dirty()]) {
         let changed =
             layer.rows.iter().filter(|(key, _)| *key.as_bytes() >= *from && owner(key.as_bytes(), app).is_some());
-        exists.extend(changed.map(|(key, row)| (key.clone(), row.is_some())));
+        exists.extend(changed.map(|(key, row)| (key.clone(), row.is_some() && !is_code(key.as_bytes()))));
     }
     let snapshot = db.snapshot();
     drop(state);
@@ -50,7 +55,7 @@ fn users(core: &ShardCore, db: &Db, app: &str, from: Vec<u8>, limit: usize) -> R
     iter.seek_to_first();
     while let Some(key) = iter.key().filter(|_| on_disk < limit) {
         let skip_to = match owner(key, app) {
-            Some(_) if exists.get(key) == Some(&false) => None,
+            Some(_) if exists.get(key) == Some(&false) || is_code(key) => None,
             Some(user) => {
                 let entity = Entity::user(app, user);
                 let next = prefix_end(entity.as_bytes());

@@ -107,6 +107,10 @@ impl Cluster for Api {
         self.node.meta.view().is_some_and(|view| view.keys.has_suspensions(app))
     }
 
+    async fn record_sign_out(&self, sign_out: stentor_proto::internal::Revoke) -> Result<(), Refusal> {
+        super::sign_out::record(&self.node, sign_out).await
+    }
+
     async fn disowned(&self, caller: &Caller) -> Refusal {
         let judge =
             |caller: &Caller, now_s| self.node.meta.view().map_or(Ok(()), |view| view.keys.check(caller, now_s));

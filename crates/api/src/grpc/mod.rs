@@ -1,5 +1,5 @@
 //! The gRPC services of `stentor.v1` that every node serves. Unary methods go through the method table as encoded bytes;
-//! the three streaming methods are written out here. Every method except `Locate` verifies the caller's token first.
+//! the three streaming methods are written out here. Every method outside `Gateways` verifies the caller's token first.
 
 mod codec;
 mod keep_alive;
@@ -17,7 +17,10 @@ use futures_util::{Stream, StreamExt, future::BoxFuture, stream};
 use stentor_engine::rate::{Cost, Meter};
 use stentor_proto::{
     Bytes,
-    method::{Method, gateways::Locate},
+    method::{
+        Method,
+        gateways::{Locate, RedeemSignInCode},
+    },
     reason::Reason,
     v1::{self, GetPresenceRequest, GetPresenceResponse, Refusal, SendAnswer, SubscribeRequest, SubscribeResponse},
 };
@@ -94,6 +97,7 @@ fn route(
         Locate::PATH => serve!(unary, ProstCodec::default(), |it: Request<v1::LocateRequest>| {
             ready(Ok::<_, Status>(Response::new(handlers.locate(it.get_ref()))))
         }),
+        RedeemSignInCode::PATH => serve!(unary, ProstCodec::default(), |it| redeem(&handlers, it)),
         path => match table::handler(path) {
             Ok(handler) => {
                 let for_guests = table::guest_handler(path).ok();
@@ -121,6 +125,13 @@ async fn unary(
         Ok(_) => Err(from_refusal(&Reason::Internal.refusal())),
         Err(refusal) => Err(from_refusal(&refusal)),
     }
+}
+
+async fn redeem(
+    handlers: &Handlers,
+    request: Request<v1::RedeemSignInCodeRequest>,
+) -> Result<Response<v1::RedeemSignInCodeResponse>, Status> {
+    handlers.redeem_sign_in_code(request.into_inner()).await.map(Response::new).map_err(|it| from_refusal(&it))
 }
 
 fn send_stream(

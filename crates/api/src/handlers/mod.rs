@@ -17,6 +17,7 @@ pub(crate) mod query;
 mod reach;
 mod relations;
 mod schedule;
+mod sign_in;
 mod subscribers;
 mod users;
 mod views;

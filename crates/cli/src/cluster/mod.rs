@@ -46,7 +46,7 @@ pub(crate) async fn run(verb: ClusterVerb, output: Output) -> Result<(), Failure
         ClusterVerb::Up { folder, size } => {
             let mut folder = Folder::up(&folder.dir, &size, output)?;
             folder.start_all(output).await?;
-            folder.print_status(output, true)
+            folder.print_status(output, true).await
         }
         ClusterVerb::Start(node) => Folder::open_to_change(&node.folder.dir).await?.start(&[node.name], output).await,
         ClusterVerb::Stop(node) => Folder::open(&node.folder.dir)?.stop(&[node.name], output).await,
@@ -62,8 +62,10 @@ pub(crate) async fn run(verb: ClusterVerb, output: Output) -> Result<(), Failure
             }
             Folder::open_to_change(&folder.dir).await?.remove(&name, output).await
         }
-        // The addresses of the pages have tokens, which belong in no log.
-        ClusterVerb::Status(folder) => Folder::open(&folder.dir)?.print_status(output, std::io::stdout().is_terminal()),
+        // The links to the pages have sign-in codes, which belong in no log.
+        ClusterVerb::Status(folder) => {
+            Folder::open(&folder.dir)?.print_status(output, std::io::stdout().is_terminal()).await
+        }
         ClusterVerb::Down(folder) => Folder::open(&folder.dir)?.down(output).await,
     }
 }
@@ -317,7 +319,7 @@ impl Folder {
         }
     }
 
-    fn print_status(&self, output: Output, with_urls: bool) -> Result<(), Failure> {
+    async fn print_status(&self, output: Output, with_urls: bool) -> Result<(), Failure> {
         let nodes: Vec<NodeStatus> = self.file.nodes.iter().map(|node| NodeStatus::of(self, node)).collect();
         if output.json() {
             return output.value(&serde_json::json!({ "cluster_id": self.file.cluster_id, "nodes": nodes }));
@@ -331,7 +333,7 @@ impl Folder {
         output.table(&["node", "state", "pid", "api", "quic", "http"], rows)?;
         let gateway =
             nodes.iter().filter(|status| status.state == NodeState::Running).find_map(|status| status.node.quic);
-        if with_urls { dev::urls::print(&self.file, gateway, None, output) } else { Ok(()) }
+        if with_urls { dev::urls::print(&self.file, gateway, None, output).await } else { Ok(()) }
     }
 }
 

@@ -134,6 +134,7 @@ async fn set_up_group(cluster: &Processes, group: &'static str) -> Scene {
     let values = vec![
         ("$group", json!(group)),
         ("$old", old),
+        ("$token", json!(cluster.token("bob", "secret-device"))),
         ("$poll", poll),
         ("$edit", edit),
         ("$link", link["link"]["link"].clone()),

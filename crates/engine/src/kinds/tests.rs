@@ -77,6 +77,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Profile => ProfileRow { profile: Some(Default::default()) }.into(),
         Kind::Draft => DraftRow { text: "x".into() }.into(),
         Kind::Blocked => BlockedRow { seq: 3, ..Default::default() }.into(),
+        Kind::SignInCodes => internal::SignInCodesRow::default().into(),
         Kind::UserLimits => stentor_proto::internal::UserLimitsRow { overflow: [(7, 1)].into(), ..Default::default() }.into(),
         Kind::Invitation => internal::InvitationRow { by: user, seq: OLD, ..Default::default() }.into(),
         Kind::Social => internal::SocialRow { consents: 1, ..Default::default() }.into(),
@@ -86,7 +87,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::App => AppRow::default().into(),
         Kind::Broker => BrokerRow::default().into(),
         Kind::Placement => PlacementRow::default().into(),
-        Kind::Revoked | Kind::AppRevoked => RevokedRow { revoked: vec![Revoke { user, ..Default::default() }] }.into(),
+        Kind::Revoked | Kind::AppRevoked | Kind::SignedOut => RevokedRow { revoked: vec![Revoke { user, ..Default::default() }] }.into(),
         Kind::Retention => RetentionRow::default().into(),
         Kind::AppConfig => AppConfigRow::default().into(),
         Kind::Suspended => internal::SuspendedRow {

@@ -19,6 +19,7 @@ pub(crate) mod raise_level;
 pub(crate) mod remove_app;
 pub(crate) mod revoke;
 pub(crate) mod set_restore_state;
+mod sign_out;
 pub(crate) mod suspend;
 #[cfg(test)]
 mod tenant_tests;
@@ -72,6 +73,11 @@ pub fn revoked_key() -> RowKey {
 /// The row of an app's revoked tokens, from level 5.
 pub fn app_revoked_key(app: &str) -> RowKey {
     Entity::meta().key(Kind::AppRevoked, &[app.as_bytes()])
+}
+
+/// The row of an app's sign-outs.
+pub fn signed_out_key(app: &str) -> RowKey {
+    Entity::meta().key(Kind::SignedOut, &[app.as_bytes()])
 }
 
 /// The placement's row.

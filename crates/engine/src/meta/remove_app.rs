@@ -38,6 +38,9 @@ impl Operation for RemoveApp {
             txn.rows.put(revoked_key(), row.into());
         }
         txn.rows.remove(&app_revoked_key(app));
+        if txn.ctx.level >= crate::rules::LEVEL_5 {
+            txn.rows.remove(&super::signed_out_key(app));
+        }
         txn.rows.remove(&suspended_key(app));
         txn.rows.remove(&app_key(app));
         txn.rows.remove(&retention_key(app));

@@ -7,7 +7,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{app_revoked_key, revoked_key};
+use super::{app_revoked_key, revoked_key, sign_out};
 use crate::{
     apply::Txn,
     command,
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Bytes of a SHA-256.
-const DIGEST_BYTES: usize = 32;
+pub(super) const DIGEST_BYTES: usize = 32;
 /// The age from which a revocation may be merged. Tokens that last no longer are never affected.
 const MERGED_AFTER_MS: u64 = 31 * 24 * 3_600 * 1_000;
 
@@ -35,11 +35,14 @@ impl Operation for Revoke {
 
     fn since(&self) -> ApplyLevel {
         let is_new = self.lapsed_ms > 0 || !self.replaces_user.is_empty() || self.user == ALL_USERS;
-        if is_new { LEVEL_5 } else { Self::SINCE }
+        if is_new || sign_out::is_one(self) { LEVEL_5 } else { Self::SINCE }
     }
 
     fn check(&self, _command: &Command, _rules: &Rules) -> Result<(), Reason> {
         id(AppId::check(&self.app))?;
+        if sign_out::is_one(self) {
+            return sign_out::check(self);
+        }
         if !self.token.is_empty() {
             let is_token = self.token.len() == DIGEST_BYTES && self.user.is_empty() && self.device.is_empty();
             return if is_token { Ok(()) } else { Err(Reason::Malformed) };
@@ -53,6 +56,9 @@ impl Operation for Revoke {
     }
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        if sign_out::is_one(self) {
+            return sign_out::apply(self, txn);
+        }
         let (now_ms, limit) = (txn.ctx.shown().0, txn.rules().revocations);
         let mut shared = state::read::<RevokedRow>(txn.rows, &revoked_key())?.cloned().unwrap_or_default();
         if txn.ctx.level < LEVEL_5 {

@@ -15,6 +15,7 @@ pub(crate) mod restore_user;
 pub(crate) mod set_status;
 pub mod set_view;
 pub mod sign_in;
+pub mod sign_in_code;
 mod social;
 pub mod update_profile;
 pub(crate) mod user_conversation;

@@ -7,6 +7,8 @@ pub mod jwks;
 mod jwt;
 mod mint;
 pub(crate) mod revoked;
+pub mod sign_in_code;
+pub mod sign_out;
 mod signed;
 pub mod suspended;
 pub mod token;

@@ -5,9 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ring::digest::{SHA256, digest};
 use rsa::BigUint;
-use stentor_proto::{ids::ALL_USERS, internal::Revoke};
+use stentor_proto::{
+    ids::{ALL_USERS, SIGNED_OUT},
+    internal::Revoke,
+};
 
-use crate::{auth::signed::Signed, token::Caller};
+use crate::{
+    auth::{sign_out, signed::Signed},
+    token::Caller,
+};
 
 const ERASED: &str = "erased:";
 /// The order of the curve P-256, in hexadecimal.
@@ -46,6 +52,8 @@ pub(crate) struct Revoked {
     tokens: BTreeMap<String, BTreeSet<Vec<u8>>>,
     /// Some users are known by [`erased_name`] alone.
     has_erased: bool,
+    /// Some sign-outs were merged, and name no token.
+    has_merged: bool,
 }
 
 impl Revoked {
@@ -60,6 +68,7 @@ impl Revoked {
             let key = key(&text(&revoke.app), &text(&revoke.user), &text(&revoke.device));
             revoked.issued.entry(key).or_default().push((revoke.issued_ms, revoke.until_ms));
             revoked.has_erased |= revoke.user.starts_with(ERASED.as_bytes());
+            revoked.has_merged |= revoke.user.starts_with(SIGNED_OUT.as_bytes());
         }
         Self { list, ..revoked }
     }
@@ -83,6 +92,7 @@ impl Revoked {
             // Without the exception, it would lock out all users of an issuer that omits `iat`.
             || mark.issued_ms > 0 && is_revoked(ALL_USERS, "")
             || self.has_erased && is_revoked(&erased_name(app, user), "")
+            || self.has_merged && is_revoked(&sign_out::user_name(caller), "")
             || caller.device.as_ref().is_some_and(|device| is_revoked(user, device.as_str()))
             || mark.fits_any_device && self.has_any_device(caller, now_ms)
             || has_digest(&mark.token)

@@ -39,7 +39,8 @@ pub struct File {
 /// Adds `files` to `routes`. Who asks for `/` is sent to `home`.
 pub fn beside(routes: Routes, files: &[File], home: Option<&'static str>, origins: &Origins) -> Routes {
     // Not for good: browsers would remember it for whatever listens at this port next.
-    let lead_to = |path: &'static str| get(move || ready(Redirect::temporary(path)));
+    // Relative, since a proxy may put a prefix before the path. All folders are at the top.
+    let lead_to = |path: &'static str| get(move || ready(Redirect::temporary(path.trim_start_matches('/'))));
     let mut router = routes.into_axum_router();
     for &file in files {
         let served = Arc::new(Served { file, origins: origins.clone(), tag: OnceLock::new(), gzip: OnceLock::new() });
@@ -53,6 +54,13 @@ pub fn beside(routes: Routes, files: &[File], home: Option<&'static str>, origin
         router = router.route("/", lead_to(home));
     }
     Routes::from(router)
+}
+
+/// Adds a JSON document that tells the pages of the gateway's configuration.
+pub fn with_document(routes: Routes, path: &'static str, document: &impl serde::Serialize) -> Routes {
+    let body = serde_json::to_string(document).unwrap_or_default();
+    let head = [(header::CONTENT_TYPE, "application/json"), (header::CACHE_CONTROL, "no-store")];
+    Routes::from(routes.into_axum_router().route(path, get(move || ready((head.clone(), body.clone())))))
 }
 
 /// A file, and what is made of it when the first one asks.
@@ -160,7 +168,7 @@ mod tests {
         assert!(!head.headers.contains_key("access-control-allow-origin"));
         assert_eq!(ask("GET", "/sdk.js", &[]).await.0.headers["access-control-allow-origin"], "*");
         for path in ["/", "/chat"] {
-            assert_eq!(ask("GET", path, &[]).await.0.headers["location"], "/chat/");
+            assert_eq!(ask("GET", path, &[]).await.0.headers["location"], "chat/");
         }
         assert_eq!(ask("POST", "/chat/", &[]).await.0.status, StatusCode::METHOD_NOT_ALLOWED);
     }

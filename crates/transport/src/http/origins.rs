@@ -38,6 +38,8 @@ pub struct BadOrigin(String);
 pub struct Origins {
     listed: Arc<[HeaderValue]>,
     loopback: bool,
+    /// Origins of the identity provider, which the gateway's own pages may call.
+    provider: Arc<[String]>,
     gateways: Option<Arc<dyn Fn() -> Vec<String> + Send + Sync>>,
 }
 
@@ -70,6 +72,12 @@ impl Origins {
     #[must_use]
     pub fn with_loopback(self, loopback: bool) -> Self {
         Self { loopback, ..self }
+    }
+
+    /// Lets the gateway's own pages call these origins. It gives pages of these origins no right.
+    #[must_use]
+    pub fn with_provider(self, origins: Vec<String>) -> Self {
+        Self { provider: origins.into(), ..self }
     }
 
     /// With the pages of the cluster's gateways, whose `host:port` the function tells.
@@ -111,7 +119,8 @@ impl Origins {
         let gateways = self.gateways().filter(|host| can_be_named(host) && !(self.loopback && is_loopback(host)));
         let gateways = gateways.take(MAX_DESTINATIONS).map(|host| format!(" https://{host} wss://{host}"));
         let schemes = ["http", "https", "ws", "wss"].into_iter().filter(|_| self.loopback);
-        schemes.map(|scheme| format!(" {scheme}://127.0.0.1:* {scheme}://localhost:*")).chain(gateways).collect()
+        let loopback = schemes.map(|scheme| format!(" {scheme}://127.0.0.1:* {scheme}://localhost:*"));
+        loopback.chain(self.provider.iter().map(|origin| format!(" {origin}"))).chain(gateways).collect()
     }
 
     /// Lets pages of these origins read the answers of all routes. Routes that are added later are not concerned.

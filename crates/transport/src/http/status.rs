@@ -126,7 +126,8 @@ fn code(reason: Reason) -> Code {
         | UnknownRequest | UnknownInvitation | UnknownFile => Code::NotFound,
         NotAParticipant | PermissionDenied | WrongApp | AdminOnly | Banned | Muted | OperatorOnly | UserSuspended
         | NotAContact | GuestReadOnly | MentionDenied => Code::PermissionDenied,
-        Unauthenticated | TokenExpired | TokenRevoked => Code::Unauthenticated,
+        TooManySignOuts => Code::ResourceExhausted,
+        Unauthenticated | TokenExpired | TokenRevoked | UnknownCode => Code::Unauthenticated,
         AlreadyExists | AlreadyParticipant | ClientIdReused => Code::AlreadyExists,
         EmptyBody | BadContentType | BadKind | BadId | Malformed | FirstTryInFuture | BadReaction | BadVote
         | BadDetails | BadTime | BadEntity | BadProfile | BadFields | FileTypeDenied | FileRejected => {

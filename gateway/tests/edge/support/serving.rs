@@ -88,6 +88,13 @@ type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 impl Service for Serving {
     type WatchPlacementStream = Answers<PlacementView>;
 
+    async fn record_sign_out(
+        &self,
+        _: Request<stentor_proto::internal::Revoke>,
+    ) -> Result<Response<stentor_proto::v1::SignOutResponse>, Status> {
+        Err(Status::unimplemented("this broker has no meta shard"))
+    }
+
     async fn fetch_keys(
         &self,
         _: Request<stentor_proto::internal::FetchKeysRequest>,

@@ -16,7 +16,13 @@ use crate::{
     },
 };
 
-const ALLOWED: [&str; 4] = ["Conversations/Show", "Conversations/ListPublic", "Messages/History", "Gateways/Locate"];
+const ALLOWED: [&str; 5] = [
+    "Conversations/Show",
+    "Conversations/ListPublic",
+    "Messages/History",
+    "Gateways/Locate",
+    "Gateways/RedeemSignInCode",
+];
 
 fn token(nodes: &Nodes, user: &str) -> String {
     let args = ["token", "--guest", "--user", user, "--device", "phone"];

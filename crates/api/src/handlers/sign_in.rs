@@ -1,0 +1,94 @@
+//! One-time sign-in codes, and sign-out. A code or a token never enters a command: only hashes and ciphertext do.
+
+use stentor_engine::{rules::LEVEL_5, user::sign_in_code as codes};
+use stentor_proto::{
+    Bytes,
+    internal::{PutSignInCode, UseSignInCode},
+    method::gateways::RedeemSignInCode,
+    reason::Reason,
+    v1::{
+        CreateSignInCodeRequest, CreateSignInCodeResponse, RedeemSignInCodeRequest, RedeemSignInCodeResponse, Refusal,
+        SignOutRequest, SignOutResponse,
+    },
+};
+use stentor_transport::{
+    sign_in_code, sign_out,
+    token::{Caller, Claims},
+};
+use tokio::sync::Semaphore;
+
+use super::{Handlers, fresh_id};
+
+const DEFAULT_LIFETIME_S: u32 = 600;
+
+/// Redemptions under way in this process. They need no token, so no user's rate bounds them.
+static REDEMPTIONS: Semaphore = Semaphore::const_new(32);
+
+impl Handlers {
+    /// Revokes a token of the caller.
+    pub(crate) async fn sign_out(&self, claims: &Claims, request: SignOutRequest) -> Result<SignOutResponse, Refusal> {
+        self.check_level(LEVEL_5)?;
+        if let Some(owner) = self.own_token(claims, &request.token)? {
+            self.cluster.record_sign_out(sign_out::revocation(&owner)).await?;
+        }
+        Ok(SignOutResponse {})
+    }
+
+    /// Stores a code for a token of the caller.
+    pub(crate) async fn create_sign_in_code(
+        &self,
+        claims: &Claims,
+        CreateSignInCodeRequest { token, lifetime_s, client_id }: CreateSignInCodeRequest,
+    ) -> Result<CreateSignInCodeResponse, Refusal> {
+        if lifetime_s > codes::MAX_LIFETIME_S {
+            return Err(Reason::BadTime.invalid("lifetimeS", lifetime_s, format!("at most {}", codes::MAX_LIFETIME_S)));
+        }
+        self.own_token(claims, &token)?.ok_or_else(|| Reason::Malformed.with("`token` has expired or was revoked"))?;
+        let code = sign_in_code::make(&claims.app, &claims.user, &token, &self.or_fresh(client_id));
+        let put = PutSignInCode {
+            hash: hash(&code),
+            sealed_token: sign_in_code::seal(&code, &token).ok_or(Reason::Internal)?.into(),
+            lifetime_s: if lifetime_s == 0 { DEFAULT_LIFETIME_S } else { lifetime_s },
+        };
+        self.propose_to_user(claims, &codes::put(&claims.app, &claims.user, put)).await?.into_result()?;
+        Ok(CreateSignInCodeResponse { code })
+    }
+
+    /// Uses a code up, and returns its token. A guessed code costs a read, and no entry of the log.
+    pub(crate) async fn redeem_sign_in_code(
+        &self,
+        RedeemSignInCodeRequest { code, client_id }: RedeemSignInCodeRequest,
+    ) -> Result<RedeemSignInCodeResponse, Refusal> {
+        let (app, user) = sign_in_code::owner(&code).ok_or(Reason::UnknownCode)?;
+        let _permit = REDEMPTIONS.try_acquire().map_err(|_| Reason::Overloaded)?;
+        let owner = Claims { app, user, device: None, admin: false, expires_s: 0 };
+        let used = UseSignInCode { hash: hash(&code), redeemer: hash(&self.or_fresh(client_id)) };
+        let asked = RedeemSignInCodeRequest {
+            code: sign_in_code::to_text(&used.hash),
+            client_id: sign_in_code::to_text(&used.redeemer),
+        };
+        let sealed = self.query::<RedeemSignInCode>(&owner, owner.user.as_str(), &asked).await?.token;
+        let token = sign_in_code::open(&code, &sealed).ok_or(Reason::Damaged)?;
+        self.propose_to_user(&owner, &codes::redeem(&owner.app, &owner.user, used)).await?.into_result()?;
+        Ok(RedeemSignInCodeResponse { token })
+    }
+
+    /// Verifies that `token` is the caller's own; `None`: it has expired or was revoked.
+    fn own_token(&self, claims: &Claims, token: &str) -> Result<Option<Caller>, Refusal> {
+        let is_own = |it: &Caller| it.app == claims.app && it.user == claims.user && it.backend.is_none() && !it.guest;
+        match self.cluster.caller(token) {
+            Ok(owner) if is_own(&owner) => Ok(Some(owner)),
+            Err(refusal) if refusal.retryable => Err(refusal),
+            Err(it) if it.reason == Reason::TokenExpired.code() || it.reason == Reason::TokenRevoked.code() => Ok(None),
+            _ => Err(Reason::Malformed.with("`token` is not a token of the calling user")),
+        }
+    }
+
+    fn or_fresh(&self, client_id: String) -> String {
+        if client_id.is_empty() { fresh_id(self.cluster.host()) } else { client_id }
+    }
+}
+
+fn hash(secret: &str) -> Bytes {
+    Bytes::copy_from_slice(&sign_in_code::hash(secret))
+}
