@@ -1,3 +1,4 @@
 import { page } from "../shared/page.ts";
+import { emojiData } from "./emoji-data.ts";
 
-export default page("chat");
+export default { ...page("chat"), plugins: [emojiData] };

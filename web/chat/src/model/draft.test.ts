@@ -35,3 +35,19 @@ test("a draft whose answer was lost is removed all the same", async () => {
   draft.told("from the phone");
   expect(draft.text.value).toBe("from the phone");
 });
+
+test("a draft that outgrows the server's limit stays here, and its start is withdrawn once", async () => {
+  const stored: string[] = [];
+  const noted: (string | undefined)[] = [];
+  const note = { read: () => noted.at(-1), write: (text?: string) => noted.push(text), watch: () => {} };
+  const store = async (text: string) => stored.push(text);
+  const [draft, long] = [new Draft(store, note), "茶".repeat(2_000)];
+  for (const text of ["茶", long, `${long}!`]) {
+    draft.write(text);
+    await draft.save();
+  }
+  const reloaded = new Draft(store, note);
+  reloaded.told("from the phone");
+  await reloaded.reconnected();
+  expect([reloaded.text.value, stored]).toEqual([`${long}!`, ["茶", ""]]);
+});

@@ -21,6 +21,7 @@ import { note } from "./account.js";
 import type { Chat } from "./chat.js";
 import { coalesce } from "./coalesce.js";
 import { Draft } from "./draft.js";
+import { lastingNote } from "./lasting.js";
 import { Outcomes } from "./outcomes.js";
 import { Unread } from "./unread.js";
 
@@ -76,7 +77,7 @@ export class Room {
     const [, ...users] = /^direct\/([^/]+)\/(.+)$/.exec(id) ?? [];
     this.partner = users.find((user) => user !== chat.user) ?? users[0];
     this.outcomes = new Outcomes(note("refused", id));
-    this.draft = new Draft((draft) => chat.client.setView({ conversation: id, draft }), note("draft", id));
+    this.draft = new Draft((draft) => chat.client.setView({ conversation: id, draft }), lastingNote("draft", id));
   }
 
   /** The newer of what `list` and `show` have told. */
@@ -120,7 +121,7 @@ export class Room {
 
   writing(thread = 0n): Writing {
     const writing = this.#writings.get(thread) ?? {
-      draft: thread ? new Draft(undefined, note("draft", this.id, String(thread))) : this.draft,
+      draft: thread ? new Draft(undefined, lastingNote("draft", this.id, String(thread))) : this.draft,
       task: signal(undefined),
     };
     this.#writings.set(thread, writing);

@@ -1,4 +1,6 @@
-// Times as the browser's language writes them.
+// Times as the page's language writes them.
+
+import { locale, t } from "../texts/index.js";
 
 const DAY_MS = 24 * 60 * 60 * 1_000;
 /** The latest time that a `Date` holds. An imported event may claim any. */
@@ -11,7 +13,7 @@ const date = (ms: Ms): Date => new Date(Math.min(Number(ms), LATEST_MS));
 function format(options: Intl.DateTimeFormatOptions): (ms: Ms) => string {
   let made: Intl.DateTimeFormat | undefined;
   return (ms) => {
-    made ??= new Intl.DateTimeFormat(undefined, options);
+    made ??= new Intl.DateTimeFormat(locale, options);
     return made.format(date(ms));
   };
 }
@@ -27,8 +29,8 @@ export function isSameDay(a: Ms, b: Ms): boolean {
 }
 
 export function day(ms: Ms): string {
-  if (isSameDay(ms, Date.now())) return "Today";
-  return isSameDay(ms, Date.now() - DAY_MS) ? "Yesterday" : longDate(ms);
+  if (isSameDay(ms, Date.now())) return t.core.today;
+  return isSameDay(ms, Date.now() - DAY_MS) ? t.core.yesterday : longDate(ms);
 }
 
 /** As short as its age allows. */

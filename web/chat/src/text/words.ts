@@ -6,15 +6,17 @@ import {
   EntityKind,
   type Event,
   EventKind,
+  FileKind,
   HiddenReason,
   isMessage,
   PresenceState,
   Relation,
   Restriction,
-  Role,
+  type Role,
   text,
   type UserPresence,
 } from "@stentor/client";
+import { t } from "../texts/index.js";
 import { pieces } from "./markup.js";
 import { brief } from "./time.js";
 
@@ -25,9 +27,11 @@ const SUMMARY_CHARACTERS = 200;
 /** Keeps a name that is written from right to left from turning the sentence around it. */
 const isolated = (words: string): string => `\u2068${words}\u2069`;
 
+/** An error or a refusal. The catalogue's text for its reason comes before the server's English message. */
 export function sentence(error: unknown): string {
-  const words = error instanceof Error ? error.message : String(error);
-  return words.charAt(0).toUpperCase() + words.slice(1) + (words.endsWith(".") ? "" : ".");
+  const { reason = "", message = String(error) } = Object(error) as { reason?: string; message?: string };
+  const words = (Object.hasOwn(t.core.refusals, reason) && t.core.refusals[reason]) || message;
+  return words.charAt(0).toUpperCase() + words.slice(1) + (/[.!?…。！？”]$/.test(words) ? "" : t.core.fullStop);
 }
 
 export function counted(count: number, one: string, many = `${one}s`): string {
@@ -35,78 +39,99 @@ export function counted(count: number, one: string, many = `${one}s`): string {
 }
 
 export function roleName(role: Role): string {
-  return Role[role]?.toLowerCase() ?? "participant";
+  const { participant, reader, writer, admin, owner } = t.core.roles;
+  return [participant, reader, writer, admin, owner][role] ?? participant;
 }
 
 /** An event in one line, for lists, quotes and notifications. */
 export function summary(event: Event, name: Name): string {
   if (!isMessage(event)) return happening(event, (user) => isolated(name(user)));
-  if (event.deleted) return "This message was deleted";
+  if (event.deleted) return t.core.deleted;
   const content = contentOf(event);
-  if (content) return contentSummary(content).slice(0, SUMMARY_CHARACTERS).replace(/\s+/g, " ");
-  if (event.content.case !== "text") return `A message of the type ${event.contentType}`;
+  if (content) return shortened(contentSummary(content)).replace(/\s+/g, " ");
+  if (event.content.case !== "text" && !event.files.length) return t.core.unknownContent(event.contentType);
   const shown = pieces(text(event), event.entities).map((piece) =>
     piece.entities.some(({ kind }) => kind === EntityKind.SPOILER) ? "▒▒▒" : piece.text,
   );
-  return shown.join("").slice(0, SUMMARY_CHARACTERS);
+  return [filesSummary(event), shortened(shown.join(""))].filter(Boolean).join(" · ");
+}
+
+/** It ends with a whole character. */
+function shortened(words: string): string {
+  return words.slice(0, SUMMARY_CHARACTERS).replace(/[\ud800-\udbff]$/, "");
+}
+
+function filesSummary({ files }: Event): string {
+  const [first, ...others] = new Set(files.map(({ kind }) => kind));
+  if (first === undefined) return "";
+  if (first === FileKind.PICTURE && !others.length) return t.core.photos(files.length);
+  const names: Partial<Record<FileKind, string>> = {
+    [FileKind.VIDEO]: t.core.video,
+    [FileKind.AUDIO]: t.core.audio,
+    [FileKind.VOICE]: t.core.voice,
+    [FileKind.STICKER]: t.core.sticker,
+  };
+  return (files.length === 1 && names[first]) || t.core.files(files.length);
 }
 
 function contentSummary(content: Content): string {
   switch (content.type) {
     case "poll":
-      return `Poll: ${content.question}`;
+      return t.core.poll(content.question);
     case "location":
-      return `Location: ${content.name || `${content.latitude}, ${content.longitude}`}`;
+      return t.core.location(content.name || `${content.latitude}, ${content.longitude}`);
     case "contact":
-      return `Contact: ${content.name}`;
+      return t.core.contact(content.name);
     case "sticker":
-      return content.emoji || "Sticker";
+      return content.emoji || t.core.sticker;
     case "card":
       return content.title;
     case "invitation":
-      return `Invitation to ${content.title || "a conversation"}`;
+      return t.core.invitation(content.title);
     case "press":
-      return `Pressed ${content.button}`;
+      return t.core.pressed(content.button);
   }
 }
 
 function happening(event: Event, name: Name): string {
-  if (event.hidden?.reason === HiddenReason.REDACTED) return "Deleted for you";
-  if (event.hidden)
-    return event.hidden.reason === HiddenReason.RETENTION
-      ? "Older messages have expired"
-      : "What happened here without you is not shown";
+  const texts = t.core.events;
+  if (event.hidden?.reason === HiddenReason.REDACTED) return texts.deletedForYou;
+  if (event.hidden) return event.hidden.reason === HiddenReason.RETENTION ? texts.expired : texts.hidden;
   const [who, whom, isSelf] = [name(event.sender), name(event.subject), event.sender === event.subject];
   const { kind, relation, details, access } = event;
-  if (kind === EventKind.CREATED) return `${who} started the conversation`;
-  if (kind === EventKind.PARTICIPANT_ADDED) return isSelf ? `${who} joined` : `${who} added ${whom}`;
-  if (kind === EventKind.PARTICIPANT_REMOVED) return isSelf ? `${who} left` : `${who} removed ${whom}`;
-  if (kind === EventKind.ROLE_CHANGED) return `${who} made ${whom} ${roleName(event.role)}`;
-  if (details?.title) return `${who} named the conversation “${isolated(details.title)}”`;
-  if (details?.vanishAfterMs !== undefined)
-    return `${who} turned vanishing messages ${details.vanishAfterMs ? "on" : "off"}`;
-  if (relation === Relation.CLEARED) return `${who} cleared the history`;
-  if (relation === Relation.PERMISSIONS) return `${who} changed the permissions`;
-  if (relation === Relation.LINK) return `${who} ${access?.revoked ? "revoked" : "made"} a join link`;
-  if (relation === Relation.ASKED_TO_JOIN)
-    return access?.refused ? `${who} did not let ${whom} in` : `${whom} asked to join`;
-  if (relation !== Relation.RESTRICTED) return `${who} changed the conversation`;
-  return `${who} ${access?.lifted ? "un" : ""}${access?.restriction === Restriction.BAN ? "banned" : "muted"} ${whom}`;
+  if (kind === EventKind.CREATED) return texts.created(who);
+  if (kind === EventKind.PARTICIPANT_ADDED) return isSelf ? texts.joined(who) : texts.added(who, whom);
+  if (kind === EventKind.PARTICIPANT_REMOVED) return isSelf ? texts.left(who) : texts.removed(who, whom);
+  if (kind === EventKind.ROLE_CHANGED) return texts.roleChanged(who, whom, roleName(event.role));
+  if (details?.title) return texts.named(who, isolated(details.title));
+  if (details?.vanishAfterMs !== undefined) return (details.vanishAfterMs ? texts.vanishOn : texts.vanishOff)(who);
+  if (details?.picture !== undefined) return texts.picture(who);
+  if (relation === Relation.CLEARED) return texts.cleared(who);
+  if (relation === Relation.PERMISSIONS) return texts.permissions(who);
+  if (relation === Relation.LINK) return (access?.revoked ? texts.linkRevoked : texts.linkCreated)(who);
+  if (relation === Relation.ASKED_TO_JOIN) return access?.refused ? texts.refused(who, whom) : texts.applied(whom);
+  if (relation !== Relation.RESTRICTED) return texts.changed(who);
+  if (access?.restriction === Restriction.BAN) return (access.lifted ? texts.unbanned : texts.banned)(who, whom);
+  return (access?.lifted ? texts.unmuted : texts.muted)(who, whom);
 }
 
+/** The state as a CSS class. People read `stateLabel`. */
 export function stateName(presence: UserPresence | undefined): string {
   return (presence?.state && PresenceState[presence.state]?.toLowerCase()) || "";
 }
 
+export function stateLabel(presence: UserPresence | undefined): string {
+  return (t.core.states as Record<string, string>)[stateName(presence)] ?? "";
+}
+
 export function presenceLine(presence: UserPresence | undefined): string {
   const wasSeen = presence?.state === PresenceState.OFFLINE && presence.lastSeenMs;
-  const state = wasSeen ? `last seen ${brief(presence.lastSeenMs)}` : stateName(presence);
+  const state = wasSeen ? t.core.lastSeen(brief(presence.lastSeenMs)) : stateLabel(presence);
   return presence?.text ? `${state} · ${isolated(presence.text)}` : state;
 }
 
-export function typingLine(users: string[], name: Name): string {
-  if (users.length > 2) return "Several people are typing…";
-  return users.length
-    ? `${users.map(name).map(isolated).join(" and ")} ${users.length > 1 ? "are" : "is"} typing…`
-    : "";
+export function typingLine(users: readonly string[], name: Name): string {
+  if (users.length > 2) return t.core.severalTyping;
+  const [first, second] = users.map((user) => isolated(name(user)));
+  return first ? t.core.typing(first, second) : "";
 }

@@ -1,22 +1,22 @@
 // Where messages are written and edited. What cannot be sent stays in it.
 
+import { create } from "@bufbuild/protobuf";
 import { useSignal } from "@preact/signals";
-import { EventKind, isMessage, text } from "@stentor/client";
+import { EventSchema, text } from "@stentor/client";
 import type { VNode } from "preact";
-import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { useEffect } from "preact/hooks";
+import { compose, trimmed } from "../model/compose.js";
 import type { Draft } from "../model/draft.js";
-import type { Room } from "../model/room.js";
-import { parse, unparse } from "../text/markup.js";
+import { markUnsaved } from "../model/lasting.js";
+import "../styles/composer.css";
+import { isSame } from "../text/markup.js";
 import { summary } from "../text/words.js";
+import { t } from "../texts/index.js";
+import { Body } from "./Body.js";
 import { PollDialog } from "./dialogs.js";
+import { Entry } from "./Entry.js";
 import { type Pane, useTimeline } from "./pane.js";
 import { IconButton } from "./parts.js";
-
-const SUGGESTIONS = 6;
-/** A name that is being typed at the end of a text. */
-const MENTIONING = /(?<=^|\s)@(\S*)$/;
-/** A keyboard on the screen must not open by itself, and its Enter key begins a line. */
-const isTouch = (): boolean => matchMedia("(pointer: coarse)").matches;
 
 export function Composer({ pane }: { pane: Pane }): VNode {
   const { room } = pane;
@@ -24,175 +24,80 @@ export function Composer({ pane }: { pane: Pane }): VNode {
   useTimeline(pane.timeline);
   const draft = task?.kind === "edit" ? task.draft : room.writing(pane.thread).draft;
   const about = task && pane.timeline.find(task.event.seq);
-  if (!room.may("send")) return <p class="composer note">You can read here, but not write.</p>;
+  // An edit is kept in memory only.
+  useEffect(() => markUnsaved(pane.task, task?.kind === "edit"), [pane.task, task]);
+  if (!room.may("send")) return <p class="composer note">{t.composer.readOnly}</p>;
   return (
     <div class="composer">
       {task && (
         <div class="strip">
           <span>
             <strong class="accent">
-              {task.kind === "reply" ? "Replying to" : task.isSaving ? "Saving…" : "Editing"}
+              {task.kind === "reply" ? t.composer.replyingTo : task.isSaving ? t.composer.saving : t.composer.editing}
             </strong>{" "}
             <bdi>{about && summary(about, room.chat.people.name)}</bdi>
           </span>
-          <IconButton icon="close" label="Cancel" onClick={() => (pane.task.value = undefined)} />
+          <IconButton icon="close" label={t.core.cancel} onClick={() => (pane.task.value = undefined)} />
         </div>
       )}
+      <Formatting pane={pane} draft={draft} />
       <div class="entry">
-        {!pane.thread && <IconButton icon="poll" label="New poll" onClick={() => (isAsking.value = true)} />}
-        <Entry pane={pane} draft={draft} />
+        {!pane.thread && <IconButton icon="poll" label={t.composer.newPoll} onClick={() => (isAsking.value = true)} />}
+        <Entry pane={pane} draft={draft} onSubmit={() => submit(pane, draft)} />
       </div>
       {isAsking.value && <PollDialog pane={pane} onClose={() => (isAsking.value = false)} />}
     </div>
   );
 }
 
-function Entry({ pane, draft }: { pane: Pane; draft: Draft }): VNode {
-  const { room } = pane;
-  const [box, list, place] = [useRef<HTMLTextAreaElement>(null), useId(), useSignal(0)];
-  const [typed, task] = [draft.text.value, pane.task.value];
-  const users = place.value < 0 ? [] : suggested(room, typed);
-  useLayoutEffect(() => {
-    // After a dialog has closed, and before the next key: later it would take the focus from where the user has gone.
-    if (task || !isTouch()) queueMicrotask(() => box.current?.focus());
-  }, [task]);
-  useLayoutEffect(() => fit(box.current));
-  const complete = (user: string | undefined): void => draft.write(typed.replace(MENTIONING, () => `@${user} `));
-  const onKey = (event: KeyboardEvent): void => {
-    // Enter also ends the composition of a character; Safari tells that by the key code only.
-    if (event.isComposing || event.keyCode === 229 || event.shiftKey || event.altKey) return;
-    const step = { ArrowDown: 1, ArrowUp: users.length - 1 }[event.key];
-    if (users.length && step !== undefined) place.value = (place.value + step) % users.length;
-    else if (users.length && ["Enter", "Tab"].includes(event.key)) complete(users[place.value]);
-    else if (users.length && event.key === "Escape") place.value = -1;
-    else if (event.key === "Enter" && !isTouch()) submit(pane, draft);
-    else if (event.key === "Escape" && task) pane.task.value = undefined;
-    else if (event.key === "ArrowUp" && !typed) editLast(pane);
-    else return;
-    event.preventDefault();
-  };
-  const onInput = (value: string): void => {
-    place.value = 0;
-    draft.write(value);
-    if (value && task?.kind !== "edit") room.client.typing(room.id);
-  };
-  const press = (): void => {
-    submit(pane, draft);
-    box.current?.focus();
-  };
-  const label = pane.thread ? "Reply in thread" : "Message";
-  const suggesting = users.length ? { "aria-controls": list, "aria-activedescendant": `${list}-${place.value}` } : {};
+/** Shows the message whenever it would differ from what was typed, and lets the user send the text as it stands. */
+function Formatting({ pane: { room, task }, draft }: { pane: Pane; draft: Draft }): VNode | null {
+  if (draft.original) return null;
+  const formatted = compose(room, draft, task.value, false);
+  if (formatted.text === trimmed(draft.text.value)) return null;
+  const isVerbatim = draft.isVerbatim.value;
+  const { kind, entities, text } = isVerbatim ? compose(room, draft, task.value) : formatted;
+  const event = create(EventSchema, { kind, entities, sender: room.chat.user, content: { case: "text", value: text } });
   return (
-    <>
-      {users.length > 0 && <Suggestions id={list} users={users} place={place.value} onChoose={complete} />}
-      <textarea
-        ref={box}
-        rows={1}
-        readOnly={task?.kind === "edit" && task.isSaving}
-        dir="auto"
-        aria-label={label}
-        placeholder={label}
-        {...suggesting}
-        value={typed}
-        onInput={(event) => onInput(event.currentTarget.value)}
-        onKeyDown={onKey}
-      />
-      <IconButton icon="send" label="Send" onClick={press} />
-    </>
+    <section class="formatting" aria-label={t.composer.preview}>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a long preview scrolls, also by keys */}
+      <div tabIndex={0}>
+        <Body room={room} event={event} />
+      </div>
+      <label>
+        <input type="checkbox" checked={isVerbatim} onChange={() => (draft.isVerbatim.value = !isVerbatim)} />
+        {t.composer.asTyped}
+      </label>
+    </section>
   );
-}
-
-function Suggestions({
-  id,
-  users,
-  place,
-  onChoose,
-}: {
-  id: string;
-  users: string[];
-  place: number;
-  onChoose: (user: string) => void;
-}): VNode {
-  return (
-    <div
-      id={id}
-      class="suggestions"
-      role="listbox"
-      aria-label="Participants"
-      onMouseDown={(event) => event.preventDefault()}
-    >
-      {users.map((user, at) => (
-        <button
-          key={user}
-          id={`${id}-${at}`}
-          type="button"
-          class="plain"
-          role="option"
-          tabIndex={-1}
-          aria-selected={at === place}
-          onClick={() => onChoose(user)}
-        >
-          <bdi>{user}</bdi>
-        </button>
-      ))}
-    </div>
-  );
-}
-
-/** Lets the box grow with its text, where the browser does not. */
-function fit(box: HTMLTextAreaElement | null): void {
-  if (!box || CSS.supports("field-sizing", "content")) return;
-  box.style.height = "auto";
-  box.style.height = `${box.scrollHeight + 2}px`;
-}
-
-function suggested(room: Room, typed: string): string[] {
-  const begun = MENTIONING.exec(typed.slice(-130))?.[1]?.toLowerCase();
-  if (begun === undefined) return [];
-  const others = room.participants.value.map(({ user }) => user).filter((user) => user !== room.chat.user);
-  return others.filter((user) => user.toLowerCase().startsWith(begun)).slice(0, SUGGESTIONS);
-}
-
-function editLast(pane: Pane): void {
-  const { room, timeline } = pane;
-  const event = timeline.events.findLast((event) => event.sender === room.chat.user && isMessage(event) && text(event));
-  if (event) pane.edit(event);
 }
 
 function submit(pane: Pane, draft: Draft): void {
-  const { room, timeline } = pane;
-  const [typed, task] = [draft.text.value.trimEnd().replace(/^\s*\n/, ""), pane.task.value];
-  if (!typed || room.chat.status.value.state === "closed") return;
-  const isAction = task?.kind !== "edit" && typed.startsWith("/me ");
-  const users = new Set([
-    ...room.participants.value.map(({ user }) => user),
-    ...timeline.events.map(({ sender }) => sender),
-  ]);
-  const words = parse(isAction ? typed.slice(4) : typed, users);
+  const { room } = pane;
+  const task = pane.task.value;
+  const { kind, ...words } = compose(room, draft, task);
+  if (!words.text || room.chat.status.value.state === "closed") return;
   const [bytes, most] = [new TextEncoder().encode(words.text).length, room.info.value?.maxBodyBytes || Infinity];
   if (bytes > most) {
-    room.chat.report(`this message has ${bytes.toLocaleString()} bytes, and may have ${most.toLocaleString()}`);
-    return;
-  }
-  if (task?.kind !== "edit") {
-    room.send({
-      ...words,
-      kind: isAction ? EventKind.ACTION : EventKind.MESSAGE,
-      replyTo: task?.event.seq ?? pane.thread,
-    });
+    room.chat.report(t.composer.tooLong(bytes, most));
+  } else if (task?.kind !== "edit") {
+    room.send({ ...words, kind, replyTo: task?.event.seq ?? pane.thread });
     draft.write("");
     pane.task.value = undefined;
     pane.scroller.toEnd();
-  } else if (typed === unparse(text(task.event), task.event.entities)) {
+  } else if (isSame(words, { text: text(task.event), entities: task.event.entities })) {
     pane.task.value = undefined;
   } else if (!task.isSaving) {
     const saving = { ...task, isSaving: true };
     pane.task.value = saving;
+    // An edit replaces all custom fields.
     void room.client
-      .edit({ conversation: room.id, seq: task.event.seq, ...words })
+      .edit({ conversation: room.id, seq: task.event.seq, fields: task.event.fields, ...words })
       .catch(room.chat.report)
       .then((isSaved) => {
-        if (pane.task.value === saving) pane.task.value = isSaved ? undefined : task;
+        if (pane.task.value !== saving) return;
+        pane.task.value = isSaved ? undefined : task;
+        markUnsaved(pane.task, !isSaved);
       });
   }
 }

@@ -1,11 +1,10 @@
 // What a list of messages and its composer share: of a conversation, or of one of its threads.
 
 import { type Signal, signal } from "@preact/signals";
-import { type Event, type Timeline, text } from "@stentor/client";
+import type { Event, Timeline } from "@stentor/client";
 import { useLayoutEffect, useReducer } from "preact/hooks";
-import { Draft } from "../model/draft.js";
+import { editDraft } from "../model/compose.js";
 import type { Room, Writing } from "../model/room.js";
-import { unparse } from "../text/markup.js";
 import { Scroller } from "./scroller.js";
 
 /** What is open beside the conversation: its details, its pins, or the thread of this event. */
@@ -27,9 +26,7 @@ export class Pane {
   }
 
   edit(event: Event): void {
-    const draft = new Draft();
-    draft.write(unparse(text(event), event.entities));
-    this.task.value = { kind: "edit", event, draft };
+    this.task.value = { kind: "edit", event, draft: editDraft(this.room, event) };
   }
 }
 

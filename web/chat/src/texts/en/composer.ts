@@ -1,3 +1,35 @@
 // English texts: the composer and the emoji picker.
 
-export const composer = {};
+export const composer = {
+  message: "Message",
+  replyInThread: "Reply in thread",
+  send: "Send",
+  newPoll: "New poll",
+  readOnly: "You can read here, but not write.",
+  replyingTo: "Replying to",
+  editing: "Editing",
+  saving: "Saving…",
+  preview: "Preview",
+  asTyped: "Keep as typed",
+  tooLong: (bytes: number, most: number): string =>
+    `This message has ${bytes.toLocaleString()} bytes, and may have ${most.toLocaleString()}.`,
+  participants: "Participants",
+  everybody: "Everybody",
+  emoji: "Emoji",
+  findEmoji: "Find an emoji",
+  noEmoji: "No emoji matches.",
+  emojiFailed: "The emoji could not be loaded. Check the connection and reload the page.",
+  recent: "Recently used",
+  skinTone: "Skin tone",
+  categories: {
+    smileys: "Smileys",
+    people: "People",
+    nature: "Animals and nature",
+    food: "Food and drink",
+    travel: "Travel and places",
+    activities: "Activities",
+    objects: "Objects",
+    symbols: "Symbols",
+    flags: "Flags",
+  },
+};

@@ -1,0 +1,44 @@
+// The emoji that the picker offers: their search, skin tones and the user's recent ones.
+
+import type { Emoji } from "../../emoji-data.js";
+import { fold } from "../text/mentions.js";
+import { lastingNote } from "./lasting.js";
+
+const MAX_RECENT = 16;
+
+/** They are a module of their own, which is fetched when a picker first opens. */
+export async function loadEmoji(): Promise<Emoji[]> {
+  return (await import("virtual:emoji")).default;
+}
+
+/** Searches names and keywords of all languages. Exact names come first, then the starts of words. */
+export function searchEmoji(all: Emoji[], query: string): Emoji[] {
+  const wanted = fold(query).replace(/[:_]/g, " ").trim();
+  const rank = ({ emoji, names, keywords }: Emoji): number => {
+    const labels = Object.values(names).map(fold);
+    if (emoji === query.trim() || labels.includes(wanted)) return 1;
+    if (` ${keywords} `.includes(` ${wanted} `)) return 2;
+    const words = ` ${labels.join(" ")} ${keywords}`;
+    return wanted.split(" ").every((word) => words.includes(/^\w/.test(word) ? ` ${word}` : word)) ? 3 : 0;
+  };
+  const ranks = all.map(rank);
+  return [1, 2, 3].flatMap((wantedRank) => all.filter((_, at) => ranks[at] === wantedRank));
+}
+
+/** The user's skin tone from 1 to 5; 0: none. */
+export function skinTone(): number {
+  return Number(lastingNote("skin tone").read()) || 0;
+}
+
+export function setSkinTone(tone: number): void {
+  lastingNote("skin tone").write(tone ? String(tone) : undefined);
+}
+
+export function recentEmoji(): string[] {
+  return lastingNote("recent emoji").read()?.split(" ") ?? [];
+}
+
+export function noteEmoji(emoji: string): void {
+  const recent = [emoji, ...recentEmoji().filter((other) => other !== emoji)];
+  lastingNote("recent emoji").write(recent.slice(0, MAX_RECENT).join(" "));
+}

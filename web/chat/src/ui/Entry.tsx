@@ -1,0 +1,147 @@
+// The composer's text box: its keys, suggestions for mentions, and emoji.
+
+import { useSignal } from "@preact/signals";
+import { isMessage, text } from "@stentor/client";
+import type { VNode } from "preact";
+import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { mentionable } from "../model/compose.js";
+import type { Draft } from "../model/draft.js";
+import type { Room } from "../model/room.js";
+import { EVERYBODY, mentionAt, type Person, suggest } from "../text/mentions.js";
+import { t } from "../texts/index.js";
+import { EmojiButton } from "./EmojiPicker.js";
+import type { Pane } from "./pane.js";
+import { Avatar, IconButton } from "./parts.js";
+
+const SUGGESTIONS = 6;
+/** A keyboard on the screen must not open by itself, and its Enter key begins a line. */
+const isTouch = (): boolean => matchMedia("(pointer: coarse)").matches;
+
+export function Entry({ pane, draft, onSubmit }: { pane: Pane; draft: Draft; onSubmit: () => void }): VNode {
+  const { room } = pane;
+  const [box, list] = [useRef<HTMLTextAreaElement>(null), useId()];
+  const [place, caret] = [useSignal(0), useSignal(0)];
+  const [typed, task] = [draft.text.value, pane.task.value];
+  const mention = place.value < 0 ? undefined : mentionAt(typed, Math.min(caret.value, typed.length));
+  const people = mention ? suggested(room, mention.query) : [];
+  const chosen = Math.min(place.value, people.length - 1);
+  useLayoutEffect(() => {
+    // After a dialog has closed, and before the next key: later it would take the focus from where the user has gone.
+    if (task || !isTouch()) queueMicrotask(() => box.current?.focus());
+  }, [task]);
+  useLayoutEffect(() => fit(box.current));
+  const complete = (person: Person | undefined): void => {
+    const end = caret.value + Number(typed[caret.value] === " ");
+    if (person) insert(box.current, `@${person.handle} `, mention?.start, end);
+  };
+  const onKey = (event: KeyboardEvent): void => {
+    // Enter also ends the composition of a character; Safari tells that by the key code only.
+    if (event.isComposing || event.keyCode === 229 || event.shiftKey || event.altKey) return;
+    const step = { ArrowDown: 1, ArrowUp: people.length - 1 }[event.key];
+    if (people.length && step !== undefined) place.value = (chosen + step) % people.length;
+    else if (people.length && ["Enter", "Tab"].includes(event.key)) complete(people[chosen]);
+    else if (people.length && event.key === "Escape") place.value = -1;
+    else if (event.key === "Enter" && !isTouch()) onSubmit();
+    else if (event.key === "Escape" && task) pane.task.value = undefined;
+    else if (event.key === "ArrowUp" && !typed) editLast(pane);
+    else return;
+    event.preventDefault();
+  };
+  const onMove = (): void => {
+    caret.value = box.current?.selectionStart ?? 0;
+  };
+  const onInput = (value: string): void => {
+    place.value = 0;
+    onMove();
+    draft.write(value);
+    if (value && task?.kind !== "edit") room.client.typing(room.id);
+  };
+  const label = pane.thread ? t.composer.replyInThread : t.composer.message;
+  return (
+    <>
+      {people.length > 0 && <Suggestions id={list} people={people} place={chosen} onChoose={complete} />}
+      <textarea
+        ref={box}
+        rows={1}
+        readOnly={task?.kind === "edit" && task.isSaving}
+        dir="auto"
+        aria-label={label}
+        placeholder={label}
+        {...(people.length ? { "aria-controls": list, "aria-activedescendant": `${list}-${chosen}` } : {})}
+        value={typed}
+        onInput={(event) => onInput(event.currentTarget.value)}
+        onKeyDown={onKey}
+        onKeyUp={onMove}
+        onClick={onMove}
+      />
+      <EmojiButton onPick={(emoji) => insert(box.current, emoji)} />
+      <IconButton icon="send" label={t.composer.send} onClick={() => [onSubmit(), box.current?.focus()]} />
+    </>
+  );
+}
+
+interface SuggestionsProps {
+  id: string;
+  people: Person[];
+  place: number;
+  onChoose: (person: Person) => void;
+}
+
+function Suggestions({ id, people, place, onChoose }: SuggestionsProps): VNode {
+  return (
+    <div
+      id={id}
+      class="suggestions"
+      role="listbox"
+      aria-label={t.composer.participants}
+      onMouseDown={(event) => event.preventDefault()}
+    >
+      {people.map((person, at) => (
+        <button
+          key={person.user}
+          id={`${id}-${at}`}
+          type="button"
+          class="plain"
+          role="option"
+          tabIndex={-1}
+          aria-selected={at === place}
+          onClick={() => onChoose(person)}
+        >
+          {person.user && <Avatar id={person.user} name={person.name} />}
+          <bdi>{person.name}</bdi>
+          {person.handle !== person.name && <bdi class="quiet">{person.user || `@${person.handle}`}</bdi>}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+function suggested(room: Room, query: string): Person[] {
+  const others = mentionable(room).filter(({ user }) => user !== room.chat.user);
+  const isForAll = !room.partner && query !== "" && EVERYBODY.startsWith(query.toLowerCase());
+  const everybody = isForAll ? [{ user: "", name: t.composer.everybody, handle: EVERYBODY }] : [];
+  return [...suggest(others, query).slice(0, SUGGESTIONS), ...everybody];
+}
+
+/** Replaces a range or the selection as typing would. Only `execCommand` keeps the browser's undo history. */
+function insert(box: HTMLTextAreaElement | null, words: string, start?: number, end?: number): void {
+  if (!box || box.readOnly) return;
+  box.focus();
+  box.setSelectionRange(start ?? box.selectionStart, end ?? box.selectionEnd);
+  if (document.activeElement === box && document.execCommand("insertText", false, words)) return;
+  box.setRangeText(words, box.selectionStart, box.selectionEnd, "end");
+  box.dispatchEvent(new InputEvent("input", { bubbles: true }));
+}
+
+/** Lets the box grow with its text, where the browser does not. */
+function fit(box: HTMLTextAreaElement | null): void {
+  if (!box || CSS.supports("field-sizing", "content")) return;
+  box.style.height = "auto";
+  box.style.height = `${box.scrollHeight + 2}px`;
+}
+
+function editLast(pane: Pane): void {
+  const { room, timeline } = pane;
+  const event = timeline.events.findLast((event) => event.sender === room.chat.user && isMessage(event) && text(event));
+  if (event) pane.edit(event);
+}
