@@ -37,6 +37,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.v1.Event.access")
         .boxed(".stentor.internal.v1.Create.setup")
         .boxed(".stentor.internal.v1.RunItem.after")
+        .boxed(".stentor.internal.v1.CreateFile.file")
+        .boxed(".stentor.internal.v1.CompleteFile.file")
         .boxed(".stentor.v1.Event.details")
         .boxed(".stentor.v1.Event.erasure")
         .boxed(".stentor.v1.Conversation.details")

@@ -66,6 +66,10 @@ impl Cluster for Core {
         Ok(self.keys().check_suspension(user, self.wall_ms() / 1_000)?)
     }
 
+    fn check_grant(&self, grant: &stentor_transport::token::grant::SignedGrant) -> Result<(), Refusal> {
+        Ok(self.keys().check_grant(grant, self.wall_ms() / 1_000)?)
+    }
+
     fn has_suspensions(&self, app: &AppId) -> bool {
         self.keys().has_suspensions(app)
     }

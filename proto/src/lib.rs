@@ -6,6 +6,8 @@
 pub mod bundle;
 mod content;
 mod erasure;
+#[cfg(feature = "server")]
+pub mod file_queries;
 pub mod frame;
 pub mod ids;
 #[cfg(feature = "server")]

@@ -130,6 +130,7 @@ pub fn without_content(record: &[u8]) -> Result<Vec<u8>, BadRecord> {
     (header.content_type, header.reaction) = (Bytes::new(), Bytes::new());
     (header.entities, header.choices, header.erased) = (Vec::new(), Vec::new(), true);
     header.fields.clear();
+    header.files.clear();
     again(record, &header, &[])
 }
 

@@ -233,9 +233,13 @@ impl Writer {
     }
 }
 
-/// Keys of messages that do not wait to be sent any more: their rows had the text.
+/// Keys of messages that do not wait to be sent any more: their rows had the text. And of removed files: their rows had
+/// the key and the name.
 fn unsent(layer: &Layer) -> Vec<Vec<u8>> {
-    let is_gone = |key: &RowKey| key.kind() == Some(Kind::Due) && !key.as_bytes().ends_with(&[0; 8]);
+    let is_gone = |key: &RowKey| match key.kind() {
+        Some(Kind::Due) => !key.as_bytes().ends_with(&[0; 8]),
+        kind => kind == Some(Kind::File),
+    };
     let gone = layer.rows.iter().filter(|(key, row)| row.is_none() && is_gone(key));
     gone.map(|(key, _)| key.as_bytes().to_vec()).collect()
 }

@@ -66,6 +66,8 @@ pub(crate) async fn local(node: &Node, app: &str) -> DiskUsageResponse {
         let shards = measured.entry(app.to_owned()).or_default();
         if shards.get(&hosted.shard).is_none_or(|known| known.valid_until <= began) {
             let Ok(bytes) = hosted.reader.app_bytes(app, EXACT_BYTES).await else { continue };
+            let Ok(file_bytes) = hosted.reader.app_file_bytes(app).await else { continue };
+            let bytes = bytes.saturating_add(file_bytes);
             let validity = began.elapsed().saturating_mul(count.saturating_mul(IDLE_FACTOR));
             let valid_until = began + validity.clamp(INTERVAL, MAX_VALIDITY);
             shards.insert(hosted.shard, Measured { bytes, valid_until });

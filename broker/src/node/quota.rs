@@ -6,7 +6,7 @@ use parking_lot::RwLock;
 use stentor_engine::space::adds_data;
 use stentor_proto::{
     ids::{AppId, ShardId},
-    internal::Command,
+    internal::{Command, command::Op},
 };
 use tokio::{sync::Mutex, time::Instant};
 
@@ -42,6 +42,9 @@ pub(crate) fn quota_bytes(view: &MetaView, app: &AppId) -> u64 {
 pub(crate) fn refuses(node: &Node, command: &Command) -> bool {
     let name = str::from_utf8(&command.app).unwrap_or_default();
     let used = node.app_bytes.reported.read().get(name).map_or(0, |app| app.total);
+    // An upload must fit as a whole, and leave room for its message.
+    let upload = if let Some(Op::CreateFile(create)) = &command.op { create.file.as_deref() } else { None };
+    let used = used.saturating_add(upload.map_or(0, |file| file.size));
     if used == 0 || !adds_data(command) {
         return false;
     }

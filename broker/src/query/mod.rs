@@ -13,6 +13,7 @@ mod devices;
 mod directory;
 pub(crate) mod dispatch;
 mod erased_messages;
+mod files;
 pub(crate) mod filtered;
 mod hold;
 mod inbox;
@@ -38,7 +39,7 @@ mod user_data;
 mod user_directory;
 
 use stentor_proto::{
-    Bytes, Message,
+    Bytes, Message, file_queries,
     ids::StampMs,
     inbox_queries,
     internal::Lookup,
@@ -74,6 +75,7 @@ public_queries! {
     conversations::ListLinks,
     conversations::ListParticipants,
     conversations::ListPublic,
+    file_queries::Find,
     inbox_queries::Activity,
     inbox_queries::Entry,
     inbox_queries::List,

@@ -112,6 +112,7 @@ impl Listing<'_> {
             reply_to: item.reply_to,
             entities: item.entities,
             fields: item.fields,
+            files: item.files,
             silent: item.silent,
             system: item.system,
             vanish_after_ms: item.vanish_after_ms,

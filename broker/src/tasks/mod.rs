@@ -3,6 +3,7 @@
 mod batch;
 mod contacts;
 pub(crate) mod eviction;
+mod files;
 mod invitations;
 mod outbox;
 mod purge;

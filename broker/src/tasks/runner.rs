@@ -14,7 +14,7 @@ use stentor_engine::{
 use stentor_proto::ids::AppId;
 use stentor_raft_store::{ReadError, ShardReader};
 
-use super::{batch::Batch, contacts, invitations, outbox, purge, timers, user_blocks};
+use super::{batch::Batch, contacts, files, invitations, outbox, purge, timers, user_blocks};
 use crate::{node::Node, replica::shard::HostedShard};
 
 /// Timers, and tasks written without `Effect::Tasks`, start up to this much late.
@@ -114,6 +114,7 @@ async fn attempt(node: &Node, hosted: &HostedShard, kind: TaskKind, tasks: Vec<T
             TaskKind::Outbox => outbox::run(&batch).await,
             TaskKind::Timer => timers::run(&batch).await,
             TaskKind::UserBlock => user_blocks::run(&batch).await,
+            TaskKind::File => files::run(&batch).await,
             TaskKind::Purge => purge::run(&batch).await,
             TaskKind::Contact => contacts::run(&batch).await,
             TaskKind::Invitation => invitations::run(&batch).await,

@@ -141,6 +141,7 @@ pub fn commands() -> Vec<Command> {
         ("a", "x", removed),
         ("a", "d", deleted),
         ("a", "lobby", public_group()),
+        ("a", "f", files()),
         ("a", "ann", user()),
         ("", "", meta()),
         ("", "", vec![op!(RaiseSeqFloor { floor: 1 << 32 })]),
@@ -216,6 +217,32 @@ fn public_group() -> Vec<Op> {
         op!(Relate { actor: actor("ann"), seq: 7, relation: v1::Relation::Voted as i32, poll: Some(PollRules::default()), user: "bob".into(), expect_edited_seq: Some(10) }),
         op!(Schedule { actor: actor("bob"), item: Some(RunItem { client_key: None, ..item("") }), at_ms: 900_000, no: 7 }),
         op!(Schedule { actor: actor("ann"), cancel: true, no: 7, user: "bob".into(), found: Some(FoundScheduled { user: "bob".into(), at_ms: 900_000 }) }),
+    ]
+}
+
+/// The first message has seq 2.
+#[rustfmt::skip]
+fn files() -> Vec<Op> {
+    let (ann, id) = (|| actor("ann"), |no: u8| format!("{no:032x}"));
+    let file = |no| Some(Box::new(message!(v1::File { id: id(no), name: "a.png".into(), size: 9, kind: 1, width: 4, height: 3 })));
+    let create = |no| op!(CreateFile { actor: ann(), file: file(no), key: vec![7; 32].into() });
+    let item = |no| message!(RunItem { files: vec![id(no)] });
+    vec![
+        op!(Create { actor: ann(), kind: v1::ConversationKind::Group as i32 }),
+        create(1),
+        op!(CompleteFile { actor: ann(), file: file(1) }),
+        op!(SendRun { actor: ann(), items: vec![item(1)] }),
+        op!(Relate { actor: ann(), seq: 2, relation: v1::Relation::Edit as i32, author: "ann".into(), has_files: true }),
+        create(2),
+        op!(CompleteFile { actor: ann(), file: file(2) }),
+        op!(Schedule { actor: ann(), item: Some(item(2)), at_ms: 900_000, no: 7 }),
+        create(3),
+        op!(RemoveUpload { actor: ann(), id: id(3) }),
+        op!(ExpireUpload { at_ms: 1, no: 0 }),
+        op!(Hold { actor: actor("admin") }),
+        op!(Relate { actor: ann(), seq: 2, relation: v1::Relation::Deleted as i32, author: "ann".into() }),
+        op!(Hold { actor: actor("admin"), release: true }),
+        op!(ReleaseFiles { no: 1, seqs: vec![2], last: true }),
     ]
 }
 

@@ -14,7 +14,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     Host,
-    token::{BadToken, Caller, Claims},
+    token::{BadToken, Caller, Claims, grant::SignedGrant},
 };
 use tokio::{sync::watch, time::Instant};
 
@@ -40,6 +40,9 @@ pub trait Cluster: Send + Sync + 'static {
 
     /// Refuses a suspended user, in whose name an admin wants to act.
     fn check_suspension(&self, user: &Claims) -> Result<(), Refusal>;
+
+    /// Refuses the verified grant of a file's address if the token that it was made from is no longer accepted.
+    fn check_grant(&self, grant: &SignedGrant) -> Result<(), Refusal>;
 
     /// Whether any user of the app may be suspended.
     fn has_suspensions(&self, app: &AppId) -> bool;

@@ -116,6 +116,7 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         from_seq: header.from_seq,
         entities: header.entities,
         fields: header.fields,
+        files: header.files,
         silent: header.silent,
         system: header.system,
         ..Event::default()

@@ -9,7 +9,7 @@ use stentor_engine::limits;
 use stentor_proto::{
     Message,
     internal::{Audience, change_participant::Change},
-    method::{self, Method, Retry, Visitor, conversations, gateways, messages, presence, users},
+    method::{self, Method, Retry, Visitor, conversations, files, gateways, messages, presence, users},
     reason::Reason,
     v1::{self, HistoryRequest, HistoryResponse, Refusal, Sent, request::Call, response},
 };
@@ -108,6 +108,8 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         users::RemoveContact => h.remove_contact(claims, request),
         users::ListContacts => h.list_contacts(claims, request),
         users::ListInvitations => h.list_invitations(claims, request),
+        files::Get => h.get_files((claims, Audience::Public), request),
+        files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
         presence::Get => h.presence(claims, request),
         presence::Set => h.set_presence(claims, request),
         gateways::Locate => ready(Ok(h.locate(&request))),
@@ -124,6 +126,13 @@ pub(crate) fn guest_handler(path: &str) -> Result<Handler, Refusal> {
         },
         messages::History::PATH => |h, claims, call, via| {
             serve::<messages::History, _>(call, move |request| history(h, (claims, Audience::Guest), request, via))
+        },
+        files::Get::PATH => |h, claims, call, _| {
+            serve::<files::Get, _>(call, move |request| h.get_files((claims, Audience::Guest), request))
+        },
+        files::List::PATH => |h, claims, call, via| {
+            let max_bytes = via.max_bytes_or(limits::PAGE_BYTES);
+            serve::<files::List, _>(call, move |request| h.list_files((claims, Audience::Guest), request, max_bytes))
         },
         conversations::ListPublic::PATH | gateways::Locate::PATH => return handler(path),
         gateways::RedeemSignInCode::PATH => return handler(path),

@@ -18,7 +18,9 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{Seq, Slot, key_crc},
-    internal::{ConversationRow, DetailsRow, ErasedRow, GapsRow, OutboxRow, ParticipantRow, RelatedRow},
+    internal::{
+        AttachedRow, ConversationRow, DetailsRow, ErasedRow, FileRow, GapsRow, OutboxRow, ParticipantRow, RelatedRow,
+    },
     record,
     v1::{ConversationKind, EventHeader, EventKind, Relation, Role},
 };
@@ -111,6 +113,10 @@ struct Copying<'a, T> {
     settings: Vec<(Kind, Bytes, Row)>,
     /// What was deleted since does not come back.
     erased: Vec<(Bytes, ErasedRow)>,
+    /// The sent files by id, until the row of their message comes.
+    files: HashMap<String, FileRow>,
+    /// The rows of messages that have files and are not deleted, and of those files.
+    attached: Vec<(Kind, Bytes, Row)>,
 }
 
 impl<'a, T: Target> Copying<'a, T> {
@@ -135,6 +141,8 @@ impl<'a, T: Target> Copying<'a, T> {
             named: Named::default(),
             settings: Vec::new(),
             erased: Vec::new(),
+            files: HashMap::new(),
+            attached: Vec::new(),
         }
     }
 
@@ -214,7 +222,22 @@ impl<'a, T: Target> Copying<'a, T> {
             }
             Row::Gaps(row) => self.gaps = Some(row),
             Row::Erased(row) => self.erased.push((Bytes::copy_from_slice(parts.sub), row)),
+            Row::File(row) if row.expires_ms == 0 => {
+                self.files.insert(String::from_utf8_lossy(parts.sub).into_owned(), *row);
+            }
+            Row::Attached(row) if !row.deleted => self.attach(parts.sub, row),
             _ => {}
+        }
+    }
+
+    /// Keeps the files of a message that the copy has.
+    fn attach(&mut self, sub: &[u8], row: AttachedRow) {
+        let (seq, first) = (sub.try_into().map_or(0, u64::from_be_bytes), self.head.map_or(1, |head| head.first_seq));
+        if (first..=self.upto()).contains(&seq) {
+            for (id, file) in row.files.iter().filter_map(|file| self.files.remove_entry(&file.id)) {
+                self.attached.push((Kind::File, id.into(), file.into()));
+            }
+            self.attached.push((Kind::Attached, Bytes::copy_from_slice(sub), row.into()));
         }
     }
 
@@ -258,7 +281,8 @@ impl<'a, T: Target> Copying<'a, T> {
             self.add(Kind::Details, Bytes::new(), details.into()).await?;
         }
         let settings = if head.first_seq > 1 { std::mem::take(&mut self.settings) } else { self.guard.rows(&mut head) };
-        for (kind, sub, mut row) in [settings, self.named.rows(|user| present.contains(user.as_bytes()))].concat() {
+        let named = self.named.rows(|user| present.contains(user.as_bytes()));
+        for (kind, sub, mut row) in [settings, named, std::mem::take(&mut self.attached)].concat() {
             public::close(&mut row);
             self.add(kind, sub, row).await?;
         }

@@ -27,6 +27,10 @@ pub use crate::{
         delete_for_me::delete_for_me,
         due::{due, due_while_suspended},
         expire::expire,
+        files::{
+            removal::release_files,
+            upload::{complete_file, create_file, expire_upload, remove_upload},
+        },
         forget::forget,
         guard::{change_link::change_link, join::join, restrict::restrict, set_permissions::set_permissions},
         hold::hold,

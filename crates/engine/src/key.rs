@@ -135,6 +135,26 @@ impl Entity {
         self.key(Kind::Scheduled, &[user.as_bytes()])
     }
 
+    /// A file.
+    pub fn file(&self, id: &str) -> RowKey {
+        self.key(Kind::File, &[id.as_bytes()])
+    }
+
+    /// The files of a message.
+    pub fn attached(&self, seq: Seq) -> RowKey {
+        self.key(Kind::Attached, &[&seq.0.to_be_bytes()])
+    }
+
+    /// The timer of an upload; with the time 0, the task that follows a legal hold.
+    pub fn file_timer(&self, at_ms: u64, no: u64) -> RowKey {
+        self.key(Kind::FileTimer, &[&at_ms.to_be_bytes(), &no.to_be_bytes()])
+    }
+
+    /// The number of a user's unsent files.
+    pub fn uploads(&self, user: &str) -> RowKey {
+        self.key(Kind::Uploads, &[user.as_bytes()])
+    }
+
     /// Which messages mention a user; without a name, everybody.
     pub fn mentions(&self, user: &str) -> RowKey {
         self.key(Kind::Mentions, &[user.as_bytes()])

@@ -44,6 +44,8 @@ pub enum Sub {
     Seq,
     /// `u64 time │ u64 number`.
     Time,
+    /// The id of a file.
+    File,
     /// Anything else, but not nothing.
     Id,
 }
@@ -58,6 +60,7 @@ impl Sub {
             Self::Scope | Self::UserAnd | Self::Id => !sub.is_empty(),
             Self::Seq => sub.len() == 8,
             Self::Time => sub.len() == 16,
+            Self::File => str::from_utf8(sub).is_ok_and(crate::conversation::files::is_id),
         }
     }
 }
@@ -93,6 +96,8 @@ pub enum Expiry {
     BySeq,
     /// Removed when the whole range of seqs that begins with its sub key has expired.
     ByRange,
+    /// Removed with the `AttachedRow` that names it.
+    ByMessage,
     /// `Expire` or the store takes out what belongs to expired events.
     Trimmed,
     /// Nothing, although it can hold seqs of expired events. Readers skip those.
@@ -275,14 +280,22 @@ row_kinds! {
     0x14 Unopened: Unopened(UnopenedRow),                          4 Empty     Scan(5)   Stale   Rows     Put;
     /// Receipt counts of a channel.
     0x15 Tally: Tally(TallyRow),                                   4 Empty     NoName    Stale   Rows     Put;
+    /// An upload or a file of a message, with its key. Erasure scans for uploads; sent files go with their messages.
+    0x16 File: File(FileRow, Box),                                 5 File      Scan(5)   ByMessage Rows   Put;
     /// An invitation, with who sent it. Sub key: the invitee.
     0x17 Invitation: Invitation(InvitationRow),                    5 User      Scan(12)  Stale   Rows     Put;
+    /// The files of one message.
+    0x18 Attached: Attached(AttachedRow),                          5 Seq       NoName    BySeq   Rows     Put;
+    /// The expiry of an upload, or the task that follows the end of a legal hold.
+    0x19 FileTimer: FileTimer(FileTimerRow),                       5 Time      NoName    Never   Rows     Put;
     /// The index of a user's scheduled messages.
     0x1a Scheduled: Scheduled(ScheduledRow),                       5 User      ByKey(6)  Never   Rows     Put;
     /// The join links that have counted a user.
     0x1b UsedLinks: UsedLinks(UsedLinksRow),                       5 User      ByKey(6)  Never   Rows     Put;
     /// The rows of a deleted conversation, or of cleared events, are still to be removed.
     0x1c Purge: Purge(PurgeRow),                                   5 Empty     NoName    Stale   Rows     Put;
+    /// The number of a user's unsent files.
+    0x1d Uploads: Uploads(UploadsRow),                             5 User      ByKey(6)  Never   Rows     Put;
     /// A user's counters and status.
     0x21 User: User(UserRow),                                      1 Empty     Owned     Never   Rows     Merged;
     /// A device and its session. Sub key: device.

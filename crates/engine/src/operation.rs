@@ -193,6 +193,7 @@ operations! {
     ChangeInvitation InvitationDelivered NoteInvitation AcceptRequest DeclineRequest
     SetPermissions Restrict ChangeLink Join
     RemoveConversation RemoveApp
+    CreateFile CompleteFile RemoveUpload ExpireUpload ReleaseFiles
     DeleteConversation Clear Purge DeleteForMe
     ReadThread Forget ForgetUser PutRetention
     PutAppConfig PutSafeguards Suspend

@@ -110,6 +110,7 @@ impl Row {
                 .iter()
                 .all(|part| part.from <= part.to && small(&[part.to]) && (part.reply_to == 0 || part.from == part.to)),
             Self::Due(row) => stays(&row.vanish),
+            Self::File(row) => small(&[row.expires_ms]),
             Self::Related(row) => small(&row.edits),
             Self::SendState(row) => {
                 let open = row.results.iter().map(|result| result.send_no).filter(|&send_no| send_no > row.done_no);
@@ -133,6 +134,7 @@ impl Row {
             _ if level >= crate::rules::LEVEL_5 => {}
             Self::Conversation(row) => {
                 (row.last_ms, row.last_seq, row.run_seq, row.prior_seq, row.deletion) = (0, 0, 0, 0, 0);
+                row.files = false;
             }
             Self::Participant(row) => row.own = None,
             Self::UserConversation(row) => {

@@ -55,7 +55,10 @@ impl Session {
         if let Some(v1::request::Call::WatchPresence(watched)) = call {
             return self.watch_presence(id, watched);
         }
-        let handlers = Handlers::new(self.core.clone());
+        let mut handlers = Handlers::new(self.core.clone());
+        if let (Some(v1::request::Call::Rpc(rpc)), Some(caller)) = (&call, self.inbox.caller()) {
+            handlers = handlers.for_call(&rpc.method, caller);
+        }
         // What stands around the shortest events in a frame is a tenth of them.
         let max_bytes = (self.core.config.limits.max_frame_bytes - limits::FRAME_OVERHEAD_BYTES) / 10 * 9;
         let claims = self.claims();

@@ -1,8 +1,13 @@
-//! Measures the bytes that one app has in a replica, as of its last checkpoint.
+//! Measures the bytes that one app has in a replica, as of its last checkpoint, and the bytes of its files as of now.
 
-use stentor_engine::key::{Parts, prefix_end};
+use std::collections::BTreeMap;
 
-use super::{ReadError, ShardReader, io_error};
+use stentor_engine::{
+    key::{Kind, Parts, RowKey, prefix_end},
+    rows::Row,
+};
+
+use super::{ReadError, ShardReader, decode_row, io_error};
 use crate::{
     db::{Db, KeyRange},
     shard::{ShardCore, key_range},
@@ -14,6 +19,12 @@ impl ShardReader {
     pub async fn app_bytes(&self, app: &str, exact_bytes: u64) -> Result<u64, ReadError> {
         let app = app.as_bytes().to_vec();
         self.blocking(move |core, db| app_bytes(core, db, &app, exact_bytes)).await
+    }
+
+    /// The sizes of `app`'s files, unsent ones included. It takes two seeks per conversation or user, and reads each file's row.
+    pub async fn app_file_bytes(&self, app: &str) -> Result<u64, ReadError> {
+        let app = app.as_bytes().to_vec();
+        self.blocking(move |core, db| file_bytes(core, db, &app)).await
     }
 }
 
@@ -37,6 +48,49 @@ fn app_bytes(core: &ShardCore, db: &Db, app: &[u8], exact_bytes: u64) -> Result<
                 None
             }
             None => None,
+        };
+        match skip_to {
+            Some(key) => iter.seek(key),
+            None => iter.next(),
+        }
+    }
+    iter.status().map_err(io_error)?;
+    Ok(bytes)
+}
+
+fn size_of_file(row: Option<&Row>) -> u64 {
+    if let Some(Row::File(row)) = row { row.file.as_ref().map_or(0, |file| file.size) } else { 0 }
+}
+
+fn file_bytes(core: &ShardCore, db: &Db, app: &[u8]) -> Result<u64, ReadError> {
+    let is_file = |key: &&RowKey| Parts::of(key.as_bytes()).is_some_and(|it| it.kind == Kind::File && it.app == app);
+    // One upload can fill a quota, so the rows in memory count too.
+    let state = core.state.lock();
+    let changed = state.cache.changed_keys().filter(is_file);
+    let changed: BTreeMap<RowKey, u64> =
+        changed.map(|key| (key.clone(), size_of_file(state.cache.peek(key).flatten()))).collect();
+    let snapshot = db.snapshot();
+    drop(state);
+    let (start, end) = key_range(&core.slots);
+    let app_start = |slot: u16| [&slot.to_be_bytes()[..], &[app.len() as u8], app].concat();
+    let mut bytes = changed.values().fold(0, |sum: u64, size| sum.saturating_add(*size));
+    let mut iter = snapshot.iter(KeyRange::new(start, end).once());
+    iter.seek_to_first();
+    while let Some((key, value)) = iter.item() {
+        let skip_to = match Parts::of(key) {
+            Some(parts) if parts.app != app => {
+                let here = app_start(parts.area);
+                Some(if *key < *here { here } else { app_start(parts.area + 1) })
+            }
+            Some(parts) if parts.kind != Kind::File => {
+                let entity = &key[..key.len() - parts.sub.len() - 1];
+                Some(if parts.kind < Kind::File { [entity, &[Kind::File as u8]].concat() } else { prefix_end(entity) })
+            }
+            Some(_) if !changed.contains_key(key) => {
+                bytes = bytes.saturating_add(size_of_file(Some(&decode_row(key, value)?)));
+                None
+            }
+            _ => None,
         };
         match skip_to {
             Some(key) => iter.seek(key),

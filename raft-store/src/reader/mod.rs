@@ -3,6 +3,7 @@
 
 mod app_bytes;
 mod app_keys;
+mod backward;
 mod conversations;
 mod events;
 mod tasks;

@@ -103,6 +103,11 @@ impl Cluster for Api {
         Ok(view.keys.check_suspension(user, self.node.host.wall_ms() / 1_000)?)
     }
 
+    fn check_grant(&self, grant: &stentor_transport::token::grant::SignedGrant) -> Result<(), Refusal> {
+        let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+        Ok(view.keys.check_grant(grant, self.node.host.wall_ms() / 1_000)?)
+    }
+
     fn has_suspensions(&self, app: &AppId) -> bool {
         self.node.meta.view().is_some_and(|view| view.keys.has_suspensions(app))
     }

@@ -120,7 +120,7 @@ async fn unary(
     let via = if request.extensions().get::<ReadsJson>().is_some() { Via::Json } else { Via::Grpc };
     let call = v1::request::Call::Rpc(v1::Rpc { method: String::new(), request: request.into_inner() });
     rates::admit(handlers, &caller, cost::of(path, &call))?;
-    match handler(handlers, &caller.claims, call, via).await {
+    match handler(&handlers.for_call(path, &caller), &caller.claims, call, via).await {
         Ok(v1::response::Result::Rpc(response)) => Ok(Response::new(response)),
         Ok(_) => Err(from_refusal(&Reason::Internal.refusal())),
         Err(refusal) => Err(from_refusal(&refusal)),

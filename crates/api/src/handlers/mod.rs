@@ -6,6 +6,7 @@ mod contacts;
 mod conversations;
 mod creation;
 mod deletion;
+mod files;
 mod guard;
 mod inbox;
 mod invitations;
@@ -35,7 +36,10 @@ use stentor_proto::{
     reason::Reason,
     v1::{ConversationState, Gateway, ListRequest, LocateRequest, LocateResponse, Refusal},
 };
-use stentor_transport::{Host, token::Claims};
+use stentor_transport::{
+    Host,
+    token::{Caller, Claims},
+};
 
 use crate::Cluster;
 
@@ -46,12 +50,14 @@ const MAX_GATEWAYS: usize = 8;
 #[derive(Clone)]
 pub struct Handlers {
     pub(crate) cluster: Arc<dyn Cluster>,
+    /// For whom the addresses of files are signed; see [`Self::for_caller`].
+    caller: Option<Arc<Caller>>,
 }
 
 impl Handlers {
     /// The handlers of a node.
     pub fn new(cluster: Arc<dyn Cluster>) -> Self {
-        Self { cluster }
+        Self { cluster, caller: None }
     }
 
     /// The gateways that a device should try, the best first.

@@ -29,6 +29,7 @@ pub(super) struct Earlier {
     answers: u64,
     poll: Option<PollRules>,
     is_system: bool,
+    has_files: bool,
     /// The current content, and the seq of the edit that has it; 0: the original.
     content_type: Bytes,
     body: Bytes,
@@ -58,6 +59,7 @@ impl Handlers {
         let is_same = poll::is_same((&earlier.content_type[..], &earlier.body[..]), (&content_type[..], &body[..]));
         let relate = Relate {
             author: earlier.author,
+            has_files: earlier.has_files && body.is_empty(),
             content_type,
             body,
             entities: request.entities,
@@ -174,7 +176,8 @@ impl Handlers {
             None => (header.content_type, body, 0),
         };
         let poll = poll::rules(&content_type, &body);
-        Ok(Earlier { poll, author: header.sender, answers, is_system: header.system, content_type, body, edited_seq })
+        let (is_system, has_files) = (header.system, !header.files.is_empty());
+        Ok(Earlier { poll, author: header.sender, answers, is_system, has_files, content_type, body, edited_seq })
     }
 }
 

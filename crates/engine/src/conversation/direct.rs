@@ -35,6 +35,8 @@ fn actor(op: &Op) -> Option<&Actor> {
         Op::ChangeInvitation(op) => op.actor.as_ref(),
         Op::ReadThread(op) => op.actor.as_ref(),
         Op::DeleteConversation(op) => op.actor.as_ref(),
+        Op::CreateFile(op) => op.actor.as_ref(),
+        Op::CompleteFile(op) => op.actor.as_ref(),
         Op::Clear(op) => op.actor.as_ref(),
         Op::DeleteForMe(op) => op.actor.as_ref(),
         _ => None,

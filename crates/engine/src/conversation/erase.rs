@@ -8,7 +8,10 @@ use stentor_proto::{
     internal::{ConversationRow, DetailsRow, ErasedRow, ForgetEvents, RelatedRow, Stay},
 };
 
-use super::relate::{deletion, is_empty};
+use super::{
+    files::removal::Removal,
+    relate::{deletion, is_empty},
+};
 use crate::{
     apply::{ApplyError, Txn},
     key::Entity,
@@ -91,6 +94,7 @@ pub(super) fn many<R: Rows>(
     for reply in &events.replies {
         related.entry(reply.to).and_modify(|row| row.replies.retain(|&seq| seq != reply.seq));
     }
+    let files = Removal::of_erased(txn, entity, head, &events.contents)?;
     let mut erasing = Erasing::read(txn, entity, &erased)?;
     erasing.mark(txn, entity, &events.senders, |row| &mut row.senders)?;
     erasing.mark(txn, entity, &events.subjects, |row| &mut row.subjects)?;
@@ -101,6 +105,7 @@ pub(super) fn many<R: Rows>(
         let key = entity.related(Seq(seq));
         if is_empty(&row) { txn.rows.remove(&key) } else { txn.rows.put(key, row.into()) }
     }
+    files.write(txn, entity);
     let is_any = erasing.write(txn, entity);
     state::change::<ConversationRow>(txn.rows, &entity.head())?.erased |= is_any;
     Ok(())

@@ -9,6 +9,7 @@ use stentor_proto::{
 
 use super::{
     erase::{Erasing, stretch_of},
+    files::removal::Removal,
     load,
     relate::view,
 };
@@ -59,7 +60,7 @@ pub fn is_expired(row: &RowName, first: Seq) -> bool {
     match Kind::from_number(row.kind).map(|kind| kind.policy().expiry) {
         Some(Expiry::BySeq) => seq < first.0,
         Some(Expiry::ByRange) => seq < stretch_of(first).0,
-        Some(Expiry::Never | Expiry::Trimmed | Expiry::Stale) | None => false,
+        Some(Expiry::Never | Expiry::ByMessage | Expiry::Trimmed | Expiry::Stale) | None => false,
     }
 }
 
@@ -104,7 +105,9 @@ impl Operation for Expire {
             }
         }
         let erasing = Erasing::read(txn, &entity, &edits)?;
+        let files = Removal::of_rows(txn, &rows)?;
         // From here on nothing is read.
+        files.write(txn, &entity);
         head.erased |= erasing.write(txn, &entity);
         if let Some(mut details) = details {
             details.pinned.retain(|&seq| seq >= first.0);

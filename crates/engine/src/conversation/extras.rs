@@ -1,5 +1,5 @@
-//! What apply level 5 adds to a message: custom fields, the silent and system flags, the role that a mention of everybody
-//! needs, and the predecessor that orders the sends of a batch.
+//! What apply level 5 adds to a message: files, custom fields, the silent and system flags, the role that a mention of
+//! everybody needs, and the predecessor that orders the sends of a batch.
 
 use std::collections::BTreeMap;
 
@@ -22,15 +22,17 @@ pub fn needed_role(policy: Option<&Policy>, entities: &[TextEntity]) -> i32 {
 
 /// Whether the item needs apply level 5.
 pub(crate) fn are_used(item: &RunItem) -> bool {
-    !item.fields.is_empty() || item.silent || item.system || item.needs_role != 0 || item.after.is_some()
+    let has_content = !item.fields.is_empty() || !item.files.is_empty();
+    has_content || item.silent || item.system || item.needs_role != 0 || item.after.is_some()
 }
 
-/// Validates an item's fields and predecessor.
+/// Validates an item's files, fields and predecessor.
 pub(super) fn check(item: &RunItem) -> Result<(), Refusal> {
     if let Some(after) = &item.after {
         id(UserId::check(&after.user))?;
         id(ClientId::check(&after.client_id))?;
     }
+    super::files::check_ids(&item.files)?;
     fields::check(&item.fields, &item.entities)
 }
 
@@ -53,9 +55,10 @@ pub(super) fn may_mention(needs_role: i32, role: Option<Role>, head: &Conversati
     if may { Ok(()) } else { Err(Reason::MentionDenied) }
 }
 
-/// Extends a deduplication hash by an item's fields and flags. Without them it stays the hash of released levels.
+/// Extends a deduplication hash by an item's files, fields and flags. Without them it stays the hash of released levels.
 /// `needs_role` and `after` are left out, since they can differ in a retry.
 pub(crate) fn hash_item(hash: u64, item: &RunItem) -> u64 {
+    let hash = item.files.iter().fold(hash, |hash, id| hash_words([hash, XxHash3_64::oneshot(id.as_bytes())]));
     let hash = hash_fields(hash, &item.fields);
     if item.silent || item.system { hash_words([hash, item.silent.into(), item.system.into()]) } else { hash }
 }

@@ -118,7 +118,7 @@ pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
     let has_key = match kind.policy().sub {
         Sub::User | Sub::UserOrAll | Sub::Scope => sub == user,
         Sub::UserAnd => sub.split_first().is_some_and(|(&length, rest)| rest.get(..length.into()) == Some(user)),
-        Sub::Empty | Sub::Seq | Sub::Time | Sub::Id => false,
+        Sub::Empty | Sub::Seq | Sub::Time | Sub::File | Sub::Id => false,
     };
     let unname = |name: &mut Bytes| {
         if name == user {
@@ -129,6 +129,7 @@ pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
         // The user may have been added again since leaving.
         Row::Participant(row) => has_key && access::role(row).is_none(),
         _ if matches!(kind.policy().erasure, Erasure::ByKey(_)) => has_key,
+        Row::File(row) => super::files::is_upload_of(row, user),
         Row::Outbox(row) => row.user == user,
         Row::Due(row) => row.actor.as_ref().is_some_and(|actor| actor.user == user),
         Row::Ban(row) => {

@@ -6,7 +6,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::load;
+use super::{files::removal::start_release, load};
 use crate::{
     apply::Txn,
     command,
@@ -37,7 +37,7 @@ impl Operation for Hold {
     }
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
-        let (entity, _) = load(txn)?;
+        let (entity, head) = load(txn)?;
         let is_held = state::read::<HoldRow>(txn.rows, &entity.hold())?.is_some();
         match (is_held, self.release) {
             (false, false) => {
@@ -45,7 +45,10 @@ impl Operation for Hold {
                 txn.rows.put(entity.hold(), HoldRow { since_ms: txn.ctx.shown().0, by }.into());
             }
             // Checkpoints see that it goes, and take out what is deleted.
-            (true, true) => txn.rows.remove(&entity.hold()),
+            (true, true) => {
+                txn.rows.remove(&entity.hold());
+                start_release(txn, &entity, &head);
+            }
             _ => {}
         }
         Ok(Outcome::Done)

@@ -13,6 +13,7 @@ pub(crate) mod due;
 pub mod erase;
 pub mod expire;
 pub mod extras;
+pub mod files;
 pub mod forget;
 pub mod guard;
 pub(crate) mod hold;

@@ -7,7 +7,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{delete::is_tombstone, expire, forget::AT_ONCE};
+use super::{delete::is_tombstone, expire, files::removal::Removal, forget::AT_ONCE};
 use crate::{
     apply::{ApplyError, Txn},
     command,
@@ -80,7 +80,9 @@ impl Operation for Purge {
             return Ok(Outcome::Done);
         }
         let rows = self.rows.iter().filter(|row| is_purged(&head, row));
-        rows.filter_map(|row| entity.named(row)).for_each(|key| txn.rows.remove(&key));
+        let rows: Vec<_> = rows.filter_map(|row| entity.named(row)).collect();
+        Removal::of_rows(txn, &rows)?.write(txn, &entity);
+        rows.iter().for_each(|key| txn.rows.remove(key));
         if self.last {
             txn.rows.remove(&entity.purge());
         }

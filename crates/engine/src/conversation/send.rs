@@ -21,7 +21,6 @@ use super::{
     accepted, client_id, entities, extras,
     guard::Voice,
     head, next_header, prefetch_client_key,
-    relate::reply::Answered,
     vanish::{self, Vanishes},
 };
 use crate::{
@@ -121,6 +120,7 @@ pub fn item_of(mut send: v1::Send, client_key: Option<ClientKey>) -> RunItem {
         system: send.system,
         needs_role: 0,
         after: None,
+        files: send.files,
     }
 }
 
@@ -257,6 +257,7 @@ impl Operation for SendRun {
         }
         let answered = self.items.iter().map(|item| item.reply_to).filter(|&seq| seq > 0);
         answered.for_each(|seq| visit(entity.related(Seq(seq))));
+        super::files::attach::prefetch(entity, &self.items, visit);
         if let [item] = &self.items[..] {
             prefetch_client_key(entity, actor, item.client_key.as_ref(), visit);
         }
@@ -294,18 +295,22 @@ pub(super) fn content(item: &RunItem, rules: &Rules) -> Result<(), Refusal> {
     }
     vanish::check(Reason::BadTime, item.vanish_after_ms, item.vanish_from_read)?;
     check_client_key(item.client_key.as_ref())?;
-    check_content(&item.content_type, item.body.len(), rules)?;
+    check_content(&item.content_type, (item.body.len(), !item.files.is_empty()), rules)?;
     entities::check(&item.entities, &item.body)?;
     extras::check(item)
 }
 
-pub(super) fn check_content(content_type: &[u8], body_bytes: usize, rules: &Rules) -> Result<(), Refusal> {
+pub(super) fn check_content(
+    content_type: &[u8],
+    (body_bytes, has_files): (usize, bool),
+    rules: &Rules,
+) -> Result<(), Refusal> {
     let printable = content_type.iter().all(|b| (b' '..=b'~').contains(b));
     if content_type.len() > rules.content_type_bytes || !printable {
         let expected = format!("at most {} bytes of printable ASCII", rules.content_type_bytes);
         return Err(Reason::BadContentType.invalid("contentType", quoted(content_type), expected));
     }
-    if body_bytes == 0 {
+    if body_bytes == 0 && !has_files {
         return Err(Reason::EmptyBody.invalid(BODY, "empty", "at least 1 byte"));
     }
     Reason::BodyTooLarge.at_most(BODY, body_bytes, rules.body_bytes, "bytes")
@@ -343,13 +348,13 @@ pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<
         let Some(item) = run.items.get(*place) else { continue };
         let may_send = voice.may_send(txn.ctx.shown()).and_then(|()| voice.may_use(item, actor, head.as_ref()));
         let may_send = may_send.and(super::direct::check_recipient(txn, head.as_ref()));
-        let outcome = match decide(item, head.as_mut(), may_send, (&key, &beside.answers), rules) {
+        let outcome = match decide(item, head.as_mut(), may_send, (&key, &beside), rules) {
             Ok(Decision::Append(head)) => {
                 voice.has_sent(txn.ctx.shown());
                 head.messages += u64::from(txn.ctx.level >= COUNTED && !item.silent);
                 let seq = Seq(head.next_seq);
-                let vanishes = beside.count(item, actor, seq);
-                event_bytes += append(txn, &entity, actor, (claim.send_no, vanishes), item, head) as u64;
+                let (vanishes, files) = (beside.count(item, actor, seq), beside.files.take(item, seq));
+                event_bytes += append(txn, &entity, actor, (claim.send_no, vanishes, files), item, head) as u64;
                 head.next_seq += 1;
                 if let Key::Admitted(insert) = std::mem::replace(&mut key, Key::None) {
                     insert.write(txn, seq);
@@ -365,7 +370,7 @@ pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<
         }
     }
     if let Some(mut head) = head.filter(|_| event_bytes > 0) {
-        beside.write(txn, &entity, &mut head);
+        beside.write(txn, &entity, user, &mut head);
         head.event_bytes += event_bytes;
         *state::change::<ConversationRow>(txn.rows, &head_key)? = head;
         voice.write(txn, &entity, user)?;
@@ -425,7 +430,7 @@ fn decide<'h>(
     item: &RunItem,
     head: Option<&'h mut ConversationRow>,
     may_send: Result<(), Denied>,
-    (key, answers): (&Key, &Answered),
+    (key, Beside { answers, files, .. }): (&Key, &Beside),
     rules: &Rules,
 ) -> Result<Decision<'h>, Denied> {
     if item.refused != 0 {
@@ -455,6 +460,7 @@ fn decide<'h>(
     if answers.is_full(item.reply_to) {
         return Err(Reason::TooManyReplies.into());
     }
+    files.check(item)?;
     match *key {
         Key::Refused(reason) => Err(reason.into()),
         _ => Ok(Decision::Append(head)),
@@ -496,7 +502,7 @@ fn append<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,
     actor: &Actor,
-    (send_no, vanishes): (u64, Vanishes),
+    (send_no, vanishes, files): (u64, Vanishes, Vec<v1::Attachment>),
     item: &RunItem,
     head: &ConversationRow,
 ) -> usize {
@@ -516,6 +522,7 @@ fn append<R: Rows>(
         fields: item.fields.clone(),
         silent: item.silent,
         system: item.system,
+        files,
         ..next_header(txn, head, actor)
     };
     txn.append(entity, &header, (&item.body, item.body_crc))

@@ -105,6 +105,7 @@ pub(crate) fn relate(relate: &Relate) -> RequestHash {
         poll: None,
         edited_seq: None,
         keeps_poll: false,
+        has_files: false,
         needs_role: 0,
         ..relate.clone()
     };
@@ -165,7 +166,7 @@ mod tests {
         assert_eq!(unhashed(send), [1, 4, 7, 193, 194], "checksum, sender's clock, key, policy, predecessor");
         assert_eq!(unhashed(create), [1, 5, 130], "actor, key, policy");
         assert_eq!(unhashed(change_participant), [1, 6, 130], "actor, key, policy");
-        assert_eq!(unhashed(relate), [1, 5, 6, 9, 11, 162, 163, 191], "actor, key, lookups, policy");
+        assert_eq!(unhashed(relate), [1, 5, 6, 9, 11, 162, 163, 191, 210], "actor, key, lookups, policy");
         assert_eq!(unhashed(change_details), [1, 4], "actor, key");
         assert_eq!(unhashed(set_permissions), [1, 4], "actor, key");
         assert_eq!(unhashed(clear), [1, 3], "actor, key");

@@ -31,6 +31,7 @@ const USER: &str = "zelda";
 const OLD: u64 = 77;
 /// The first seq that stays.
 const FIRST: u64 = 2_000;
+const FILE: &str = "00000000000000000000000000000001";
 
 /// A row that names [`USER`] and holds [`OLD`] wherever its kind can hold a user or a seq of the conversation.
 #[rustfmt::skip]
@@ -67,6 +68,15 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Mentions => MentionsRow { seqs: vec![OLD], ..Default::default() }.into(),
         Kind::Unopened => UnopenedRow { parts: vec![Unopened { from: OLD, to: OLD, sender: user, ..Default::default() }] }.into(),
         Kind::Tally => TallyRow { steps: vec![TallyStep { seq: OLD, ..Default::default() }], forgotten_upto: 0 }.into(),
+        Kind::File => internal::FileRow {
+            file: Some(stentor_proto::v1::File { id: FILE.into(), sender: USER.into(), seq: OLD, ..Default::default() }),
+            expires_ms: 1, ..Default::default()
+        }.into(),
+        Kind::Attached => internal::AttachedRow {
+            files: vec![stentor_proto::v1::Attachment { id: FILE.into(), ..Default::default() }], deleted: false
+        }.into(),
+        Kind::FileTimer => internal::FileTimerRow { id: FILE.into() }.into(),
+        Kind::Uploads => internal::UploadsRow { count: 1 }.into(),
         Kind::Purge => internal::PurgeRow { seq: OLD }.into(),
         Kind::Scheduled => internal::ScheduledRow::default().into(),
         Kind::UsedLinks => internal::UsedLinksRow::default().into(),
@@ -114,6 +124,7 @@ fn key(kind: Kind) -> RowKey {
         Sub::UserAnd => entity.key(kind, &[&[USER.len() as u8], USER.as_bytes(), b"x"]),
         Sub::Seq => entity.key(kind, &[&OLD.to_be_bytes()]),
         Sub::Time => entity.key(kind, &[&[1; 16]]),
+        Sub::File => entity.key(kind, &[FILE.as_bytes()]),
         Sub::Id => entity.key(kind, &[b"x"]),
     }
 }
@@ -193,10 +204,10 @@ fn expiry_follows_the_table() {
         let (key, expiry) = (key(kind), kind.policy().expiry);
         let left = left.rows.get(&key);
         assert_eq!(holds(&key, &row, &[OLD as u8]), expiry != Expiry::Never, "{kind:?} before");
-        assert_eq!(expire::kinds().contains(&kind), left.is_none(), "{kind:?}");
+        assert_eq!(expire::kinds().contains(&kind) || expiry == Expiry::ByMessage, left.is_none(), "{kind:?}");
         match expiry {
             Expiry::Never | Expiry::Stale => assert_eq!(left, Some(&row), "{kind:?}"),
-            Expiry::BySeq | Expiry::ByRange => assert_eq!(left, None, "{kind:?}"),
+            Expiry::BySeq | Expiry::ByRange | Expiry::ByMessage => assert_eq!(left, None, "{kind:?}"),
             Expiry::Trimmed => assert!(!holds(&key, left.unwrap(), &[OLD as u8]), "{kind:?}"),
         }
     }

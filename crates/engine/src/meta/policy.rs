@@ -23,6 +23,7 @@ pub(super) fn check(policy: &Policy, rules: &Rules) -> Result<(), Refusal> {
     check_names("policy.backendWrittenFields", policy.backend_written_fields.iter(), MAX_FIELDS)?;
     check_names("policy.backendOnlyFields", policy.backend_only_fields.iter(), MAX_FIELDS)?;
     check_names("policy.devicesPerKind", policy.devices_per_kind.keys(), MAX_DEVICE_KINDS)?;
+    crate::conversation::files::policy::check_types(&policy.file_types)?;
     match policy.devices_per_kind.iter().find(|(_, count)| **count > rules.devices) {
         Some((kind, count)) => Err(Reason::Malformed.invalid(
             "policy.devicesPerKind",

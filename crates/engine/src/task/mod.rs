@@ -27,6 +27,8 @@ pub enum TaskKind {
     Contact,
     /// Reports an invitation, or its end, to the invitee's shard.
     Invitation,
+    /// Expires an upload, or removes the files that a legal hold has kept.
+    File,
 }
 
 /// How the tasks of one kind are stored and retried.
@@ -44,8 +46,8 @@ pub struct Declaration {
 
 impl TaskKind {
     /// All kinds, in the order of the enum.
-    pub const ALL: [Self; 6] =
-        [Self::Outbox, Self::Timer, Self::UserBlock, Self::Purge, Self::Contact, Self::Invitation];
+    pub const ALL: [Self; 7] =
+        [Self::Outbox, Self::Timer, Self::UserBlock, Self::Purge, Self::Contact, Self::Invitation, Self::File];
 
     /// Its storage and retry rules.
     pub fn declaration(self) -> Declaration {
@@ -53,6 +55,7 @@ impl TaskKind {
             Self::Outbox => ("outbox", Kind::Outbox, false, |_| true),
             Self::Timer => ("timer", Kind::Due, true, |_| true),
             Self::UserBlock => ("block", Kind::Blocked, false, |row| matches!(row, Row::Blocked(it) if !it.told)),
+            Self::File => ("file", Kind::FileTimer, true, |_| true),
             Self::Purge => ("purge", Kind::Purge, false, |_| true),
             Self::Contact => ("contact", Kind::Contact, false, |row| matches!(row, Row::Contact(it) if it.pending)),
             Self::Invitation => {

@@ -1,6 +1,8 @@
 //! The JWTs with which an integrator's backend identifies a user and a device. A token is verified against the keys of its
 //! own app, and only with the algorithm of the key.
 
+pub mod grant;
+
 use std::{
     collections::BTreeMap,
     ops::{Deref, RangeInclusive},

@@ -121,7 +121,7 @@ fn code(reason: Reason) -> Code {
         | TooManySubscriptions | TooManyOpenSends | TooManyRevocations | BodyTooLarge | FrameTooLarge | SlowMode
         | TooManyReactions | TooManyPins | TooManyScheduled | TooManyReplies | TooManyLinks | TooManyBlocks
         | TooManySaved | TooManyDeleted | TooManySuspensions | TooManyContacts | TooManyInvitations
-        | TooManyConnections | StorageQuota | DiskFull | FileTooLarge => Code::ResourceExhausted,
+        | TooManyConnections | StorageQuota | DiskFull | FileTooLarge | TooManyUploads => Code::ResourceExhausted,
         UnknownConversation | UnknownDevice | UnknownShard | UnknownBroker | UnknownLink | UnknownEvent
         | UnknownRequest | UnknownInvitation | UnknownFile => Code::NotFound,
         NotAParticipant | PermissionDenied | WrongApp | AdminOnly | Banned | Muted | OperatorOnly | UserSuspended

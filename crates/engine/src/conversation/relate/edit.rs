@@ -22,7 +22,7 @@ pub(super) struct Edit;
 
 impl Kind for Edit {
     fn check(&self, relate: &Relate, rules: &Rules) -> Result<(), Refusal> {
-        check_content(&relate.content_type, relate.body.len(), rules)?;
+        check_content(&relate.content_type, (relate.body.len(), relate.has_files), rules)?;
         entities::check(&relate.entities, &relate.body)?;
         fields::check(&relate.fields, &relate.entities)
     }

@@ -20,8 +20,8 @@ use stentor_proto::{
 
 use self::beside::{Also, Beside};
 use super::{
-    accepted, client_id, erase, extras, guard::rights_of, load, mentions::Mentioned, next_header, prefetch_actor,
-    send::crc_of,
+    accepted, client_id, erase, extras, files::removal::Removal, guard::rights_of, load, mentions::Mentioned,
+    next_header, prefetch_actor, send::crc_of,
 };
 use crate::{
     access::{self, View},
@@ -95,7 +95,7 @@ impl Operation for Relate {
 
     fn since(&self) -> ApplyLevel {
         let has_version = self.edited_seq.is_some() || self.expect_edited_seq.is_some() || self.keeps_poll;
-        let has_extras = !self.fields.is_empty() || self.needs_role != 0;
+        let has_extras = !self.fields.is_empty() || self.needs_role != 0 || self.has_files;
         if has_version || has_extras || !self.user.is_empty() { LEVEL_5 } else { Self::SINCE }
     }
 
@@ -146,10 +146,13 @@ impl Operation for Relate {
         let also = kind.count(&mut related, self, head.next_seq)?.filter(|_| !is_erased);
         let seq = Seq(if also.is_some() { head.next_seq } else { 0 });
         let beside = also.map(|also| Beside::read(txn, &entity, also, self.seq)).transpose()?;
+        let deleted = (self.relation() == Relation::Deleted).then_some(self.seq);
+        let files = Removal::of_erased(txn, &entity, &head, deleted.as_slice())?;
         if let Some(insert) = keys::admit(txn, &entity, actor, client_key, hash)?? {
             insert.write(txn, seq);
         }
         let Some(beside) = beside else { return Ok(Outcome::Done) };
+        files.write(txn, &entity);
         write(self, txn, &entity, &head, (related, beside))?;
         if mentioned.write(txn, &entity) {
             state::change::<ConversationRow>(txn.rows, &entity.head())?.mentions = true;

@@ -13,7 +13,7 @@ use super::{Queue, SCHEDULED, may_wait, row};
 use crate::{
     apply::{ApplyError, Txn},
     command,
-    conversation::{extras, send},
+    conversation::{extras, files::attach::Attaching, send},
     dedup::{
         client_id::{self as keys, Lookup},
         request::RequestHash,
@@ -63,11 +63,14 @@ impl Call<'_> {
             .item
             .iter()
             .try_for_each(|item| extras::authorize(item, self.actor, self.rights.role(), &self.head))?;
+        let files = Attaching::read(txn, &self.entity, self.actor, self.schedule.item.as_slice())?;
+        self.schedule.item.iter().try_for_each(|item| files.check(item))?;
         self.store_key(txn)?;
         // The key has a running number instead of the id, so that timers fire in the order of scheduling.
         let no = details.last_scheduled.saturating_add(1);
         (details.last_scheduled, details.scheduled) = (no, details.scheduled + 1);
         (self.head.details, self.head.due) = (true, true);
+        files.reserve(txn, &self.entity, no);
         queue.entries.push(ScheduledEntry { id, asked_ms: at_ms, at_ms, no, refused: 0 });
         txn.rows.put(self.entity.due(at_ms, no), DueRow { id, ..row(self.schedule, self.actor) }.into());
         txn.rows.put(self.entity.details(), details.into());

@@ -10,6 +10,7 @@ use super::activity::Activity;
 use crate::{
     apply::{ApplyError, Txn},
     conversation::{
+        files::attach::Attaching,
         mentions::Mentioned,
         relate::reply::Answered,
         vanish::{Vanishes, Vanishing},
@@ -20,6 +21,7 @@ use crate::{
 
 pub(super) struct Beside {
     pub(super) answers: Answered,
+    pub(super) files: Attaching,
     mentioned: Mentioned,
     vanishing: Vanishing,
     activity: Activity,
@@ -34,6 +36,7 @@ impl Beside {
     ) -> Result<Self, ApplyError> {
         Ok(Self {
             answers: Answered::read(txn, entity, (actor, head), items)?,
+            files: Attaching::read(txn, entity, actor, items)?,
             mentioned: Mentioned::read(txn, entity, items)?,
             vanishing: Vanishing::read(txn, entity, head, items)?,
             activity: Activity::read(txn, entity, actor, head)?,
@@ -51,7 +54,8 @@ impl Beside {
     }
 
     /// Writes them; the head says that they are there.
-    pub(super) fn write<R: Rows>(self, txn: &mut Txn<'_, R>, entity: &Entity, head: &mut ConversationRow) {
+    pub(super) fn write<R: Rows>(self, txn: &mut Txn<'_, R>, entity: &Entity, user: &str, head: &mut ConversationRow) {
+        head.files |= self.files.write(txn, entity, user);
         head.related |= self.answers.write(txn, entity);
         head.mentions |= self.mentioned.write(txn, entity);
         self.vanishing.write(txn, entity, head);

@@ -1,0 +1,253 @@
+//! Uploads, access to files and their signed addresses (docs/files.md). Gateways store and serve the bytes.
+
+use std::sync::Arc;
+
+use stentor_engine::{
+    command,
+    conversation::files::{self, KEY_BYTES, read},
+    effect::Outcome,
+    rules::LEVEL_5,
+};
+use stentor_proto::{
+    Bytes, Message,
+    file_queries::Find,
+    ids::{AppId, UserId},
+    internal::{
+        Audience, CompleteFile, CreateFile, FileQuery, FileRow, FoundFiles, Lookup, RemoveUpload, Salt,
+        file_query::Purpose,
+    },
+    method::Method,
+    reason::Reason,
+    text::quoted,
+    v1::{File, GetFilesRequest, GetFilesResponse, ListFilesRequest, ListFilesResponse, Refusal},
+};
+use stentor_transport::token::{
+    Caller, Claims,
+    grant::{self, SignedGrant},
+};
+
+use super::{Handlers, actor, client_key, conversation_id, query::decode_response};
+
+impl Handlers {
+    /// The handlers for a call of the method at `path`. Those of `Files` sign addresses for this caller.
+    #[must_use]
+    pub fn for_call(&self, path: &str, caller: &Caller) -> Self {
+        if path.starts_with("/stentor.v1.Files/") { self.for_caller(caller) } else { self.clone() }
+    }
+
+    /// Handlers whose [`Self::describe_file`] signs addresses for this caller.
+    #[must_use]
+    pub fn for_caller(&self, caller: &Caller) -> Self {
+        let mut handlers = self.clone();
+        handlers.caller = Some(Arc::new(caller.clone()));
+        handlers
+    }
+
+    /// Starts an upload with the name, type, size and media details of `file`, and draws its id and key. A repeat with the
+    /// same `client_id` returns the first row, which may be complete or sent by now. The caller must not be a guest.
+    pub async fn create_file(
+        &self,
+        claims: &Claims,
+        conversation: &str,
+        file: File,
+        client_id: &str,
+    ) -> Result<FileRow, Refusal> {
+        let (target, host) = (conversation_id(conversation)?, self.cluster.host());
+        self.check_level(LEVEL_5)?;
+        let drawn = files::id_of(Salt { high: host.random(), low: host.random() });
+        let file = File { id: drawn.clone(), ..files::described(file) };
+        files::check(&file)?;
+        // Without a declared type, the content decides.
+        self.check_policy(claims, file.size, Some(file.content_type.as_str()).filter(|it| !it.is_empty()))?;
+        let create = CreateFile {
+            actor: Some(actor(claims)),
+            file: Some(Box::new(file)),
+            key: Bytes::copy_from_slice(&host.random::<[u8; KEY_BYTES]>()),
+            client_key: Some(client_key(host, client_id, 0)),
+        };
+        let id = match self.propose(&claims.app, &target, &command::create_file(&claims.app, &target, create)).await? {
+            Outcome::LinkRepeated { salt, .. } => files::id_of(salt),
+            _ => drawn,
+        };
+        match self.own_upload(claims, conversation, &id).await {
+            Err(refusal) if !refusal.retryable => self.open_file(claims, conversation, &id).await,
+            row => row,
+        }
+    }
+
+    /// An unsent file of the caller, while the caller may still send. The caller must not be a guest.
+    pub async fn own_upload(&self, claims: &Claims, conversation: &str, id: &str) -> Result<FileRow, Refusal> {
+        self.one_file(claims, Audience::Unspecified, query(conversation, Purpose::Upload, &[id])).await
+    }
+
+    /// Completes the upload `file.id` with what its inspection has found; its name and size stay. For a complete upload it
+    /// only sets the thumbnail. An upload whose type the app's policy does not allow is removed.
+    pub async fn complete_file(&self, claims: &Claims, conversation: &str, file: File) -> Result<FileRow, Refusal> {
+        let (target, id) = (conversation_id(conversation)?, file.id.clone());
+        if !self.own_upload(claims, conversation, &id).await?.complete
+            && let Err(refusal) = self.check_policy(claims, 0, Some(&file.content_type))
+        {
+            self.remove_upload(claims, conversation, &id).await?;
+            return Err(refusal);
+        }
+        let file = File { id: id.clone(), name: String::new(), ..files::described(file) };
+        let complete = CompleteFile { actor: Some(actor(claims)), file: Some(Box::new(file)) };
+        self.propose(&claims.app, &target, &command::complete_file(&claims.app, &target, complete)).await?;
+        self.open_file(claims, conversation, &id).await
+    }
+
+    /// Removes an unsent file of the caller, also after the caller has left. It does nothing for any other file, and
+    /// refuses one of a scheduled message.
+    pub async fn remove_upload(&self, claims: &Claims, conversation: &str, id: &str) -> Result<(), Refusal> {
+        let target = conversation_id(conversation)?;
+        if !files::is_id(id) {
+            return Err(Reason::UnknownFile.refusal());
+        }
+        let remove = RemoveUpload { actor: Some(actor(claims)), id: id.to_owned() };
+        self.propose(&claims.app, &target, &command::remove_upload(&claims.app, &target, remove)).await.map(drop)
+    }
+
+    /// A complete file that the caller may download now. An admin token also gets what only a legal hold keeps. The caller
+    /// must not be a guest: guests download by [`Self::open_granted_file`].
+    pub async fn open_file(&self, claims: &Claims, conversation: &str, id: &str) -> Result<FileRow, Refusal> {
+        let query = FileQuery { held: claims.admin, ..query(conversation, Purpose::Read, &[id]) };
+        self.one_file(claims, Audience::Public, query).await
+    }
+
+    /// The file of a signed address, if its user may download it now. Until the signature is verified, which needs the
+    /// file's key, every final refusal that depends on stored data is `UNKNOWN_FILE`.
+    pub async fn open_granted_file(
+        &self,
+        conversation: &str,
+        id: &str,
+        grant: &str,
+    ) -> Result<(AppId, FileRow), Refusal> {
+        let signed = SignedGrant::parse(grant).ok_or(Reason::UnknownFile)?;
+        let (grant, claims) = (signed.grant(), signed.claims());
+        if claims.expires_s <= self.cluster.host().wall_ms() / 1_000 {
+            return Err(Reason::TokenExpired.with("the file's address has expired; `Files/Get` returns a new one"));
+        }
+        let audience = if grant.guest { Audience::Guest } else { Audience::Public };
+        let query = FileQuery { held: grant.held, ..query(conversation, Purpose::Read, &[id]) };
+        let row = match self.one_file(claims, audience, query).await {
+            Ok(row) if signed.is_for(conversation, id, &row.key) => row,
+            Err(refusal) if refusal.retryable => return Err(refusal),
+            _ => return Err(Reason::UnknownFile.refusal()),
+        };
+        self.cluster.check_grant(&signed)?;
+        Ok((claims.app.clone(), row))
+    }
+
+    /// The ids that still have a row: incomplete, unsent and held files too. It is linearizable. While a conversation is
+    /// being restored, all its ids count.
+    pub async fn existing_files(
+        &self,
+        app: &AppId,
+        conversation: &str,
+        ids: &[String],
+    ) -> Result<Vec<String>, Refusal> {
+        // The query ignores the user, but every lookup names one.
+        let user = UserId::from_field("user", "files")?;
+        let claims = Claims { app: app.clone(), user, device: None, admin: true, expires_s: 0 };
+        let mut existing = Vec::new();
+        for ids in ids.chunks(Find::IDS) {
+            let query = query(conversation, Purpose::Exist, ids);
+            existing.extend(self.find_files(&claims, Audience::Unspecified, &query).await?.ids);
+        }
+        Ok(existing)
+    }
+
+    /// A file as the API returns it. It has addresses if these handlers come from [`Self::for_caller`] with the same caller,
+    /// as they do in every method of `Files`.
+    pub fn describe_file(&self, claims: &Claims, conversation: &str, row: &FileRow) -> File {
+        self.with_addresses(claims, conversation, row, false)
+    }
+
+    fn with_addresses(&self, claims: &Claims, conversation: &str, row: &FileRow, held: bool) -> File {
+        let mut file = row.file.clone().unwrap_or_default();
+        let caller = self.caller.as_deref().filter(|caller| caller.app == claims.app && caller.user == claims.user);
+        if let Some(caller) = caller.filter(|_| row.complete) {
+            let expires_s = grant::expiry_s(caller, self.cluster.host().wall_ms() / 1_000);
+            let grant = grant::sign(caller, (expires_s, held), conversation, &file.id, &row.key);
+            let path = grant::path(conversation, &file.id);
+            if file.has_thumbnail {
+                file.thumbnail_url = format!("{path}/thumbnail?grant={grant}");
+            }
+            (file.url, file.url_expires_ms) = (format!("{path}?grant={grant}"), expires_s.saturating_mul(1_000));
+        }
+        file
+    }
+
+    /// Serves `Files/Get`.
+    pub(crate) async fn get_files(
+        &self,
+        (claims, audience): (&Claims, Audience),
+        request: GetFilesRequest,
+    ) -> Result<GetFilesResponse, Refusal> {
+        let GetFilesRequest { conversation, ids, held } = request;
+        Reason::Malformed.at_most("ids", ids.len(), read::PAGE, "entries")?;
+        ids.iter().try_for_each(|id| files::check_id("ids", id))?;
+        if held && !claims.admin {
+            return Err(Reason::AdminOnly.with("`held` needs an admin token"));
+        }
+        let query = FileQuery { held, ..query(&conversation, Purpose::Read, &ids) };
+        let rows = self.find_files(claims, audience, &query).await?.rows;
+        let files = rows.iter().map(|row| self.with_addresses(claims, &conversation, row, held)).collect();
+        Ok(GetFilesResponse { files })
+    }
+
+    /// Serves `Files/List`.
+    pub(crate) async fn list_files(
+        &self,
+        (claims, audience): (&Claims, Audience),
+        request: ListFilesRequest,
+        max_bytes: usize,
+    ) -> Result<ListFilesResponse, Refusal> {
+        Reason::Malformed.at_most("kinds", request.kinds.len(), read::PAGE, "entries")?;
+        request.kinds.iter().try_for_each(|&kind| files::check_kind("kinds", kind))?;
+        if read::Cursor::parse(&request.after).is_none() {
+            return Err(Reason::Malformed.invalid("after", quoted(&request.after), "the `next` of an earlier page"));
+        }
+        let conversation = request.conversation.clone();
+        let query = FileQuery { list: Some(request), ..query::<&str>(&conversation, Purpose::List, &[]) };
+        let FoundFiles { rows, next, .. } = self.find_files(claims, audience, &query).await?;
+        let (mut page, mut bytes) = (ListFilesResponse { files: Vec::new(), next }, 0);
+        for row in &rows {
+            let file = self.describe_file(claims, &conversation, row);
+            // Each has a tag and a length before it.
+            bytes += file.encoded_len() + 4;
+            if let Some(last) = page.files.last().filter(|_| bytes > max_bytes) {
+                page.next = read::Cursor { seq: last.seq, id: &last.id }.to_string();
+                break;
+            }
+            page.files.push(file);
+        }
+        Ok(page)
+    }
+
+    fn check_policy(&self, claims: &Claims, size: u64, content_type: Option<&str>) -> Result<(), Refusal> {
+        let config = self.cluster.app_config(&claims.app);
+        config
+            .policy
+            .as_ref()
+            .filter(|_| !claims.admin)
+            .map_or(Ok(()), |it| files::policy::admit(it, size, content_type))
+    }
+
+    async fn one_file(&self, claims: &Claims, audience: Audience, query: FileQuery) -> Result<FileRow, Refusal> {
+        self.find_files(claims, audience, &query).await?.rows.pop().ok_or_else(|| Reason::UnknownFile.refusal())
+    }
+
+    async fn find_files(&self, claims: &Claims, audience: Audience, query: &FileQuery) -> Result<FoundFiles, Refusal> {
+        let conversation = conversation_id(&query.conversation)?;
+        self.check_level(LEVEL_5)?;
+        let lookup = self.query_lookup(claims, conversation.as_str(), Find::PATH, query.encode_to_vec().into())?;
+        decode_response(self.run_query(Lookup { audience: audience as i32, ..lookup }).await?)
+    }
+}
+
+/// No file has an invalid id, so those are left out.
+fn query<T: AsRef<str>>(conversation: &str, purpose: Purpose, ids: &[T]) -> FileQuery {
+    let ids = ids.iter().map(AsRef::<str>::as_ref).filter(|id| files::is_id(id)).map(str::to_owned).collect();
+    FileQuery { conversation: conversation.to_owned(), purpose: purpose as i32, ids, ..FileQuery::default() }
+}

@@ -1,0 +1,1 @@
+//! Tests of uploads and of the files of messages, on in-memory rows.

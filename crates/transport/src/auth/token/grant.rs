@@ -1,0 +1,145 @@
+//! The grant in a file's address, for requests that cannot carry a token, such as those of `<img>`. It is signed for one file
+//! with a key derived from the file's, so it ends with the file. It never outlives the token that it was made from:
+//! revocations are dropped once the tokens that they match have expired.
+//!
+//! ```text
+//! base64url( FileGrant │ HMAC-SHA-256( conversation │ 0 │ id │ 0 │ FileGrant ) )
+//! ```
+
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
+use ring::{
+    digest::{Context, SHA256},
+    hmac,
+};
+use stentor_proto::{
+    Bytes, Message,
+    ids::{AppId, DeviceId, UserId},
+    internal::{FileGrant, FileGrantUser},
+    v1::TokenRules,
+};
+
+use super::{BadToken, Caller, Claims, Keys, Mark};
+
+const HOUR_S: u64 = 60 * 60;
+const TAG_BYTES: usize = 32;
+/// Longer than a grant with the longest ids.
+const MAX_TEXT_BYTES: usize = 1_024;
+
+/// A file's address without a grant, relative to a gateway's base URL.
+pub fn path(conversation: &str, id: &str) -> String {
+    format!("files/{}.{id}", BASE64_URL_SAFE_NO_PAD.encode(conversation))
+}
+
+/// When a grant ends that is made now: at the full hour that is 1 to 2 hours ahead, or earlier with the caller's token.
+pub fn expiry_s(caller: &Caller, now_s: u64) -> u64 {
+    (now_s / HOUR_S + 2).saturating_mul(HOUR_S).min(caller.owner().expires_s)
+}
+
+/// The grant of a caller for the file with this key. `held` is as in `Files/Get`.
+pub fn sign(caller: &Caller, (expires_s, held): (u64, bool), conversation: &str, id: &str, key: &[u8]) -> String {
+    let mark = &caller.owner().mark;
+    let grant = FileGrant {
+        user: Some(user_of(caller)),
+        backend: caller.backend.as_deref().map(user_of),
+        admin: caller.admin,
+        guest: caller.guest,
+        held,
+        expires_s,
+        issued_ms: mark.issued_ms,
+        token: Bytes::copy_from_slice(&mark.token),
+        twin: mark.twin.map(|twin| Bytes::copy_from_slice(&twin)).unwrap_or_default(),
+        fits_any_device: mark.fits_any_device,
+        signer: signer(&mark.kid, &mark.key, &mark.rules),
+    };
+    let payload = grant.encode_to_vec();
+    let tag = hmac::sign(&signing_key(key), &signed_bytes(conversation, id, &payload));
+    BASE64_URL_SAFE_NO_PAD.encode([&payload[..], tag.as_ref()].concat())
+}
+
+fn user_of(caller: &Caller) -> FileGrantUser {
+    let device = caller.device.as_ref().map(ToString::to_string).unwrap_or_default();
+    FileGrantUser { app: caller.app.to_string(), user: caller.user.to_string(), device }
+}
+
+fn claims_of(user: &FileGrantUser, admin: bool, expires_s: u64) -> Option<Claims> {
+    let device = if user.device.is_empty() { None } else { Some(DeviceId::new(&user.device).ok()?) };
+    Some(Claims { app: AppId::new(&user.app).ok()?, user: UserId::new(&user.user).ok()?, device, admin, expires_s })
+}
+
+fn signer(kid: &str, key: &[u8], rules: &TokenRules) -> u64 {
+    let mut hash = Context::new(&SHA256);
+    [kid.as_bytes(), &[0], key, &rules.encode_to_vec()].iter().for_each(|part| hash.update(part));
+    u64::from_be_bytes(hash.finish().as_ref().first_chunk().copied().unwrap_or_default())
+}
+
+fn signing_key(file_key: &[u8]) -> hmac::Key {
+    let derived = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, file_key), b"stentor file grant");
+    hmac::Key::new(hmac::HMAC_SHA256, derived.as_ref())
+}
+
+/// No id contains a zero byte.
+fn signed_bytes(conversation: &str, id: &str, payload: &[u8]) -> Vec<u8> {
+    [conversation.as_bytes(), id.as_bytes(), payload].join(&0)
+}
+
+/// A grant as a request has it. Nothing in it can be trusted before [`Self::is_for`].
+#[derive(Debug, Clone)]
+pub struct SignedGrant {
+    grant: FileGrant,
+    claims: Claims,
+    payload: Vec<u8>,
+    tag: Vec<u8>,
+}
+
+impl SignedGrant {
+    /// `None` if the text is not a grant.
+    pub fn parse(text: &str) -> Option<Self> {
+        let mut payload = BASE64_URL_SAFE_NO_PAD.decode(Some(text).filter(|it| it.len() <= MAX_TEXT_BYTES)?).ok()?;
+        let tag = payload.split_off(payload.len().checked_sub(TAG_BYTES)?);
+        let grant = FileGrant::decode(&payload[..]).ok()?;
+        let claims = claims_of(grant.user.as_ref()?, grant.admin, grant.expires_s)?;
+        Some(Self { grant, claims, payload, tag })
+    }
+
+    /// What it says.
+    pub fn grant(&self) -> &FileGrant {
+        &self.grant
+    }
+
+    /// Whom it names, with its own expiry.
+    pub fn claims(&self) -> &Claims {
+        &self.claims
+    }
+
+    /// Whether it was signed for this file. The comparison takes constant time.
+    pub fn is_for(&self, conversation: &str, id: &str, key: &[u8]) -> bool {
+        hmac::verify(&signing_key(key), &signed_bytes(conversation, id, &self.payload), &self.tag).is_ok()
+    }
+}
+
+impl Keys {
+    /// As [`Self::check`], for the token from which a verified grant was made.
+    pub fn check_grant(&self, signed: &SignedGrant, now_s: u64) -> Result<(), BadToken> {
+        let (grant, claims) = (&signed.grant, signed.claims.clone());
+        let admin = |user| claims_of(user, true, grant.expires_s).ok_or(BadToken::Unverified);
+        let backend = grant.backend.as_ref().map(admin).transpose()?;
+        let app = backend.as_ref().unwrap_or(&claims).app.to_string();
+        let rules = self.rules.of(&app);
+        let mut keys = self.keys.range((app.clone(), String::new())..).take_while(|((of, _), _)| *of == app);
+        let found = keys.find(|((_, kid), key)| signer(kid, &key.bytes, rules) == grant.signer);
+        let ((_, kid), key) = found.ok_or(BadToken::KeyRemoved)?;
+        let mark = Mark {
+            issued_ms: grant.issued_ms,
+            token: grant.token[..].try_into().map_err(|_| BadToken::Unverified)?,
+            twin: grant.twin[..].try_into().ok(),
+            fits_any_device: grant.fits_any_device,
+            may_be_revoked_device: false,
+            rules: rules.clone(),
+            kid: kid.clone(),
+            key: key.bytes.clone(),
+        };
+        let caller = Caller { claims, guest: grant.guest, device_kind: None, backend: None, mark };
+        let backend = backend.map(|claims| Box::new(Caller { claims, ..caller.clone() }));
+        self.check(&Caller { backend, ..caller }, now_s)
+    }
+}
