@@ -2,7 +2,7 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use stentor_api::{Cluster, RateLimiter, Receipts, Subscription, until_disowned};
+use stentor_api::{Cluster, Handlers, RateLimiter, Receipts, Subscription, until_disowned};
 use stentor_engine::effect::Outcome;
 use stentor_gossip::Gossip;
 use stentor_proto::{
@@ -10,7 +10,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ShardId},
     internal::{Heads, Lookup, Outcomes, Read, gateway_frame::Frame, lookup_done},
     reason::Reason,
-    v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
+    v1::{AppConfig, ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
 use stentor_transport::{
     Host,
@@ -21,6 +21,7 @@ use tokio::time::Instant;
 
 use crate::{
     core::Core,
+    files::Files,
     inbox::{Reply, answer_to},
     session::subscription,
 };
@@ -148,6 +149,10 @@ impl Cluster for Core {
             Reply::Lookup(found) => Ok(found),
             _ => unexpected(),
         }
+    }
+
+    async fn copy_file(&self, handlers: &Handlers, claims: &Claims, request: CopyFileRequest) -> Result<File, Refusal> {
+        Files::of(self)?.copy(handlers, claims, request).await
     }
 
     fn subscribe(self: Arc<Self>, caller: &Caller, request: &SubscribeRequest) -> Result<Subscription, Refusal> {

@@ -11,13 +11,13 @@ use stentor_transport::{
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{StartError, admin::Admin, assets, core::Core, session};
+use crate::{StartError, admin::Admin, assets, core::Core, files, session};
 
 /// The server; dropping it cuts everything at once.
 pub(crate) struct Callers {
     pub(crate) server: tokio::sync::Mutex<JoinSet<()>>,
     stop: CancellationToken,
-    /// Ends the connections that have left HTTP behind.
+    /// Ends the connections that have left HTTP behind, and the uploads.
     _sockets: DropGuard,
 }
 
@@ -35,6 +35,7 @@ impl Callers {
         let (routes, health) = stentor_api::routes(handlers, |routes| routes.add_service(admin))?;
         let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
         let sockets = cut.clone().drop_guard();
+        let routes = files::beside(routes, core.clone(), cut.clone());
         let devices = core.clone();
         let serve = move |writer, reader| {
             let serving = session::serve_frames(devices.clone(), writer, reader);

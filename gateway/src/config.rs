@@ -23,6 +23,8 @@ use stentor_transport::{
     tls::{PublicFiles, TlsFiles},
 };
 
+pub use crate::files::FilesConfig;
+
 /// Everything that a gateway needs to start.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -65,6 +67,9 @@ pub struct GatewayConfig {
     /// The web apps that it serves.
     #[serde(default, skip_serializing_if = "WebApps::is_default")]
     pub pages: WebApps,
+    /// The file store and its limits.
+    #[serde(default, skip_serializing_if = "FilesConfig::is_default")]
+    pub files: FilesConfig,
     /// Bounds that an operator may move.
     #[serde(default)]
     pub limits: GatewayLimits,
@@ -173,7 +178,7 @@ impl GatewayConfig {
     pub fn in_folder(mut self, folder: &Path) -> Self {
         self.zone_file.iter_mut().for_each(|path| config::beside(folder, path));
         let public_tls = self.public_tls.map(|files| files.in_folder(folder));
-        Self { tls: self.tls.in_folder(folder), public_tls, ..self }
+        Self { tls: self.tls.in_folder(folder), public_tls, files: self.files.in_folder(folder), ..self }
     }
 
     /// Which connections the gateway admits.
@@ -193,6 +198,7 @@ impl NodeConfig for GatewayConfig {
         let proxies = self.admission().err().map(|bad| format!("`trusted_proxies`: {bad}"));
         let mut found: Vec<String> = origins.into_iter().chain(proxies).collect();
         found.extend(self.pages.oidc.iter().flat_map(|oidc| oidc.problems(self.development)));
+        found.extend(self.files.contradictions());
         let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));
         unless(!self.brokers.is_empty(), "`brokers` is empty");
         let mut numbers: Vec<u32> = self.brokers.iter().map(|b| b.broker.0).collect();

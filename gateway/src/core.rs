@@ -36,6 +36,7 @@ use tokio::{sync::watch, time::Instant};
 use crate::{
     config::GatewayConfig,
     fanout::{Place, Topic},
+    files::Files,
     inbox::{Inbox, Purpose},
     link::Links,
     metrics::Metrics,
@@ -102,6 +103,8 @@ pub(crate) struct Core {
     pub(crate) receipts: Receipts,
     /// Where traced messages are told; none unless asked for.
     pub(crate) traces: Option<Traces>,
+    /// `None` without a file store.
+    pub(crate) files: Option<Arc<Files>>,
     /// True from the moment on in which this gateway sends its devices away.
     pub(crate) draining: watch::Sender<bool>,
     /// The apps whose keys the brokers are to fetch.
@@ -137,6 +140,7 @@ impl Core {
             gossip,
             receipts: Receipts::default(),
             traces,
+            files: None,
             draining: watch::channel(false).0,
             unknown_keys: UnknownKeys::default(),
             peer_tls: std::sync::OnceLock::new(),
@@ -147,6 +151,10 @@ impl Core {
             left: Mutex::default(),
             started: Instant::now(),
         }
+    }
+
+    pub(crate) fn with_files(self, files: Option<Arc<Files>>) -> Self {
+        Self { files, ..self }
     }
 
     /// Monotonic time since the start, in ms.

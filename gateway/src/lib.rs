@@ -15,6 +15,7 @@ mod core;
 mod fanout;
 #[doc(hidden)]
 pub mod figures;
+mod files;
 mod health;
 mod inbox;
 mod link;
@@ -57,7 +58,7 @@ use tokio::{
 
 pub use config::{BrokerAddress, ConfigError, GatewayConfig, GatewayLimits, RateLimit};
 
-use crate::{callers::Callers, core::Core, metrics::Metrics, neighbours::Neighbours};
+use crate::{callers::Callers, core::Core, files::Files, metrics::Metrics, neighbours::Neighbours};
 
 /// How often conditions that nobody announces are looked at.
 const POLL: Duration = Duration::from_millis(10);
@@ -171,7 +172,11 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
         config.traces.as_ref().map(|traces| Traces::begin(traces, "gateway", &config.name, &mut tasks)).transpose()?;
     let origins = assets::origins(&config, gossip.clone())?;
     let admission = config.admission().map_err(|bad| ConfigError::Contradiction(bad.to_string()))?;
-    let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces));
+    let files = Files::open(&config.files, metrics.clone()).await?;
+    if let Some(files) = files.clone() {
+        tasks.spawn(files.check_store());
+    }
+    let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces).with_files(files));
     scrape::begin(&core);
     core.peer_tls.get_or_init(|| peer_tls.clone());
     let (callers, health) = Callers::serve(&core, api, &keys, assets, (&origins, admission.clone()))?;

@@ -81,6 +81,18 @@ metrics! {
     passed_on: Counter;
     /// Connections that ended because the device broke the protocol or was not let in
     fatals: Counter;
+    /// Bytes of uploads that were stored
+    uploaded_bytes: Counter;
+    /// Bytes of files and thumbnails that were passed to connections
+    downloaded_bytes: Counter;
+    /// Uploads that were inspected and completed
+    completed_uploads: Counter;
+    /// Uploads that the scanner or the policy refused after their last byte
+    rejected_uploads: Counter;
+    /// Requests to the file store that failed or timed out
+    file_store_errors: Counter;
+    /// Reads of stored files that were missing or damaged
+    damaged_file_reads: Counter;
 }
 
 /// Frames that devices sent, by kind.

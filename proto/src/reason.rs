@@ -153,6 +153,8 @@ reasons! {
     FileTypeDenied = 183, "FILE_TYPE_DENIED", false, "the app's policy does not allow files of this type";
     FileRejected = 184, "FILE_REJECTED", false, "the scanner has rejected the file";
     TooManyUploads = 185, "TOO_MANY_UPLOADS", false, "the user has 256 unsent files in this conversation";
+    WrongOffset = 190, "WRONG_OFFSET", true, "the upload is at another offset; ask for it with `HEAD`, and continue there";
+    NoFileStore = 191, "NO_FILE_STORE", false, "this gateway has no file store: `store` in `[files]` is not set";
     UnknownCode = 200, "UNKNOWN_CODE", false, "the sign-in code was used already, has expired or does not exist";
     TooManySignOuts = 201, "TOO_MANY_SIGN_OUTS", false, "10,000 users of the app have signed out with tokens that have not expired yet";
 }

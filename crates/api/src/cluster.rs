@@ -10,7 +10,10 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ShardId},
     internal::{Heads, Lookup, Read, lookup_done},
     reason::Reason,
-    v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest, SubscribeResponse},
+    v1::{
+        AppConfig, ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest,
+        SubscribeResponse,
+    },
 };
 use stentor_transport::{
     Host,
@@ -18,7 +21,7 @@ use stentor_transport::{
 };
 use tokio::{sync::watch, time::Instant};
 
-use crate::{RateLimiter, Receipts};
+use crate::{Handlers, RateLimiter, Receipts};
 
 /// Events as they happen. It ends with the refusal that ended it.
 pub type Subscription = Pin<Box<dyn Stream<Item = Result<SubscribeResponse, Refusal>> + Send>>;
@@ -92,6 +95,11 @@ pub trait Cluster: Send + Sync + 'static {
 
     /// Something of a user's shard, or one conversation's description.
     async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal>;
+
+    /// Serves `Files/Copy`, which needs the file store.
+    async fn copy_file(&self, _: &Handlers, _: &Claims, _: CopyFileRequest) -> Result<File, Refusal> {
+        Err(Reason::NoFileStore.with("only gateways serve `Files/Copy`"))
+    }
 
     /// Begins a stream of events.
     fn subscribe(self: Arc<Self>, caller: &Caller, request: &SubscribeRequest) -> Result<Subscription, Refusal>;

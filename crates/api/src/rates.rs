@@ -98,7 +98,7 @@ impl<'a> Budget<'a> {
     }
 
     /// The budget for gRPC and JSON. A gateway's `sends` and `send_bytes` do not apply to backends there.
-    pub(crate) fn of_caller(cluster: &'a dyn Cluster, caller: &'a Caller) -> Self {
+    pub fn of_caller(cluster: &'a dyn Cluster, caller: &'a Caller) -> Self {
         let class = Self::class_of(caller);
         let mut budget =
             Self::of_device(cluster, Payer { app: &caller.app, user: &caller.owner().user, class, device: None });

@@ -109,6 +109,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         users::ListContacts => h.list_contacts(claims, request),
         users::ListInvitations => h.list_invitations(claims, request),
         files::Get => h.get_files((claims, Audience::Public), request),
+        files::Copy => h.cluster.copy_file(h, claims, request),
         files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
         presence::Get => h.presence(claims, request),
         presence::Set => h.set_presence(claims, request),

@@ -26,6 +26,9 @@ pub struct ClusterFile {
     /// How many data shards it was made with; the first release did not note that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<u32>,
+    /// What `--file-store` has named; without it, files are in the cluster's folder `files`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_store: Option<String>,
     /// The certificate authority's certificate.
     pub ca: PathBuf,
     /// The app of the users below.
@@ -217,6 +220,7 @@ mod tests {
             cluster_id: "c".into(),
             nodes: vec![node],
             shards: Some(4),
+            file_store: None,
             ca: "/ca.pem".into(),
             app: "demo".into(),
             admin_token: "t".into(),

@@ -358,6 +358,7 @@ mod tests {
             cluster_id: "c".into(),
             nodes: vec![],
             shards: None,
+            file_store: None,
             ca: "/ca.pem".into(),
             app: "demo".into(),
             admin_token: "admin".into(),

@@ -36,6 +36,9 @@ pub(crate) struct DevArgs {
     /// How many data shards a new cluster gets [default: 16]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(crate) shards: Option<u32>,
+    /// The file store of a new cluster: a folder, or s3://, gs:// or az:// [default: files in the cluster's folder]
+    #[arg(long, value_name = "URL")]
+    pub(crate) file_store: Option<String>,
     /// Found a new cluster with all safeguards, and with the operator's key in keys/operator.key
     #[arg(long)]
     pub(crate) safeguards: bool,
@@ -52,7 +55,7 @@ pub(crate) async fn run(args: DevArgs, output: Output) -> Result<(), Failure> {
     output.news(&format!("starting a cluster in {}", home.dir().display()));
     let bar = output.progress(0, "starting");
     bar.enable_steady_tick(std::time::Duration::from_millis(200));
-    let started = DevCluster::start(&home, args.brokers, args.shards).await;
+    let started = DevCluster::start(&home, args.brokers, args.shards, args.file_store.clone()).await;
     bar.finish_and_clear();
     let cluster = started?;
     let ended = serve(&args, plan, &cluster, output).await;

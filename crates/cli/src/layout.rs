@@ -2,9 +2,10 @@
 //! while any other node runs, because they are in that node's configuration.
 //!
 //! ```text
-//! D/cluster.json   D/pki   D/keys   D/config/<node>.toml   D/logs/<node>.log   D/<broker> (data)   D/orders.json
+//! D/cluster.json   D/pki   D/keys   D/config/<node>.toml   D/logs/<node>.log   D/<broker> (data)   D/files   D/orders.json
 //! ```
 
+pub(crate) mod file_store;
 mod files;
 pub(crate) mod safeguards;
 
@@ -57,11 +58,13 @@ pub(crate) struct Size {
     pub(crate) shards: u32,
     /// Nodes of each kind stand in these in turn.
     pub(crate) zones: Vec<String>,
+    /// `--file-store`.
+    pub(crate) file_store: Option<String>,
 }
 
 impl Default for Size {
     fn default() -> Self {
-        Self { brokers: 3, gateways: 1, shards: 16, zones: Vec::new() }
+        Self { brokers: 3, gateways: 1, shards: 16, zones: Vec::new(), file_store: None }
     }
 }
 
@@ -129,6 +132,7 @@ pub(crate) fn plan(dir: &Path, size: Size, before: Option<&ClusterFile>, ports: 
     }
     let before = before.map(|file| files::located(dir, file)).transpose()?;
     let before = before.as_ref();
+    let file_store = file_store::choose(dir, size.file_store.as_deref(), before)?;
     let (signing_key, public_key_pem) = keys::signing_key(dir)?;
     let pki = Pki::create(&dir.join("pki")).map_err(Failure::failed)?;
     // Not drawn: a first start that was interrupted has left it in data directories, and nowhere else.
@@ -157,8 +161,18 @@ pub(crate) fn plan(dir: &Path, size: Size, before: Option<&ClusterFile>, ports: 
     let user = |user: &str| User { user: user.into(), device: DEVICE.into(), token: String::new(), chat: None };
     let users = before.map_or_else(|| USERS.map(user).to_vec(), |file| file.users.clone());
     let (ca, admin_token) = (pki.ca_path().to_owned(), String::new());
-    let mut file =
-        ClusterFile { cluster_id, nodes, shards, ca, app: APP.into(), admin_token, console: None, users, signing_key };
+    let mut file = ClusterFile {
+        cluster_id,
+        nodes,
+        shards,
+        file_store,
+        ca,
+        app: APP.into(),
+        admin_token,
+        console: None,
+        users,
+        signing_key,
+    };
     renew_tokens(&mut file)?;
     if let Some(was) = written.as_ref().and_then(ClusterFile::folder).filter(|was| *was != dir) {
         files::follow(dir, was, &file)?;
@@ -420,6 +434,7 @@ fn gateway_config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Res
         origins: Vec::new(),
         trusted_proxies: Vec::new(),
         pages: Default::default(),
+        files: file_store::config_of(dir, file),
         public_tls: None,
         limits: GatewayLimits { drain_ms: DRAIN_MS, ..GatewayLimits::default() },
     })
@@ -438,7 +453,7 @@ fn address(address: Option<SocketAddr>) -> Result<Address, Failure> {
 mod tests {
     use super::*;
 
-    const SIZE: Size = Size { brokers: 3, gateways: 1, shards: 4, zones: Vec::new() };
+    const SIZE: Size = Size { brokers: 3, gateways: 1, shards: 4, zones: Vec::new(), file_store: None };
 
     fn broker(dir: &Path, name: &str) -> BrokerConfig {
         BrokerConfig::from_toml(&fs::read_to_string(config_path(dir, name)).unwrap()).unwrap()

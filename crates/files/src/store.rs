@@ -1,6 +1,7 @@
 //! Writes, copies and removes files. Every request to the store has a timeout.
 
 use std::{
+    hash::{BuildHasher, RandomState},
     io,
     path::{Path as FsPath, PathBuf},
     time::Duration,
@@ -90,14 +91,16 @@ impl Store {
     /// # Errors
     /// [`StoreError::Unavailable`].
     pub async fn check(&self) -> Result<(), StoreError> {
-        let path = self.at.prefix.clone().join("probe");
-        for _ in 0..2 {
-            match self.put(&path, PutPayload::from_static(b"stentor\n"), PutMode::Create).await {
-                Err(StoreError::Conflict) => return Ok(()),
-                written => written?,
-            }
+        let path = self.at.prefix.clone().join(format!("probe-{:016x}", RandomState::new().hash_one(0)));
+        let write = || self.put(&path, PutPayload::from_static(b"stentor"), PutMode::Create);
+        write().await?;
+        let second = write().await;
+        self.delete(&path).await?;
+        match second {
+            Err(StoreError::Conflict) => Ok(()),
+            Ok(()) => Err(StoreError::Unavailable("the store ignores conditional writes (If-None-Match)".into())),
+            failed => failed,
         }
-        Err(StoreError::Unavailable("the store ignores conditional writes (If-None-Match)".into()))
     }
 
     /// Begins a file. It must be called before any other write, and can be repeated.

@@ -125,6 +125,7 @@ impl Cluster {
             origins: Vec::new(),
             trusted_proxies: Vec::new(),
             pages: Default::default(),
+            files: Default::default(),
             limits: GatewayLimits::default(),
         }
     }

@@ -80,6 +80,9 @@ pub(crate) struct SizeArgs {
     /// The zones of a new cluster's nodes, assigned in turn: a,b,c
     #[arg(long, value_delimiter = ',')]
     pub(crate) zones: Vec<String>,
+    /// The file store of a new cluster: a folder, or s3://, gs:// or az:// [default: files in the cluster's folder]
+    #[arg(long, value_name = "URL")]
+    pub(crate) file_store: Option<String>,
     /// Found a new cluster with all safeguards, and with the operator's key in keys/operator.key
     #[arg(long)]
     pub(crate) safeguards: bool,

@@ -364,6 +364,7 @@ fn size(asked: &SizeArgs) -> Size {
         gateways: asked.gateways.unwrap_or(usual.gateways),
         shards: asked.shards.unwrap_or(usual.shards),
         zones: asked.zones.clone(),
+        file_store: asked.file_store.clone(),
     }
 }
 
@@ -372,6 +373,7 @@ fn check(dir: &Path, file: &ClusterFile, asked: &SizeArgs, output: Output) -> Re
     let (brokers, gateways) = (file.count(Role::Broker), file.count(Role::Gateway));
     layout::check_made_with(dir, "brokers", asked.brokers, Some(brokers))?;
     layout::check_made_with(dir, "shards", asked.shards, file.shards)?;
+    layout::file_store::choose(dir, asked.file_store.as_deref(), Some(file))?;
     if asked.gateways.is_some_and(|asked| asked > gateways) {
         output.notice(&format!("the cluster has {gateways} gateways; `cluster add --role gateway` adds one"));
     }

@@ -39,6 +39,9 @@ pub(crate) fn spawn(dir: &Path, node: &Node, nodes: usize) -> Result<Child, Fail
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         command.env(WORKERS, (cores / nodes.max(1)).max(1).to_string());
     }
+    if node.role == Role::Gateway {
+        command.envs(layout::file_store::variable(dir, &node.name));
+    }
     let config = layout::config_path(dir, &node.name);
     command
         .arg(verb)

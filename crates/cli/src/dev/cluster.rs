@@ -34,7 +34,12 @@ pub(crate) struct DevCluster {
 
 impl DevCluster {
     /// Starts everything and returns when every shard has a leader and the gateway takes devices.
-    pub(crate) async fn start(home: &Home, brokers: Option<u32>, shards: Option<u32>) -> Result<Self, Failure> {
+    pub(crate) async fn start(
+        home: &Home,
+        brokers: Option<u32>,
+        shards: Option<u32>,
+        file_store: Option<String>,
+    ) -> Result<Self, Failure> {
         let dir = home.dir();
         let before = layout::open(dir)?;
         if let Some(file) = &before {
@@ -44,7 +49,12 @@ impl DevCluster {
         }
         let mut ports = Ports::lock();
         let usual = Size::default();
-        let size = Size { brokers: brokers.unwrap_or(usual.brokers), shards: shards.unwrap_or(usual.shards), ..usual };
+        let size = Size {
+            brokers: brokers.unwrap_or(usual.brokers),
+            shards: shards.unwrap_or(usual.shards),
+            file_store,
+            ..usual
+        };
         let layout = layout::plan(dir, size, before.as_ref(), &mut ports)?;
         let Layout { mut file, brokers: broker_configs, gateways: gateway_configs } = layout;
         let (mut brokers, mut gateways) = (Vec::new(), Vec::new());

@@ -3,6 +3,7 @@
 pub(crate) mod certificates;
 mod cluster;
 mod disk;
+mod file_store;
 pub(crate) mod finding;
 mod machine;
 
@@ -45,6 +46,7 @@ pub(crate) async fn run(args: DoctorArgs, output: Output) -> Result<(), Failure>
         let checked = config::look(source, None);
         findings.push(configuration(&checked.mistakes));
         findings.extend(checked.certificates);
+        findings.extend(file_store::look(source).await);
         if checked.role == Role::Broker {
             let own = source.written.part::<Data>().map(|data| source.folder.join(data.data_dir));
             let has_data = own.as_deref().and_then(|dir| dir.read_dir().ok()?.next()).is_some();

@@ -63,6 +63,10 @@ impl Config {
                 &mut config.tls
             }
             Self::Gateway(config) => {
+                if let Some(mut store) = config.files.folder().map(Path::to_owned) {
+                    detach(folder, &mut store);
+                    config.files.store = store.to_string_lossy().into_owned();
+                }
                 config.public_tls.iter_mut().for_each(|tls| {
                     [&mut tls.cert, &mut tls.key].into_iter().for_each(|path| detach(folder, path));
                 });

@@ -58,6 +58,7 @@ impl World {
             origins: Vec::new(),
             trusted_proxies: Vec::new(),
             pages: Default::default(),
+            files: Default::default(),
             limits: GatewayLimits { drain_ms: 0, ..GatewayLimits::default() },
         };
         let gateway = stentor_gateway::start(config, &[]).await.unwrap();

@@ -11,6 +11,7 @@ cfg_if::cfg_if! {
         pub mod connect;
         mod connection;
         pub mod fetch;
+        pub mod file_route;
         pub mod hook;
         pub mod grpc;
         pub mod origins;

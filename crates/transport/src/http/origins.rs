@@ -17,7 +17,10 @@ use tonic::service::Routes;
 use tower::ServiceExt;
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
-use crate::admission::{Refused, log_refusal};
+use crate::{
+    admission::{Refused, log_refusal},
+    file_route,
+};
 
 /// How long a browser may remember what it was told.
 const REMEMBERED: Duration = Duration::from_secs(2 * 3600);
@@ -130,12 +133,12 @@ impl Origins {
         let connect =
             ["connect-protocol-version", "connect-timeout-ms", "connect-content-encoding", crate::token::DEVICE_HEADER]
                 .map(HeaderName::from_static);
+        let headers = [AUTHORIZATION, CONTENT_TYPE, CONTENT_ENCODING].into_iter().chain(connect);
         let cors = CorsLayer::new()
             .allow_origin(allowed)
-            .allow_methods([Method::GET, Method::POST])
-            .allow_headers(
-                [AUTHORIZATION, CONTENT_TYPE, CONTENT_ENCODING].into_iter().chain(connect).collect::<Vec<_>>(),
-            )
+            .allow_methods([Method::GET, Method::HEAD, Method::POST, Method::PUT, Method::PATCH, Method::DELETE])
+            .allow_headers(headers.chain(file_route::REQUEST_HEADERS.map(HeaderName::from_static)).collect::<Vec<_>>())
+            .expose_headers(file_route::RESPONSE_HEADERS.map(HeaderName::from_static))
             .max_age(REMEMBERED);
         let others = routes.prepare().into_axum_router();
         let pages = others.clone().layer(cors);

@@ -134,8 +134,8 @@ fn code(reason: Reason) -> Code {
             Code::InvalidArgument
         }
         CursorBeyondHead | BehindRetention => Code::OutOfRange,
-        OutOfOrder | SendNoTaken | DeletionUnderWay => Code::Aborted,
-        NotBuilt => Code::Unimplemented,
+        OutOfOrder | SendNoTaken | DeletionUnderWay | WrongOffset => Code::Aborted,
+        NotBuilt | NoFileStore => Code::Unimplemented,
         Damaged => Code::DataLoss,
         _ => Code::FailedPrecondition,
     }

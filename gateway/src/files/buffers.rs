@@ -1,0 +1,160 @@
+//! Bounds the memory of all transfers together, and each user's share of it.
+//!
+//! A transfer waits for the little that it needs in the pool of its direction. It runs faster with memory from the spare
+//! pool, for which nobody waits. So slow transfers can cost others speed, but no user can stop them.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use stentor_files::PIECE_BYTES;
+use stentor_proto::{
+    ids::{AppId, UserId},
+    reason::Reason,
+    v1::Refusal,
+};
+use stentor_transport::token::Claims;
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::timeout,
+};
+
+/// The bytes of one permit.
+const UNIT: usize = 1024;
+/// Users without a transfer are forgotten when a pool knows this many.
+const MIN_USERS: usize = 64;
+
+/// Whose share a transfer uses.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct User(AppId, UserId);
+
+impl From<&Claims> for User {
+    fn from(claims: &Claims) -> Self {
+        Self(claims.app.clone(), claims.user.clone())
+    }
+}
+
+/// The three pools of a gateway.
+pub(super) struct Buffers {
+    pub(super) uploads: Pool,
+    pub(super) downloads: Pool,
+    pub(super) spare: Pool,
+}
+
+impl Buffers {
+    pub(super) fn new(bytes: usize) -> Self {
+        let fifth = bytes / 5;
+        Self {
+            uploads: Pool::new(2 * fifth, (fifth / 2).max(PIECE_BYTES)),
+            downloads: Pool::new(fifth, fifth / 4),
+            spare: Pool::new(2 * fifth, fifth),
+        }
+    }
+}
+
+/// Memory of which each user gets at most a share.
+pub(super) struct Pool {
+    bytes: usize,
+    free: Arc<Semaphore>,
+    share_bytes: usize,
+    shares: Mutex<HashMap<User, Weak<Semaphore>>>,
+}
+
+/// Memory that returns to its pool when this is dropped.
+#[derive(Debug)]
+pub(super) struct Lease {
+    _permits: [OwnedSemaphorePermit; 2],
+}
+
+impl Pool {
+    fn new(bytes: usize, share_bytes: usize) -> Self {
+        Self { bytes, free: Arc::new(Semaphore::new(bytes / UNIT)), share_bytes, shares: Mutex::default() }
+    }
+
+    /// The bytes that are leased, and the pool's size.
+    pub(super) fn usage(&self) -> (usize, usize) {
+        ((self.bytes / UNIT - self.free.available_permits()) * UNIT, self.bytes)
+    }
+
+    /// Waits for memory, in the order of arrival.
+    pub(super) async fn lease(&self, user: &User, bytes: usize, patience: Duration) -> Result<Lease, Refusal> {
+        let (share, units) = (self.share(user), units(bytes));
+        let own = timeout(patience, share.acquire_many_owned(units)).await.ok().and_then(Result::ok);
+        let own = own.ok_or_else(|| Reason::Overloaded.with("the user has too many transfers at this gateway"))?;
+        let pooled = timeout(patience, self.free.clone().acquire_many_owned(units)).await.ok().and_then(Result::ok);
+        let pooled = pooled.ok_or_else(|| Reason::Overloaded.with("this gateway has too many transfers"))?;
+        Ok(Lease { _permits: [own, pooled] })
+    }
+
+    /// Takes memory if it is free now.
+    pub(super) fn try_lease(&self, user: &User, bytes: usize) -> Option<Lease> {
+        let own = self.share(user).try_acquire_many_owned(units(bytes)).ok()?;
+        Some(Lease { _permits: [own, self.free.clone().try_acquire_many_owned(units(bytes)).ok()?] })
+    }
+
+    fn share(&self, user: &User) -> Arc<Semaphore> {
+        let mut shares = self.shares.lock();
+        if let Some(share) = shares.get(user).and_then(Weak::upgrade) {
+            return share;
+        }
+        if shares.len() >= shares.capacity().max(MIN_USERS) {
+            shares.retain(|_, share| share.strong_count() > 0);
+        }
+        let share = Arc::new(Semaphore::new(self.share_bytes / UNIT));
+        shares.insert(user.clone(), Arc::downgrade(&share));
+        share
+    }
+}
+
+fn units(bytes: usize) -> u32 {
+    u32::try_from(bytes.div_ceil(UNIT)).unwrap_or(u32::MAX)
+}
+
+/// Bytes that keep `guard` until their last part is dropped, which is after the connection has written them.
+pub(super) fn guarded(bytes: Bytes, guard: impl Send + 'static) -> Bytes {
+    struct Guarded<G> {
+        bytes: Bytes,
+        _guard: G,
+    }
+    impl<G> AsRef<[u8]> for Guarded<G> {
+        fn as_ref(&self) -> &[u8] {
+            &self.bytes
+        }
+    }
+    Bytes::from_owner(Guarded { bytes, _guard: guard })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn user(number: usize) -> User {
+        User(AppId::new("app").unwrap(), UserId::new(number.to_string()).unwrap())
+    }
+
+    #[tokio::test]
+    async fn one_user_gets_a_share_and_all_users_get_the_pool() {
+        let pool = Pool::new(4 * UNIT, 2 * UNIT);
+        let lease = async |number, bytes| pool.lease(&user(number), bytes, Duration::from_millis(1)).await;
+        let first = guarded(Bytes::from_static(b"ab"), lease(1, 2 * UNIT).await.unwrap());
+        assert!(lease(1, 1).await.unwrap_err().message.contains("the user"));
+        let _second = lease(2, 2 * UNIT).await.unwrap();
+        assert!(lease(3, 1).await.unwrap_err().retryable && pool.try_lease(&user(3), 1).is_none());
+        let part = first.slice(1..);
+        drop(first);
+        assert_eq!(pool.usage(), (4 * UNIT, 4 * UNIT));
+        drop(part);
+        assert!(pool.try_lease(&user(1), 2 * UNIT).is_some());
+    }
+
+    #[test]
+    fn users_without_transfers_are_forgotten() {
+        let pool = Pool::new(UNIT, UNIT);
+        (0..10_000).for_each(|number| drop(pool.try_lease(&user(number), 1)));
+        assert!(pool.shares.lock().len() <= 4 * MIN_USERS);
+    }
+}
