@@ -45,6 +45,7 @@ mod extras;
 pub mod files;
 mod inbox;
 mod message;
+mod people;
 mod relations;
 mod released;
 pub mod rpc;

@@ -451,6 +451,11 @@ pub enum Incoming {
         /// Their current presence.
         users: Vec<UserPresence>,
     },
+    /// Profiles of [`crate::Client::watch_profiles`] have changed: read them again.
+    ProfilesChanged {
+        /// The ids of their users.
+        users: Vec<String>,
+    },
     /// The presence watch has ended.
     PresenceEnded {
         /// The reason.

@@ -128,6 +128,7 @@ frames!(
         Pong = 74,
         Signaled = 192,
         PresenceChanged = 193,
+        ProfilesChanged = 195,
         Received = 194,
         ViewChanged = 200,
         Expired = 210,

@@ -5,6 +5,8 @@
 
 pub mod bundle;
 mod content;
+#[cfg(feature = "server")]
+pub mod directory_queries;
 mod erasure;
 #[cfg(feature = "server")]
 pub mod file_queries;

@@ -20,6 +20,7 @@ use stentor_engine::{
 use stentor_proto::ids::Seq;
 
 use crate::{
+    changed_users::ChangedUsers,
     conversation_index::{Change, Changes},
     event_blocks::EventRun,
     seqs::Seqs,
@@ -62,7 +63,8 @@ fn scanned(key: &RowKey) -> bool {
 /// Whether a row that was written will be read soon. What a membership change or a creation leaves behind is read when the
 /// next one concerns the same, or when it expires: it would only drive out what every send reads.
 fn asked_for_again(key: &RowKey) -> bool {
-    !matches!(key.kind(), Some(Kind::ClientKey | Kind::ClientOrder | Kind::Outbox | Kind::UserConversation))
+    use Kind::{Avatar, ClientKey, ClientOrder, Outbox, UserAvatar, UserConversation};
+    !matches!(key.kind(), Some(ClientKey | ClientOrder | Outbox | UserConversation | Avatar | UserAvatar))
 }
 
 impl Layer {
@@ -142,6 +144,7 @@ pub(crate) struct Cache {
     appended: i64,
     /// A working copy of `Progress::seqs` while an entry is applied.
     pub(crate) seqs: Seqs,
+    pub(crate) changed_users: ChangedUsers,
     /// A write that broke the contract of [`Rows`]: the replica must stop.
     broken: Option<String>,
 }
@@ -159,6 +162,7 @@ impl Cache {
             generation: 0,
             appended: 0,
             seqs: Seqs::default(),
+            changed_users: ChangedUsers::default(),
             broken: None,
         }
     }
@@ -348,6 +352,9 @@ impl Cache {
             for counts in [&mut self.tasks.backlog, &mut self.tasks.since_cut] {
                 counts[kind as usize] += i64::from(is_pending) - i64::from(was_pending);
             }
+        }
+        if self.changed_users.wants(&key, || self.peek(&key), row.as_ref()) {
+            self.changed_users.add(&key);
         }
         let change = Change::of(&key, || self.peek(&key), row.as_ref());
         self.dirty.bytes += self.dirty.index.add(change);

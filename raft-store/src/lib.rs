@@ -7,6 +7,7 @@ mod apply;
 pub mod baseline;
 pub mod blocks;
 mod cache;
+mod changed_users;
 pub mod changes;
 mod checkpoint;
 mod conversation_index;

@@ -100,6 +100,7 @@ pub(crate) async fn open(
         proposer,
         effects,
         idle,
+        names: Default::default(),
         owed,
         end,
     });

@@ -22,6 +22,8 @@ use crate::{node::Node, replica::shard::HostedShard};
 const ROUND: Duration = Duration::from_secs(1);
 /// Parked replicas are looked at every so many rounds.
 const PARKED_ROUNDS: u64 = 10;
+/// Unused tables of names are dropped every so many rounds.
+const NAMES_ROUNDS: u64 = 60;
 /// How long a replica that is just starting is not asked for a checkpoint.
 const STARTING: Duration = Duration::from_millis(100);
 
@@ -55,6 +57,9 @@ pub(crate) async fn rounds(node: Arc<Node>) {
             return node.fail("a thread of the store has panicked");
         }
         tell_of_clock(&node);
+        if round.is_multiple_of(NAMES_ROUNDS) {
+            expire_names(&node);
+        }
         let (mut worst_lag, mut worst_follower) = (0, 0);
         // What is parked may be checkpointed yet, and changes no more after that.
         let all = match round.is_multiple_of(PARKED_ROUNDS) {
@@ -81,6 +86,14 @@ pub(crate) async fn rounds(node: Arc<Node>) {
         node.metrics.replication_lag.set(worst_follower as i64);
         node.metrics.purged.set(purged.values().sum::<u64>() as i64);
         open_replicas::mark_initialized(&node).await;
+    }
+}
+
+fn expire_names(node: &Node) {
+    for hosted in node.replicas.all().iter() {
+        if let Ok(mut names) = hosted.names.try_lock() {
+            names.expire();
+        }
     }
 }
 

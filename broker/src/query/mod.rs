@@ -6,6 +6,7 @@
 
 mod access;
 mod app_data;
+mod avatars;
 mod contacts;
 mod deleted;
 mod details;
@@ -19,6 +20,7 @@ mod hold;
 mod inbox;
 mod invitations;
 mod lists;
+mod names;
 mod paging;
 mod participants;
 mod permissions;
@@ -39,7 +41,7 @@ mod user_data;
 mod user_directory;
 
 use stentor_proto::{
-    Bytes, Message, file_queries,
+    Bytes, Message, directory_queries, file_queries,
     ids::StampMs,
     inbox_queries,
     internal::Lookup,
@@ -69,6 +71,7 @@ macro_rules! public_queries {
 
 public_queries! {
     conversations::Explain,
+    conversations::GetAvatar,
     conversations::ListApplicants,
     conversations::ListBans,
     conversations::ListInvited,
@@ -76,6 +79,7 @@ public_queries! {
     conversations::ListParticipants,
     conversations::ListPublic,
     file_queries::Find,
+    directory_queries::Names,
     inbox_queries::Activity,
     inbox_queries::Entry,
     inbox_queries::List,
@@ -85,6 +89,7 @@ public_queries! {
     messages::ListReactions,
     messages::ListScheduled,
     messages::Signal,
+    users::GetAvatar,
     users::GetProfiles,
     users::ListBlocked,
     users::ListContacts,

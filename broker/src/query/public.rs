@@ -3,6 +3,7 @@
 //! The head row is always read before the access and ban rows. An outsider therefore gets no event that was applied after
 //! the conversation became private, or after a ban.
 
+use stentor_api::search::{Search, fold};
 use stentor_engine::{conversation::public, key::Entity, rows::Row};
 use stentor_proto::{
     ids::{ConversationId, StampMs},
@@ -18,6 +19,9 @@ use super::{
     reader::{NotRead, Reader, bad_id, conversation_of},
 };
 use crate::replica::shard::HostedShard;
+
+/// Titles that one query compares with a search.
+const SCAN_TITLES: usize = 500;
 
 /// Who reads, and when.
 #[derive(Clone, Copy)]
@@ -111,8 +115,14 @@ impl Query for ListPublicRequest {
     async fn run(&self, cx: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
         let (reader, app, limit) = (&cx.hosted.reader, &cx.lookup.app, paging::limit(self.limit));
         let after = (!self.after.is_empty()).then(|| ConversationId::from_field("after", &self.after)).transpose()?;
-        let ids = reader.public_conversations(app, &self.prefix, after.as_ref(), limit).await?;
-        let next = ids.last().filter(|_| ids.len() == limit).map(ToString::to_string).unwrap_or_default();
+        let scan = if self.query.is_empty() { limit } else { SCAN_TITLES };
+        let mut ids = reader.public_conversations(app, &self.prefix, after.as_ref(), scan).await?;
+        let mut next = ids.get(scan - 1).map(ToString::to_string).unwrap_or_default();
+        if !self.query.is_empty() {
+            ids = matching(cx, ids, &self.query).await?;
+            next = ids.get(limit - 1).map_or(next, ToString::to_string);
+            ids.truncate(limit);
+        }
         let mut conversations = Vec::with_capacity(ids.len());
         for id in ids {
             let entity = Entity::conversation(app, id.as_str());
@@ -134,4 +144,15 @@ impl Query for ListPublicRequest {
         }
         Ok(ListPublicResponse { conversations, next })
     }
+}
+
+/// The conversations whose title or id matches a query.
+async fn matching(cx: Context<'_>, ids: Vec<ConversationId>, query: &str) -> Result<Vec<ConversationId>, NotRead> {
+    let keys: Vec<_> = ids.iter().map(|id| Entity::conversation(&cx.lookup.app, id.as_str()).details()).collect();
+    let (rows, search) = (cx.hosted.reader.rows(keys).await?, Search::new(query));
+    let found = ids.into_iter().zip(rows).filter_map(|(id, row)| {
+        let details = if let Some(Row::Details(row)) = row { row.details } else { None };
+        search.rank(&fold(details.unwrap_or_default().title()), &fold(id.as_str())).map(|_| id)
+    });
+    Ok(found.collect())
 }

@@ -5,6 +5,7 @@ pub(crate) mod effects;
 pub(crate) mod idle;
 pub(crate) mod interest;
 pub(crate) mod leadership;
+pub(crate) mod names;
 pub(crate) mod parked;
 pub(crate) mod replicas;
 pub(crate) mod shard;

@@ -9,7 +9,7 @@ use stentor_raft_store::{ShardReader, types::RaftLogId};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{batcher::Proposer, effects::ShardEffects, idle::Idle, leadership::Leadership};
+use super::{batcher::Proposer, effects::ShardEffects, idle::Idle, leadership::Leadership, names::Names};
 use crate::base::raft::{LEASE, Raft};
 
 /// A replica of this broker.
@@ -25,6 +25,7 @@ pub(crate) struct HostedShard {
     pub(crate) proposer: Proposer,
     pub(crate) effects: Arc<ShardEffects>,
     pub(crate) idle: Arc<Idle>,
+    pub(crate) names: tokio::sync::Mutex<Names>,
     /// Its log was given up once when it was so far.
     pub(crate) owed: Option<RaftLogId>,
     /// Ends what runs beside the replica.

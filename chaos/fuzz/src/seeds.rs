@@ -2,7 +2,7 @@
 //! included by themselves. Commands are written out, and a test fails for an operation that has none.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use stentor_engine::{apply::LEVEL, command::wrap, key::Kind};
+use stentor_engine::{apply::LEVEL, avatar, command::wrap, key::Kind};
 use stentor_proto::{
     Message,
     bundle::Builder,
@@ -183,6 +183,7 @@ fn group() -> Vec<Op> {
         op!(ReadThread { actor: actor("bob"), seq: 3, upto_seq: 4 }),
         op!(Receive { positions: vec![message!(Position { user: "bob".into(), delivered: 4, read: 4 })] }),
         op!(ChangeDetails { actor: ann(), details: Some(message!(v1::Details { title: Some("t".into()) })) }),
+        op!(ChangeDetails { actor: ann(), details: Some(message!(v1::Details { picture: Some(avatar::picture(b"x")) })), avatar: "x".into() }),
         op!(SetPermissions { actor: ann(), permissions: Some(message!(v1::Permissions { slow_mode_s: Some(1) })) }),
         op!(ChangeLink { actor: ann(), hash: link() }),
         op!(Join { actor: actor("cat"), hash: link() }),
@@ -307,6 +308,7 @@ fn contacts() -> Vec<Op> {
         op!(PutSignInCode { hash: vec![1; 32].into(), sealed_token: "x".into(), lifetime_s: 600 }),
         op!(UseSignInCode { hash: vec![1; 32].into(), redeemer: vec![2; 32].into() }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Cat".into()) })), backend_fields: vec!["@name".into()] }),
+        op!(UpdateProfile { profile: Some(message!(v1::Profile { picture: Some(avatar::picture(b"x")) })), avatar: "x".into() }),
     ]
 }
 

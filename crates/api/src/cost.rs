@@ -61,9 +61,11 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
             0 => Cost::of(Meter::Calls, WIDE_READ),
             named => Cost::of(Meter::Calls, named.min(WIDE_READ)),
         },
-        "Conversations/List" | "Conversations/ListPublic" | "Users/ListInvitations" | "Users/CountUnread" => {
-            Cost::of(Meter::Calls, WIDE_READ)
-        }
+        "Conversations/List"
+        | "Conversations/ListPublic"
+        | "Users/Search"
+        | "Users/ListInvitations"
+        | "Users/CountUnread" => Cost::of(Meter::Calls, WIDE_READ),
         _ if is_write(path) => writes(1),
         _ => read,
     }

@@ -40,7 +40,7 @@ pub fn clean_user(name: &str) -> String {
 }
 
 /// Whether a character takes no room of its own, or draws nothing in it.
-fn is_invisible(c: char) -> bool {
+pub(crate) fn is_invisible(c: char) -> bool {
     // Those of Unicode's property Default_Ignorable_Code_Point that are not in the category of formats, and the blank of
     // Braille.
     let is_ignorable = matches!(c,

@@ -66,6 +66,8 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         conversations::Delete => h.delete_conversation(claims, request),
         conversations::Clear => h.clear(claims, request),
         conversations::Update => h.update(claims, request),
+        conversations::SetAvatar => h.set_conversation_avatar(claims, request),
+        conversations::GetAvatar => h.conversation_avatar(claims, request),
         conversations::SetPermissions => h.set_permissions(claims, request),
         conversations::Restrict => h.restrict(claims, request),
         conversations::CreateLink => h.create_link(claims, request),
@@ -101,6 +103,10 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         users::CreateSignInCode => h.create_sign_in_code(claims, request),
         users::UpdateProfile => h.update_profile(claims, request),
         users::GetProfiles => h.profiles(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
+        users::WatchProfiles => needs_session(request),
+        users::Search => h.search_users(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
+        users::SetAvatar => h.set_user_avatar(claims, request),
+        users::GetAvatar => h.user_avatar(claims, request),
         users::SetView => h.set_view(claims, request),
         users::Block => h.block(claims, request),
         users::RequestContact => h.request_contact(claims, request),
@@ -203,6 +209,11 @@ fn forward<'a, M: Method>(h: &'a Handlers, claims: &'a Claims, call: Call, _: Vi
             decode_response(h.forward::<M>(claims, request.encode_to_vec().into()).await?)
         }),
     }
+}
+
+/// A session serves this method itself, because it keeps the watch.
+async fn needs_session(_: v1::WatchProfilesRequest) -> Result<v1::WatchProfilesResponse, Refusal> {
+    Err(Reason::Malformed.with("`users` can be watched only on a device's connection; use `Users/GetProfiles`"))
 }
 
 /// A device sends with the `Send` frame, where its rate limits apply.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
 use stentor_engine::{
+    avatar,
     conversation::{
         change_details,
         forget::Named,
@@ -19,7 +20,8 @@ use stentor_engine::{
 use stentor_proto::{
     ids::{Seq, Slot, key_crc},
     internal::{
-        AttachedRow, ConversationRow, DetailsRow, ErasedRow, FileRow, GapsRow, OutboxRow, ParticipantRow, RelatedRow,
+        AttachedRow, AvatarRow, ConversationRow, DetailsRow, ErasedRow, FileRow, GapsRow, OutboxRow, ParticipantRow,
+        RelatedRow,
     },
     record,
     v1::{ConversationKind, EventHeader, EventKind, Relation, Role},
@@ -106,6 +108,7 @@ struct Copying<'a, T> {
     participants: Vec<(Bytes, ParticipantRow)>,
     gaps: Option<GapsRow>,
     details: DetailsRow,
+    avatar: Option<AvatarRow>,
     guard: Recount,
     leaving: Leaving,
     named: Named,
@@ -136,6 +139,7 @@ impl<'a, T: Target> Copying<'a, T> {
             participants: Vec::new(),
             gaps: None,
             details: DetailsRow::default(),
+            avatar: None,
             guard: Recount::default(),
             leaving: Leaving::default(),
             named: Named::default(),
@@ -220,6 +224,7 @@ impl<'a, T: Target> Copying<'a, T> {
             Row::Access(_) | Row::Ban(_) if has_expired => {
                 self.settings.push((parts.kind, Bytes::copy_from_slice(parts.sub), row))
             }
+            Row::Avatar(row) => self.avatar = Some(row),
             Row::Gaps(row) => self.gaps = Some(row),
             Row::Erased(row) => self.erased.push((Bytes::copy_from_slice(parts.sub), row)),
             Row::File(row) if row.expires_ms == 0 => {
@@ -274,6 +279,7 @@ impl<'a, T: Target> Copying<'a, T> {
             }
         }
 
+        self.add_avatar().await?;
         self.details.pinned.retain(|&seq| seq <= last.seq);
         head.details = self.details != DetailsRow::default();
         if head.details {
@@ -310,6 +316,15 @@ impl<'a, T: Target> Copying<'a, T> {
         self.part.rows.push((Kind::Conversation as u8, Bytes::new(), Row::from(head).message().into()));
         self.send().await?;
         Ok(self.done)
+    }
+
+    /// The backup has only the latest image, which an earlier `picture` does not name.
+    async fn add_avatar(&mut self) -> Result<(), BackupError> {
+        let picture = self.details.details.as_ref().and_then(|details| details.picture.clone());
+        match self.avatar.take().filter(|row| Some(avatar::picture(&row.image)) == picture) {
+            Some(row) => self.add(Kind::Avatar, Bytes::new(), row.into()).await,
+            None => Ok(()),
+        }
     }
 
     /// A participant as he was at the last event; `None` if he was none.

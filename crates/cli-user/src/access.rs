@@ -53,7 +53,7 @@ pub(crate) async fn run(api: &Api, verb: AccessVerb, output: Output) -> Result<(
         AccessVerb::Bans(at) => bans(api, checked(at.conversation)?, output).await,
         AccessVerb::Link(verb) => link(api, verb, output).await,
         AccessVerb::Join { link, .. } => join(api, link, output).await,
-        AccessVerb::ListPublic { prefix, .. } => public::list(api, prefix, output).await,
+        AccessVerb::ListPublic { prefix, search, .. } => public::list(api, prefix, search, output).await,
         AccessVerb::JoinPublic(at) => public::join(api, checked(at.conversation)?, output).await,
         AccessVerb::Requests(at) => requests(api, checked(at.conversation)?, output).await,
         AccessVerb::Accept(of) => answer(api, of, false, output).await,

@@ -4,6 +4,7 @@ mod access;
 pub mod canary;
 mod contact;
 mod conversation;
+mod directory;
 mod file;
 mod history;
 mod inbox;
@@ -20,6 +21,7 @@ use stentor_cli_core::{VerbFuture, output::Output};
 use crate::{
     contact::args::{ContactVerb, InvitationVerb, RequestVerb},
     conversation::args::ConversationVerb,
+    directory::{AvatarVerb, DirectoryArgs},
     file::FileVerb,
     history::HistoryArgs,
     inbox::InboxArgs,
@@ -55,6 +57,11 @@ pub enum UserVerb {
     /// Show user profiles, and change your own
     #[command(subcommand)]
     Profile(ProfileVerb),
+    /// Find users by name or id
+    Directory(DirectoryArgs),
+    /// Set, save and remove the picture of a user or a conversation
+    #[command(subcommand)]
+    Avatar(AvatarVerb),
     /// Block a user, or list who is blocked
     Block(BlockArgs),
     /// Request, accept, remove and list contacts
@@ -80,6 +87,8 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::Inbox(args) => Box::pin(inbox::run(args, output)),
         UserVerb::Presence(args) => Box::pin(presence::run(args, output)),
         UserVerb::Profile(verb) => Box::pin(profile::run(verb, output)),
+        UserVerb::Directory(args) => Box::pin(directory::search(args, output)),
+        UserVerb::Avatar(verb) => Box::pin(directory::avatar(verb, output)),
         UserVerb::Block(args) => Box::pin(profile::block(args, output)),
         UserVerb::Contact(verb) => Box::pin(contact::contacts(verb, output)),
         UserVerb::Invitation(verb) => Box::pin(contact::invitations(verb, output)),

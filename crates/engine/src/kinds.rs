@@ -296,6 +296,8 @@ row_kinds! {
     0x1c Purge: Purge(PurgeRow),                                   5 Empty     NoName    Stale   Rows     Put;
     /// The number of a user's unsent files.
     0x1d Uploads: Uploads(UploadsRow),                             5 User      ByKey(6)  Never   Rows     Put;
+    /// The picture of a group or channel.
+    0x1e Avatar: Avatar(AvatarRow),                                5 Empty     NoName    Never   Rows     Put;
     /// A user's counters and status.
     0x21 User: User(UserRow),                                      1 Empty     Owned     Never   Rows     Merged;
     /// A device and its session. Sub key: device.
@@ -322,6 +324,8 @@ row_kinds! {
     0x2d Contact: Contact(ContactRow),                             5 Id        Owned     Never   Rows     IfAbsent;
     /// The index of the user's invitations.
     0x2e Invitations: Invitations(InvitationsRow),                 5 Empty     Owned     Never   Rows     IfAbsent;
+    /// The user's picture.
+    0x2f UserAvatar = Avatar,                                      5 Empty     Owned     Never   Rows     IfAbsent;
     /// Cluster id, apply level and gossip keys.
     0x41 Cluster: Cluster(ClusterRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// An app's signing keys. Sub key: app.

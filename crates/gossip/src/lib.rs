@@ -109,6 +109,12 @@ impl Gossip {
         self.tell(|gossip, now_ms| gossip.set(now_ms, &user_key(app, user), status));
     }
 
+    /// Tells the watchers of [`gossip::profile_topic`] on all nodes that a user's profile has changed.
+    pub fn profile_changed(&self, app: &str, user: &str) {
+        let topic = gossip::profile_topic(app, user);
+        self.tell(|gossip, now_ms| gossip.announce(now_ms, &topic));
+    }
+
     /// How a user appears; nothing is known of who is not connected.
     pub fn see(&self, app: &str, user: &str) -> Option<Seen> {
         self.0.state.lock().gossip.see(&user_key(app, user))

@@ -62,6 +62,7 @@ impl Session {
             rights: Default::default(),
             here: None,
             watched: Default::default(),
+            profiles: Default::default(),
             proposals: Vec::new(),
         })
     }

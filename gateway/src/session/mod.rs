@@ -8,6 +8,7 @@ mod guests;
 mod list;
 mod outgoing;
 mod presence;
+mod profiles;
 mod rates;
 mod requests;
 mod sends;
@@ -50,6 +51,7 @@ use crate::{
 };
 use outgoing::Outgoing;
 use presence::{Here, Watched};
+use profiles::WatchedProfiles;
 use rates::Rates;
 use requests::Waiting;
 use signals::Rights;
@@ -94,6 +96,7 @@ struct Session {
     /// A device that others see; callers without one are not seen.
     here: Option<Here>,
     watched: Watched,
+    profiles: WatchedProfiles,
     /// Collected over a burst of frames, proposed together.
     proposals: Vec<(ShardId, Bytes, Ticket)>,
 }
@@ -192,7 +195,7 @@ impl Session {
             }
             writing = busy;
             let deadline = self.core.instant(self.deadline_ms());
-            let wants_presence = self.wants_presence();
+            let (wants_presence, wants_profiles) = (self.wants_presence(), self.wants_profiles());
             tokio::select! {
                 // The writer goes on where it was when it is polled again: dropping this future loses nothing.
                 result = writer.write(&mut batch), if busy => {
@@ -206,6 +209,7 @@ impl Session {
                 () = self.inbox.changed() => {}
                 (id, answer) = self.calls.next() => self.respond(id, answer),
                 (asked, told) = self.watched.next(), if wants_presence => self.presence_told(asked, told),
+                users = self.profiles.next(), if wants_profiles => self.profiles_changed(&users),
                 () = tokio::time::sleep_until(deadline) => {}
                 drained = draining.wait_for(|draining| *draining), if !leaving => {
                     leaving = true;

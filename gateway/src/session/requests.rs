@@ -6,6 +6,7 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use stentor_api::Handlers;
 use stentor_engine::{limits, session::frames};
 use stentor_proto::{
+    method::{Method, users::WatchProfiles},
     reason::Reason,
     v1::{self, response},
 };
@@ -24,7 +25,7 @@ type UnderWay = Pin<Box<dyn Future<Output = (u64, response::Result)> + Send>>;
 pub(super) struct Waiting(Option<FuturesUnordered<UnderWay>>);
 
 impl Waiting {
-    fn push(&mut self, call: UnderWay) {
+    pub(super) fn push(&mut self, call: UnderWay) {
         self.0.get_or_insert_default().push(call);
     }
 
@@ -66,6 +67,14 @@ impl Session {
             return self
                 .calls
                 .push(Box::pin(async move { (id, handlers.guest_request(&claims, call, max_bytes).await) }));
+        }
+        if let Some(v1::request::Call::Rpc(rpc)) = &call
+            && rpc.method == WatchProfiles::PATH
+        {
+            if let Err(refusal) = self.watch_profiles(id, rpc.request.clone(), max_bytes) {
+                self.respond(id, response::Result::Refusal(refusal));
+            }
+            return;
         }
         self.calls.push(Box::pin(async move { (id, handlers.request(&claims, call, max_bytes).await) }));
     }

@@ -365,8 +365,11 @@ impl Draw {
         let (title, picture) = (text(self.below(6)), text(self.below(6)));
         let fields = [(self.of(&["colour", "size"]).to_owned(), self.of(&["", "green", "red"]).to_owned())].into();
         let expect_version = (self.below(20) == 0).then(|| self.below(9));
+        let image = picture.clone().filter(|picture| picture.ends_with('5')).unwrap_or_default();
+        let picture = if image.is_empty() { picture } else { Some(stentor_engine::avatar::picture(image.as_bytes())) };
         let details = Some(Details { title, picture, fields, ..Details::default() });
-        Op::ChangeDetails(ChangeDetails { actor: self.actor(id), details, expect_version, client_key: self.key() })
+        let (actor, client_key) = (self.actor(id), self.key());
+        Op::ChangeDetails(ChangeDetails { actor, details, expect_version, client_key, avatar: image.into() })
     }
 
     fn set_permissions(&mut self, id: &str) -> Op {

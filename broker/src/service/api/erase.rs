@@ -47,6 +47,7 @@ pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -
     }
     if report.next.is_empty() {
         erasure.clear_status();
+        node.gossip.profile_changed(admin.app.as_str(), user.as_str());
         suspend::forget(node, &admin.app, &user).await?;
     }
     Ok(report)

@@ -98,6 +98,7 @@ impl Handlers {
         let change = ChangeDetails {
             actor: Some(actor(claims)),
             details: request.details,
+            avatar: Bytes::new(),
             expect_version: request.expect_version,
             client_key: Some(client_key(self.cluster.host(), &request.client_id, 0)),
         };

@@ -1,17 +1,20 @@
 //! The implementations of the API's methods, and their shared helpers. Callers are already authenticated; the shards
 //! authorize them.
 
+mod avatars;
 mod batches;
 mod contacts;
 mod conversations;
 mod creation;
 mod deletion;
+mod directory;
 mod files;
 mod guard;
 mod inbox;
 mod invitations;
 mod messages;
 mod presence;
+mod profile_watch;
 mod profiles;
 mod public;
 pub(crate) mod query;
@@ -24,6 +27,7 @@ mod users;
 mod views;
 mod watch;
 
+pub use profile_watch::ProfileWatch;
 pub use watch::PresenceChanges;
 
 use std::{collections::BTreeMap, sync::Arc};

@@ -3,7 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, future::try_join, stream};
-use stentor_engine::{command, effect::Outcome, user::update_profile::take_fields};
+use stentor_engine::{
+    command,
+    effect::Outcome,
+    user::update_profile::{take_fields, with_avatar},
+};
 use stentor_proto::{
     Bytes, Message,
     ids::{ConversationId, ShardId, UserId},
@@ -24,7 +28,7 @@ use stentor_transport::token::Claims;
 use super::{Handlers, query::decode_response, user_id, users::on_behalf};
 
 /// Users of one call.
-const MOST_USERS: usize = 100;
+pub(super) const MOST_USERS: usize = 100;
 /// Shards that are asked at a time.
 const AT_ONCE: usize = 16;
 
@@ -35,16 +39,40 @@ impl Handlers {
         claims: &Claims,
         request: UpdateProfileRequest,
     ) -> Result<UpdateProfileResponse, Refusal> {
-        let claims = on_behalf(claims, &request.user)?;
+        self.change_profile(claims, &request.user, request.profile.unwrap_or_default(), Bytes::new()).await?;
+        Ok(UpdateProfileResponse {})
+    }
+
+    /// Changes a profile, with the image that its `picture` names, and tells those who watch it.
+    pub(super) async fn change_profile(
+        &self,
+        claims: &Claims,
+        user: &str,
+        profile: Profile,
+        image: Bytes,
+    ) -> Result<(), Refusal> {
+        let claims = on_behalf(claims, user)?;
         self.check_new_users(&claims.app, &[claims.user.as_str()]).await?;
-        let profile = request.profile.unwrap_or_default();
         let policy = self.cluster.app_config(&claims.app).policy.clone().unwrap_or_default();
+        let mut visible = profile.clone();
+        take_fields(&mut visible, &policy.backend_only_fields);
         let reserved = [policy.backend_written_fields, policy.backend_only_fields].concat();
         if !claims.admin {
             check_not_reserved(&profile, &reserved)?;
         }
-        self.change_own(&claims, &command::update_profile_with(&claims.app, &claims.user, profile, reserved)).await?;
-        Ok(UpdateProfileResponse {})
+        let made = with_avatar(&claims.app, &claims.user, (profile, reserved), image);
+        let changed = self.change_own(&claims, &made).await.map(drop);
+        let may_have_changed = changed.as_ref().err().is_none_or(|it| it.reason == Reason::OutcomeUnknown.code());
+        if may_have_changed && visible != Profile::default() {
+            self.cluster.gossip().profile_changed(claims.app.as_str(), claims.user.as_str());
+        }
+        changed
+    }
+
+    /// Whether the policy keeps a profile field from the caller.
+    pub(super) fn hides_field(&self, claims: &Claims, field: &str) -> bool {
+        let config = self.cluster.app_config(&claims.app);
+        !claims.admin && config.policy.iter().flat_map(|policy| &policy.backend_only_fields).any(|name| name == field)
     }
 
     /// Proposes a change that only concerns the caller; refusals of `apply` are errors here.

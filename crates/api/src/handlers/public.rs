@@ -47,6 +47,7 @@ impl Handlers {
         max_bytes: usize,
     ) -> Result<ListPublicResponse, Refusal> {
         Reason::Malformed.at_most("prefix", request.prefix.len(), MAX_CONVERSATION_BYTES, "bytes")?;
+        Reason::Malformed.at_most("query", request.query.len(), crate::search::MAX_QUERY_BYTES, "bytes")?;
         let limit = if request.limit == 0 { limits::LIST_PAGE } else { request.limit.min(limits::LIST_PAGE) };
         let (first, after) = parse_cursor(&request.after)?;
         let mut shards = self.cluster.shards();
@@ -58,7 +59,7 @@ impl Handlers {
         shards.truncate(SHARDS_PER_CALL);
         let ask = |shard: ShardId| {
             let after = if shard == first { after.clone() } else { String::new() };
-            self.list_shard(claims, shard, ListPublicRequest { prefix: request.prefix.clone(), after, limit })
+            self.list_shard(claims, shard, ListPublicRequest { after, limit, ..request.clone() })
         };
         let mut pages = stream::iter(shards).map(ask).buffered(SHARDS_AT_ONCE);
         let (mut conversations, mut bytes) = (Vec::new(), 0);

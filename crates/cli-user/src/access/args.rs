@@ -68,6 +68,9 @@ pub enum AccessVerb {
         /// Only those whose id begins with this
         #[arg(default_value = "", hide_default_value = true)]
         prefix: String,
+        /// Only those whose title or id has words that begin with these
+        #[arg(long, value_name = "WORDS")]
+        search: Option<String>,
     },
     /// Join a public conversation
     JoinPublic(InArgs),

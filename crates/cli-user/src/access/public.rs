@@ -8,8 +8,8 @@ use stentor_proto::{
 };
 
 /// Prints all pages.
-pub(super) async fn list(api: &Api, prefix: String, output: Output) -> Result<(), Failure> {
-    let mut request = ListPublicRequest { prefix, ..Default::default() };
+pub(super) async fn list(api: &Api, prefix: String, search: Option<String>, output: Output) -> Result<(), Failure> {
+    let mut request = ListPublicRequest { prefix, query: search.unwrap_or_default(), ..Default::default() };
     loop {
         let page = api.call::<conversations::ListPublic>(request.clone()).await?;
         for found in page.conversations {

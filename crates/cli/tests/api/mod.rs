@@ -10,6 +10,7 @@ pub(crate) mod frames;
 mod inbox;
 mod live;
 mod meaning;
+mod people;
 mod presence;
 mod privacy;
 mod reaction_lists;

@@ -15,11 +15,11 @@ use stentor_proto::{
 use super::{accepted, client_id, expire, guard::rights_of, load, next_header, prefetch_actor, send::crc_of, vanish};
 use crate::{
     apply::{ApplyError, Txn},
-    command,
+    avatar, command,
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
     entities::check_text,
-    key::{Entity, RowKey},
+    key::{Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
@@ -46,9 +46,14 @@ impl Operation for ChangeDetails {
     const SCOPE: Scope = Scope::Conversation;
     const SINCE: ApplyLevel = LEVEL_4;
 
+    fn since(&self) -> ApplyLevel {
+        if self.avatar.is_empty() { Self::SINCE } else { LEVEL_5 }
+    }
+
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
+        avatar::check(&self.avatar, self.details.as_ref().map_or("", Details::picture))?;
         check_details(self.details.as_ref().ok_or_else(|| Reason::Malformed.with("`details` is missing"))?)
     }
 
@@ -78,6 +83,7 @@ impl Operation for ChangeDetails {
             row.opened_by_admin = Some(actor.admin);
         }
         let now = row.details.get_or_insert_default();
+        let picture = now.picture().to_owned();
         change(now, details);
         if now.fields.len() > FIELDS || check_space(&now.conversations).is_err() {
             return Err(Reason::BadDetails.into());
@@ -85,6 +91,7 @@ impl Operation for ChangeDetails {
         if let Some(insert) = keys::admit(txn, &entity, actor, key, hash)?? {
             insert.write_change(txn, Seq(head.next_seq), head.version + 1, None);
         }
+        avatar::write(txn, (&entity, Kind::Avatar), (&picture, now.picture()), &self.avatar);
         Ok(write(self, txn, &entity, &head, row)?)
     }
 

@@ -9,6 +9,7 @@ mod copy;
 pub mod keys;
 mod locate;
 mod members;
+mod notices;
 mod own;
 mod record;
 mod seen;
@@ -32,6 +33,7 @@ use self::{
     own::Own,
 };
 pub use self::{
+    notices::profile_topic,
     record::{Device, device_hash, user_key},
     seen::Seen,
 };
@@ -102,6 +104,8 @@ pub struct Gossip {
     forget_ms: u64,
     leaving: BTreeMap<(u64, u64), Leaving>,
     left: u64,
+    /// How many notices this node has announced.
+    notices: u64,
     watched: BTreeSet<Box<str>>,
     changed: BTreeSet<Box<str>>,
     out: Vec<Outgoing>,
@@ -127,6 +131,7 @@ impl Gossip {
             forget_ms: FORGET_EVERY_MS,
             leaving: BTreeMap::new(),
             left: 0,
+            notices: 0,
             watched: BTreeSet::new(),
             changed: BTreeSet::new(),
             out: Vec::new(),
@@ -259,9 +264,10 @@ impl Gossip {
         let (own, watched, changed) = (&mut self.own, &self.watched, &mut self.changed);
         let more = copy.take(now_ms, records, has_room, |key, entry| {
             // The user has set it elsewhere, and is here as well: from here it is told longer.
-            if let Some(status) = entry.status.as_ref().filter(|_| own.get(key).is_some()) {
+            if let Some(status) = entry.status.as_ref().filter(|_| !key.starts_with('/') && own.get(key).is_some()) {
                 own.set(now_ms, key, status);
             }
+            let key = notices::subject(key, entry);
             if watched.contains(key) {
                 changed.insert(key.into());
             }

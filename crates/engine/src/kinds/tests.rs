@@ -93,6 +93,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Social => internal::SocialRow { consents: 1, ..Default::default() }.into(),
         Kind::Contact => internal::ContactRow { version: 3, own: 3, pending: true, ..Default::default() }.into(),
         Kind::Invitations => internal::InvitationsRow { entries: vec![Default::default()] }.into(),
+        Kind::Avatar | Kind::UserAvatar => internal::AvatarRow { image: "x".into() }.into(),
         Kind::Cluster => ClusterRow::default().into(),
         Kind::App => AppRow::default().into(),
         Kind::Broker => BrokerRow::default().into(),

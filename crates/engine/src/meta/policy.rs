@@ -3,7 +3,7 @@
 use stentor_proto::{
     reason::Reason,
     text::quoted,
-    v1::{Policy, Reach, Refusal, Role},
+    v1::{Directory, Policy, Reach, Refusal, Role},
 };
 
 use crate::rules::Rules;
@@ -18,6 +18,7 @@ const MAX_NAME_BYTES: usize = 64;
 pub(super) fn check(policy: &Policy, rules: &Rules) -> Result<(), Refusal> {
     check_enum::<Reach>("policy.addUsers", policy.add_users, "a value of Reach")?;
     check_enum::<Reach>("policy.directMessages", policy.direct_messages, "a value of Reach")?;
+    check_enum::<Directory>("policy.directory", policy.directory, "a value of Directory")?;
     check_enum::<Role>("policy.listSubscribers", policy.list_subscribers, "a value of Role")?;
     check_enum::<Role>("policy.mentionEverybody", policy.mention_everybody, "a value of Role")?;
     check_names("policy.backendWrittenFields", policy.backend_written_fields.iter(), MAX_FIELDS)?;

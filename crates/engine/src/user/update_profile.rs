@@ -12,14 +12,14 @@ use stentor_proto::{
 use super::profile_key;
 use crate::{
     apply::Txn,
-    command,
+    avatar, command,
     conversation::{
         change_details::{FIELDS, TEXT_BYTES, change_fields, change_text, check_fields},
         send::crc_of,
     },
     effect::Outcome,
     entities::check_text,
-    key::{Entity, RowKey},
+    key::{Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop},
     rows::Rows,
     rules::{LEVEL_4, LEVEL_5, Rules},
@@ -38,7 +38,13 @@ pub fn update_profile(app: &AppId, user: &UserId, profile: Profile) -> Command {
 
 /// Changes a user's profile in an app whose policy reserves these fields for the backend.
 pub fn update_profile_with(app: &AppId, user: &UserId, profile: Profile, backend_fields: Vec<String>) -> Command {
-    command::of(app, user.as_str(), Op::UpdateProfile(UpdateProfile { profile: Some(profile), backend_fields }))
+    with_avatar(app, user, (profile, backend_fields), Bytes::new())
+}
+
+/// As [`update_profile_with`], and stores the image that the profile's `picture` names.
+pub fn with_avatar(app: &AppId, user: &UserId, change: (Profile, Vec<String>), avatar: Bytes) -> Command {
+    let (profile, backend_fields) = (Some(change.0), change.1);
+    command::of(app, user.as_str(), Op::UpdateProfile(UpdateProfile { profile, backend_fields, avatar }))
 }
 
 /// Moves the named fields out of a profile. `@name` and `@picture` name the built-in ones.
@@ -71,7 +77,7 @@ impl Operation for UpdateProfile {
     const SINCE: ApplyLevel = LEVEL_4;
 
     fn since(&self) -> ApplyLevel {
-        if self.backend_fields.is_empty() { Self::SINCE } else { LEVEL_5 }
+        if self.backend_fields.is_empty() && self.avatar.is_empty() { Self::SINCE } else { LEVEL_5 }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
@@ -80,6 +86,7 @@ impl Operation for UpdateProfile {
         let profile = profile.ok_or_else(|| reason.invalid("profile", "empty", "at least 1 field to change"))?;
         check_text(reason, "name", profile.name(), name_bytes, false)?;
         check_text(reason, "picture", profile.picture(), picture_bytes, false)?;
+        avatar::check(&self.avatar, profile.picture())?;
         check_fields(reason, &profile.fields)
     }
 
@@ -101,8 +108,10 @@ impl Operation for UpdateProfile {
         if !fits(allowed, now, &self.backend_fields) {
             return Err(Reason::BadProfile.into());
         }
+        let user = Entity::user(txn.app(), txn.target());
+        let pictures = (before.as_ref().map_or("", Profile::picture), now.picture());
+        avatar::write(txn, (&user, Kind::UserAvatar), pictures, &self.avatar);
         if before.is_some_and(|before| before != *now) {
-            let user = Entity::user(txn.app(), txn.target());
             txn.rows.scrub_replaced(&user);
         }
         if *now == Profile::default() {

@@ -254,3 +254,27 @@ fn others_see_what_a_user_lets_them_see() {
     assert_eq!((hidden.state(), hidden.text.as_str(), hidden.last_seen_ms), (PresenceState::Offline, "", 0));
     assert_eq!((own.state(), own.text.as_str()), (PresenceState::Online, "lunch"));
 }
+
+#[test]
+fn notices_reach_watchers_after_a_loss_and_take_bounded_room() {
+    use stentor_engine::gossip::profile_topic;
+    let (mut net, ann) = (cluster(3, 7), profile_topic("app", "ann"));
+    net.node(1).watch(&ann);
+    net.node(1).watch(&profile_topic("other", "ann"));
+    for round in 0..2 {
+        // The first datagram is lost.
+        net.cut_off(&[1]);
+        let now_ms = net.now_ms;
+        net.node(0).announce(now_ms, &ann);
+        net.node(2).announce(now_ms, &profile_topic("app", "bob"));
+        net.run(100);
+        assert!(net.node(1).take_changed().is_empty());
+        net.cuts.clear();
+        net.run(CONVERGES_MS);
+        assert_eq!(Vec::from_iter(net.node(1).take_changed()), [Box::<str>::from(ann.as_str())], "round {round}");
+    }
+    let now_ms = net.now_ms;
+    (0..10_000).for_each(|n| net.node(0).announce(now_ms, &profile_topic("app", &n.to_string())));
+    net.run(CONVERGES_MS);
+    assert_eq!(net.node(1).users(), 4_096 + 2);
+}

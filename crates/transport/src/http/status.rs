@@ -133,6 +133,9 @@ fn code(reason: Reason) -> Code {
         | BadDetails | BadTime | BadEntity | BadProfile | BadFields | FileTypeDenied | FileRejected => {
             Code::InvalidArgument
         }
+        DirectoryOff => Code::PermissionDenied,
+        BadAvatar => Code::InvalidArgument,
+        UnknownAvatar => Code::NotFound,
         CursorBeyondHead | BehindRetention => Code::OutOfRange,
         OutOfOrder | SendNoTaken | DeletionUnderWay | WrongOffset => Code::Aborted,
         NotBuilt | NoFileStore => Code::Unimplemented,

@@ -16,6 +16,7 @@ mod messages;
 mod moderation;
 mod numbers;
 mod own;
+mod people;
 mod pins;
 mod polls;
 mod presence;
@@ -91,6 +92,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         moderation::groups(),
         polls::groups(),
         details::groups(),
+        people::groups(),
         access::groups(),
         entities::groups(),
         reading::groups(),
@@ -110,7 +112,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
 
 /// What concerns ann herself, and not only her conversations: one way after the other.
 fn of_ann() -> Vec<Vec<Case>> {
-    let own = vec![own::of_a_user(), contacts::of_a_user(), basics::of_presence()];
+    let own = vec![own::of_a_user(), contacts::of_a_user(), people::of_a_user(), basics::of_presence()];
     [own, cursors::groups(), presence::groups()].concat()
 }
 

@@ -120,6 +120,8 @@ pub enum Output<S, R> {
     Presence(Vec<v1::UserPresence>),
     /// They are watched no more, and why.
     PresenceEnded(v1::Refusal),
+    /// Watched users whose profiles have changed.
+    Profiles(Vec<String>),
     /// A send is decided.
     Answered {
         /// Whose.

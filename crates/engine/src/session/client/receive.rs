@@ -51,6 +51,7 @@ impl<S, R> DeviceSession<S, R> {
                 self.outputs.extend(conversation.map(|conversation| Output::Expired { conversation, first }));
             }
             (Phase::Open, ServerFrame::PresenceChanged(told)) => self.outputs.push_back(Output::Presence(told.users)),
+            (Phase::Open, ServerFrame::ProfilesChanged(told)) => self.outputs.push_back(Output::Profiles(told.users)),
             _ => return Err(Violation::UnexpectedFrame(kind)),
         }
         Ok(())

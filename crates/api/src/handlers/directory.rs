@@ -1,0 +1,136 @@
+//! Searches the directory: asks every shard for its best matches, and merges them. Blocks do not change the result,
+//! because a missing entry would reveal them.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use stentor_engine::rules::LEVEL_5;
+use stentor_proto::{
+    Message,
+    directory_queries::Names,
+    ids::{META_SHARD, ShardId, UserId},
+    internal::{Lookup, NameMatch, NamesRequest, NamesResponse},
+    method::Method,
+    reason::Reason,
+    text::quoted,
+    v1::{Directory, FoundUser, GetProfilesRequest, Refusal, SearchUsersRequest, SearchUsersResponse},
+};
+use stentor_transport::token::Claims;
+
+use super::{Handlers, query::decode_response};
+use crate::search::MAX_QUERY_BYTES;
+
+const DEFAULT_LIMIT: usize = 20;
+const MAX_LIMIT: usize = 50;
+/// Further matches that are fetched to replace suspended users.
+const SPARE: usize = 14;
+const SHARDS_AT_ONCE: usize = 16;
+/// The tag and length of an entry in the response.
+const ENTRY_OVERHEAD_BYTES: usize = 4;
+
+impl Handlers {
+    /// A page of matching users, of about `max_bytes` at most.
+    pub(crate) async fn search_users(
+        &self,
+        claims: &Claims,
+        request: SearchUsersRequest,
+        max_bytes: usize,
+    ) -> Result<SearchUsersResponse, Refusal> {
+        self.check_level(LEVEL_5)?;
+        Reason::Malformed.at_most("query", request.query.len(), MAX_QUERY_BYTES, "bytes")?;
+        let config = self.cluster.app_config(&claims.app);
+        let directory = config.policy.as_ref().filter(|_| !claims.admin).map(|policy| policy.directory());
+        if directory == Some(Directory::Off) {
+            return Err(Reason::DirectoryOff.refusal());
+        }
+        let limit = if request.limit == 0 { DEFAULT_LIMIT } else { MAX_LIMIT.min(request.limit as usize) };
+        let asked = NamesRequest {
+            query: request.query.trim().to_owned(),
+            after: parse_cursor(&request.after)?,
+            limit: (limit + SPARE) as u32,
+            exact_id_only: directory == Some(Directory::ExactId),
+            without_names: self.hides_field(claims, "@name"),
+        };
+        let NamesResponse { mut matches, incomplete } = self.best_matches(claims, &asked).await?;
+        let mut next = matches.get(limit + SPARE - 1).map(cursor).unwrap_or_default();
+        matches.retain(|found| {
+            let user = UserId::new(&found.user).map(|user| Claims { user, ..claims.clone() });
+            user.is_ok_and(|user| self.cluster.check_suspension(&user).is_ok())
+        });
+        let users = self.found_users(claims, &matches[..limit.min(matches.len())], max_bytes).await?;
+        if users.len() < matches.len() {
+            next = matches[..users.len()].last().map(cursor).unwrap_or_default();
+        }
+        Ok(SearchUsersResponse { users, next, exact_id_only: asked.exact_id_only, incomplete })
+    }
+
+    /// The first `limit` matches of all shards together.
+    async fn best_matches(&self, claims: &Claims, asked: &NamesRequest) -> Result<NamesResponse, Refusal> {
+        let mut shards = self.cluster.shards();
+        shards.retain(|&shard| shard != META_SHARD);
+        if asked.exact_id_only {
+            shards = vec![self.shard_of(&claims.app, &asked.query)?];
+        } else if shards.is_empty() {
+            return Err(Reason::Unavailable.refusal());
+        }
+        let lookup = self.query_lookup(claims, claims.user.as_str(), Names::PATH, asked.encode_to_vec().into())?;
+        let ask = |shard: ShardId| self.run_query(Lookup { shard: shard.0, ..lookup.clone() });
+        let mut pages = stream::iter(shards).map(ask).buffer_unordered(SHARDS_AT_ONCE);
+        let mut best = NamesResponse::default();
+        while let Some(page) = pages.try_next().await? {
+            let page: NamesResponse = decode_response(page)?;
+            best.incomplete |= page.incomplete;
+            best.matches.extend(page.matches);
+            best.matches.sort_by(|a, b| (a.rank, &a.key, &a.user).cmp(&(b.rank, &b.key, &b.user)));
+            best.matches.truncate(asked.limit as usize);
+        }
+        Ok(best)
+    }
+
+    /// Names and pictures of the first matches: as many as fit, and at least one.
+    async fn found_users(
+        &self,
+        claims: &Claims,
+        matches: &[NameMatch],
+        max_bytes: usize,
+    ) -> Result<Vec<FoundUser>, Refusal> {
+        let (mut found, mut bytes) = (Vec::new(), 0);
+        let mut users: Vec<String> = matches.iter().map(|it| it.user.clone()).collect();
+        let mut profiles = BTreeMap::new();
+        // Each round reads at least one profile. There is a second one only for very large profiles.
+        while !users.is_empty() {
+            let page = self.profiles(claims, GetProfilesRequest { users }, usize::MAX).await?;
+            profiles.extend(page.profiles.into_iter().filter_map(|read| Some((read.user, read.profile?))));
+            users = page.left;
+        }
+        for NameMatch { user, .. } in matches {
+            let profile = profiles.remove(user).unwrap_or_default();
+            let (name, picture) = (profile.name.unwrap_or_default(), profile.picture.unwrap_or_default());
+            let user = FoundUser { user: user.clone(), name, picture };
+            bytes += user.encoded_len() + ENTRY_OVERHEAD_BYTES;
+            if bytes > max_bytes && !found.is_empty() {
+                break;
+            }
+            found.push(user);
+        }
+        Ok(found)
+    }
+}
+
+fn cursor(last: &NameMatch) -> String {
+    format!("{}/{}/{}", last.rank, last.user, last.key)
+}
+
+fn parse_cursor(after: &str) -> Result<Option<NameMatch>, Refusal> {
+    let parse = || {
+        let (rank, rest) = after.split_once('/')?;
+        let (user, key) = rest.split_once('/')?;
+        Some(NameMatch { rank: rank.parse().ok()?, key: key.to_owned(), user: user.to_owned() })
+    };
+    match parse() {
+        None if !after.is_empty() => {
+            Err(Reason::Malformed.invalid("after", quoted(after), "the `next` of an earlier page"))
+        }
+        parsed => Ok(parsed),
+    }
+}
