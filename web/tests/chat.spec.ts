@@ -277,6 +277,7 @@ test("signing in, settings, revocation and signing out", async ({ cluster, visit
   await expect(page.locator("body")).toHaveCSS("background-color", "rgb(17, 19, 26)");
   await page.getByRole("button", { name: "Settings" }).click();
   await rae.button("Sign out").click();
+  await expect(page.getByRole("status")).toHaveText("You are signed out.");
   await signIn("nonsense");
   await expect(page.getByRole("alert")).toContainText("no JWT");
   expect(await page.evaluate(() => JSON.stringify([localStorage, sessionStorage]))).not.toContain("eyJ");

@@ -29,7 +29,7 @@ test.afterAll(() => cluster.down());
 
 test.beforeEach(async ({ page: fresh, context }) => {
   [page, faults] = [fresh, await watch(context)];
-  await enter(cluster.file.admin_token);
+  await page.goto(cluster.file.console);
   await expect(health()).toHaveText("Healthy");
 });
 
@@ -132,6 +132,7 @@ test("only an admin's token gets in, and it stays in no address", async () => {
   await expect(page.locator("html")).toHaveCSS("color-scheme", "dark");
   await page.getByLabel("Theme").selectOption("");
   await press("Sign out");
+  await expect(page.getByRole("status")).toHaveText("You are signed out.");
   expect(await page.evaluate(() => sessionStorage.length + localStorage.length)).toBe(0);
   await type("Admin token", "nonsense");
   await expect(alert()).toContainText("not a token");

@@ -3,15 +3,16 @@
 import { createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import { Admin, Conversations, Messages, Presence, Users } from "@stentor/client/api";
-import { identity } from "./session.js";
+import { GATEWAY } from "../../shared/gateway.js";
+import { bearer } from "./session.js";
 
-const authorize: Interceptor = (next) => (request) => {
-  request.header.set("authorization", `Bearer ${identity.peek()?.token}`);
+const authorize: Interceptor = (next) => async (request) => {
+  request.header.set("authorization", `Bearer ${await bearer()}`);
   return next(request);
 };
 
 const transport = createConnectTransport({
-  baseUrl: location.origin,
+  baseUrl: GATEWAY.href,
   interceptors: [authorize],
   defaultTimeoutMs: 12_000,
 });

@@ -2,7 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { takeFragment } from "../../shared/address.js";
-import { signIn } from "./session.js";
+import { arrive, signIn } from "./session.js";
 
 export const route = signal<string[]>([]);
 
@@ -11,8 +11,10 @@ export function href(...parts: (string | number | bigint)[]): string {
 }
 
 export function followAddress(): void {
-  const token = location.hash.startsWith("#/") ? null : takeFragment().get("token");
+  const link = location.hash.startsWith("#/") ? new URLSearchParams() : takeFragment();
+  const [token, code] = [link.get("token"), link.get("code")];
   if (token !== null) signIn(token);
+  else if (code !== null) void arrive(code);
   try {
     route.value = location.hash.split("/").slice(1).map(decodeURIComponent);
   } catch {

@@ -8,7 +8,7 @@ import { Badge, Brand, Loaded } from "./parts/basic.js";
 import { dialog, outcome } from "./parts/confirm.js";
 import { health } from "./picture.js";
 import { href, route } from "./route.js";
-import { signOut } from "./session.js";
+import { nameOf, signOut } from "./session.js";
 import { ThemeChoice } from "./theme.js";
 import type { Identity } from "./token.js";
 import { Apps } from "./views/apps.js";
@@ -80,7 +80,8 @@ export function Shell({ me }: { me: Identity }): VNode {
           </p>
           {picture && (
             <small class="quiet">
-              <bdi>{me.user}</bdi> in {me.app} · {stale ? "stale since" : "live at"} {clock(picture.atMs)}
+              <bdi>{nameOf(me)}</bdi>
+              {me.app && ` in ${me.app}`} · {stale ? "stale since" : "live at"} {clock(picture.atMs)}
             </small>
           )}
         </div>

@@ -35,7 +35,10 @@ export class Dialer {
 
   /** Takes `host:port` of other gateways, as the one at `url` tells them. That one is tried last from now on. */
   learn(url: string, addresses: string[]): void {
-    const others = addresses.slice(0, LEARNED_GATEWAYS).map((address) => `${new URL(url).protocol}//${address}`);
+    // An address that is a given URL's host keeps that URL's path prefix.
+    const known = (other: string): string =>
+      this.given.find((given) => URL.canParse(other) && new URL(given).origin === new URL(other).origin) ?? other;
+    const others = addresses.slice(0, LEARNED_GATEWAYS).map((address) => known(`${new URL(url).protocol}//${address}`));
     this.#urls = [...new Set([...this.given, ...others])].filter((other) => other !== url).concat(url);
   }
 

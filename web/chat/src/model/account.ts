@@ -2,43 +2,87 @@
 
 import { effect, type Signal, signal } from "@preact/signals";
 import { type Identity, identityOf } from "@stentor/client";
-import { read, using } from "../../../shared/storage.js";
+import { storageKey } from "../../../shared/gateway.js";
+import { unexpired } from "../../../shared/sign-out.js";
+import { keysFrom, read, readJson, write } from "../../../shared/storage.js";
 
-const ACCOUNT = "stentor.account";
-const TOKEN = "stentor.token.";
-const NOTE = "stentor.note.";
-const DATA = "stentor.data.";
-const DEVICE = "stentor.device";
+const ACCOUNT = storageKey("account");
+const TOKEN = storageKey("token.");
+const NOTE = storageKey("note.");
+const DATA = storageKey("data.");
+const DEVICE = storageKey("device");
+/** Replaced tokens of one account that are kept for its sign-out. */
+const MAX_EARLIER = 50;
 
 /** This browser's name, for tokens that name no device. */
 export const browserDevice: string = read("localStorage", DEVICE) ?? `web-${crypto.randomUUID()}`;
-using("localStorage", (storage) => storage.setItem(DEVICE, browserDevice));
+write("localStorage", DEVICE, browserDevice);
 
+/** An account is named by the key of its token. */
 function keyOf(token: string): string {
   return TOKEN + JSON.stringify(Object.values(identityOf(token, browserDevice)));
+}
+
+/** This tab's account. It stays when its token ends, so that unsent messages and drafts wait for the next sign-in. */
+export function currentAccount(): string {
+  return read("sessionStorage", ACCOUNT) ?? "";
+}
+
+function dataPrefix(account: string): string {
+  return `${DATA}${JSON.stringify(account)}.`;
+}
+
+/** A `localStorage` key of this tab's account. Call it after sign-in, not at import. Sign-out removes all such keys. */
+export function accountKey(...names: string[]): string {
+  return dataPrefix(currentAccount()) + JSON.stringify(names);
 }
 
 /** Makes its user this tab's. One that no gateway has taken yet replaces no other. Throws for what is no token of a device. */
 export function keepToken(token: string, isGood: boolean): Identity {
   const key = keyOf(token);
-  if (isGood || !read("localStorage", key)) using("localStorage", (storage) => storage.setItem(key, token));
-  if (isGood) using("localStorage", (storage) => storage.setItem(ACCOUNT, key));
-  using("sessionStorage", (storage) => storage.setItem(ACCOUNT, key));
+  const before = read("localStorage", key);
+  write("sessionStorage", ACCOUNT, key);
+  if (isGood || !before) write("localStorage", key, token);
+  if (isGood) write("localStorage", ACCOUNT, key);
+  // The link that brought the earlier token is still in the browser's history.
+  if (isGood && before && before !== token) {
+    const earlier = unexpired(keptTokens().concat(before)).filter((other) => other !== token);
+    write("localStorage", accountKey("tokens"), JSON.stringify([...new Set(earlier)].slice(-MAX_EARLIER)));
+  }
   return identityOf(token, browserDevice);
 }
 
 export function keptToken(): string | undefined {
-  const own = read("sessionStorage", ACCOUNT);
+  const own = currentAccount();
   // A user who is still signed in must be seen, or nobody could sign them out.
-  const all = using("localStorage", Object.keys)?.filter((key) => key.startsWith(TOKEN)) ?? [];
-  return (own ? [own] : [read("localStorage", ACCOUNT) ?? "", ...all])
+  return (own ? [own] : [read("localStorage", ACCOUNT) ?? "", ...keysFrom("localStorage", TOKEN)])
     .map((key) => read("localStorage", key))
     .find(Boolean);
 }
 
+/** All tokens with which this tab's account has signed in here. */
+export function keptTokens(): string[] {
+  const earlier = readJson<string[]>("localStorage", accountKey("tokens")) ?? [];
+  return earlier.concat(read("localStorage", currentAccount()) ?? []);
+}
+
 export function forgetToken(token: string): void {
-  if (read("localStorage", keyOf(token)) === token)
-    using("localStorage", (storage) => storage.removeItem(keyOf(token)));
+  if (read("localStorage", keyOf(token)) === token) write("localStorage", keyOf(token), undefined);
+}
+
+/** The user of this tab's account, once a gateway has verified it. An app may take it from another claim than `sub`. */
+export function verifiedUser(): string | undefined {
+  return read("localStorage", accountKey("user"));
+}
+
+export function keepVerifiedUser(user: string): void {
+  write("localStorage", accountKey("user"), user);
+}
+
+/** For a tab without a token: takes over an account whose session has ended and whose data is still here. */
+export function adoptLeftovers(): void {
+  if (currentAccount() && !verifiedUser()) forgetInTab(currentAccount());
+  if (!currentAccount()) write("sessionStorage", ACCOUNT, read("localStorage", ACCOUNT));
 }
 
 /** A text of this tab's user that outlives a reload. */
@@ -48,38 +92,38 @@ export interface Note {
 }
 
 export function note(...names: string[]): Note {
-  const key = NOTE + JSON.stringify([read("sessionStorage", ACCOUNT), ...names]);
-  return {
-    read: () => read("sessionStorage", key),
-    write: (text) =>
-      using("sessionStorage", (storage) => (text === undefined ? storage.removeItem(key) : storage.setItem(key, text))),
-  };
+  const key = NOTE + JSON.stringify([currentAccount(), ...names]);
+  return { read: () => read("sessionStorage", key), write: (text) => write("sessionStorage", key, text) };
 }
 
-function dataPrefix(): string {
-  return `${DATA}${JSON.stringify(read("sessionStorage", ACCOUNT) ?? "")}.`;
+function forgetInTab(account: string): void {
+  for (const key of keysFrom("sessionStorage", `${NOTE}[${JSON.stringify(account)}`))
+    write("sessionStorage", key, undefined);
+  if (currentAccount() === account) write("sessionStorage", ACCOUNT, undefined);
 }
 
-/** A `localStorage` key of this tab's account. Call it after sign-in, not at import. Sign-out removes all such keys. */
-export function accountKey(...names: string[]): string {
-  return dataPrefix() + JSON.stringify(names);
+export function hasToken(account: string): boolean {
+  return read("localStorage", account) !== undefined;
 }
 
-/** Of this tab's user: the token, all data and all notes. */
-export function forgetUser(): void {
-  using("localStorage", (storage) => {
-    for (const key of Object.keys(storage)) if (key.startsWith(dataPrefix())) storage.removeItem(key);
-  });
-  using("localStorage", (storage) => storage.removeItem(read("sessionStorage", ACCOUNT) ?? ""));
-  using("sessionStorage", (storage) => {
-    for (const key of Object.keys(storage)) if (key.startsWith(NOTE)) storage.removeItem(key);
-  });
+/** Removes an account's tokens, data, notes and the SDK's database. */
+export function forgetAccount(account: string): void {
+  // The empty name has what was written after the tab had lost its account.
+  for (const name of [account, ""]) {
+    for (const key of keysFrom("localStorage", dataPrefix(name))) write("localStorage", key, undefined);
+    forgetInTab(name);
+  }
+  if (!account.startsWith(TOKEN)) return;
+  write("localStorage", account, undefined);
+  if (read("localStorage", ACCOUNT) === account) write("localStorage", ACCOUNT, undefined);
+  const names: string[] = JSON.parse(account.slice(TOKEN.length));
+  globalThis.indexedDB?.deleteDatabase(`stentor/${names.map(encodeURIComponent).join("/")}`);
 }
 
 /** A choice that all tabs share. */
 function setting(key: string, usual: string): Signal<string> {
   const value = signal(read("localStorage", key) ?? usual);
-  value.subscribe((chosen) => using("localStorage", (storage) => storage.setItem(key, chosen)));
+  value.subscribe((chosen) => write("localStorage", key, chosen));
   addEventListener("storage", (event) => {
     if (event.key === key) value.value = event.newValue ?? usual;
   });

@@ -7,42 +7,45 @@ import { useEffect } from "preact/hooks";
 import { notifications, theme } from "../model/account.js";
 import type { Chat } from "../model/chat.js";
 import { CAN_NOTIFY, isNotifying } from "../model/notifications.js";
-import { counted } from "../text/words.js";
+import { signOut } from "../model/session.js";
+import { t } from "../texts/index.js";
 import { Dialog, Field, type Fields, Form } from "./parts.js";
+import { LanguageChoice } from "./SignIn.js";
 
 const STATES = {
-  Automatic: PresenceState.ONLINE,
-  Away: PresenceState.AWAY,
-  Busy: PresenceState.BUSY,
-  "Appear offline": PresenceState.OFFLINE,
+  [t.account.states.automatic]: PresenceState.ONLINE,
+  [t.account.states.away]: PresenceState.AWAY,
+  [t.account.states.busy]: PresenceState.BUSY,
+  [t.account.states.offline]: PresenceState.OFFLINE,
 };
 const TRANSPORTS = { webtransport: "WebTransport", websocket: "WebSocket" };
 const KEYS = {
-  "Ctrl+K": "find a conversation",
-  "Alt+↑ Alt+↓": "previous and next conversation",
-  "Shift+Enter": "new line",
-  "↑": "edit your last message",
-  "↑ ↓ Enter": "among messages: move, and open the actions",
-  "**a** _a_ ~~a~~ `a` ||a||": "bold, italic, struck, code, spoiler",
+  "Ctrl+K": t.account.keys.find,
+  "Alt+↑ Alt+↓": t.account.keys.step,
+  "Shift+Enter": t.account.keys.newLine,
+  "↑": t.account.keys.edit,
+  "↑ ↓ Enter": t.account.keys.messages,
+  "**a** _a_ ~~a~~ `a` ||a||": t.account.keys.formats,
 };
 
 export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void }): VNode {
   const [status, unsent] = [chat.status.value, chat.pending.value.length];
   return (
-    <Dialog title="Settings" onClose={onClose}>
+    <Dialog title={t.account.settings} onClose={onClose}>
       <Profile chat={chat} onSaved={onClose} />
       <div class="form">
         <label>
-          Theme
+          {t.account.theme}
           <select value={theme.value} onChange={(event) => (theme.value = event.currentTarget.value)}>
-            <option value="system">As the system</option>
-            <option value="light">Light</option>
-            <option value="dark">Dark</option>
+            <option value="system">{t.account.themes.system}</option>
+            <option value="light">{t.account.themes.light}</option>
+            <option value="dark">{t.account.themes.dark}</option>
           </select>
         </label>
+        <LanguageChoice />
         {CAN_NOTIFY && <Notifying />}
         <details>
-          <summary>Keys and formatting</summary>
+          <summary>{t.account.keysAndFormatting}</summary>
           {Object.entries(KEYS).map(([keys, what]) => (
             <p key={keys}>
               <kbd>{keys}</kbd> {what}
@@ -50,13 +53,13 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
           ))}
         </details>
         <small class="quiet">
-          Signed in as <bdi>{chat.user}</bdi>.{" "}
+          {t.account.signedInAs(chat.user)}{" "}
           {status.state === "online"
-            ? `Connected to ${status.gateway} by ${TRANSPORTS[status.transport]}.`
-            : "Not connected."}
+            ? t.account.connected(status.gateway, TRANSPORTS[status.transport])
+            : t.account.notConnected}
         </small>
-        <button type="button" class="danger" onClick={() => chat.signOut()}>
-          {unsent ? `Sign out and discard ${counted(unsent, "unsent message")}` : "Sign out"}
+        <button type="button" class="danger" onClick={signOut}>
+          {unsent ? t.account.signOutAndDiscard(unsent) : t.account.signOut}
         </button>
       </div>
     </Dialog>
@@ -80,13 +83,13 @@ function Profile({ chat, onSaved }: { chat: Chat; onSaved: () => void }): VNode 
     onSaved();
   };
   return (
-    <Form action="Save" onSubmit={save}>
-      <Field label="Name" name="name" value={people.name(user)} />
+    <Form action={t.account.save} onSubmit={save}>
+      <Field label={t.account.name} name="name" value={people.name(user)} />
       <label>
-        Presence
+        {t.account.presence}
         <select
           name="state"
-          value={state.value ?? presence.value?.state ?? STATES.Automatic}
+          value={state.value ?? presence.value?.state ?? PresenceState.ONLINE}
           onChange={(event) => (state.value = Number(event.currentTarget.value))}
         >
           {Object.entries(STATES).map(([name, value]) => (
@@ -96,7 +99,7 @@ function Profile({ chat, onSaved }: { chat: Chat; onSaved: () => void }): VNode 
           ))}
         </select>
       </label>
-      <Field label="Status" name="text" value={presence.value?.text} />
+      <Field label={t.account.status} name="text" value={presence.value?.text} />
     </Form>
   );
 }
@@ -117,7 +120,7 @@ function Notifying(): VNode {
         disabled={isBlocked}
         onChange={(event) => change(event.currentTarget)}
       />
-      {isBlocked ? "Notifications are blocked in this browser" : "Notify me of new messages"}
+      {isBlocked ? t.account.notificationsBlocked : t.account.notify}
     </label>
   );
 }

@@ -1,3 +1,60 @@
 // English texts: sign-in and settings.
 
-export const account = {};
+export const account = {
+  welcome: "Welcome to Stentor",
+  byProvider: "Sign in with your organisation’s account to reach your team.",
+  byLink: "Open the sign-in link that you were given, or paste a token.",
+  signIn: "Sign in",
+  signInWith: (provider: string) => `Sign in with ${provider}`,
+  signInBySso: "Sign in with single sign-on",
+  useToken: "Use a token instead",
+  token: "Token",
+  linkUsed: "This link has expired or was already used. Ask for a new one.",
+  linkLater: "The server cannot be reached. Open your link again in a moment.",
+  linkSignedOut: "You have signed out with this link. Ask for a new one.",
+  sessionEnded: "Your session has ended. Sign in again to continue.",
+  clusterRefuses: (cause: string) => `The provider has signed you in, but this server refuses its token: ${cause}.`,
+  provider: {
+    refused: (cause: string) => `The sign-in provider has refused: ${cause}`,
+    unreachable: (cause: string) => `The sign-in provider cannot be reached, or does not allow this site: ${cause}`,
+    stale: (_: string) => "This sign-in was started in another tab, or was already used. Please try again.",
+    opaque: (_: string) => "The provider’s token is not a JWT. An administrator must change the sign-in settings.",
+    invalid: (cause: string) => `The sign-in provider’s response cannot be used: ${cause}`,
+  },
+  leftovers: "This browser keeps your drafts and unsent messages until you sign in again.",
+  removeLeftovers: "Remove my data from this browser",
+  signedOut: {
+    working: "Signing out…",
+    done: "You are signed out.",
+    waiting:
+      "Your data is removed from this browser, but the server cannot be reached, so your session there has not ended yet. This page keeps your token only to end it, and keeps trying.",
+  },
+  signOutRefused: (cause: string) =>
+    `Your data is removed from this browser, but your session stays valid until it expires: ${cause}.`,
+  signOut: "Sign out",
+  signOutAndDiscard: (count: number) => `Sign out and discard ${count} unsent message${count === 1 ? "" : "s"}`,
+
+  settings: "Settings",
+  save: "Save",
+  name: "Name",
+  presence: "Presence",
+  states: { automatic: "Automatic", away: "Away", busy: "Busy", offline: "Appear offline" },
+  status: "Status",
+  language: "Language",
+  theme: "Theme",
+  themes: { system: "As the system", light: "Light", dark: "Dark" },
+  notify: "Notify me of new messages",
+  notificationsBlocked: "Notifications are blocked in this browser",
+  keysAndFormatting: "Keys and formatting",
+  keys: {
+    find: "find a conversation",
+    step: "previous and next conversation",
+    newLine: "new line",
+    edit: "edit your last message",
+    messages: "among messages: move, and open the actions",
+    formats: "bold, italic, struck, code, spoiler",
+  },
+  signedInAs: (user: string) => `Signed in as \u2068${user}\u2069.`,
+  connected: (gateway: string, transport: string) => `Connected to ${gateway} by ${transport}.`,
+  notConnected: "Not connected.",
+};

@@ -2,4 +2,60 @@
 
 import type { Catalogue } from "../en/index.js";
 
-export const account: Catalogue["account"] = {};
+export const account: Catalogue["account"] = {
+  welcome: "欢迎使用 Stentor",
+  byProvider: "使用你的组织账号登录，与团队保持联系。",
+  byLink: "请打开你收到的登录链接，或粘贴令牌。",
+  signIn: "登录",
+  signInWith: (provider) => `使用 ${provider} 登录`,
+  signInBySso: "通过单点登录进入",
+  useToken: "改用令牌登录",
+  token: "令牌",
+  linkUsed: "此链接已过期或已被使用，请获取新链接。",
+  linkLater: "无法连接服务器，请稍后重新打开链接。",
+  linkSignedOut: "此链接对应的登录已退出，请获取新链接。",
+  sessionEnded: "会话已结束，请重新登录。",
+  clusterRefuses: (cause) => `身份提供方已完成登录，但本服务器拒绝了其令牌：${cause}`,
+  provider: {
+    refused: (cause) => `身份提供方拒绝了登录：${cause}`,
+    unreachable: (cause) => `无法连接身份提供方，或其不允许本站点访问：${cause}`,
+    stale: () => "此次登录是在其他标签页发起的，或已被使用，请重试。",
+    opaque: () => "身份提供方签发的令牌不是 JWT，需要管理员修改登录设置。",
+    invalid: (cause) => `身份提供方的响应无效：${cause}`,
+  },
+  leftovers: "此浏览器会保留你的草稿和未发送的消息，直到你重新登录。",
+  removeLeftovers: "从此浏览器清除我的数据",
+  signedOut: {
+    working: "正在退出…",
+    done: "你已退出登录。",
+    waiting:
+      "你的数据已从此浏览器清除，但目前无法连接服务器，服务器上的会话尚未结束。本页仅为结束会话而保留令牌，并会持续重试。",
+  },
+  signOutRefused: (cause) => `你的数据已从此浏览器清除，但会话在过期前仍然有效：${cause}`,
+  signOut: "退出登录",
+  signOutAndDiscard: (count) => `退出登录并丢弃 ${count} 条未发送的消息`,
+
+  settings: "设置",
+  save: "保存",
+  name: "名称",
+  presence: "在线状态",
+  states: { automatic: "自动", away: "离开", busy: "忙碌", offline: "隐身" },
+  status: "状态签名",
+  language: "语言",
+  theme: "主题",
+  themes: { system: "跟随系统", light: "浅色", dark: "深色" },
+  notify: "有新消息时通知我",
+  notificationsBlocked: "此浏览器已禁止通知",
+  keysAndFormatting: "快捷键与格式",
+  keys: {
+    find: "查找会话",
+    step: "上一个、下一个会话",
+    newLine: "换行",
+    edit: "编辑你的上一条消息",
+    messages: "在消息间移动，并打开操作菜单",
+    formats: "粗体、斜体、删除线、代码、剧透",
+  },
+  signedInAs: (user) => `当前登录账号：\u2068${user}\u2069。`,
+  connected: (gateway, transport) => `已通过 ${transport} 连接到 ${gateway}。`,
+  notConnected: "未连接。",
+};

@@ -1,0 +1,150 @@
+// A signed-in user's client: where its tokens come from, and how it ends.
+
+import { create } from "@bufbuild/protobuf";
+import { signal } from "@preact/signals";
+import { Client, RefusalSchema, StentorError } from "@stentor/client";
+import { GATEWAY, sleep, storageKey } from "../../../shared/gateway.js";
+import { type Grant, ProviderError } from "../../../shared/oidc.js";
+import { Renewal } from "../../../shared/renewal.js";
+import { endSession, owe, progress, settle } from "../../../shared/sign-out.js";
+import { readJson, write } from "../../../shared/storage.js";
+import { t } from "../texts/index.js";
+import * as account from "./account.js";
+import { applyClaims, type Claimed, claimed } from "./claims.js";
+
+/** A conversation that is further behind is read from history instead of being streamed. */
+const MAX_BACKLOG = 100;
+/** What was under way at a sign-out has written its last by then. */
+const LATE_WRITES_MS = 1_500;
+/** The gateway's words for a token that it no longer accepts. */
+const REFUSED_TOKEN = /token.*(expired|revoked|removed)/;
+
+export interface Session {
+  client: Client;
+  user: string;
+  token: string;
+  /** Only for a sign-in at the provider. */
+  renewal?: Renewal;
+}
+
+/** Counts the sign-outs that have reached this tab. */
+export const signOuts = signal(0);
+
+const tabs = new BroadcastChannel(storageKey("sign-out"));
+let current: Session | undefined;
+
+const grantKey = (): string => account.accountKey("grant");
+const claimsKey = (): string => account.accountKey("claims");
+
+/** Makes the person whom the provider has signed in this tab's user. Returns the token for `openSession`. */
+export function keepGrant(grant: Grant, claims: Record<string, unknown>): string {
+  account.keepToken(grant.token, true);
+  write("localStorage", grantKey(), JSON.stringify(grant));
+  write("localStorage", claimsKey(), JSON.stringify(claimed(claims)));
+  return grant.token;
+}
+
+/** Connects. Throws for a text that is no token. */
+export function openSession(token: string): Session {
+  const { user } = account.keepToken(token, false);
+  void current?.client.close();
+  current?.renewal?.stop();
+  const renewal = readJson("localStorage", grantKey()) ? new Renewal(grantKey()) : undefined;
+  const source = renewal ? () => freshToken(renewal) : token;
+  const client = new Client({
+    url: GATEWAY.href,
+    token: source,
+    device: account.browserDevice,
+    maxBacklog: MAX_BACKLOG,
+  });
+  const session = { client, user: account.verifiedUser() ?? user, token, renewal };
+  current = session;
+  client.on("status", (status) => {
+    if (status.state === "offline" && REFUSED_TOKEN.test(status.cause)) renewal?.refused();
+    if (status.state === "closed") renewal?.stop();
+  });
+  client.ready.then(
+    ({ user }) => {
+      if (current !== session) return;
+      account.keepToken(token, true);
+      account.keepVerifiedUser(user);
+    },
+    () => {},
+  );
+  return session;
+}
+
+async function freshToken(renewal: Renewal): Promise<string> {
+  try {
+    return await renewal.token();
+  } catch (error) {
+    if (!(error instanceof ProviderError)) throw error;
+    // The SDK tries again after any error but its own.
+    if (error.fault !== "refused") throw new Error(t.account.provider[error.fault](error.message));
+    throw new StentorError(create(RefusalSchema, { reason: "TOKEN_EXPIRED", message: error.message }));
+  }
+}
+
+/** Copies the claims of the last sign-in into the profile, once. True: there were some. */
+export async function updateProfile({ client }: Session): Promise<boolean> {
+  const key = claimsKey();
+  const claims = readJson<Claimed>("localStorage", key);
+  if (!claims) return false;
+  await applyClaims(client, claims);
+  write("localStorage", key, undefined);
+  return true;
+}
+
+/** The session's token or grant is of no use any more. The account's data stays. */
+export function dropCredentials({ token, renewal }: Session): void {
+  account.forgetToken(token);
+  if (renewal) write("localStorage", grantKey(), undefined);
+}
+
+/** Signs this tab's account out: in all tabs, at the cluster and at the provider. */
+export async function signOut(): Promise<void> {
+  const [name, grant] = [account.currentAccount(), readJson<Grant>("localStorage", grantKey())];
+  owe(account.keptTokens().concat(current?.token ?? []), grant);
+  tabs.postMessage(name);
+  await leave(name);
+  await endSession("chat", grant);
+}
+
+async function leave(name: string): Promise<void> {
+  const [session, user] = [current, account.verifiedUser() ?? current?.user];
+  current = undefined;
+  account.forgetAccount(name);
+  signOuts.value++;
+  const again = (): unknown => account.hasToken(name) || account.forgetAccount(name);
+  addEventListener("pagehide", again);
+  // A store that cannot be used has nothing of the user.
+  const steps = [session?.client.signOut(), closeNotifications(user), clearHistory()];
+  await Promise.race([Promise.allSettled(steps), sleep(LATE_WRITES_MS)]);
+  again();
+  setTimeout(again, LATE_WRITES_MS);
+}
+
+async function closeNotifications(user: string | undefined): Promise<void> {
+  const shown = await (await navigator.serviceWorker?.getRegistration())?.getNotifications();
+  for (const notification of shown ?? []) if (notification.tag.startsWith(`${user}/`)) notification.close();
+}
+
+/** The tab's history names the conversations that were open. Pushing an entry drops all that follow it. */
+async function clearHistory(): Promise<void> {
+  history.replaceState(null, "");
+  const navigation: Navigation | undefined = window.navigation;
+  const first = navigation?.entries().find((entry) => entry.sameDocument);
+  if (!first || navigation.entries().filter((entry) => entry.sameDocument).length < 2) return;
+  await navigation.traverseTo(first.key).finished;
+  history.replaceState(null, "");
+  history.pushState(null, "");
+}
+
+tabs.onmessage = async ({ data: name }) => {
+  if (name !== account.currentAccount()) return;
+  // This tab may have come with a token that the other one has never seen.
+  owe(current ? [current.token] : []);
+  await leave(name);
+  await settle();
+  if (progress.peek()?.state === "working") progress.value = { state: "done" };
+};
