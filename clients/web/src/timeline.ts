@@ -25,10 +25,16 @@ export interface TimelineOptions {
   pageSize?: number;
   /** Events in the window; 150. */
   maxEvents?: number;
+  /** Leaves events out of the window, such as those of `isThreadOnly`. A load reads on past them. */
+  hides?: (event: Event) => boolean;
 }
 
 /** Events outside of the window that are kept for `find`. */
 const MAX_FOUND = 300;
+/** `hiddenReplies` has so many threads, and of each so many of the last replies and of earlier ones with entities. */
+const MAX_HIDDEN = { threads: 50, replies: 20 };
+/** One load reads at most so many pages past hidden events. Each has `growth` times the events of the one before. */
+const SCAN = { pages: 16, growth: 8, events: 4_096 };
 /** The longest delay that `setTimeout` takes. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
@@ -37,6 +43,8 @@ type Bounds = { afterSeq?: bigint; beforeSeq?: bigint; limit?: number; thread?: 
 export class Timeline extends Emitter<{ change: [] }> {
   /** Ascending, without those that only change others. An event that changes is replaced, and so is the list. */
   events: readonly Event[] = [];
+  /** The replies that `hides` has left out, by the event that they answer: the last ones that were loaded, ascending. */
+  readonly hiddenReplies: Map<bigint, readonly Event[]> = new Map();
   hasOlder = false;
   hasNewer = false;
   isLoaded = false;
@@ -64,16 +72,16 @@ export class Timeline extends Emitter<{ change: [] }> {
   /** Fires when the next message vanishes. */
   #vanishTimer: ReturnType<typeof setTimeout> | undefined;
   readonly #stops: (() => void)[];
-  readonly #options: Required<TimelineOptions>;
+  readonly #options: Required<Omit<TimelineOptions, "hides">> & TimelineOptions;
 
   /** Loads the newest events. The client must follow the conversation, as it does unless `onlySubscribed` is set. */
   constructor(
     private readonly client: Pick<Client, "on" | "history" | "identity">,
     readonly conversation: string,
-    { thread = 0n, pageSize = 30, maxEvents = 150 }: TimelineOptions = {},
+    { thread = 0n, pageSize = 30, maxEvents = 150, hides }: TimelineOptions = {},
   ) {
     super();
-    this.#options = { thread, pageSize, maxEvents };
+    this.#options = { thread, pageSize, maxEvents, hides };
     this.#stops = [
       client.on("event", (event, of) => of === conversation && this.#live(event)),
       client.on("skipped", (of, head) => of === conversation && this.#missed(head)),
@@ -104,10 +112,10 @@ export class Timeline extends Emitter<{ change: [] }> {
     return this.#load("older", async () => {
       const beforeSeq = this.#from;
       if (!this.hasOlder) return;
-      const page = await this.#page({ beforeSeq });
+      const page = await this.#scan({ beforeSeq });
       if (beforeSeq !== this.#from) return;
       this.#beginWith(page);
-      this.events = [...page.events.filter((event) => !isChange(event)), ...this.events];
+      this.events = [...page.events.filter(this.#isShown), ...this.events];
       const dropped = this.events[this.#options.maxEvents];
       if (!dropped) return;
       this.events = this.events.slice(0, this.#options.maxEvents);
@@ -119,7 +127,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   newer(): Promise<void> {
     return this.#load("newer", async () => {
       if (!this.hasNewer) return;
-      const page = await this.#page({ afterSeq: this.#to });
+      const page = await this.#scan({ afterSeq: this.#to });
       this.#append(page.events);
       this.#to = page.more ? (page.events.at(-1)?.seq ?? this.#to) : page.head;
       this.hasNewer = this.#to < page.head;
@@ -166,6 +174,8 @@ export class Timeline extends Emitter<{ change: [] }> {
     const vanishes = (event: Event | undefined): event is Event => !!event?.vanishesMs && !event.deleted;
     const left = (event: Event): Event => (vanishes(event) && event.vanishesMs <= now ? withoutContent(event) : event);
     if (this.events.some((event) => left(event) !== event)) this.events = this.events.map(left);
+    if (!this.events.every(this.#isShown)) this.events = this.events.filter(this.#isShown);
+    this.#keepHidden((event) => event.seq >= this.#firstSeq && left(event) === event);
     if (this.events.some((event) => event.seq < this.#firstSeq && !event.hidden)) this.#dropExpired();
     for (const [seq, event] of this.#found)
       if (event) this.#found.set(seq, seq < this.#firstSeq ? undefined : left(event));
@@ -188,6 +198,7 @@ export class Timeline extends Emitter<{ change: [] }> {
     const isKept = (seq: bigint): boolean => seq > clearedSeq && !deleted.includes(seq);
     if (!clearedSeq && !deleted.length) return;
     this.events = this.events.filter((event) => event.hidden || isKept(event.seq));
+    this.#keepHidden(({ seq }) => isKept(seq));
     for (const seq of this.#found.keys()) if (!isKept(seq)) this.#found.set(seq, undefined);
     this.#changed();
   }
@@ -253,9 +264,63 @@ export class Timeline extends Emitter<{ change: [] }> {
     return page;
   }
 
+  readonly #isShown = (event: Event): boolean => !isChange(event) && !this.#options.hides?.(event);
+
+  /** As `#page`, but hidden events do not count for the limit. */
+  async #scan(bounds: Bounds): Promise<HistoryResponse> {
+    const first = await this.#page(bounds);
+    const { hides, pageSize } = this.#options;
+    if (!hides) return first;
+    const [isForward, wanted] = [bounds.afterSeq !== undefined, bounds.limit ?? pageSize];
+    const events: Event[] = [];
+    let [page, limit, shown, more] = [first, wanted, 0, false];
+    for (let pages = 1; ; pages++) {
+      more = page.more;
+      for (const event of isForward ? page.events : page.events.toReversed()) {
+        more ||= shown === wanted;
+        if (shown === wanted) break;
+        events.push(event);
+        shown += Number(this.#isShown(event));
+      }
+      const edge = events.at(-1);
+      if (!edge || !more || 2 * shown >= wanted || pages === SCAN.pages) break;
+      limit = Math.min(limit * SCAN.growth, SCAN.events);
+      page = await this.#page(isForward ? { afterSeq: edge.seq, limit } : { beforeSeq: firstSeq(edge), limit });
+    }
+    this.#noteHidden(events);
+    return isForward ? { ...page, events, more } : { ...first, events: events.reverse(), more };
+  }
+
+  #noteHidden(events: Event[]): void {
+    const threads = new Map<bigint, Map<bigint, Event>>();
+    for (const event of events) {
+      if (event.relation !== Relation.REPLY || event.deleted || this.#isShown(event)) continue;
+      const { aboutSeq } = event;
+      const replies = threads.get(aboutSeq) ?? new Map(this.hiddenReplies.get(aboutSeq)?.map((one) => [one.seq, one]));
+      threads.set(aboutSeq, replies.set(event.seq, event));
+    }
+    for (const [root, replies] of threads) {
+      const all = [...replies.values()].sort((a, b) => Number(a.seq - b.seq));
+      const last = all.splice(-MAX_HIDDEN.replies);
+      this.hiddenReplies.set(root, [...all.filter((one) => one.entities.length).slice(-MAX_HIDDEN.replies), ...last]);
+    }
+    const latest = [...this.hiddenReplies].sort(([, a], [, b]) => Number(b.at(-1)?.seq) - Number(a.at(-1)?.seq));
+    for (const [root] of latest.slice(MAX_HIDDEN.threads)) this.hiddenReplies.delete(root);
+  }
+
+  #keepHidden(isKept: (event: Event) => boolean): void {
+    for (const [root, replies] of this.hiddenReplies) {
+      const kept = replies.filter((event) => !event.deleted && isKept(event));
+      if (!kept.length) this.hiddenReplies.delete(root);
+      else if (kept.length < replies.length) this.hiddenReplies.set(root, kept);
+    }
+  }
+
   async #replace(bounds: Bounds): Promise<void> {
-    const page = await this.#page(bounds);
-    this.events = page.events.filter((event) => !isChange(event));
+    // Changes to them may have been missed.
+    if (this.#seen < this.#head) this.hiddenReplies.clear();
+    const page = await this.#scan(bounds);
+    this.events = page.events.filter(this.#isShown);
     this.#beginWith(page);
     this.hasNewer = bounds.beforeSeq !== undefined && bounds.beforeSeq <= page.head;
     this.#to = this.hasNewer ? (page.events.at(-1)?.seq ?? 0n) : page.head;
@@ -271,7 +336,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   }
 
   #append(events: Event[]): void {
-    const all = [...this.events, ...events.filter((event) => !isChange(event))];
+    const all = [...this.events, ...events.filter(this.#isShown)];
     this.events = all.slice(-this.#options.maxEvents);
     if (all.length === this.events.length) return;
     this.#from = firstSeq(this.events[0] as Event);
@@ -306,9 +371,10 @@ export class Timeline extends Emitter<{ change: [] }> {
     }
     this.#seen = max(this.#seen, event.seq);
     if (event.aboutSeq) this.#relate(event);
+    if (event.relation === Relation.REPLY) this.#noteHidden([event]);
     if (this.hasNewer || event.seq <= this.#to) return;
     const { thread, maxEvents } = this.#options;
-    const belongs = !isChange(event) && (!thread || event.aboutSeq === thread);
+    const belongs = this.#isShown(event) && (!thread || event.aboutSeq === thread);
     this.hasNewer = belongs && !this.follows && this.events.length >= maxEvents;
     if (this.hasNewer) return;
     if (belongs) this.#append([event]);
@@ -319,9 +385,16 @@ export class Timeline extends Emitter<{ change: [] }> {
     const user = this.client.identity?.user ?? "";
     this.events = this.events.map((event) => relate(event, later, user));
     for (const [seq, event] of this.#found) if (event) this.#found.set(seq, relate(event, later, user));
+    const hidden = later.relation === Relation.REPLY ? [] : [...this.hiddenReplies];
+    for (const [root, replies] of hidden)
+      this.hiddenReplies.set(
+        root,
+        replies.map((event) => relate(event, later, user)),
+      );
     const isOfPoll = later.relation === Relation.VOTED || later.relation === Relation.POLL_ENDED;
     const held = (seq: bigint): Event | undefined =>
-      this.events.find((event) => event.seq === seq) ?? this.#found.get(seq);
+      [...this.events, ...hidden.flatMap(([, replies]) => replies)].find((event) => event.seq === seq) ??
+      this.#found.get(seq);
     // A deleted reply counts no more.
     const recounted = isOfPoll ? later.aboutSeq : later.relation === Relation.DELETED && held(later.aboutSeq)?.aboutSeq;
     if (recounted && held(recounted)) void this.refresh(recounted);

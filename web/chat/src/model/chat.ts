@@ -1,7 +1,15 @@
 // The state of the page: the user's conversations, the open one, and the connection.
 
 import { batch, computed, effect, type ReadonlySignal, type Signal, signal } from "@preact/signals";
-import { type Client, type Conversation, type Send, type Status, StentorError, TYPING } from "@stentor/client";
+import {
+  type Client,
+  type Conversation,
+  isPostsChannel,
+  type Send,
+  type Status,
+  StentorError,
+  TYPING,
+} from "@stentor/client";
 import { sentence } from "../text/words.js";
 import { coalesce } from "./coalesce.js";
 import { People } from "./people.js";
@@ -30,7 +38,7 @@ export class Chat {
   readonly rooms: ReadonlySignal<Room[]> = computed(() => {
     const rank = (room: Room): number => room.view.value?.favourite || 2 ** 32;
     return this.#all.value
-      .filter((room) => room.info.value)
+      .filter((room) => room.info.value && !isPostsChannel(room.info.value))
       .sort((a, b) => rank(a) - rank(b) || b.timeMs.value - a.timeMs.value);
   });
 

@@ -1,7 +1,7 @@
 // Tells of new messages while the user is elsewhere: in the tab's title, and by notifications of the system.
 
 import { effect, signal } from "@preact/signals";
-import { type Event, Relation } from "@stentor/client";
+import { type Event, isPostsChannel, Relation } from "@stentor/client";
 import { summary } from "../text/words.js";
 import { notifications } from "./account.js";
 import type { Chat } from "./chat.js";
@@ -80,6 +80,7 @@ export function notifyOf(chat: Chat): void {
   });
   chat.client.on("message", (event, conversation) => {
     const room = chat.room(conversation);
+    if (event.silent || isPostsChannel(room.info.value)) return;
     const isSeen = !document.hidden && chat.current.value === room;
     const isWanted = event.sender !== chat.user && (!room.isMuted || mentions(event, chat.user));
     const status = chat.status.value;

@@ -23,6 +23,7 @@ import { coalesce } from "./coalesce.js";
 import { Draft } from "./draft.js";
 import { lastingNote } from "./lasting.js";
 import { Outcomes } from "./outcomes.js";
+import { isOutOfList } from "./threads.js";
 import { Unread } from "./unread.js";
 
 const TYPING_MS = 5_000;
@@ -108,7 +109,7 @@ export class Room {
   }
 
   get timeline(): Timeline {
-    this.#timeline ??= new Timeline(this.client, this.id);
+    this.#timeline ??= new Timeline(this.client, this.id, { hides: isOutOfList });
     return this.#timeline;
   }
 

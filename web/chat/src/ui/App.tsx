@@ -5,6 +5,7 @@ import type { VNode } from "preact";
 import { useEffect, useLayoutEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
 import { sentence, summary } from "../text/words.js";
+import { Overlays } from "./controls/Overlays.js";
 import { JoinDialog } from "./dialogs.js";
 import { IconButton, rescueFocus } from "./parts.js";
 import { RoomView } from "./RoomView.js";
@@ -30,6 +31,7 @@ export function App({ chat, invitation }: { chat: Chat; invitation: string | nul
         )}
       </main>
       <Problem chat={chat} />
+      <Overlays chat={chat} />
       <Announcer chat={chat} />
       {joining.value && <JoinDialog chat={chat} token={joining.value} onClose={() => (joining.value = null)} />}
     </div>

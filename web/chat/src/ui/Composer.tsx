@@ -2,12 +2,13 @@
 
 import { create } from "@bufbuild/protobuf";
 import { useSignal } from "@preact/signals";
-import { EventSchema, text } from "@stentor/client";
+import { EventSchema, type Message, text } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import { compose, trimmed } from "../model/compose.js";
 import type { Draft } from "../model/draft.js";
 import { markUnsaved } from "../model/lasting.js";
+import { SendOptions, useWriteBar } from "./controls/Sending.js";
 import "../styles/composer.css";
 import { isSame } from "../text/markup.js";
 import { summary } from "../text/words.js";
@@ -26,7 +27,22 @@ export function Composer({ pane }: { pane: Pane }): VNode {
   const about = task && pane.timeline.find(task.event.seq);
   // An edit is kept in memory only.
   useEffect(() => markUnsaved(pane.task, task?.kind === "edit"), [pane.task, task]);
-  if (!room.may("send")) return <p class="composer note">{t.composer.readOnly}</p>;
+  const bar = useWriteBar(room);
+  if (bar)
+    return (
+      <p class="composer note">
+        {t.composer.readOnly} <small>{bar}</small>
+      </p>
+    );
+  const later = (): Exclude<Message, string> => {
+    const message = compose(room, draft, task);
+    if (!message.text) throw new Error(t.controls.writeFirst);
+    return { ...message, replyTo: task?.event.seq };
+  };
+  const clear = (): void => {
+    draft.write("");
+    pane.task.value = undefined;
+  };
   return (
     <div class="composer">
       {task && (
@@ -43,7 +59,9 @@ export function Composer({ pane }: { pane: Pane }): VNode {
       <Formatting pane={pane} draft={draft} />
       <div class="entry">
         {!pane.thread && <IconButton icon="poll" label={t.composer.newPoll} onClick={() => (isAsking.value = true)} />}
-        <Entry pane={pane} draft={draft} onSubmit={() => submit(pane, draft)} />
+        <Entry pane={pane} draft={draft} onSubmit={() => submit(pane, draft)}>
+          {task?.kind !== "edit" && <SendOptions pane={pane} message={later} onScheduled={clear} />}
+        </Entry>
       </div>
       {isAsking.value && <PollDialog pane={pane} onClose={() => (isAsking.value = false)} />}
     </div>
@@ -81,7 +99,7 @@ function submit(pane: Pane, draft: Draft): void {
   if (bytes > most) {
     room.chat.report(t.composer.tooLong(bytes, most));
   } else if (task?.kind !== "edit") {
-    room.send({ ...words, kind, replyTo: task?.event.seq ?? pane.thread });
+    pane.send({ ...words, kind, replyTo: task?.event.seq });
     draft.write("");
     pane.task.value = undefined;
     pane.scroller.toEnd();

@@ -5,11 +5,15 @@ import { type Participant, Role, type SetViewRequest } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Room } from "../model/room.js";
-import { counted, presenceLine, roleName, stateName } from "../text/words.js";
+import { moment } from "../text/time.js";
+import { presenceLine, roleName, stateName } from "../text/words.js";
+import { t } from "../texts/index.js";
 import { Invite } from "./Invite.js";
-import { Avatar, Dialog, Field, type Fields, Form } from "./parts.js";
+import { Avatar, Field, type Fields, Form } from "./parts.js";
+import { Clearing, VanishingSettings } from "./spaces/History.js";
+import { Bans, isMutedNow, Manage, PermissionSettings } from "./spaces/Moderation.js";
+import { SpaceSettings } from "./spaces/Spaces.js";
 
-const ROLES = [Role.READER, Role.WRITER, Role.ADMIN, Role.OWNER];
 const ROWS = 30;
 
 export function Details({ room }: { room: Room }): VNode {
@@ -33,18 +37,22 @@ export function Details({ room }: { room: Room }): VNode {
       <Keeping room={room} />
       {room.may("changeDetails") && (
         <details>
-          <summary>Title and description</summary>
-          <Form action="Save" onSubmit={rename}>
-            <Field label="Title" name="title" value={details?.title} required />
+          <summary>{t.spaces.titleAndDescription}</summary>
+          <Form action={t.core.save} onSubmit={rename}>
+            <Field label={t.spaces.title} name="title" value={details?.title} required />
             <label>
-              Description
+              {t.spaces.description}
               <textarea name="description" dir="auto" defaultValue={details?.description} />
             </label>
           </Form>
         </details>
       )}
       {room.may("invite") && <Invite room={room} />}
-      <h3>{counted(room.info.value?.participants ?? 0, "participant")}</h3>
+      <VanishingSettings room={room} />
+      <PermissionSettings room={room} />
+      <Bans room={room} />
+      <SpaceSettings room={room} />
+      <h3>{t.controls.participants(room.info.value?.participants ?? 0)}</h3>
       <ul>
         {all.slice(0, rows.value).map((one) => (
           <Person key={one.user} room={room} participant={one} />
@@ -52,16 +60,17 @@ export function Details({ room }: { room: Room }): VNode {
       </ul>
       {all.length > rows.value && (
         <button type="button" onClick={() => (rows.value += ROWS)}>
-          Show more
+          {t.controls.showMore}
         </button>
       )}
+      <Clearing room={room} />
       {room.partner ? (
         <Blocking room={room} user={room.partner} />
       ) : (
         <details>
-          <summary class="problem">Leave</summary>
+          <summary class="problem">{t.spaces.leave}</summary>
           <Form
-            action="Leave this conversation"
+            action={t.spaces.leaveConversation}
             onSubmit={() => client.removeParticipant({ conversation, user: chat.user })}
           />
         </details>
@@ -85,24 +94,25 @@ function Keeping({ room }: { room: Room }): VNode {
         aria-pressed={!!view?.favourite}
         onClick={() => set({ favourite: view?.favourite ? 0 : 1 })}
       >
-        Favourite
+        {t.spaces.favourite}
       </button>
       <button type="button" aria-pressed={room.isMuted} onClick={() => set({ muted: !room.isMuted })}>
-        Mute
+        {t.spaces.mute}
       </button>
       <button type="button" aria-pressed={!!view?.archived} onClick={() => set({ archived: !view?.archived })}>
-        Archive
+        {t.spaces.archive}
       </button>
       <button type="button" onClick={() => set({ unread: true })}>
-        Mark as unread
+        {t.spaces.markUnread}
       </button>
     </div>
   );
 }
 
-function Person({ room, participant: { user, role } }: { room: Room; participant: Participant }): VNode {
-  const { client, chat } = room;
-  const [name, presence, about] = [chat.people.name(user), chat.people.presence(user), { conversation: room.id, user }];
+function Person({ room, participant }: { room: Room; participant: Participant }): VNode {
+  const [{ client, chat }, { user, role, mutedUntilMs }] = [room, participant];
+  const [name, presence] = [chat.people.name(user), chat.people.presence(user)];
+  const muted = mutedUntilMs ? t.spaces.mutedUntil(moment(mutedUntilMs)) : t.spaces.isMuted;
   const isManaged = !room.partner && user !== chat.user && room.role >= Math.max(Role.ADMIN, role);
   const isOpen = useSignal(false);
   const close = (): void => {
@@ -112,36 +122,22 @@ function Person({ room, participant: { user, role } }: { room: Room; participant
     user !== chat.user && client.direct(user).then((direct) => chat.open(direct), chat.report);
   return (
     <li class="person">
-      <button type="button" class="plain" title={`Write to ${user}`} onClick={write}>
+      <button type="button" class="plain" title={t.spaces.writeTo(user)} onClick={write}>
         <Avatar id={user} name={name} state={stateName(presence)} />
         <span class="lines">
           <span>
             <bdi>{name}</bdi> {name !== user && <small class="quiet">@{user}</small>}
           </span>
-          <small class="quiet">{presenceLine(presence)}</small>
+          <small class="quiet">{isMutedNow(participant) ? muted : presenceLine(presence)}</small>
         </span>
       </button>
       {isManaged && (
-        <button type="button" aria-label={`${roleName(role)}: manage ${name}`} onClick={() => (isOpen.value = true)}>
+        <button type="button" aria-label={t.spaces.manage(roleName(role), name)} onClick={() => (isOpen.value = true)}>
           {roleName(role)}
         </button>
       )}
       {!isManaged && !room.partner && <small class="quiet">{roleName(role)}</small>}
-      {isOpen.value && (
-        <Dialog title={name} onClose={close}>
-          <Form
-            action="Change role"
-            onSubmit={(field) => client.changeRole({ ...about, role: Number(field("role")) }).then(close)}
-          >
-            {ROLES.filter((one) => one <= room.role).map((one) => (
-              <label key={one} class="check">
-                <input type="radio" name="role" value={one} defaultChecked={one === role} /> {roleName(one)}
-              </label>
-            ))}
-          </Form>
-          <Form action="Remove from the conversation" onSubmit={() => client.removeParticipant(about).then(close)} />
-        </Dialog>
-      )}
+      {isOpen.value && <Manage room={room} participant={participant} onClose={close} />}
     </li>
   );
 }
@@ -165,7 +161,7 @@ function Blocking({ room, user }: { room: Room; user: string }): VNode {
     room.client.block({ user, remove }).then(() => (blocks.value = !remove), room.chat.report);
   return (
     <button type="button" class="danger" disabled={remove === undefined} onClick={toggle}>
-      {remove ? "Unblock" : "Block"}
+      {remove ? t.spaces.unblock : t.spaces.block}
     </button>
   );
 }

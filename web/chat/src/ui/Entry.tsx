@@ -2,7 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 import { isMessage, text } from "@stentor/client";
-import type { VNode } from "preact";
+import type { ComponentChildren, VNode } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { mentionable } from "../model/compose.js";
 import type { Draft } from "../model/draft.js";
@@ -17,7 +17,15 @@ const SUGGESTIONS = 6;
 /** A keyboard on the screen must not open by itself, and its Enter key begins a line. */
 const isTouch = (): boolean => matchMedia("(pointer: coarse)").matches;
 
-export function Entry({ pane, draft, onSubmit }: { pane: Pane; draft: Draft; onSubmit: () => void }): VNode {
+interface EntryProps {
+  pane: Pane;
+  draft: Draft;
+  onSubmit: () => void;
+  /** Stands before the button that sends. */
+  children?: ComponentChildren;
+}
+
+export function Entry({ pane, draft, onSubmit, children }: EntryProps): VNode {
   const { room } = pane;
   const [box, list] = [useRef<HTMLTextAreaElement>(null), useId()];
   const [place, caret] = [useSignal(0), useSignal(0)];
@@ -75,6 +83,7 @@ export function Entry({ pane, draft, onSubmit }: { pane: Pane; draft: Draft; onS
         onClick={onMove}
       />
       <EmojiButton onPick={(emoji) => insert(box.current, emoji)} />
+      {children}
       <IconButton icon="send" label={t.composer.send} onClick={() => [onSubmit(), box.current?.focus()]} />
     </>
   );

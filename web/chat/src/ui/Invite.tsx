@@ -6,11 +6,12 @@ import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Room } from "../model/room.js";
 import { moment } from "../text/time.js";
-import { counted } from "../text/words.js";
+import { t } from "../texts/index.js";
 import { usersIn } from "./dialogs.js";
 import { Field, type Fields, Form } from "./parts.js";
 
 const WEEK_MS = 7n * 24n * 60n * 60n * 1_000n;
+const words = t.spaces.invite;
 
 export function Invite({ room }: { room: Room }): VNode {
   const { client, chat, id: conversation } = room;
@@ -28,7 +29,7 @@ export function Invite({ room }: { room: Room }): VNode {
       await (field("now") ? client.addParticipant({ conversation, user }) : client.invite(conversation, user));
       // After a refusal, those who are left stand in the field.
       (form.elements.namedItem("users") as HTMLInputElement).value = users.slice(at + 1).join(", ");
-      done.value = `${field("now") ? "Added" : "Invited"} ${users.slice(0, at + 1).join(", ")}.`;
+      done.value = (field("now") ? words.added : words.invited)(users.slice(0, at + 1).join(", "));
     }
   };
   const answer = (user: string, refuse: boolean): unknown =>
@@ -36,11 +37,11 @@ export function Invite({ room }: { room: Room }): VNode {
   return (
     <>
       <details>
-        <summary>Invite people</summary>
-        <Form action="Invite" onSubmit={invite}>
-          <Field label="Users" name="users" placeholder="bob, carol" required />
+        <summary>{words.title}</summary>
+        <Form action={words.action} onSubmit={invite}>
+          <Field label={words.users} name="users" placeholder={words.example} required />
           <label class="check">
-            <input type="checkbox" name="now" /> Add them without asking
+            <input type="checkbox" name="now" /> {words.now}
           </label>
         </Form>
         <p role="status">{done}</p>
@@ -48,14 +49,12 @@ export function Invite({ room }: { room: Room }): VNode {
       <Links room={room} links={links.value} />
       {applicants.value.map(({ user }) => (
         <div key={user} class="chips">
-          <span>
-            <bdi>{chat.people.name(user)}</bdi> asks to join
-          </span>
+          <span>{words.asks(chat.people.name(user))}</span>
           <button type="button" onClick={() => answer(user, false)}>
-            Let in
+            {words.letIn}
           </button>
           <button type="button" onClick={() => answer(user, true)}>
-            Refuse
+            {words.refuse}
           </button>
         </div>
       ))}
@@ -71,25 +70,23 @@ function Links({ room: { client, chat, id: conversation }, links }: { room: Room
   };
   return (
     <details>
-      <summary>Join links</summary>
-      <Form action="Make a link for 7 days" onSubmit={make}>
+      <summary>{words.links}</summary>
+      <Form action={words.makeLink} onSubmit={make}>
         <label class="check">
-          <input type="checkbox" name="approval" /> Newcomers need approval
+          <input type="checkbox" name="approval" /> {words.approval}
         </label>
         {address.value && (
           <label>
-            New link, shown only now
+            {words.newLink}
             <input readOnly value={address.value} onFocus={(event) => event.currentTarget.select()} />
           </label>
         )}
       </Form>
       {links.map(({ link, createdMs, uses }) => (
         <p key={link} class="chips">
-          <small>
-            {moment(createdMs)}, {counted(uses, "use")}
-          </small>
+          <small>{words.link(moment(createdMs), uses)}</small>
           <button type="button" onClick={() => client.revokeLink({ conversation, link }).catch(chat.report)}>
-            Revoke
+            {words.revoke}
           </button>
         </p>
       ))}

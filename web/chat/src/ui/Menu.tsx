@@ -1,76 +1,127 @@
 // What can be done with one message.
 
 import { useSignal } from "@preact/signals";
-import { type Event, text } from "@stentor/client";
+import { canForward, type Event, forwardedFrom, text } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import { coalesce } from "../model/coalesce.js";
+import { linkTo } from "../model/links.js";
 import type { Room } from "../model/room.js";
 import { moment } from "../text/time.js";
+import { t } from "../texts/index.js";
+import { tell } from "./controls/common.js";
+import { Forward } from "./controls/Forward.js";
+import { Reactors } from "./controls/Reactors.js";
+import { useWriteBar } from "./controls/Sending.js";
+import { EmojiPicker } from "./EmojiPicker.js";
 import { toggleReaction } from "./Message.js";
-import type { Pane } from "./pane.js";
-import { Dialog, Form, moveFocus } from "./parts.js";
+import type { MenuStep, Pane } from "./pane.js";
+import { Dialog, Form, Icon, moveFocus } from "./parts.js";
 
-const REACTIONS = "👍 ❤️ 😂 😮 😢 🙏 🎉 🔥 👀 ✅ 🤔 👎".split(" ");
+const REACTIONS = "👍 ❤️ 😂 😮 😢 🙏 🎉 🔥 👀 ✅ 🤔".split(" ");
+
+interface Props {
+  pane: Pane;
+  event: Event;
+  onClose: () => void;
+}
 
 export function Menu({ pane }: { pane: Pane }): VNode | null {
   const menu = pane.menu.value;
   const event = menu && pane.timeline.find(menu.seq);
-  return event ? <Actions pane={pane} event={event} anchor={menu.anchor} /> : null;
-}
-
-function Actions({ pane, event, anchor }: { pane: Pane; event: Event; anchor: Element }): VNode {
-  const { room, task, side } = pane;
-  const isDeleting = useSignal(false);
-  const [about, isOwn] = [{ conversation: room.id, seq: event.seq }, event.sender === room.chat.user];
-  const close = (): void => {
+  if (!event || event.deleted) return null;
+  const { room } = pane;
+  const onClose = (): void => {
     pane.menu.value = undefined;
   };
+  switch (menu.step) {
+    case "delete":
+      return <Delete pane={pane} event={event} onClose={onClose} />;
+    case "forward":
+      return <Forward room={room} event={event} onClose={onClose} />;
+    case "reactors":
+      return <Reactors room={room} event={event} onClose={onClose} />;
+    case "emoji":
+      return (
+        <EmojiPicker anchor={menu.anchor} onPick={(emoji) => toggleReaction(room, event, emoji)} onClose={onClose} />
+      );
+    default:
+      return <Actions pane={pane} event={event} anchor={menu.anchor} onClose={onClose} />;
+  }
+}
+
+function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }): VNode {
+  const { room, task, side, thread } = pane;
+  const [{ seq }, words, canWrite] = [event, t.controls, !useWriteBar(room)];
+  const [conversation, isSaved] = [room.id, !!room.view.value?.saved.includes(seq)];
+  const canEdit = event.sender === room.chat.user && canWrite && forwardedFrom(event) === undefined;
   const item = (label: string, work: () => unknown): VNode => (
     <button
       key={label}
       type="button"
       class="plain"
-      onClick={() => Promise.resolve(close()).then(work).catch(room.chat.report)}
+      onClick={() => Promise.resolve(onClose()).then(work).catch(room.chat.report)}
     >
       {label}
     </button>
   );
-  if (isDeleting.value) {
-    return (
-      <Dialog key="delete" title="Delete this message?" onClose={close}>
-        <Form action="Delete for everybody" onSubmit={() => room.client.delete(about).then(close)} />
-      </Dialog>
-    );
-  }
+  const next = (label: string, step: MenuStep, icon?: VNode): VNode => (
+    <button
+      type="button"
+      class={step === "delete" ? "plain danger" : "plain"}
+      aria-label={icon && label}
+      title={icon && label}
+      onClick={() => (pane.menu.value = { seq, anchor, step })}
+    >
+      {icon ?? label}
+    </button>
+  );
+  const copy = (copied: string): Promise<void> => navigator.clipboard.writeText(copied).then(() => tell(words.copied));
   return (
-    <Dialog title="Message actions" anchor={anchor} onClose={close}>
+    <Dialog title={words.actions} anchor={anchor} onClose={onClose}>
       <div role="toolbar" aria-orientation="vertical" onKeyDown={(key) => moveFocus(key, "button")}>
-        {room.may("send") && !pane.thread && item("Reply", () => (task.value = { kind: "reply", event }))}
-        {pane.thread !== event.seq &&
-          item(
-            "Open thread",
-            () => (side.value = pane.thread || event.replies ? event.seq : event.aboutSeq || event.seq),
-          )}
-        {text(event) && item("Copy text", () => navigator.clipboard.writeText(text(event)))}
-        {room.may("pin") &&
-          item(event.pinned ? "Unpin" : "Pin", () => room.client.pin({ ...about, remove: event.pinned }))}
-        {isOwn && room.may("send") && text(event) && item("Edit", () => pane.edit(event))}
-        {(isOwn || room.may("deleteMessages")) && (
-          <button type="button" class="plain danger" onClick={() => (isDeleting.value = true)}>
-            Delete
-          </button>
+        {canWrite && !thread && item(words.reply, () => (task.value = { kind: "reply", event }))}
+        {!thread && item(words.openThread, () => (side.value = event.replies ? seq : event.aboutSeq || seq))}
+        {canForward(event) && next(words.forward, "forward")}
+        {text(event) && item(words.copyText, () => copy(text(event)))}
+        {item(words.copyLink, () => copy(linkTo(conversation, seq)))}
+        {item(isSaved ? words.unsave : words.save, () =>
+          room.client.setView(isSaved ? { conversation, unsave: seq } : { conversation, save: seq }),
         )}
+        {room.may("pin") &&
+          item(event.pinned ? words.unpin : words.pin, () =>
+            room.client.pin({ conversation, seq, remove: event.pinned }),
+          )}
+        {canEdit && text(event) && item(words.edit, () => pane.edit(event))}
+        {event.poll?.voters
+          ? next(words.whoVoted, "reactors")
+          : event.reactions.length > 0 && next(words.whoReacted, "reactors")}
+        {next(words.delete, "delete")}
         {room.may("react") && (
           <div class="emoji">
             {REACTIONS.map((reaction) => item(reaction, () => toggleReaction(room, event, reaction)))}
+            {next(words.moreReactions, "emoji", <Icon name="plus" />)}
           </div>
         )}
       </div>
       <small class="quiet">
         {moment(event.timeMs)}
-        {!room.partner && <Receipts room={room} seq={event.seq} />}
+        {!room.partner && <Receipts room={room} seq={seq} />}
       </small>
+    </Dialog>
+  );
+}
+
+function Delete({ pane: { room }, event, onClose }: Props): VNode {
+  const about = { conversation: room.id, seq: event.seq };
+  return (
+    <Dialog title={t.controls.deleteQuestion} onClose={onClose}>
+      {(event.sender === room.chat.user || room.may("deleteMessages")) && (
+        <Form action={t.controls.deleteForEverybody} onSubmit={() => room.client.delete(about).then(onClose)} />
+      )}
+      <Form action={t.controls.deleteForMe} onSubmit={() => room.client.deleteForMe(about).then(onClose)}>
+        <p class="quiet">{t.controls.othersKeepIt}</p>
+      </Form>
     </Dialog>
   );
 }
@@ -81,9 +132,9 @@ function Receipts({ room, seq }: { room: Room; seq: bigint }): VNode {
     const ask = coalesce(
       async () => {
         const [count] = (await room.client.countReceipts({ conversation: room.id, seqs: [seq] })).counts;
-        words.value = `Delivered to ${count?.delivered} of ${room.info.value?.participants}, read by ${count?.read}`;
+        words.value = t.controls.receipts(count?.delivered ?? 0, room.info.value?.participants ?? 0, count?.read ?? 0);
       },
-      () => (words.value = "Receipts are not available"),
+      () => (words.value = t.controls.noReceipts),
     );
     void ask();
     const timer = setInterval(ask, 2_000);

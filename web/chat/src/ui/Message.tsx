@@ -1,13 +1,24 @@
 // The rows of a conversation.
 
 import { create } from "@bufbuild/protobuf";
-import { type Event, EventKind, EventSchema, Relation } from "@stentor/client";
+import {
+  type Event,
+  EventKind,
+  EventSchema,
+  forwardedFrom,
+  inThread,
+  isPostReply,
+  isThreadOnly,
+  Relation,
+} from "@stentor/client";
 import type { VNode } from "preact";
 import type { Outcome } from "../model/outcomes.js";
 import { mentions, type Room } from "../model/room.js";
 import { clock } from "../text/time.js";
-import { counted, sentence, summary } from "../text/words.js";
+import { sentence, summary } from "../text/words.js";
+import { t } from "../texts/index.js";
 import { Body } from "./Body.js";
+import { ThreadSummary } from "./controls/Threads.js";
 import type { Pane } from "./pane.js";
 import { Avatar, hue, Icon } from "./parts.js";
 
@@ -29,33 +40,37 @@ export function Message({ pane, event, quoted, continues }: MessageProps): VNode
     isOwn ? "own" : !room.partner && "of-many",
     continues && "continues",
     !isOwn && mentions(event, user) && "mentions",
+    pane.marked.value === event.seq && "linked",
+    pane.thread === event.seq && "root",
   ];
   return (
     <article class={`message ${classes.filter(Boolean).join(" ")}`} data-seq={String(event.seq)} tabIndex={-1}>
       {isNamed && <Avatar id={event.sender} name={name} />}
       <div class="bubble">
         <bdi class={isNamed ? `sender ${hue(event.sender)}` : "unseen"} title={event.sender}>
-          {isOwn ? "You" : name}
+          {isOwn ? t.core.you : name}
         </bdi>
         {event.relation === Relation.REPLY && !pane.thread && (
-          <Quote room={room} event={quoted} onClick={() => pane.scroller.jump(event.aboutSeq)} />
+          <Quote room={room} event={quoted} onClick={() => showQuoted(pane, event.aboutSeq)} />
         )}
+        <Origin room={room} event={event} />
         <Body room={room} event={event} />
         <small class="meta">
-          {event.pinned && <Icon name="pin" label="Pinned" />}
-          {event.vanishesMs > 0n && !event.deleted && <Icon name="clock" label="Vanishes" />}
-          {event.editedSeq > 0n && !event.deleted && "edited "}
+          {event.pinned && <Icon name="pin" label={t.controls.pinnedMark} />}
+          {room.view.value?.saved.includes(event.seq) && <Icon name="bookmark" label={t.controls.savedMark} />}
+          {event.vanishesMs > 0n && !event.deleted && <Icon name="timer" label={t.controls.vanishesMark} />}
+          {event.editedSeq > 0n && !event.deleted && `${t.controls.edited} `}
           {clock(event.timeMs)}
           {isOwn && <Marks room={room} seq={event.seq} />}
         </small>
-        {(event.reactions.length > 0 || event.replies > 0) && <Responses pane={pane} event={event} />}
+        <Responses pane={pane} event={event} />
       </div>
       {!event.deleted && (
         <button
           type="button"
           class="round more"
           tabIndex={-1}
-          aria-label="Message actions"
+          aria-label={t.controls.actions}
           aria-haspopup="dialog"
           onClick={({ currentTarget }) => (pane.menu.value = { seq: event.seq, anchor: currentTarget })}
         />
@@ -64,12 +79,28 @@ export function Message({ pane, event, quoted, continues }: MessageProps): VNode
   );
 }
 
+/** Shows a message of the loaded conversation, which can be a reply in a thread. */
+export function showQuoted(pane: Pane, seq: bigint): void {
+  const event = pane.timeline.find(seq);
+  pane.show({ seq, thread: event && isThreadOnly(event) ? event.aboutSeq : undefined });
+}
+
+function Origin({ room, event }: { room: Room; event: Pick<Event, "fields"> }): VNode | null {
+  const author = forwardedFrom(event);
+  if (author === undefined && !isPostReply(event)) return null;
+  return (
+    <small class="origin">
+      {author === undefined ? t.controls.postReply : t.controls.forwardedFrom(room.chat.people.name(author))}
+    </small>
+  );
+}
+
 function Marks({ room, seq }: { room: Room; seq: bigint }): VNode {
   const { delivered, read } = room.marks.value;
-  const label = seq <= read ? "Read" : seq <= delivered ? "Delivered" : "Sent";
+  const state = seq <= read ? "read" : seq <= delivered ? "delivered" : "sent";
   return (
-    <span class={`marks ${label.toLowerCase()}`} title={label}>
-      <Icon name={label === "Sent" ? "tick" : "ticks"} label={label} />
+    <span class={`marks ${state}`} title={t.controls[state]}>
+      <Icon name={state === "sent" ? "tick" : "ticks"} label={t.controls[state]} />
     </span>
   );
 }
@@ -79,22 +110,27 @@ export function toggleReaction(room: Room, { seq, reactions }: Event, reaction: 
   room.client.react({ conversation: room.id, seq, reaction, remove }).catch(room.chat.report);
 }
 
-function Responses({ pane: { room, side, thread }, event }: { pane: Pane; event: Event }): VNode {
+function Responses({ pane, event }: { pane: Pane; event: Event }): VNode | null {
+  const hasThread = event.replies > 0 && pane.thread !== event.seq;
+  if (!hasThread && !event.reactions.length) return null;
+  const showReactors = (click: MouseEvent): void => {
+    click.preventDefault();
+    pane.menu.value = { seq: event.seq, anchor: click.currentTarget as Element, step: "reactors" };
+  };
   return (
     <div class="chips">
       {event.reactions.map(({ reaction, count, own }) => (
-        <button key={reaction} type="button" aria-pressed={own} onClick={() => toggleReaction(room, event, reaction)}>
+        <button
+          key={reaction}
+          type="button"
+          aria-pressed={own}
+          onClick={() => toggleReaction(pane.room, event, reaction)}
+          onContextMenu={showReactors}
+        >
           <bdi>{reaction}</bdi> {count}
         </button>
       ))}
-      {event.replies > 0 && thread !== event.seq && (
-        <button type="button" class="accent" onClick={() => (side.value = event.seq)}>
-          {counted(event.replies, "reply", "replies")}
-          {event.unreadReplies > 0 && event.repliedSeq > room.unread.read.value && (
-            <strong>, {event.unreadReplies} new</strong>
-          )}
-        </button>
-      )}
+      {hasThread && <ThreadSummary pane={pane} event={event} />}
     </div>
   );
 }
@@ -103,7 +139,7 @@ export function Quote({ room, event, onClick }: { room: Room; event: Event | und
   const { name } = room.chat.people;
   return (
     <button type="button" class={`quote lines ${hue(event?.sender ?? "")}`} onClick={onClick}>
-      <bdi class="sender">{event && !event.hidden ? name(event.sender) : "Message"}</bdi>
+      <bdi class="sender">{event && !event.hidden ? name(event.sender) : t.controls.message}</bdi>
       <span dir="auto">{event ? summary(event, name) : "…"}</span>
     </button>
   );
@@ -119,7 +155,7 @@ export function Happening({ room, event }: { room: Room; event: Event }): VNode 
 
 /** A send of this device that is no event: not yet, or since it was refused. */
 export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNode {
-  const { kind, contentType, entities, text, body, replyTo } = send;
+  const { kind, contentType, entities, text, body } = send;
   const content: Event["content"] = text ? { case: "text", value: text } : { case: "body", value: body };
   const event = create(EventSchema, {
     kind: kind || EventKind.MESSAGE,
@@ -130,30 +166,33 @@ export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNo
   });
   const again = (): void => {
     room.outcomes.dismiss(send);
+    const { $typeName, $unknown, conversation, sendNo, doneNo, clientId, firstTryMs, sentAtMs, ...message } = send;
     // Under the same id, one that has arrived after all is not doubled.
-    room.send({ kind, contentType, entities, text, body, replyTo, clientId: refusal?.maybeDone ? send.clientId : "" });
+    if (refusal?.maybeDone) room.send({ ...message, clientId });
+    else room.send(isThreadOnly(send) ? inThread(send.replyTo, message) : message);
   };
   return (
     <article class="message own continues">
       <div class="bubble">
+        <Origin room={room} event={send} />
         <Body room={room} event={event} />
         {refusal ? (
           <div class="chips">
             <span role="alert" class="problem">
-              {refusal.maybeDone ? "Perhaps not sent." : "Not sent."} {sentence(refusal.message)}
+              {(refusal.maybeDone ? t.controls.perhapsNotSent : t.controls.notSent)(sentence(refusal))}
             </span>
             <button type="button" onClick={again}>
-              Send again
+              {t.controls.sendAgain}
             </button>
             <button type="button" onClick={() => room.outcomes.dismiss(send)}>
-              Discard
+              {t.controls.discard}
             </button>
           </div>
         ) : (
           <small class="meta">
             {clock(send.sentAtMs)}
             <span class="marks">
-              <Icon name="clock" label="Waiting to be sent" />
+              <Icon name="clock" label={t.controls.waiting} />
             </span>
           </small>
         )}

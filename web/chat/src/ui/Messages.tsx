@@ -1,6 +1,6 @@
 // The scrolling list of a timeline, with the user's sends behind it that are no events yet.
 
-import { type Event, isMessage, Relation } from "@stentor/client";
+import { type Event, isMessage, isThreadOnly, Relation } from "@stentor/client";
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { day, isSameDay } from "../text/time.js";
@@ -119,6 +119,7 @@ function outgoing({ room, timeline, thread }: Pane): VNode[] {
   );
   return [...room.outcomes.all.value, ...pending.map((send) => ({ send, refusal: undefined }))]
     .filter(({ send }) => !arrived.has(send.clientId) && (!thread || send.replyTo === thread))
+    .filter(({ send, refusal }) => thread || refusal || !isThreadOnly(send))
     .map(({ send, refusal }) => <Outgoing key={send.clientId} room={room} send={send} refusal={refusal} />);
 }
 

@@ -1,14 +1,19 @@
 // The open conversation, and what is open beside it.
 
 import { signal, useSignal } from "@preact/signals";
-import { isMessage, PresenceState, Timeline } from "@stentor/client";
+import { isMessage, isThreadOnly, PresenceState, Timeline } from "@stentor/client";
 import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { target } from "../model/links.js";
 import type { Room } from "../model/room.js";
-import { counted, presenceLine, stateName, summary, typingLine } from "../text/words.js";
+import { presenceLine, stateName, summary, typingLine } from "../text/words.js";
+import { t } from "../texts/index.js";
 import { Composer } from "./Composer.js";
+import { ScheduledList } from "./controls/ScheduledList.js";
+import { SendingNotes } from "./controls/Sending.js";
+import { ThreadList, UnreadThreads } from "./controls/Threads.js";
 import { Details } from "./Details.js";
-import { Quote } from "./Message.js";
+import { Quote, showQuoted } from "./Message.js";
 import { Messages } from "./Messages.js";
 import { isVisible, Pane, type Side, useTimeline } from "./pane.js";
 import { Avatar, Icon, IconButton } from "./parts.js";
@@ -24,6 +29,9 @@ export function RoomView({ room }: { room: Room }): VNode {
   /** How things stood when it was opened. */
   const unread = useMemo(() => ({ count: room.unread.count.peek(), after: room.unread.read.peek() }), [room]);
   const side = pane.side.value;
+  useEffect(() => pane.scheduled.watch(), [pane]);
+  useLayoutEffect(() => void findMentions(pane), [pane]);
+  useTarget(pane);
   return (
     <>
       <section class={`pane ${side ? "covered" : ""}`} aria-labelledby="title">
@@ -31,26 +39,61 @@ export function RoomView({ room }: { room: Room }): VNode {
         <Pinned pane={pane} />
         {(room.info.value?.participants ?? 0) > LIVE_RECEIPTS && <AskingReceipts pane={pane} />}
         <Unread pane={pane} {...unread} />
+        <UnreadThreads pane={pane} />
         <Messages pane={pane} newAfter={unread.count ? unread.after : undefined} />
+        <SendingNotes pane={pane} />
         <Composer pane={pane} />
       </section>
       {side === "details" && (
-        <Panel pane={pane} title="Details">
+        <Panel pane={pane} title={t.controls.details}>
           <Details room={room} />
         </Panel>
       )}
       {side === "pins" && (
-        <Panel pane={pane} title="Pinned messages">
+        <Panel pane={pane} title={t.controls.pinnedMessages}>
           <Pins pane={pane} />
         </Panel>
       )}
+      {side === "scheduled" && (
+        <Panel pane={pane} title={t.controls.scheduledMessages}>
+          <ScheduledList pane={pane} />
+        </Panel>
+      )}
+      {side === "threads" && (
+        <Panel pane={pane} title={t.controls.threads}>
+          <ThreadList pane={pane} />
+        </Panel>
+      )}
       {typeof side === "bigint" && (
-        <Panel key={String(side)} pane={pane} title="Thread">
+        <Panel key={String(side)} pane={pane} title={t.controls.thread}>
           <Thread of={pane} seq={side} />
         </Panel>
       )}
     </>
   );
+}
+
+/** Goes to the message that a link has asked for. */
+function useTarget(pane: Pane): void {
+  const wanted = target.value;
+  useLayoutEffect(() => {
+    if (wanted?.conversation !== pane.room.id) return;
+    target.value = undefined;
+    if (!matchMedia(BESIDE).matches) pane.side.value = undefined;
+    pane.show(wanted);
+  }, [pane, wanted]);
+}
+
+/** Notes the unread mentions in threads, before reading the main list ends them. */
+async function findMentions({ room, arrival }: Pane): Promise<void> {
+  const seqs = room.listed.peek()?.mentions.filter((seq) => seq > arrival.peek().read) ?? [];
+  if (!seqs.length) return;
+  try {
+    const { events } = await room.client.history({ conversation: room.id, seqs, withDeleted: false });
+    arrival.value = { ...arrival.peek(), mentions: events.filter(isThreadOnly) };
+  } catch (error) {
+    room.chat.reportUnlessPassing(error);
+  }
 }
 
 function Header({ pane: { room, side } }: { pane: Pane }): VNode {
@@ -59,12 +102,14 @@ function Header({ pane: { room, side } }: { pane: Pane }): VNode {
   const typing = typingLine(room.typing.value, people.name);
   const all = room.participants.value.map(({ user }) => people.presence(user)?.state);
   const online = all.includes(undefined) ? 0 : all.filter((state) => state === PresenceState.ONLINE).length;
-  const size = room.info.value
-    ? counted(room.info.value.participants, "participant") + (online ? `, ${online} online` : "")
-    : "";
+  const count = room.info.value?.participants;
+  const size = count && (online ? t.controls.participantsOnline(count, online) : t.controls.participants(count));
+  const toggle = (panel: Side) => (): void => {
+    side.value = side.value === panel ? undefined : panel;
+  };
   return (
     <header class="bar">
-      <IconButton icon="back" label="All conversations" onClick={() => room.chat.open(undefined)} />
+      <IconButton icon="back" label={t.controls.allConversations} onClick={() => room.chat.open(undefined)} />
       <Avatar id={room.partner ?? room.id} name={room.title} state={stateName(presence)} />
       <div class="lines">
         <h2 id="title">
@@ -72,11 +117,8 @@ function Header({ pane: { room, side } }: { pane: Pane }): VNode {
         </h2>
         <small class={typing ? "accent" : "quiet"}>{typing || (room.partner ? presenceLine(presence) : size)}</small>
       </div>
-      <IconButton
-        icon="info"
-        label="Details"
-        onClick={() => (side.value = side.value === "details" ? undefined : "details")}
-      />
+      <IconButton icon="thread" label={t.controls.threads} onClick={toggle("threads")} />
+      <IconButton icon="info" label={t.controls.details} onClick={toggle("details")} />
     </header>
   );
 }
@@ -99,9 +141,9 @@ function Unread({ pane, count, after }: { pane: Pane; count: number; after: bigi
   return (
     <div class="strip">
       <button type="button" class="plain accent" onClick={jump}>
-        Go to the first of {counted(count, "new message")}
+        {t.controls.firstNew(count)}
       </button>
-      <IconButton icon="close" label="Stay here" onClick={() => (isOffered.value = false)} />
+      <IconButton icon="close" label={t.controls.stayHere} onClick={() => (isOffered.value = false)} />
     </div>
   );
 }
@@ -125,7 +167,8 @@ function AskingReceipts({ pane: { room, timeline } }: { pane: Pane }): null {
   return null;
 }
 
-function Pinned({ pane: { room, timeline, scroller, side } }: { pane: Pane }): VNode | null {
+function Pinned({ pane }: { pane: Pane }): VNode | null {
+  const { room, timeline, side } = pane;
   useTimeline(timeline);
   const pinned = room.shown.value?.pinned ?? [];
   const seq = pinned.at(-1);
@@ -133,21 +176,22 @@ function Pinned({ pane: { room, timeline, scroller, side } }: { pane: Pane }): V
   const event = timeline.find(seq);
   return (
     <div class="strip">
-      <button type="button" class="plain" onClick={() => scroller.jump(seq)}>
-        <Icon name="pin" label="Pinned:" /> <bdi>{event && summary(event, room.chat.people.name)}</bdi>
+      <button type="button" class="plain" onClick={() => showQuoted(pane, seq)}>
+        <Icon name="pin" label={t.controls.pinnedPrefix} /> <bdi>{event && summary(event, room.chat.people.name)}</bdi>
       </button>
       <button type="button" class="plain accent" onClick={() => (side.value = "pins")}>
-        {counted(pinned.length, "pin")}
+        {t.controls.pins(pinned.length)}
       </button>
     </div>
   );
 }
 
-function Pins({ pane: { room, timeline, scroller, side } }: { pane: Pane }): VNode {
+function Pins({ pane }: { pane: Pane }): VNode {
+  const { room, timeline, side } = pane;
   useTimeline(timeline);
   const jump = (seq: bigint): void => {
     side.value = undefined;
-    requestAnimationFrame(() => scroller.jump(seq));
+    requestAnimationFrame(() => showQuoted(pane, seq));
   };
   return (
     <div class="stack">
@@ -183,7 +227,7 @@ function Panel({ pane: { side }, title, children }: { pane: Pane; title: string;
     <section ref={ref} class="pane panel" aria-label={title} tabIndex={-1} onKeyDown={onKey}>
       <header class="bar">
         <h2 class="lines">{title}</h2>
-        <IconButton icon="close" label="Close" onClick={close} />
+        <IconButton icon="close" label={t.core.close} onClick={close} />
       </header>
       {children}
     </section>
@@ -193,22 +237,25 @@ function Panel({ pane: { side }, title, children }: { pane: Pane; title: string;
 function Thread({ of, seq }: { of: Pane; seq: bigint }): VNode {
   const { room, side } = of;
   const pane = useMemo(
-    () => new Pane(room, new Timeline(room.client, room.id, { thread: seq }), side, seq),
-    [room, side, seq],
+    () => new Pane(room, new Timeline(room.client, room.id, { thread: seq }), side, seq, of),
+    [room, side, seq, of],
   );
   useLayoutEffect(() => () => pane.timeline.close(), [pane]);
   useTimeline(pane.timeline);
   const uptoSeq = pane.scroller.atEnd.value && isVisible.value && pane.timeline.events.at(-1)?.seq;
   useEffect(() => {
-    if (!uptoSeq) return;
-    room.client.readThread({ conversation: room.id, seq, uptoSeq }).then(
-      () => of.timeline.refresh(seq),
-      (error) => room.chat.reportUnlessPassing(error),
-    );
-  }, [room, of, seq, uptoSeq]);
+    if (uptoSeq) pane.readThread(seq, uptoSeq);
+  }, [pane, seq, uptoSeq]);
+  const wanted = of.wantedReply.value;
+  useLayoutEffect(() => {
+    if (!wanted) return;
+    of.wantedReply.value = 0n;
+    pane.show({ seq: wanted });
+  }, [pane, of, wanted]);
   return (
     <>
       <Messages pane={pane} />
+      <SendingNotes pane={pane} />
       <Composer pane={pane} />
     </>
   );

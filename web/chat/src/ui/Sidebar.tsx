@@ -7,9 +7,12 @@ import type { Chat } from "../model/chat.js";
 import type { Room } from "../model/room.js";
 import { brief } from "../text/time.js";
 import { stateName, summary, typingLine } from "../text/words.js";
+import { More } from "./controls/More.js";
 import { NewDialog } from "./dialogs.js";
 import { Avatar, Icon, IconButton, moveFocus } from "./parts.js";
 import { Settings } from "./Settings.js";
+import { PostsRow } from "./spaces/Posts.js";
+import { isInChosenSpace, SpaceBar } from "./spaces/Spaces.js";
 
 /** Rows that are added when the list is scrolled near its end. */
 const ROWS = 20;
@@ -38,8 +41,11 @@ export function Sidebar({ chat }: { chat: Chat }): VNode {
             <small class="quiet">Settings</small>
           </span>
         </button>
+        <More chat={chat} />
         <IconButton icon="plus" label="New conversation" onClick={() => (dialog.value = "new")} />
       </div>
+      <PostsRow chat={chat} />
+      <SpaceBar chat={chat} />
       <Rooms chat={chat} />
       {dialog.value === "new" && <NewDialog chat={chat} onClose={close} />}
       {dialog.value === "settings" && <Settings chat={chat} onClose={close} />}
@@ -52,7 +58,7 @@ function Rooms({ chat }: { chat: Chat }): VNode {
   const rows = useSignal(Math.max(ROWS, Math.ceil(screen.height / 50)));
   const matching = (): Room[] => {
     const words = plain(search.value);
-    return chat.rooms.value.filter(
+    return (words ? chat.rooms.value : chat.rooms.value.filter(isInChosenSpace(chat))).filter(
       words ? (room) => plain(`${room.title} ${room.partner ?? ""}`).includes(words) : FILTERS[filter.value],
     );
   };

@@ -69,7 +69,7 @@ export function PollDialog({ pane, onClose }: { pane: Pane; onClose: () => void 
       .map((option) => option.trim())
       .filter(Boolean);
     if (options.length < 2 || options.length > 100) throw new Error("a poll has 2 to 100 options");
-    pane.room.send(
+    pane.send(
       messageOf({ type: "poll", question: field("question"), options, choices: field("several") ? options.length : 1 }),
     );
     pane.scroller.toEnd();
