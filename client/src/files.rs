@@ -75,7 +75,8 @@ impl Client {
     pub async fn files(&self, conversation: &ConversationId, ids: &[String]) -> Result<Vec<File>> {
         let mut files = Vec::new();
         for ids in ids.chunks(IDS_PER_CALL) {
-            let request = rpc::GetFilesRequest { conversation: conversation.to_string(), ids: ids.to_vec() };
+            let request =
+                rpc::GetFilesRequest { conversation: conversation.to_string(), ids: ids.to_vec(), held: false };
             files.extend(self.call::<methods::Get>(request).await?.files);
         }
         Ok(files)

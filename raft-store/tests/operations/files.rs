@@ -110,7 +110,8 @@ impl Play {
     }
 
     async fn change(&mut self, user: &'static str, change: Change) {
-        let op = ChangeParticipant { actor: actor("admin"), user: bytes(user), change: change.into(), ..<_>::default() };
+        let op =
+            ChangeParticipant { actor: actor("admin"), user: bytes(user), change: change.into(), ..<_>::default() };
         self.apply(Op::ChangeParticipant(op)).await.unwrap();
         let _ = if change == Change::Add { self.present.insert(user) } else { self.present.remove(user) };
     }
@@ -286,7 +287,8 @@ async fn play(seed: u64, place: fn() -> Place) -> BTreeSet<&'static str> {
         play.apply(Op::Hold(Hold { actor: actor("admin"), release: true })).await.unwrap();
     }
     let client_key = Some(ClientKey { client_id: bytes("k"), first_try_ms: 0 });
-    let seq = play.apply(Op::DeleteConversation(DeleteConversation { actor: actor("owner"), client_key })).await.unwrap();
+    let seq =
+        play.apply(Op::DeleteConversation(DeleteConversation { actor: actor("owner"), client_key })).await.unwrap();
     let rows = play.names().await;
     play.apply(Op::Purge(Purge { seq, rows, last: true })).await.unwrap();
     assert!(play.rows().await.keys().all(|key| key.kind() == Some(Kind::Outbox)), "a deletion leaves no file");
