@@ -176,3 +176,26 @@ async fn a_failed_compaction_is_retried_and_does_not_stop_the_store() {
     let stats = store.scrub_stats();
     assert_eq!((stats.backlog_age_ms, stats.failures), (None, 1));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_pass_measures_the_disk_before_it_writes() {
+    let place = Place::twin();
+    let Place::Twin(disk) = &place else { unreachable!() };
+    let store = place.open();
+    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let next = fill(&store, &mut replica, 0).await;
+    delete(&mut replica, next, 2).await;
+    replica.shard.log.purge(store.position(ShardId(1)).unwrap().durable.unwrap()).await.unwrap();
+    replica.vote(1).await;
+    store.force_scrub(0);
+    disk.set_space(100 << 20, 200 << 20);
+    assert!(store.scrub(POLICY, NOW_MS).await.unwrap().is_zero(), "the batch has begun");
+    assert_eq!(store.disk_space().map(|disk| disk.free), Some(100 << 20));
+
+    // Another program takes everything.
+    disk.set_space(0, 200 << 20);
+    assert!(!store.scrub(POLICY, NOW_MS).await.unwrap().is_zero(), "the compaction waits");
+    assert!(store.scrub_stats().backlog_age_ms.is_some());
+    disk.set_space(100 << 20, 200 << 20);
+    finish(&store, POLICY, NOW_MS).await;
+}

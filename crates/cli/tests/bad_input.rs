@@ -230,6 +230,11 @@ impl SmallDisk {
         self.resize(&((now.f_blocks - now.f_bfree) * now.f_frsize + bytes).to_string());
     }
 
+    fn free(&self) -> u64 {
+        let now = rustix::fs::statvfs(&self.0).unwrap();
+        now.f_bfree * now.f_frsize
+    }
+
     fn resize(&self, size: &str) {
         let options = format!("remount,size={size}");
         assert!(Command::new("mount").args(["-o", &options]).arg(&self.0).status().unwrap().success());
@@ -292,8 +297,13 @@ fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
     eventually("a broker reports its full disk", || {
         (cluster.metrics("broker-1")["stentor_store_disk_spare_bytes"] < 0.0).then_some(())
     });
+    // The brokers were low before, so only this shows that they have noticed.
+    eventually("a broker releases a part of its reserve", || (disk.free() > 4 << 20).then_some(()));
     look_after(&cluster, &group, doomed["seq"].as_u64().unwrap());
-    assert!(cluster.nodes().iter().all(|node| node["state"] != "failed"), "{:?}", cluster.nodes());
+    for node in cluster.nodes() {
+        let log = disk.0.join(format!("logs/{}.log", node["name"].as_str().unwrap()));
+        assert!(node["state"] != "failed", "{node}: {:?}", fs::read_to_string(log));
+    }
     cluster.run(&["cluster", "down"], b"").well();
     // Just enough for the files of `cluster up` itself.
     disk.leave(64 << 10);

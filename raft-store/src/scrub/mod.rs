@@ -75,13 +75,12 @@ impl Store {
         let Step { written, remaining, .. } = running.last_step;
         let pause_ms = policy.pause_ms(age_ms, (written, running.took.as_millis() as u64), remaining);
         let pause = Duration::from_millis(pause_ms).saturating_sub(running.ended.elapsed());
-        // A compaction that fills the disk would stop the broker.
-        let has_space = self.disk_space().is_none_or(|disk| disk.may_compact);
-        if has_space && (pause.is_zero() || is_forced) {
+        let is_due = pause.is_zero() || is_forced;
+        if is_due && self.has_space_to_compact().await? {
             return self.step(running.pass).await;
         }
         *self.scrubber.running.lock() = Some(running);
-        Ok(if has_space { pause.min(POLL_INTERVAL) } else { POLL_INTERVAL })
+        Ok(if is_due { POLL_INTERVAL } else { pause.min(POLL_INTERVAL) })
     }
 
     /// Has erased data that is at least so old removed at once, without the I/O budget.
@@ -98,9 +97,20 @@ impl Store {
         }
     }
 
+    /// A compaction that fills the disk would stop the broker, and another program may have filled it since the last
+    /// measurement.
+    async fn has_space_to_compact(&self) -> Result<bool, StoreError> {
+        self.check_space().await?;
+        Ok(self.disk_space().is_none_or(|disk| disk.may_compact))
+    }
+
     async fn begin_pass(&self, policy: &Policy) -> Result<Duration, StoreError> {
         let scrubs = self.parts.scrubs.clone();
         scrubs.start_if_due(policy);
+        if !scrubs.purging().is_empty() {
+            // A pass begins with flushes, for which the measurement releases the reserve.
+            self.check_space().await?;
+        }
         let begin = move |log_db: &Db, state_db: &Db| {
             let mut purged = BTreeSet::new();
             for (shard, log) in scrubs.purging() {
