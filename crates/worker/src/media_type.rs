@@ -84,7 +84,9 @@ mod tests {
             (b"", "", Voice, UNKNOWN, Unspecified),
         ];
         for &(head, claimed, wanted, media_type, kind) in cases {
-            assert_eq!(classify(head, claimed, wanted), (media_type.to_owned(), kind), "{claimed} {wanted:?}");
+            // Real files are longer than their signatures.
+            let head = [head, &[b' '; 300]].concat();
+            assert_eq!(classify(&head, claimed, wanted), (media_type.to_owned(), kind), "{claimed} {wanted:?}");
         }
     }
 }
