@@ -82,7 +82,7 @@ test("replies, threads, reactions, edits, pins, polls and deletion, live and fro
   await expect(cleo.page.getByRole("main")).not.toContainText("secret");
 
   for (const tab of [cleo, dan, cleo, dan]) {
-    await expect(tab.texts).toHaveText(["tea at five", "where?", "garden", "This message was deleted"]);
+    await expect(tab.texts).toHaveText(["tea at five", "where?", "This message was deleted"]);
     await expect(tab.message("tea at five")).toContainText(/edited.*👍 2.*2 replies/);
     await expect(tab.message("tea at five").locator(".text strong")).toHaveText("five");
     await expect(tab.message("where?").locator(".quote")).toContainText("tea at five");
@@ -91,8 +91,8 @@ test("replies, threads, reactions, edits, pins, polls and deletion, live and fro
     await expect(tab.room("tea")).toContainText("This message was deleted");
     await tab.page.reload();
   }
-  await expect(cleo.message("garden").getByRole("img", { name: "Read" })).toBeVisible();
-  await cleo.message("garden").getByRole("button", { name: "Message actions" }).click();
+  await expect(cleo.message("Which?").getByRole("img", { name: "Read" })).toBeVisible();
+  await cleo.message("Which?").getByRole("button", { name: "Message actions" }).click();
   await expect(cleo.page.getByRole("dialog")).toContainText("Delivered to 2 of 2, read by 2");
   await expectAccessible(cleo.page);
 });

@@ -9,6 +9,7 @@ import { isSignedOut, progress, settle } from "../../shared/sign-out.js";
 import "../../shared/theme.css";
 import { adoptLeftovers, keptToken } from "./model/account.js";
 import { Chat } from "./model/chat.js";
+import { showMessage, targetOf } from "./model/links.js";
 import { notifyOf } from "./model/notifications.js";
 import { dropCredentials, keepGrant, openSession, type Session, signOuts, updateProfile } from "./model/session.js";
 import "./styles/layout.css";
@@ -61,7 +62,9 @@ function begin(token: string): void {
     if (status.state === "closed" && start === starts) ended(session, status.refusal);
   });
   notifyOf(chat);
-  void chat.arrive(fragment.get("open") ?? history.state?.open, fragment.get("with"));
+  const linked = targetOf(fragment);
+  if (linked) void showMessage(chat, linked);
+  else void chat.arrive(fragment.get("open") ?? history.state?.open, fragment.get("with"));
   render(<App key={start} chat={chat} invitation={fragment.get("join")} />, root);
 }
 
