@@ -115,6 +115,10 @@ async fn set_up_group(cluster: &Processes, group: &'static str) -> Scene {
     let question = json!({ "question": "secret", "options": ["yes", "no"] }).to_string();
     let poll = json!({ "text": question, "contentType": "application/vnd.stentor.poll+json" });
     let poll = call(&bob, "Messages/Send", poll).await["seq"].clone();
+    let path = cluster.dir.join("secret.txt");
+    std::fs::write(&path, "secret").unwrap();
+    cluster.run(&["send", group, "--file", path.to_str().unwrap(), "--user", "bob"], b"").well();
+    let file = call(&bob, "Files/List", json!({})).await["files"][0]["id"].clone();
     call(&ann, "Conversations/AddParticipant", json!({ "user": "late" })).await;
     // All of this happens while the late joiner is there.
     let edit = call(&bob, "Messages/Edit", json!({ "seq": old, "text": "secret, corrected" })).await["seq"].clone();
@@ -136,6 +140,7 @@ async fn set_up_group(cluster: &Processes, group: &'static str) -> Scene {
         ("$old", old),
         ("$token", json!(cluster.token("bob", "secret-device"))),
         ("$poll", poll),
+        ("$file", file),
         ("$edit", edit),
         ("$link", link["link"]["link"].clone()),
         ("$scheduled", scheduled),

@@ -11,6 +11,7 @@ mod deletions;
 mod details;
 mod edits;
 mod entities;
+mod files;
 mod history;
 mod messages;
 mod moderation;
@@ -99,6 +100,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         spaces::groups(),
         threads::groups(),
         backends::groups(),
+        files::groups(),
     ] {
         groups.extend(topic);
     }

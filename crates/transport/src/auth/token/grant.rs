@@ -143,3 +143,90 @@ impl Keys {
         self.check(&Caller { backend, ..caller }, now_s)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::internal::{AppInfo, Revoke, SigningKey};
+
+    use super::*;
+    use crate::{
+        for_app::ForApp,
+        token::{generate_key, mint_at},
+    };
+
+    const NOW_S: u64 = 500_000 * HOUR_S + 7;
+    const KEY: &[u8] = &[7; 32];
+
+    fn app(public: &str) -> Vec<AppInfo> {
+        let (kid, algorithm) = ("k".into(), "EdDSA".into());
+        let key = SigningKey { kid, algorithm, public_key_pem: public.to_owned().into(), dev: false };
+        vec![AppInfo { app: "a".into(), keys: vec![key], ..AppInfo::default() }]
+    }
+
+    /// A caller whose token lasts so long, and the public key of its app.
+    fn caller(user: &str, admin: bool, lasts_s: u64) -> (Caller, String) {
+        let (private, public) = generate_key().unwrap();
+        let (app_id, user, device) = (AppId::new("a").unwrap(), UserId::new(user).unwrap(), DeviceId::new("phone").ok());
+        let claims = Claims { app: app_id, user, device, admin, expires_s: NOW_S + lasts_s };
+        let token = mint_at(&private, "k", &claims, NOW_S).unwrap();
+        (Keys::new(app(&public), true).verify(&token, NOW_S).unwrap(), public)
+    }
+
+    fn text(caller: &Caller, now_s: u64) -> String {
+        sign(caller, (expiry_s(caller, now_s), false), "tea", "f", KEY)
+    }
+
+    #[test]
+    fn a_grant_is_stable_within_the_hour_and_never_outlives_its_token() {
+        let (ann, _) = caller("ann", false, 24 * HOUR_S);
+        assert_eq!(expiry_s(&ann, NOW_S), 500_002 * HOUR_S);
+        assert_eq!(text(&ann, NOW_S), text(&ann, 500_001 * HOUR_S - 1));
+        assert_ne!(text(&ann, NOW_S), text(&ann, 500_001 * HOUR_S));
+        assert_eq!(expiry_s(&caller("ann", false, 300).0, NOW_S), NOW_S + 300);
+    }
+
+    #[test]
+    fn a_grant_is_for_one_file_and_no_bit_of_it_can_change() {
+        let text = text(&caller("ann", false, 300).0, NOW_S);
+        let signed = SignedGrant::parse(&text).unwrap();
+        assert!(signed.is_for("tea", "f", KEY));
+        assert!(!signed.is_for("te", "af", KEY) && !signed.is_for("tea", "g", KEY) && !signed.is_for("tea", "f", &[8; 32]));
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(&text).unwrap();
+        for bit in 0..bytes.len() * 8 {
+            let mut changed = bytes.clone();
+            changed[bit / 8] ^= 1 << (bit % 8);
+            let signed = SignedGrant::parse(&BASE64_URL_SAFE_NO_PAD.encode(changed));
+            assert!(signed.is_none_or(|signed| !signed.is_for("tea", "f", KEY)), "bit {bit}");
+        }
+        assert!(["", "AAAA", "!", "A".repeat(2_000).as_str()].iter().all(|bad| SignedGrant::parse(bad).is_none()));
+    }
+
+    #[test]
+    fn a_grant_ends_with_its_token() {
+        let (ann, public) = caller("ann", false, 300);
+        let (backend, backend_key) = caller("backend", true, 300);
+        let as_ann = backend.act_for(ForApp { app: ann.app.clone(), user: Some(ann.user.clone()) }).unwrap();
+        let check = |caller: &Caller, public: &str, revoked: Vec<Revoke>, now_s: u64| {
+            let signed = SignedGrant::parse(&text(caller, NOW_S)).unwrap();
+            Keys::new(app(public), true).without(revoked).check_grant(&signed, now_s)
+        };
+        let of = |user: &'static str, device: &'static str| Revoke {
+            app: "a".into(),
+            user: user.into(),
+            device: device.into(),
+            issued_ms: NOW_S * 1_000,
+            until_ms: u64::MAX,
+            ..Revoke::default()
+        };
+        let others = vec![of("bob", ""), of("ann", "desk"), Revoke { issued_ms: NOW_S * 1_000 - 1, ..of("ann", "") }];
+        assert_eq!(check(&ann, &public, others, NOW_S), Ok(()));
+        let of_token = Revoke { token: Bytes::copy_from_slice(ann.token_digest()), ..of("", "") };
+        for revoke in [of("ann", ""), of("ann", "phone"), of_token] {
+            assert_eq!(check(&ann, &public, vec![revoke], NOW_S), Err(BadToken::Revoked));
+        }
+        assert_eq!(check(&ann, &public, vec![], NOW_S + 300), Err(BadToken::Expired));
+        assert_eq!(check(&ann, &backend_key, vec![], NOW_S), Err(BadToken::KeyRemoved));
+        assert_eq!(check(&as_ann, &backend_key, vec![], NOW_S), Ok(()));
+        assert_eq!(check(&as_ann, &backend_key, vec![of("backend", "")], NOW_S), Err(BadToken::Revoked));
+    }
+}
