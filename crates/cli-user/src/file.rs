@@ -177,7 +177,8 @@ async fn get(client: &Client, id: &ConversationId, args: &GetArgs, output: Outpu
     for file in &found {
         let source = Source { client, id, file, output };
         if is_stdout {
-            return source.write(to, tokio::io::stdout()).await;
+            let stdout = std::os::fd::AsFd::as_fd(&io::stdout()).try_clone_to_owned().map_err(unwritable)?;
+            return source.write(to, tokio::fs::File::from_std(stdout.into())).await;
         }
         let path = if is_folder {
             fs::create_dir_all(to).map_err(unwritable)?;

@@ -166,7 +166,8 @@ mod tests {
     /// A caller whose token lasts so long, and the public key of its app.
     fn caller(user: &str, admin: bool, lasts_s: u64) -> (Caller, String) {
         let (private, public) = generate_key().unwrap();
-        let (app_id, user, device) = (AppId::new("a").unwrap(), UserId::new(user).unwrap(), DeviceId::new("phone").ok());
+        let (app_id, user, device) =
+            (AppId::new("a").unwrap(), UserId::new(user).unwrap(), DeviceId::new("phone").ok());
         let claims = Claims { app: app_id, user, device, admin, expires_s: NOW_S + lasts_s };
         let token = mint_at(&private, "k", &claims, NOW_S).unwrap();
         (Keys::new(app(&public), true).verify(&token, NOW_S).unwrap(), public)
@@ -190,7 +191,9 @@ mod tests {
         let text = text(&caller("ann", false, 300).0, NOW_S);
         let signed = SignedGrant::parse(&text).unwrap();
         assert!(signed.is_for("tea", "f", KEY));
-        assert!(!signed.is_for("te", "af", KEY) && !signed.is_for("tea", "g", KEY) && !signed.is_for("tea", "f", &[8; 32]));
+        assert!(
+            !signed.is_for("te", "af", KEY) && !signed.is_for("tea", "g", KEY) && !signed.is_for("tea", "f", &[8; 32])
+        );
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(&text).unwrap();
         for bit in 0..bytes.len() * 8 {
             let mut changed = bytes.clone();
