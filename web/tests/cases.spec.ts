@@ -21,6 +21,13 @@ interface Case {
 /** No device makes these calls on its connection. */
 const OF_HTTP = /^Admin\/|^Gateways\/|\/(MoveCursors|ListDevices|RemoveDevice|Signal)$/;
 
+/** Wrappers whose names differ from those of their methods. */
+const WRAPPERS: Record<string, string> = {
+  "Users/Search": "searchUsers",
+  "Conversations/SetAvatar": "setConversationAvatar",
+  "Conversations/GetAvatar": "getConversationAvatar",
+};
+
 function has(value: unknown, wanted: JsonValue): boolean {
   if (wanted === null || typeof wanted !== "object") return (value ?? null) === wanted;
   if (typeof value !== "object" || !value) return false;
@@ -41,7 +48,7 @@ async function bySdk(client: JSHandle, call: string, request: JsonObject): Promi
   if (!method) throw new Error(`the API lacks ${call}`);
   const suffix = method.parent.name === "Presence" ? "Presence" : call === "Conversations/Delete" ? "Conversation" : "";
   const ofFiles = method.parent.name === "Files" && (method.name === "Copy" ? "File" : "Files");
-  const name = method.localName + (ofFiles || suffix);
+  const name = WRAPPERS[call] ?? method.localName + (ofFiles || suffix);
   const answer = await client.evaluate(
     (client, { name, asked, conversation }) =>
       (name === "send" ? client.send(conversation, asked) : client[name](asked)).catch(

@@ -102,6 +102,20 @@ export class Client extends Core {
   readonly updateProfile = this.#wrap(Users.method.updateProfile);
   /** Profiles of up to 100 users. */
   readonly getProfiles = this.#wrap(Users.method.getProfiles);
+  /** The same, and their later changes arrive as `profiles` until the connection ends. */
+  readonly watchProfiles = this.#wrap(Users.method.watchProfiles);
+  /** A page of the directory: users by name or id. */
+  readonly searchUsers = this.#wrap(Users.method.search);
+  /** A page of public conversations, optionally by title. */
+  readonly listPublic = this.#wrap(Conversations.method.listPublic);
+  /** Stores or removes the user's picture. */
+  readonly setAvatar = this.#wrap(Users.method.setAvatar);
+  /** The image of a user whose `picture` begins with `avatar:`. */
+  readonly getAvatar = this.#wrap(Users.method.getAvatar);
+  /** Stores or removes the picture of a group or channel. */
+  readonly setConversationAvatar = this.#wrap(Conversations.method.setAvatar);
+  /** The image of a group or channel. */
+  readonly getConversationAvatar = this.#wrap(Conversations.method.getAvatar);
   /** Archives, mutes, marks as unread, keeps a draft or saves a message, for the user alone. */
   readonly setView = this.#wrap(Users.method.setView);
   /** Blocks a user, or unblocks. */

@@ -10,6 +10,7 @@ import { hasTabs, Tabs } from "./device/tabs.js";
 import { Emitter } from "./emitter.js";
 import { describe, refusal, StentorError } from "./error.js";
 import {
+  type ContactsChanged,
   CursorSchema,
   GetPresenceRequestSchema,
   type Received,
@@ -59,6 +60,10 @@ export interface Told {
   /** Participants have received or read more. It may be late or lost, so keep the highest. */
   receipts: [received: Received];
   view: [changed: ViewChanged];
+  /** Users of `watchProfiles` whose profiles have changed: read them again. */
+  profiles: [users: string[]];
+  /** Once per connection, and after each change. A new version means: read that list again. */
+  contacts: [changed: ContactsChanged];
   /** Retention has removed the events before `firstSeq`: drop their copies. */
   expired: [conversation: string, firstSeq: bigint];
   presence: [users: UserPresence[]];
@@ -361,6 +366,8 @@ export class Core extends Emitter<Told> {
     expired: ({ conversation, firstSeq }) => this.emit("expired", conversation, firstSeq),
     presence: ({ users }) => users.length && this.emit("presence", users),
     presenceEnded: ({ refusal }) => this.emit("error", new StentorError(refusal)),
+    profiles: ({ users }) => this.emit("profiles", users),
+    contacts: ({ changed }) => this.emit("contacts", changed),
     error: ({ refusal }) => this.emit("error", new StentorError(refusal)),
     read: ({ conversation, seq }) => this.emit("read", conversation, seq),
     response: ({ ticket, result }) => this.#calls.answered(ticket, result),

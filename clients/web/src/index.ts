@@ -12,7 +12,20 @@ export type { TransferOptions } from "./files/transfer.js";
 export { downloadFile, removeUpload, type UploadOptions, uploadFile } from "./files/upload.js";
 export { canForward, forwarded, forwardedFrom } from "./forward.js";
 export type { File as FileInfo } from "./gen/stentor/v1/api_pb.js";
-export { Conversations, Files, Messages, Presence, Users } from "./gen/stentor/v1/api_pb.js";
+export {
+  type Avatar,
+  type Contact,
+  ContactState,
+  Conversations,
+  Files,
+  type FoundUser,
+  type InboxEntry,
+  Messages,
+  Presence,
+  type PublicConversation,
+  type ReceivedInvitation,
+  Users,
+} from "./gen/stentor/v1/api_pb.js";
 export * from "./gen/stentor/v1/client_pb.js";
 export * from "./gen/stentor/v1/event_pb.js";
 export type { Transport } from "./link/link.js";

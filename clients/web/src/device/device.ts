@@ -53,7 +53,7 @@ export class Device implements Port {
   ) {
     const [onlyListed, seed] = [!!options.onlySubscribed, BigInt(`0x${randomId()}`)];
     const config = { agent: "stentor-web", device: options.device, deviceKind: options.deviceKind };
-    this.#session = new Session({ ...config, onlyListed, creditBytes: CREDIT_BYTES, seed });
+    this.#session = new Session({ ...config, onlyListed, withContacts: !onlyListed, creditBytes: CREDIT_BYTES, seed });
     this.#kept = new Kept(store, (error) => tell({ type: "error", refusal: refusal("STORAGE", describe(error)) }));
     this.#driver = new Driver(this.#session, new Dialer(urlsOf(options), openersOf(options), this.#kept), options, {
       output: (output) => this.#output(output),

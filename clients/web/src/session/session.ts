@@ -30,6 +30,7 @@ export interface SessionConfig {
   device?: string;
   /** False: also every conversation of the user that was not subscribed to, from the cursor that the server keeps. */
   onlyListed: boolean;
+  withContacts?: boolean;
   /** Event bytes that may be on their way. */
   creditBytes: number;
   seed: bigint;
@@ -298,6 +299,12 @@ export class Session {
       case "stentor.v1.Expired":
         this.outputs.push({ type: "expired", conversation: frame.conversation, firstSeq: frame.firstSeq });
         break;
+      case "stentor.v1.ProfilesChanged":
+        this.outputs.push({ type: "profiles", users: frame.users });
+        break;
+      case "stentor.v1.ContactsChanged":
+        this.outputs.push({ type: "contacts", changed: frame });
+        break;
       case "stentor.v1.PresenceChanged":
         this.outputs.push({ type: "presence", users: frame.users });
         break;
@@ -319,8 +326,10 @@ export class Session {
       seq: this.position(conversation),
     }));
     const delivered = cursors.filter(({ seq }) => seq !== undefined);
-    const { onlyListed, creditBytes } = this.config;
-    connection.control.push(encode("resume", { delivered, onlyListed, creditBytes: BigInt(creditBytes) }));
+    const { onlyListed, creditBytes, withContacts } = this.config;
+    connection.control.push(
+      encode("resume", { delivered, onlyListed, withContacts, creditBytes: BigInt(creditBytes) }),
+    );
     for (const { conversation, seq } of cursors) {
       if (seq === undefined) connection.control.push(subscription(conversation, seq));
     }

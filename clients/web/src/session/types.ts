@@ -1,6 +1,7 @@
 // What a session is told and what it tells.
 
 import type {
+  ContactsChanged,
   Received,
   Request,
   Response,
@@ -36,6 +37,8 @@ export type News =
   | { type: "view"; view: ViewChanged }
   | { type: "presence"; users: UserPresence[] }
   | { type: "presenceEnded"; refusal: Refusal }
+  | { type: "profiles"; users: string[] }
+  | { type: "contacts"; changed: ContactsChanged }
   | { type: "answered"; ticket: string; answer: SendAnswer }
   | { type: "response"; ticket: string; result: Result }
   /** The connection ended between a request and its answer. */

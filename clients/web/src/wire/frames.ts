@@ -47,8 +47,10 @@ const OF_GATEWAY = {
   192: pb.SignaledSchema,
   193: pb.PresenceChangedSchema,
   194: pb.ReceivedSchema,
+  195: pb.ProfilesChangedSchema,
   200: pb.ViewChangedSchema,
   210: pb.ExpiredSchema,
+  213: pb.ContactsChangedSchema,
 } as const;
 
 export type GatewayFrame = MessageShape<(typeof OF_GATEWAY)[keyof typeof OF_GATEWAY]>;

@@ -14,6 +14,7 @@ import { sentence } from "../text/words.js";
 import { coalesce } from "./coalesce.js";
 import { People } from "./people.js";
 import { Room } from "./room.js";
+import { Social } from "./social.js";
 
 /** Conversations whose messages stay in memory, and so can be read without a connection. */
 const KEPT_OPEN = 12;
@@ -23,6 +24,7 @@ const LIST_AGAIN_MS = 5_000;
 
 export class Chat {
   readonly people: People;
+  readonly social: Social;
   readonly status: Signal<Status>;
   readonly pending = signal<Send[]>([]);
   readonly current = signal<Room | undefined>(undefined);
@@ -38,7 +40,7 @@ export class Chat {
   readonly rooms: ReadonlySignal<Room[]> = computed(() => {
     const rank = (room: Room): number => room.view.value?.favourite || 2 ** 32;
     return this.#all.value
-      .filter((room) => room.info.value && !isPostsChannel(room.info.value))
+      .filter((room) => !room.view.value?.request && room.info.value && !isPostsChannel(room.info.value))
       .sort((a, b) => rank(a) - rank(b) || b.timeMs.value - a.timeMs.value);
   });
 
@@ -47,6 +49,7 @@ export class Chat {
     readonly user: string,
   ) {
     this.people = new People(client);
+    this.social = new Social(this);
     this.status = signal(client.status);
     this.#listen();
     const watched = computed(() => JSON.stringify(this.#watched()));

@@ -48,7 +48,7 @@ async function show(room: Room, event: Event): Promise<void> {
   worker ??= startWorker();
   const { registration, tab } = await worker;
   if (room.unread.read.value >= event.seq) return;
-  const { name } = room.chat.people;
+  const { label: name } = room.chat.people;
   // The system may keep a notification for longer than such a message lives.
   const words = event.vanishesMs ? "New message" : summary(event, name);
   const body = room.partner ? words : `${name(event.sender)}: ${words}`;

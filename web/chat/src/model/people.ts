@@ -1,53 +1,57 @@
-// Names and presence of users. A name is asked for when it is first shown.
+// Profiles and presence of users. A profile is watched from when it is first shown.
 
 import { batch, type Signal, signal } from "@preact/signals";
-import type { Client, UserPresence } from "@stentor/client";
+import type { Client, Profile, UserPresence } from "@stentor/client";
 import { coalesce } from "./coalesce.js";
+import { Names } from "./names.js";
 
 const PER_CALL = 100;
 
-export class People {
-  readonly #names = new Map<string, Signal<string>>();
+export class People extends Names {
+  readonly #profiles = new Map<string, Signal<Profile | undefined>>();
   readonly #wanted = new Set<string>();
   readonly #presence = signal(new Map<string, UserPresence>());
 
   constructor(private readonly client: Client) {
+    super();
     client.on("presence", (users) => {
       this.#presence.value = new Map([...this.#presence.value, ...users.map((told) => [told.user, told] as const)]);
     });
-    client.on("status", (status) => status.state === "online" && this.#load());
+    client.on("status", ({ state }) => state === "online" && this.refresh(...this.#profiles.keys()));
+    client.on("profiles", (users) => this.refresh(...users.filter((user) => this.#profiles.has(user))));
   }
 
-  /** The name of the profile, or the id. */
-  readonly name = (user: string): string => {
-    if (!user) return "Deleted user";
-    if (!this.#names.has(user)) this.refresh(user);
-    return this.#names.get(user)?.value || user;
-  };
+  profile(user: string): Profile | undefined {
+    if (!this.#profiles.has(user)) this.refresh(user);
+    return this.#profiles.get(user)?.value;
+  }
 
   presence(user: string): UserPresence | undefined {
     return this.#presence.value.get(user);
   }
 
-  refresh(user: string): void {
-    if (!this.#names.has(user)) this.#names.set(user, signal(""));
-    this.#wanted.add(user);
+  refresh(...users: string[]): void {
+    for (const user of users) {
+      if (!this.#profiles.has(user)) this.#profiles.set(user, signal(undefined));
+      this.#wanted.add(user);
+    }
     void this.#load();
   }
 
   // After a failure ids stand for names, until the next connection.
   readonly #load = coalesce(
     async () => {
-      if (!this.#wanted.size) return;
-      const { profiles } = await this.client.getProfiles({ users: [...this.#wanted].slice(0, PER_CALL) });
+      const users = [...this.#wanted].slice(0, PER_CALL);
+      if (!users.length) return;
+      for (const user of users) this.#wanted.delete(user);
+      const { profiles, left } = await this.client.watchProfiles({ users });
       batch(() => {
         for (const { user, profile } of profiles) {
-          this.#wanted.delete(user);
-          const name = this.#names.get(user);
-          if (name) name.value = profile?.name?.trim() ?? "";
+          const known = this.#profiles.get(user);
+          if (known) known.value = profile;
         }
       });
-      if (profiles.length) void this.#load();
+      this.refresh(...left);
     },
     () => {},
   );

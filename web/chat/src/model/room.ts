@@ -96,7 +96,7 @@ export class Room {
   }
 
   get title(): string {
-    return this.partner ? this.chat.people.name(this.partner) : this.info.value?.details?.title || this.id;
+    return this.partner ? this.chat.people.label(this.partner) : this.info.value?.details?.title || this.id;
   }
 
   get isMuted(): boolean {

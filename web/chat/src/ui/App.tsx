@@ -7,6 +7,7 @@ import type { Chat } from "../model/chat.js";
 import { sentence, summary } from "../text/words.js";
 import { Overlays } from "./controls/Overlays.js";
 import { JoinDialog } from "./dialogs.js";
+import { OpenCard } from "./Person.js";
 import { IconButton, rescueFocus } from "./parts.js";
 import { RoomView } from "./RoomView.js";
 import { Sidebar } from "./Sidebar.js";
@@ -30,6 +31,7 @@ export function App({ chat, invitation }: { chat: Chat; invitation: string | nul
           <p class="splash">{chat.isListed.value && "Choose a conversation, or start one."}</p>
         )}
       </main>
+      <OpenCard chat={chat} />
       <Problem chat={chat} />
       <Overlays chat={chat} />
       <Announcer chat={chat} />

@@ -87,7 +87,7 @@ function Text({ room, event }: { room: Room; event: Event }): VNode {
   const isAction = event.kind === EventKind.ACTION;
   return (
     <p class={`text ${isAction ? "aside" : ""} ${ONLY_EMOJI.test(text(event)) ? "large" : ""}`} dir="auto">
-      {isAction && <bdi>{room.chat.people.name(event.sender)} </bdi>}
+      {isAction && <bdi>{room.chat.people.label(event.sender)} </bdi>}
       <Folded whole={text(event)} entities={event.entities} />
     </p>
   );

@@ -6,10 +6,12 @@ import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Room } from "../model/room.js";
 import { moment } from "../text/time.js";
-import { presenceLine, roleName, stateName } from "../text/words.js";
+import { presenceLine, roleName } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { AvatarEditor } from "./AvatarEditor.js";
 import { Invite } from "./Invite.js";
-import { Avatar, Field, type Fields, Form } from "./parts.js";
+import { Identity } from "./Person.js";
+import { Field, type Fields, Form } from "./parts.js";
 import { Clearing, VanishingSettings } from "./spaces/History.js";
 import { Bans, isMutedNow, Manage, PermissionSettings } from "./spaces/Moderation.js";
 import { SpaceSettings } from "./spaces/Spaces.js";
@@ -29,6 +31,7 @@ export function Details({ room }: { room: Room }): VNode {
   };
   return (
     <div class="stack">
+      {!room.partner && room.may("changeDetails") && <AvatarEditor chat={chat} room={room} />}
       {details?.description && (
         <p class="text" dir="auto">
           {details.description}
@@ -110,26 +113,20 @@ function Keeping({ room }: { room: Room }): VNode {
 }
 
 function Person({ room, participant }: { room: Room; participant: Participant }): VNode {
-  const [{ client, chat }, { user, role, mutedUntilMs }] = [room, participant];
-  const [name, presence] = [chat.people.name(user), chat.people.presence(user)];
+  const [{ chat }, { user, role, mutedUntilMs }] = [room, participant];
+  const [name, presence] = [chat.people.label(user), chat.people.presence(user)];
   const muted = mutedUntilMs ? t.spaces.mutedUntil(moment(mutedUntilMs)) : t.spaces.isMuted;
   const isManaged = !room.partner && user !== chat.user && room.role >= Math.max(Role.ADMIN, role);
   const isOpen = useSignal(false);
   const close = (): void => {
     isOpen.value = false;
   };
-  const write = (): unknown =>
-    user !== chat.user && client.direct(user).then((direct) => chat.open(direct), chat.report);
   return (
     <li class="person">
-      <button type="button" class="plain" title={t.spaces.writeTo(user)} onClick={write}>
-        <Avatar id={user} name={name} state={stateName(presence)} />
-        <span class="lines">
-          <span>
-            <bdi>{name}</bdi> {name !== user && <small class="quiet">@{user}</small>}
-          </span>
-          <small class="quiet">{isMutedNow(participant) ? muted : presenceLine(presence)}</small>
-        </span>
+      <button type="button" class="plain" aria-haspopup="dialog" onClick={() => (chat.social.card.value = user)}>
+        <Identity chat={chat} user={user}>
+          {(isMutedNow(participant) ? muted : presenceLine(presence)) || undefined}
+        </Identity>
       </button>
       {isManaged && (
         <button type="button" aria-label={t.spaces.manage(roleName(role), name)} onClick={() => (isOpen.value = true)}>
@@ -142,25 +139,11 @@ function Person({ room, participant }: { room: Room; participant: Participant })
   );
 }
 
-async function isBlocked({ client }: Room, user: string): Promise<boolean> {
-  let page = await client.listBlocked({});
-  while (page.next && !page.users.includes(user)) page = await client.listBlocked({ after: page.next });
-  return page.users.includes(user);
-}
-
-function Blocking({ room, user }: { room: Room; user: string }): VNode {
-  const blocks = useSignal<boolean | undefined>(undefined);
-  useEffect(() => {
-    isBlocked(room, user).then(
-      (is) => (blocks.value = is),
-      (error) => room.chat.reportUnlessPassing(error),
-    );
-  }, [room, user, blocks]);
-  const remove = blocks.value;
-  const toggle = (): unknown =>
-    room.client.block({ user, remove }).then(() => (blocks.value = !remove), room.chat.report);
+function Blocking({ room: { chat }, user }: { room: Room; user: string }): VNode {
+  useEffect(() => void chat.social.loadBlocked(), [chat]);
+  const remove = chat.social.blocked.value.includes(user);
   return (
-    <button type="button" class="danger" disabled={remove === undefined} onClick={toggle}>
+    <button type="button" class="danger" onClick={() => chat.social.block(user, remove).catch(chat.report)}>
       {remove ? t.spaces.unblock : t.spaces.block}
     </button>
   );

@@ -7,8 +7,8 @@ import { useEffect } from "preact/hooks";
 import type { Room } from "../model/room.js";
 import { moment } from "../text/time.js";
 import { t } from "../texts/index.js";
-import { usersIn } from "./dialogs.js";
-import { Field, type Fields, Form } from "./parts.js";
+import { PeoplePicker, useChoice } from "./PeoplePicker.js";
+import { type Fields, Form } from "./parts.js";
 
 const WEEK_MS = 7n * 24n * 60n * 60n * 1_000n;
 const words = t.spaces.invite;
@@ -23,13 +23,24 @@ export function Invite({ room }: { room: Room }): VNode {
     };
     return room.shown.subscribe(() => void load().catch((error) => room.chat.reportUnlessPassing(error)));
   }, [room, links, applicants]);
-  const invite = async (field: Fields, form: HTMLFormElement): Promise<void> => {
-    const users = usersIn(field("users"));
-    for (const [at, user] of users.entries()) {
-      await (field("now") ? client.addParticipant({ conversation, user }) : client.invite(conversation, user));
-      // After a refusal, those who are left stand in the field.
-      (form.elements.namedItem("users") as HTMLInputElement).value = users.slice(at + 1).join(", ");
-      done.value = (field("now") ? words.added : words.invited)(users.slice(0, at + 1).join(", "));
+  const choice = useChoice(chat, (user) => room.participants.value.some((one) => one.user === user));
+  const invite = async (field: Fields): Promise<void> => {
+    const [added, invited]: [string[], string[]] = [[], []];
+    const users = await choice.resolve();
+    if (!users.length) throw new Error(t.people.chooseSomebody);
+    for (const user of users) {
+      // The app's policy can turn an addition into an invitation.
+      const isAdded = field("now")
+        ? !(await client.addParticipant({ conversation, user })).invited
+        : await client.invite(conversation, user).then(() => false);
+      // After a refusal, those who are left keep their chips.
+      choice.drop(user);
+      (isAdded ? added : invited).push(chat.people.label(user));
+      const lines = [
+        added.length && words.added(added.join(", ")),
+        invited.length && words.invited(invited.join(", ")),
+      ];
+      done.value = lines.filter(Boolean).join(" ");
     }
   };
   const answer = (user: string, refuse: boolean): unknown =>
@@ -39,7 +50,7 @@ export function Invite({ room }: { room: Room }): VNode {
       <details>
         <summary>{words.title}</summary>
         <Form action={words.action} onSubmit={invite}>
-          <Field label={words.users} name="users" placeholder={words.example} required />
+          <PeoplePicker choice={choice} label={words.users} />
           <label class="check">
             <input type="checkbox" name="now" /> {words.now}
           </label>
@@ -49,7 +60,7 @@ export function Invite({ room }: { room: Room }): VNode {
       <Links room={room} links={links.value} />
       {applicants.value.map(({ user }) => (
         <div key={user} class="chips">
-          <span>{words.asks(chat.people.name(user))}</span>
+          <span>{words.asks(chat.people.label(user))}</span>
           <button type="button" onClick={() => answer(user, false)}>
             {words.letIn}
           </button>

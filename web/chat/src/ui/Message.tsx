@@ -19,6 +19,7 @@ import { sentence, summary } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Body } from "./Body.js";
 import { ThreadSummary } from "./controls/Threads.js";
+import { CardLink, SenderName } from "./Person.js";
 import type { Pane } from "./pane.js";
 import { Avatar, hue, Icon } from "./parts.js";
 
@@ -45,11 +46,19 @@ export function Message({ pane, event, quoted, continues }: MessageProps): VNode
   ];
   return (
     <article class={`message ${classes.filter(Boolean).join(" ")}`} data-seq={String(event.seq)} tabIndex={-1}>
-      {isNamed && <Avatar id={event.sender} name={name} />}
+      {isNamed && (
+        <CardLink chat={room.chat} user={event.sender} class="portrait" isAvatar>
+          <Avatar id={event.sender} name={name} />
+        </CardLink>
+      )}
       <div class="bubble">
-        <bdi class={isNamed ? `sender ${hue(event.sender)}` : "unseen"} title={event.sender}>
-          {isOwn ? t.core.you : name}
-        </bdi>
+        {isNamed ? (
+          <CardLink chat={room.chat} user={event.sender} class={`sender ${hue(event.sender)}`}>
+            <SenderName chat={room.chat} user={event.sender} />
+          </CardLink>
+        ) : (
+          <bdi class="unseen">{isOwn ? t.core.you : people.label(event.sender)}</bdi>
+        )}
         {event.relation === Relation.REPLY && !pane.thread && (
           <Quote room={room} event={quoted} onClick={() => showQuoted(pane, event.aboutSeq)} />
         )}
@@ -90,7 +99,7 @@ function Origin({ room, event }: { room: Room; event: Pick<Event, "fields"> }): 
   if (author === undefined && !isPostReply(event)) return null;
   return (
     <small class="origin">
-      {author === undefined ? t.controls.postReply : t.controls.forwardedFrom(room.chat.people.name(author))}
+      {author === undefined ? t.controls.postReply : t.controls.forwardedFrom(room.chat.people.label(author))}
     </small>
   );
 }
@@ -136,7 +145,7 @@ function Responses({ pane, event }: { pane: Pane; event: Event }): VNode | null 
 }
 
 export function Quote({ room, event, onClick }: { room: Room; event: Event | undefined; onClick: () => void }): VNode {
-  const { name } = room.chat.people;
+  const { label: name } = room.chat.people;
   return (
     <button type="button" class={`quote lines ${hue(event?.sender ?? "")}`} onClick={onClick}>
       <bdi class="sender">{event && !event.hidden ? name(event.sender) : t.controls.message}</bdi>
@@ -148,7 +157,7 @@ export function Quote({ room, event, onClick }: { room: Room; event: Event | und
 export function Happening({ room, event }: { room: Room; event: Event }): VNode {
   return (
     <p class="note" data-seq={String(event.seq)} tabIndex={-1}>
-      {summary(event, room.chat.people.name)}
+      {summary(event, room.chat.people.label)}
     </p>
   );
 }

@@ -17,6 +17,7 @@ import { Quote, showQuoted } from "./Message.js";
 import { Messages } from "./Messages.js";
 import { isVisible, Pane, type Side, useTimeline } from "./pane.js";
 import { Avatar, Icon, IconButton } from "./parts.js";
+import { RequestBar } from "./Requests.js";
 
 /** From this width on, a panel stands beside the conversation instead of covering it. */
 const BESIDE = "(min-width: 70rem)";
@@ -42,6 +43,7 @@ export function RoomView({ room }: { room: Room }): VNode {
         <UnreadThreads pane={pane} />
         <Messages pane={pane} newAfter={unread.count ? unread.after : undefined} />
         <SendingNotes pane={pane} />
+        <RequestBar room={room} />
         <Composer pane={pane} />
       </section>
       {side === "details" && (
@@ -99,7 +101,7 @@ async function findMentions({ room, arrival }: Pane): Promise<void> {
 function Header({ pane: { room, side } }: { pane: Pane }): VNode {
   const { people } = room.chat;
   const presence = room.partner ? people.presence(room.partner) : undefined;
-  const typing = typingLine(room.typing.value, people.name);
+  const typing = typingLine(room.typing.value, people.label);
   const all = room.participants.value.map(({ user }) => people.presence(user)?.state);
   const online = all.includes(undefined) ? 0 : all.filter((state) => state === PresenceState.ONLINE).length;
   const count = room.info.value?.participants;

@@ -9,6 +9,7 @@ import type { Chat } from "../model/chat.js";
 import { CAN_NOTIFY, isNotifying } from "../model/notifications.js";
 import { signOut } from "../model/session.js";
 import { t } from "../texts/index.js";
+import { AvatarEditor } from "./AvatarEditor.js";
 import { Dialog, Field, type Fields, Form } from "./parts.js";
 import { LanguageChoice } from "./SignIn.js";
 
@@ -32,6 +33,7 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
   const [status, unsent] = [chat.status.value, chat.pending.value.length];
   return (
     <Dialog title={t.account.settings} onClose={onClose}>
+      <AvatarEditor chat={chat} />
       <Profile chat={chat} onSaved={onClose} />
       <div class="form">
         <label>

@@ -7,9 +7,11 @@ import type { Chat } from "../model/chat.js";
 import type { Room } from "../model/room.js";
 import { brief } from "../text/time.js";
 import { stateName, summary, typingLine } from "../text/words.js";
+import { ContactsButton } from "./Contacts.js";
 import { More } from "./controls/More.js";
 import { NewDialog } from "./dialogs.js";
 import { Avatar, Icon, IconButton, moveFocus } from "./parts.js";
+import { Requests } from "./Requests.js";
 import { Settings } from "./Settings.js";
 import { PostsRow } from "./spaces/Posts.js";
 import { isInChosenSpace, SpaceBar } from "./spaces/Spaces.js";
@@ -42,6 +44,7 @@ export function Sidebar({ chat }: { chat: Chat }): VNode {
           </span>
         </button>
         <More chat={chat} />
+        <ContactsButton chat={chat} />
         <IconButton icon="plus" label="New conversation" onClick={() => (dialog.value = "new")} />
       </div>
       <PostsRow chat={chat} />
@@ -95,6 +98,7 @@ function Rooms({ chat }: { chat: Chat }): VNode {
           </button>
         ))}
       </div>
+      <Requests chat={chat} />
       <ul
         class="rooms"
         onScroll={(event) => onScroll(event.currentTarget)}
@@ -160,7 +164,7 @@ function Preview({ room, isOpen }: { room: Room; isOpen: boolean }): VNode {
   if (room.outcomes.refused.length) return <span class="problem">A message was not sent</span>;
   if (typing) return <span class="accent">{typing}</span>;
   const draft = !isOpen && room.draft.text.value;
-  const who = last?.sender === user ? "You" : last && !room.partner && people.name(last.sender);
+  const who = last?.sender === user ? "You" : last && !room.partner && people.label(last.sender);
   return (
     <span class="quiet">
       {draft ? (

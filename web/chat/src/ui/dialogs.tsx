@@ -5,60 +5,105 @@ import { ConversationKind, messageOf } from "@stentor/client";
 import type { VNode } from "preact";
 import { useRef } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
+import { sentence } from "../text/words.js";
+import { t } from "../texts/index.js";
+import { Browse } from "./Browse.js";
+import { PeoplePicker, useChoice } from "./PeoplePicker.js";
 import type { Pane } from "./pane.js";
 import { Dialog, Field, type Fields, Form } from "./parts.js";
 
-const KINDS = { Direct: ConversationKind.DIRECT, Group: ConversationKind.GROUP, Channel: ConversationKind.CHANNEL };
+const MODES = ["direct", "group", "channel", "browse"] as const;
+type Mode = (typeof MODES)[number];
 
-/** Ids as people list them: "bob, @carol". An id may have spaces. */
-export function usersIn(list: string): string[] {
-  return [...new Set(list.split(/[,;，、،]/).map((user) => user.trim().normalize().replace(/^@/, "")))].filter(Boolean);
+interface DialogProps {
+  chat: Chat;
+  onClose: () => void;
 }
 
-export function NewDialog({ chat, onClose }: { chat: Chat; onClose: () => void }): VNode {
-  const kind = useSignal(ConversationKind.DIRECT);
-  /** After a refused title, the next try names this one and makes no other. */
-  const made = useRef({ asked: "", conversation: "" });
-  const isDirect = kind.value === ConversationKind.DIRECT;
-  const create = async (field: Fields): Promise<void> => {
-    const participants = usersIn(field("users")).filter((user) => user !== chat.user);
-    if (isDirect && participants.length !== 1) throw new Error("name one other user");
-    const request = { kind: kind.value, participants, historyFull: !!field("history") };
-    const asked = JSON.stringify(request);
-    if (made.current.asked !== asked)
-      made.current = { asked, conversation: (await chat.client.create(request)).conversation };
-    const { conversation } = made.current;
-    if (!isDirect) await chat.client.update({ conversation, details: { title: field("title") } });
-    onClose();
-    chat.open(conversation);
+export function NewDialog({ chat, onClose }: DialogProps): VNode {
+  const [mode, body] = [useSignal<Mode>("direct"), useRef<HTMLDivElement>(null)];
+  const select = (name: Mode): void => {
+    mode.value = name;
+    requestAnimationFrame(() => body.current?.querySelector("input")?.focus());
   };
   return (
-    <Dialog title="New conversation" onClose={onClose}>
-      <Form action={isDirect ? "Open" : "Create"} onSubmit={create}>
+    <Dialog title={t.people.newConversation} onClose={onClose}>
+      <div ref={body} class="form">
         <div class="chips">
-          {Object.entries(KINDS).map(([name, value]) => (
-            <button key={name} type="button" aria-pressed={kind.value === value} onClick={() => (kind.value = value)}>
-              {name}
+          {MODES.map((name) => (
+            <button key={name} type="button" aria-pressed={mode.value === name} onClick={() => select(name)}>
+              {t.people.modes[name]}
             </button>
           ))}
         </div>
-        {kind.value === ConversationKind.CHANNEL && (
-          <small class="quiet">In a channel, new participants read and do not write.</small>
+        {mode.value === "direct" && <NewDirect chat={chat} onClose={onClose} />}
+        {(mode.value === "group" || mode.value === "channel") && (
+          <NewGroup chat={chat} isChannel={mode.value === "channel"} onClose={onClose} />
         )}
-        {!isDirect && <Field label="Title" name="title" required />}
-        <Field
-          label={isDirect ? "User" : "Participants"}
-          name="users"
-          required={isDirect}
-          placeholder={isDirect ? "bob" : "bob, carol"}
-        />
-        {!isDirect && (
-          <label class="check">
-            <input type="checkbox" name="history" defaultChecked /> Newcomers see earlier messages
-          </label>
-        )}
-      </Form>
+        {mode.value === "browse" && <Browse chat={chat} onClose={onClose} />}
+      </div>
     </Dialog>
+  );
+}
+
+function NewDirect({ chat, onClose }: DialogProps): VNode {
+  const [choice, failed] = [useChoice(chat), useSignal<{ user: string; error: unknown } | undefined>(undefined)];
+  const open = async (user: string): Promise<void> => {
+    try {
+      const conversation = await chat.client.direct(user);
+      onClose();
+      chat.open(conversation);
+    } catch (error) {
+      failed.value = { user, error };
+    }
+  };
+  const needsContact = Object(failed.value?.error).reason === "NOT_A_CONTACT";
+  return (
+    <>
+      <PeoplePicker choice={choice} label={t.people.user} onPick={open} isOpen />
+      {failed.value && (
+        <p role="alert" class="problem">
+          {needsContact ? t.people.needsContact(chat.people.label(failed.value.user)) : sentence(failed.value.error)}
+        </p>
+      )}
+      {needsContact && (
+        <button type="button" onClick={() => (chat.social.card.value = failed.value?.user ?? "")}>
+          {t.people.viewProfile}
+        </button>
+      )}
+    </>
+  );
+}
+
+function NewGroup({ chat, isChannel, onClose }: DialogProps & { isChannel: boolean }): VNode {
+  const [{ client, people }, choice] = [chat, useChoice(chat)];
+  const create = async (field: Fields): Promise<void> => {
+    const kind = isChannel ? ConversationKind.CHANNEL : ConversationKind.GROUP;
+    const request = { kind, participants: await choice.resolve(), historyFull: !!field("history") };
+    const [details, permissions] = [{ title: field("title") }, field("public") ? { public: true } : undefined];
+    const { conversation, leftOut } = await client.create({ ...request, details, permissions }).catch(async (error) => {
+      // During a rolling upgrade the title needs a call of its own.
+      if (Object(error).reason !== "NOT_BUILT" || permissions) throw error;
+      const created = await client.create(request);
+      await client.update({ conversation: created.conversation, details }).catch(chat.report);
+      return created;
+    });
+    onClose();
+    chat.open(conversation);
+    if (leftOut.length) chat.report(t.people.leftOut(leftOut.map(people.label)));
+  };
+  return (
+    <Form action={t.people.create} onSubmit={create}>
+      {isChannel && <small class="quiet">{t.people.aboutChannels}</small>}
+      <Field label={t.people.title} name="title" required />
+      <PeoplePicker choice={choice} label={t.people.participants} isOpen />
+      <label class="check">
+        <input type="checkbox" name="history" defaultChecked /> {t.people.fullHistory}
+      </label>
+      <label class="check">
+        <input type="checkbox" name="public" /> {t.people.makePublic}
+      </label>
+    </Form>
   );
 }
 
@@ -68,7 +113,7 @@ export function PollDialog({ pane, onClose }: { pane: Pane; onClose: () => void 
       .split("\n")
       .map((option) => option.trim())
       .filter(Boolean);
-    if (options.length < 2 || options.length > 100) throw new Error("a poll has 2 to 100 options");
+    if (options.length < 2 || options.length > 100) throw new Error(t.people.poll.optionCount);
     pane.send(
       messageOf({ type: "poll", question: field("question"), options, choices: field("several") ? options.length : 1 }),
     );
@@ -76,15 +121,15 @@ export function PollDialog({ pane, onClose }: { pane: Pane; onClose: () => void 
     onClose();
   };
   return (
-    <Dialog title="New poll" onClose={onClose}>
-      <Form action="Ask" onSubmit={ask}>
-        <Field label="Question" name="question" required />
+    <Dialog title={t.people.poll.title} onClose={onClose}>
+      <Form action={t.people.poll.ask} onSubmit={ask}>
+        <Field label={t.people.poll.question} name="question" required />
         <label>
-          Options, one in each line
+          {t.people.poll.options}
           <textarea name="options" rows={4} dir="auto" required />
         </label>
         <label class="check">
-          <input type="checkbox" name="several" /> Allow several answers
+          <input type="checkbox" name="several" /> {t.people.poll.several}
         </label>
       </Form>
     </Dialog>
@@ -93,17 +138,15 @@ export function PollDialog({ pane, onClose }: { pane: Pane; onClose: () => void 
 
 export async function join(chat: Chat, token: string): Promise<void> {
   const { conversation, waiting } = await chat.client.join({ token });
-  if (waiting) chat.report("you have asked to join, and the conversation appears when somebody lets you in");
+  if (waiting) chat.report(t.people.askedToJoin);
   else chat.open(conversation);
 }
 
 export function JoinDialog({ chat, token, onClose }: { chat: Chat; token: string; onClose: () => void }): VNode {
   return (
-    <Dialog title="You are invited to a conversation" onClose={onClose}>
-      <Form action="Join" onSubmit={() => join(chat, token).then(onClose)}>
-        <p>
-          Its participants will see you as <bdi>{chat.people.name(chat.user)}</bdi>.
-        </p>
+    <Dialog title={t.people.youAreInvited} onClose={onClose}>
+      <Form action={t.people.join} onSubmit={() => join(chat, token).then(onClose)}>
+        <p>{t.people.seenAs(chat.people.name(chat.user))}</p>
       </Form>
     </Dialog>
   );

@@ -1,15 +1,18 @@
 // Small parts that many views have.
 
-import { useSignal } from "@preact/signals";
+import { computed, useSignal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
-import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { useId, useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { isStored, pictures } from "../model/pictures.js";
 import { sentence } from "../text/words.js";
+import { t } from "../texts/index.js";
 
 const ICONS = {
   back: "M14 5l-7 7 7 7",
   down: "M5 9l7 7 7-7",
   close: "M6 6l12 12M18 6L6 18",
   plus: "M12 5v14M5 12h14",
+  people: "M9 5a3.200 3.200 0 1 0 .01 0M3 19c0-6 12-6 12 0M16 5.200a3.200 3.200 0 0 1 0 6M18 15c2 .6 3 2 3 4",
   send: "M12 19V5M6 11l6-6 6 6",
   info: "M12 3a9 9 0 1 0 .01 0M12 11v5M12 8v.01",
   poll: "M6 19v-8M12 19V5M18 19v-5",
@@ -49,9 +52,31 @@ export function hue(id: string): string {
   return `hue-${[...id].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 9973, 0) % 8}`;
 }
 
-export function Avatar({ id, name, state = "" }: { id: string; name: string; state?: string }): VNode {
+interface AvatarProps {
+  /** A user, or a conversation of the user's list. */
+  id: string;
+  name: string;
+  state?: string;
+  /** For a conversation outside the list: its `picture`. */
+  picture?: string;
+}
+
+/** The stored picture; without one, the first letter. */
+export function Avatar({ id, name, state = "", picture }: AvatarProps): VNode {
   const letter = /[\p{L}\p{N}\p{Extended_Pictographic}#]/u.exec(name)?.[0] ?? "?";
-  return <span class={`avatar ${hue(id)} ${state}`} data-letter={letter.toUpperCase()} aria-hidden="true" />;
+  const [cache, url] = [pictures.value, useSignal("")];
+  const found = useMemo(() => computed(() => JSON.stringify(cache?.find(id, name) ?? null)), [cache, id, name]);
+  const key = picture === undefined ? found.value : JSON.stringify(isStored(picture) && { conversation: id, picture });
+  useLayoutEffect(() => {
+    const wanted = JSON.parse(key);
+    url.value = "";
+    return wanted ? cache?.hold(wanted, (loaded) => (url.value = loaded)) : undefined;
+  }, [cache, key, url]);
+  return (
+    <span class={`avatar ${hue(id)} ${state}`} data-letter={letter.toUpperCase()} aria-hidden="true">
+      {url.value && <img src={url.value} alt="" onError={() => (url.value = "")} />}
+    </span>
+  );
 }
 
 interface DialogProps {
@@ -83,7 +108,7 @@ export function Dialog({ title, onClose, anchor, children }: DialogProps): VNode
     >
       <div class={anchor ? "unseen" : "heading"}>
         <h2 id={id}>{title}</h2>
-        {!anchor && <IconButton icon="close" label="Close" onClick={onClose} />}
+        {!anchor && <IconButton icon="close" label={t.core.close} onClick={onClose} />}
       </div>
       {children}
     </dialog>

@@ -13,7 +13,7 @@ interface Props {
 }
 
 export function PersonLine({ chat, user, about, children }: Props): VNode {
-  const name = chat.people.name(user);
+  const name = chat.people.label(user);
   return (
     <li class="row">
       <Avatar id={user} name={name} />

@@ -77,7 +77,7 @@ function Row({ chat, entry, onClose }: { chat: Chat; entry: Entry; onClose: () =
     [chat, conversation, seq, isDeleted],
   );
   if (isRemoved.value) return null;
-  const { name } = chat.people;
+  const { label: name } = chat.people;
   const open = (): void => {
     onClose();
     void showMessage(chat, { conversation, seq });

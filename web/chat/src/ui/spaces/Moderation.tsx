@@ -80,7 +80,7 @@ export function Manage({ room, participant, onClose }: ManageProps): VNode {
   const restrict = (field: Fields): Promise<void> =>
     client.restrict({ ...about, restriction: Number(field("restriction")), forMs: BigInt(field("for")) }).then(onClose);
   return (
-    <Dialog title={chat.people.name(user)} onClose={onClose}>
+    <Dialog title={chat.people.label(user)} onClose={onClose}>
       <Form
         action={t.spaces.changeRole}
         onSubmit={(field) => client.changeRole({ ...about, role: Number(field("role")) }).then(onClose)}
@@ -140,7 +140,7 @@ export function Bans({ room }: { room: Room }): VNode | null {
       user={user}
       about={untilMs ? t.spaces.until(moment(untilMs)) : t.spaces.untilLifted}
     >
-      <button type="button" aria-label={t.spaces.liftBanOf(chat.people.name(user))} onClick={() => lift(user)}>
+      <button type="button" aria-label={t.spaces.liftBanOf(chat.people.label(user))} onClick={() => lift(user)}>
         {t.spaces.lift}
       </button>
     </PersonLine>

@@ -37,7 +37,7 @@ export function PostsRow({ chat }: { chat: Chat }): VNode {
             <small>{words.newPost}</small>
           </button>
           {authors.map((author) => {
-            const [name, isOwn] = [chat.people.name(author.user), author.user === chat.user];
+            const [name, isOwn] = [chat.people.label(author.user), author.user === chat.user];
             const label = isOwn ? words.mine : author.hasUnseen ? words.unseenOf(name) : words.of(name);
             return (
               <button key={author.user} type="button" class="plain" aria-label={label} onClick={() => view(author)}>
@@ -89,7 +89,7 @@ function Viewer({ chat, order, first, onClose }: ViewerProps): VNode | null {
   const own = all.filter((other) => other.event.sender === event.sender);
   return (
     <div class="post-viewer" role="none" onKeyDown={onKey}>
-      <Dialog title={chat.people.name(event.sender)} onClose={onClose}>
+      <Dialog title={chat.people.label(event.sender)} onClose={onClose}>
         <div class="steps" aria-hidden="true">
           {own.map((other, step) => (
             <span key={keyOf(other)} class={step <= own.indexOf(post) ? "done" : ""} />
