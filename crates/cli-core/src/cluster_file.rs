@@ -98,7 +98,7 @@ pub struct SigningKey {
     /// Its name in tokens.
     pub kid: String,
     /// The file that has the private key.
-    pub(crate) private_key: PathBuf,
+    pub private_key: PathBuf,
 }
 
 impl ClusterFile {
