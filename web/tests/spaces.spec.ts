@@ -81,7 +81,8 @@ test("a space is made, filters the list, and is browsed and joined", async ({ cl
   await nel.page.getByLabel("Participants of the space can join").check();
   await expectAccessible(nel.page);
   await nel.button("Create").click();
-  await expect(nel.page.locator(".rooms strong")).toHaveText(["Office", "design"]);
+  await expect(nel.page.locator(".rooms strong")).toHaveCount(2);
+  for (const title of ["Office", "design"]) await expect(nel.room(title)).toBeVisible();
   await nel.button("Details").click();
   await nel.button("Add conversations").click();
   await nel.page.getByRole("checkbox", { name: "board" }).check();

@@ -90,6 +90,7 @@ export class Posts {
         const matters = isMessage(event) || event.aboutSeq > 0n || event.relation === Relation.CLEARED;
         if (matters || !this.#channels.has(conversation)) this.#check(conversation, event.seq);
       }),
+      client.on("contacts", () => this.#background("contacts", () => this.#followContacts())),
       client.on("skipped", (conversation, head) => this.#check(conversation, head)),
       client.on("ended", (conversation) => this.#channels.delete(conversation) && this.#changed()),
       client.on("read", (conversation, seq) => this.#readUpto(conversation, seq)),

@@ -1,7 +1,7 @@
 // A timeline against a conversation whose history and stream overtake each other, skip and fail.
 
 import { create } from "@bufbuild/protobuf";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Client } from "./client.js";
 import { text } from "./content.js";
 import type { Told } from "./core.js";
@@ -9,7 +9,8 @@ import { Emitter } from "./emitter.js";
 import { type HistoryResponse, HistoryResponseSchema } from "./gen/stentor/v1/client_pb.js";
 import { type Event, EventSchema, Relation } from "./gen/stentor/v1/event_pb.js";
 import { Draws } from "./session/backoff.js";
-import { Timeline } from "./timeline.js";
+import { isThreadOnly } from "./threads.js";
+import { Timeline, type TimelineOptions } from "./timeline.js";
 
 const { UNSPECIFIED, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED } = Relation;
 const RELATIONS = [UNSPECIFIED, UNSPECIFIED, REPLY, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED];
@@ -100,32 +101,38 @@ function act(conversation: Conversation, timeline: Timeline, draws: Draws): unkn
   return undefined;
 }
 
-test.for([undefined, 1n])("the window is a stretch of what history has (thread: %s)", async (thread) => {
-  for (let seed = 0n; seed < 300n; seed++) {
-    const [conversation, draws] = [new Conversation(), new Draws(seed)];
-    const timeline = new Timeline(conversation, "c", { thread, pageSize: 3, maxEvents: 6 });
-    for (let steps = draws.below(400); steps > 0; steps--) {
-      act(conversation, timeline, draws);
-      await turn();
-      expect(timeline.events.length).toBeLessThanOrEqual(6);
+/** Most events, in long runs. */
+const inRuns = ({ seq }: Event): boolean => seq % 40n > 8n;
+
+test.for<TimelineOptions>([{}, { thread: 1n }, { hides: inRuns }])(
+  "the window is a stretch of what history has (%o)",
+  async ({ thread, hides }) => {
+    for (let seed = 0n; seed < 300n; seed++) {
+      const [conversation, draws] = [new Conversation(), new Draws(seed)];
+      const timeline = new Timeline(conversation, "c", { thread, hides, pageSize: 3, maxEvents: 6 });
+      for (let steps = draws.below(400); steps > 0; steps--) {
+        act(conversation, timeline, draws);
+        await turn();
+        expect(timeline.events.length).toBeLessThanOrEqual(6);
+      }
+      timeline.retry();
+      await conversation.settle();
+      const [all, shown] = [
+        conversation
+          .of(thread)
+          .filter((event) => hasLine(event) && !hides?.(event))
+          .map((event) => line(conversation.whole(event))),
+        timeline.events.map(line),
+      ];
+      const from = timeline.hasNewer ? all.indexOf(shown[0] ?? "") : all.length - shown.length;
+      expect(shown, `seed ${seed}`).toEqual(all.slice(from, from + shown.length));
+      expect(timeline.hasOlder || from <= 0, `seed ${seed}`).toBe(true);
+      timeline.find(1n);
+      await conversation.settle();
+      expect(line(timeline.find(1n)), `seed ${seed}`).toBe(line(conversation.whole(conversation.log[0] as Event)));
     }
-    timeline.retry();
-    await conversation.settle();
-    const [all, shown] = [
-      conversation
-        .of(thread)
-        .filter(hasLine)
-        .map((event) => line(conversation.whole(event))),
-      timeline.events.map(line),
-    ];
-    const from = timeline.hasNewer ? all.indexOf(shown[0] ?? "") : all.length - shown.length;
-    expect(shown, `seed ${seed}`).toEqual(all.slice(from, from + shown.length));
-    expect(timeline.hasOlder || from <= 0, `seed ${seed}`).toBe(true);
-    timeline.find(1n);
-    await conversation.settle();
-    expect(line(timeline.find(1n)), `seed ${seed}`).toBe(line(conversation.whole(conversation.log[0] as Event)));
-  }
-});
+  },
+);
 
 test("a jump that has failed is not made later by itself", async () => {
   const [conversation, draws] = [new Conversation(), new Draws(1n)];
@@ -140,4 +147,19 @@ test("a jump that has failed is not made later by itself", async () => {
   conversation.reconnect();
   await conversation.settle();
   expect([timeline.upto, timeline.error]).toEqual([100n, undefined]);
+});
+
+test("10,000 hidden replies take few requests, and the last ones are kept", async () => {
+  const conversation = new Conversation();
+  for (let seq = 2n; seq <= 10_001n; seq++)
+    conversation.log.push(create(EventSchema, { seq, relation: REPLY, aboutSeq: 1n, clientId: `thread:${seq}` }));
+  conversation.streamed = conversation.log.length;
+  conversation.whole = (event) => event;
+  const history = vi.spyOn(conversation, "history");
+  const timeline = new Timeline(conversation, "c", { hides: isThreadOnly });
+  await conversation.settle();
+  expect([timeline.events.map(({ seq }) => seq), timeline.hasOlder, timeline.upto]).toEqual([[1n], false, 10_001n]);
+  expect(history.mock.calls.length).toBeLessThanOrEqual(5);
+  const kept = timeline.hiddenReplies.get(1n);
+  expect([kept?.length, kept?.at(-1)?.seq]).toEqual([20, 10_001n]);
 });
