@@ -58,6 +58,8 @@ export function isPostReply({ fields }: Pick<Event, "fields">): boolean {
 interface Channel {
   events: Event[];
   read: bigint;
+  /** The highest seq that was heard of. No page may be older. */
+  head: bigint;
   /** The user has created it. */
   isOwn: boolean;
 }
@@ -195,6 +197,8 @@ export class Posts {
 
   #check(conversation: string, atLeastSeq: bigint): void {
     if (this.#others.has(conversation) || conversation.startsWith("direct/")) return;
+    const known = this.#channels.get(conversation);
+    if (known) known.head = max(known.head, atLeastSeq);
     this.#background(`channel ${conversation}`, async () => {
       if (!this.#channels.has(conversation) && !this.#others.has(conversation)) {
         await this.#adopt(await this.client.show({ conversation }));
@@ -228,7 +232,7 @@ export class Posts {
     // A role proves nothing: whoever creates a channel can make the user an owner of it.
     const first = role === Role.OWNER ? await this.client.history({ conversation, seqs: [1n] }) : undefined;
     const isOwn = !!first?.events.some(({ kind, sender }) => kind === EventKind.CREATED && sender === this.#user);
-    this.#channels.set(conversation, { events: [], read, isOwn });
+    this.#channels.set(conversation, { events: [], read, head: found.head, isOwn });
     // For the inbox and the unread total of clients that do not know posts.
     if (!view?.archived || !view.muted)
       this.client.setView({ conversation, archived: true, muted: true }).catch(() => {});
@@ -237,7 +241,14 @@ export class Posts {
   async #loadPosts(conversation: string, atLeastSeq: bigint): Promise<void> {
     const channel = this.#channels.get(conversation);
     if (!channel) return;
-    const request = { conversation, atLeastSeq, messagesOnly: true, withDeleted: false, limit: MAX_POSTS };
+    channel.head = max(channel.head, atLeastSeq);
+    const request = {
+      conversation,
+      atLeastSeq: channel.head,
+      messagesOnly: true,
+      withDeleted: false,
+      limit: MAX_POSTS,
+    };
     const page = await this.client.history(request).catch(unlessRefused);
     channel.events = page?.events.filter(isPost) ?? [];
     this.#changed();

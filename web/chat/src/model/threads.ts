@@ -15,9 +15,14 @@ export interface Thread {
   mention: Event | undefined;
 }
 
-/** What the main list leaves out: replies of threads, and vanished messages that have no thread. */
+/** A vanished message leaves no row, unless it has a thread. */
+export function hasVanished(event: Event): boolean {
+  return isMessage(event) && event.deleted && event.vanishesMs > 0n && !event.replies;
+}
+
+/** What the main list leaves out. */
 export function isOutOfList(event: Event): boolean {
-  return isThreadOnly(event) || (isMessage(event) && event.deleted && event.vanishesMs > 0n && !event.replies);
+  return isThreadOnly(event) || hasVanished(event);
 }
 
 /** What the user had not read when the conversation was opened. */
@@ -33,8 +38,13 @@ export interface Arrival {
 export function threadsOf(timeline: Timeline, arrival: Arrival, isMention: (event: Event) => boolean): Thread[] {
   const all = new Map(timeline.hiddenReplies);
   const early = new Set(arrival.mentions.map(({ aboutSeq }) => aboutSeq));
-  for (const mention of arrival.mentions) if (!all.has(mention.aboutSeq)) all.set(mention.aboutSeq, [mention]);
+  for (const { aboutSeq, seq } of arrival.mentions) {
+    // The timeline's copy follows deletions and vanishing.
+    const reply = all.has(aboutSeq) ? undefined : timeline.find(seq);
+    if (reply) all.set(aboutSeq, reply.deleted || reply.hidden ? [] : [reply]);
+  }
   return [...all]
+    .filter(([, replies]) => replies.length)
     .map(([seq, replies]) => ({ seq, replies, last: replies.at(-1) as Event }))
     .sort((a, b) => Number(b.last.seq - a.last.seq))
     .filter(({ seq }, at) => at < CHECKED || early.has(seq))

@@ -116,12 +116,14 @@ function Delete({ pane: { room }, event, onClose }: Props): VNode {
   const about = { conversation: room.id, seq: event.seq };
   return (
     <Dialog title={t.controls.deleteQuestion} onClose={onClose}>
-      {(event.sender === room.chat.user || room.may("deleteMessages")) && (
-        <Form action={t.controls.deleteForEverybody} onSubmit={() => room.client.delete(about).then(onClose)} />
-      )}
-      <Form action={t.controls.deleteForMe} onSubmit={() => room.client.deleteForMe(about).then(onClose)}>
-        <p class="quiet">{t.controls.othersKeepIt}</p>
-      </Form>
+      <div class="severe">
+        {(event.sender === room.chat.user || room.may("deleteMessages")) && (
+          <Form action={t.controls.deleteForEverybody} onSubmit={() => room.client.delete(about).then(onClose)} />
+        )}
+        <Form action={t.controls.deleteForMe} onSubmit={() => room.client.deleteForMe(about).then(onClose)}>
+          <p class="quiet">{t.controls.othersKeepIt}</p>
+        </Form>
+      </div>
     </Dialog>
   );
 }

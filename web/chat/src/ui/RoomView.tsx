@@ -6,6 +6,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { target } from "../model/links.js";
 import type { Room } from "../model/room.js";
+import { hasVanished } from "../model/threads.js";
 import { presenceLine, stateName, summary, typingLine } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Composer } from "./Composer.js";
@@ -239,7 +240,7 @@ function Panel({ pane: { side }, title, children }: { pane: Pane; title: string;
 function Thread({ of, seq }: { of: Pane; seq: bigint }): VNode {
   const { room, side } = of;
   const pane = useMemo(
-    () => new Pane(room, new Timeline(room.client, room.id, { thread: seq }), side, seq, of),
+    () => new Pane(room, new Timeline(room.client, room.id, { thread: seq, hides: hasVanished }), side, seq, of),
     [room, side, seq, of],
   );
   useLayoutEffect(() => () => pane.timeline.close(), [pane]);

@@ -35,7 +35,7 @@ export function Forward({ room, event, onClose }: { room: Room; event: Event; on
     <Dialog title={t.controls.forwardTo} onClose={onClose}>
       <Form action={t.controls.forward} onSubmit={send}>
         <p class="excerpt quiet" dir="auto">
-          {summary(event, chat.people.name)}
+          {summary(event, chat.people.label)}
         </p>
         <RoomPicker rooms={writable} chosen={chosen} />
       </Form>

@@ -22,8 +22,7 @@ export function ScheduledList({ pane: { room, scheduled } }: { pane: Pane }): VN
       {scheduled.all.value.map((message) => (
         <article key={String(message.id)} class="scheduled">
           <small class="quiet">
-            {moment(message.atMs)}
-            {message.replyTo > 0n && ` · ${t.controls.isReply}`}
+            {[message.atMs && moment(message.atMs), message.replyTo && t.controls.isReply].filter(Boolean).join(" · ")}
           </small>
           <Body room={room} event={preview(message, chat.user)} />
           {message.refusal && <p class="problem">{t.controls.notSent(why(message))}</p>}

@@ -151,7 +151,7 @@ export function vanishingOf(field: Fields): Vanishing {
 export function SendingNotes({ pane }: { pane: Pane }): VNode {
   const { room, vanishing, isBroadcast } = pane;
   const [usual, own, canWrite] = [room.shown.value?.details, vanishing.value, !useWriteBar(room)];
-  const scheduled = pane.thread ? [] : pane.scheduled.all.value;
+  const scheduled = pane.scheduled.all.value.filter(({ replyTo }) => !pane.thread || replyTo === pane.thread);
   const failed = scheduled.filter(({ refusal }) => refusal).length;
   return (
     <div class="sending">

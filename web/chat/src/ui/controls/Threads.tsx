@@ -82,7 +82,7 @@ export function UnreadThreads({ pane }: { pane: Pane }): VNode | null {
 }
 
 export function ThreadList({ pane }: { pane: Pane }): VNode {
-  const [threads, { name }] = [useThreads(pane), pane.room.chat.people];
+  const [threads, { label: name }] = [useThreads(pane), pane.room.chat.people];
   const said = (event: Event): string => t.controls.said(name(event.sender), summary(event, name));
   return (
     <div class="stack">

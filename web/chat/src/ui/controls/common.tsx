@@ -102,9 +102,11 @@ export function Confirmed({ label, effect, onConfirm }: ConfirmProps): VNode {
       </button>
       {isAsking.value && (
         <Dialog title={label} onClose={close}>
-          <Form action={t.controls.confirm} onSubmit={() => onConfirm().then(close)}>
-            <p>{effect}</p>
-          </Form>
+          <div class="severe">
+            <Form action={t.controls.confirm} onSubmit={() => onConfirm().then(close)}>
+              <p>{effect}</p>
+            </Form>
+          </div>
         </Dialog>
       )}
     </>

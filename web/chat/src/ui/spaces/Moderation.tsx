@@ -99,22 +99,24 @@ export function Manage({ room, participant, onClose }: ManageProps): VNode {
           onSubmit={() => client.restrict({ ...about, restriction: Restriction.MUTE, lift: true }).then(onClose)}
         />
       )}
-      <Form action={t.spaces.restrict} onSubmit={restrict}>
-        <label class="check">
-          <input type="radio" name="restriction" value={Restriction.MUTE} defaultChecked /> {t.spaces.muteChoice}
-        </label>
-        <label class="check">
-          <input type="radio" name="restriction" value={Restriction.BAN} /> {t.spaces.banChoice}
-        </label>
-        <DurationField
-          label={t.spaces.duration}
-          name="for"
-          choices={RESTRICT_FOR}
-          none={t.spaces.untilLifted}
-          value={HOUR}
-        />
-      </Form>
-      <Form action={t.spaces.remove} onSubmit={() => client.removeParticipant(about).then(onClose)} />
+      <div class="severe">
+        <Form action={t.spaces.restrict} onSubmit={restrict}>
+          <label class="check">
+            <input type="radio" name="restriction" value={Restriction.MUTE} defaultChecked /> {t.spaces.muteChoice}
+          </label>
+          <label class="check">
+            <input type="radio" name="restriction" value={Restriction.BAN} /> {t.spaces.banChoice}
+          </label>
+          <DurationField
+            label={t.spaces.duration}
+            name="for"
+            choices={RESTRICT_FOR}
+            none={t.spaces.untilLifted}
+            value={HOUR}
+          />
+        </Form>
+        <Form action={t.spaces.remove} onSubmit={() => client.removeParticipant(about).then(onClose)} />
+      </div>
     </Dialog>
   );
 }

@@ -10,7 +10,7 @@ import "../../styles/posts.css";
 import { brief } from "../../text/time.js";
 import { t } from "../../texts/index.js";
 import { Body } from "../Body.js";
-import { Confirmed, Paged, tell } from "../controls/common.js";
+import { Confirmed, Paged } from "../controls/common.js";
 import { PersonLine } from "../controls/PersonLine.js";
 import { Avatar, Dialog, Field, type Fields, Form, hue, Icon } from "../parts.js";
 import { NewPost } from "./NewPost.js";
@@ -147,17 +147,22 @@ function Own({ chat, post }: { chat: Chat; post: Post }): VNode {
 }
 
 function Reply({ chat, post }: { chat: Chat; post: Post }): VNode {
+  const status = useSignal("");
   const reply = async (field: Fields, form: HTMLFormElement): Promise<void> => {
+    status.value = "";
     if (!field("reply")) return;
     await postsOf(chat).store.reply(post, field("reply"));
     form.reset();
-    tell(t.spaces.posts.replied);
+    status.value = t.spaces.posts.replied;
   };
   return (
     <div class="post-reply">
       <Form action={t.spaces.posts.sendReply} onSubmit={reply}>
         <Field label={t.spaces.posts.reply} name="reply" />
       </Form>
+      <small role="status" class="quiet">
+        {status}
+      </small>
     </div>
   );
 }
