@@ -28,6 +28,7 @@ help:
 	@echo "make scale-test    check that costs do not grow with the data; needs 30 GB of disk (ARGS=--help: all options)"
 	@echo "make inbox-test    measure the server CPU of the first inbox page of 5,000 conversations (ARGS=--help: all options)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
+	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
 	@echo "make chaos         kill real processes under load and judge what clients were promised"
 	@echo "                   (ARGS='brokers --json': one run, for programs; ARGS=--help: all options)"
@@ -78,6 +79,7 @@ soak: setup
 	@STENTOR_SEEDS=0..500 scripts/cargo.sh test --test store operations::
 	@scripts/fuzz.sh
 	@$(MAKE) chaos
+	@$(MAKE) files-test
 	@. scripts/env.sh && STENTOR_BIN=$(DIST) scripts/oidc.sh keycloak
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/deploy-check.sh
 
@@ -96,6 +98,10 @@ inbox-test: build
 .PHONY: flood-test
 flood-test: build
 	@. scripts/env.sh && exec node scripts/flood.mjs $(DIST) $(ARGS)
+
+.PHONY: files-test
+files-test: $(if $(STENTOR_BIN),,build)
+	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) scripts/files.sh $(ARGS)
 
 # Builds the releases once, into a cache outside the clone.
 upgrade-test: setup

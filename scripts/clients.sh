@@ -37,18 +37,10 @@ with_protoc() {
       "$proto"/stentor/v1/*.proto
 }
 
-# Debian's packages are only unpacked, since installing them would start a web server on all addresses.
 behind_nginx() {
-  if [ ! -d "$tools/nginx" ]; then
-    mkdir -p "$tools/debs" && (
-      cd "$tools/debs" || exit
-      download() { apt-get download -qq -o APT::Sandbox::User=root nginx libnginx-mod-stream; }
-      download || { apt-get update -qq && download; } || exit
-      for package in ./*.deb; do dpkg-deb -x "$package" root || exit; done
-      mv root ../nginx
-    ) || return
-  fi
-  PYTHONPATH=$tools/generated "$tools/python/bin/python" "$here/behind_nginx.py" "$stentor" "$tools/nginx"
+  local nginx
+  nginx=$(scripts/nginx.sh) &&
+    PYTHONPATH=$tools/generated "$tools/python/bin/python" "$here/behind_nginx.py" "$stentor" "$nginx"
 }
 
 buf() { "$tools/node_modules/.bin/buf" "$@"; }

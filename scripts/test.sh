@@ -61,6 +61,7 @@ if stage lints scripts/verify.sh && stage build cargo_test --no-run; then
   stage "OpenID Connect" scripts/oidc.sh
   stage "released programs" scripts/released.sh
   stage "TypeScript and browser" scripts/web.sh test
+  stage "uploads and downloads" scripts/files.sh --small
   stage "deploy files" scripts/deploy-check.sh
 fi
 

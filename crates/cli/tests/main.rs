@@ -23,6 +23,7 @@ mod erasure;
 mod face;
 mod figure_history;
 mod figure_idle;
+mod file_http;
 mod folders;
 mod for_app;
 mod handover;

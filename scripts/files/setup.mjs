@@ -1,0 +1,205 @@
+// What the checks of files run against, all on loopback: a store, a cluster with two gateways, and nginx with the manual's
+// configuration.
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { createCipheriv, createHash, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+
+export const MB = 1_000_000;
+export const GATEWAYS = ["gateway-1", "gateway-2"];
+const KEYS = { accessKey: "stentor-test", secretKey: randomBytes(16).toString("hex") };
+
+export const run = async (program, args, options) => (await promisify(execFile)(program, args, options)).stdout.trim();
+export const onPath = (program) =>
+  process.env.PATH.split(delimiter)
+    .map((folder) => join(folder, program))
+    .find(existsSync);
+
+export async function until(what, condition) {
+  for (const deadline = Date.now() + 180_000; ; await sleep(25)) {
+    const value = await condition();
+    if (value) return value;
+    assert(Date.now() < deadline, `timeout: ${what}`);
+  }
+}
+
+async function freePorts(count) {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  const ports = servers.map((server) => server.address().port);
+  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
+  return ports;
+}
+
+/** Random bytes in chunks, which also go into `hash`. */
+export function* randomContent(bytes, hash) {
+  const [cipher, zeros] = [createCipheriv("aes-128-ctr", randomBytes(16), randomBytes(16)), Buffer.alloc(1 << 20)];
+  for (let left = bytes; left > 0; left -= zeros.length) {
+    const chunk = cipher.update(zeros.subarray(0, Math.min(left, zeros.length)));
+    hash.update(chunk);
+    yield chunk;
+  }
+}
+
+export class Setup {
+  folder = mkdtempSync(join(tmpdir(), "stentor-files."));
+  dir = join(this.folder, "cluster");
+  /** What nginx serves at `/static/`. */
+  pages = join(this.folder, "static");
+  #children = [];
+  #weed;
+  #tokens = new Map();
+  #env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(AWS_|STENTOR__)/.test(name)));
+
+  async start(store, brokers, users) {
+    const flags = store === "seaweedfs" ? ["--file-store", await this.#startSeaweedFs()] : [];
+    await this.stentor("cluster", "up", "--brokers", brokers, "--gateways", 2, "--shards", 2, ...flags);
+    const participants = users.flatMap((user) => ["--participant", user]);
+    await this.stentor("conversation", "create", "--kind", "group", "--id", "tea", ...participants);
+    for (const user of ["ann", ...users]) this.#tokens.set(user, await this.stentor("token", "--user", user, "--device", "check"));
+    await this.#startNginx();
+  }
+
+  async stop() {
+    await this.stentor("cluster", "down").catch(() => {});
+    for (const child of this.#children.filter((it) => it.exitCode === null && it.kill("SIGKILL"))) await once(child, "exit");
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  stentor(...args) {
+    return run(process.env.STENTOR_BIN, [...args.map(String), "--dir", this.dir], { env: this.#env });
+  }
+
+  token(user = "ann") {
+    return this.#tokens.get(user);
+  }
+
+  node(name) {
+    return JSON.parse(readFileSync(join(this.dir, "cluster.json"))).nodes.find((node) => node.name === name);
+  }
+
+  /** A gateway's metric; 0 while the gateway is down. */
+  async metric(gateway, name) {
+    const text = await fetch(`http://${this.node(gateway).http}/metrics`).then((it) => it.text(), () => "");
+    const line = text.split("\n").find((it) => it.startsWith(`stentor_gateway_${name} `));
+    return Number(line?.split(" ")[1] ?? 0);
+  }
+
+  /** Makes the store stop responding, and returns the function that brings it back. */
+  takeStoreAway() {
+    if (this.#weed) {
+      this.#weed.kill("SIGSTOP");
+      return () => this.#weed.kill("SIGCONT");
+    }
+    renameSync(join(this.dir, "files"), join(this.dir, "away"));
+    return () => renameSync(join(this.dir, "away"), join(this.dir, "files"));
+  }
+
+  /** The arguments of curl for a path of the first gateway, or for a URL. */
+  curl(path, user) {
+    const url = path.startsWith("https:") ? path : `https://${this.node(GATEWAYS[0]).quic}/${path}`;
+    const tls = ["--cacert", join(this.dir, "pki/ca.pem"), "--tls13-ciphers", "TLS_AES_128_GCM_SHA256"];
+    return ["-sS", "--noproxy", "*", ...tls, "-H", `authorization: Bearer ${this.token(user)}`, url];
+  }
+
+  /** A request over HTTP/2 whose body is an iterable. Returns the status, headers and body of its response. */
+  async request(method, path, headers, body, user) {
+    const lines = Object.entries({ "tus-resumable": "1.0.0", ...headers }).flatMap((it) => ["-H", it.join(": ")]);
+    const verb = method === "HEAD" ? ["-I"] : ["-i", "-X", method, ...(body ? ["-T", "-"] : [])];
+    const running = promisify(execFile)("curl", [...this.curl(path, user), ...verb, ...lines]);
+    // A refusal ends curl before it has read everything.
+    pipeline(body ?? [], running.child.stdin).catch(() => {});
+    const [head, text] = (await running).stdout.split("\r\n\r\n");
+    const pairs = head.split("\r\n").map((line) => line.split(": "));
+    return { status: Number(head.split(" ")[1]), headers: Object.fromEntries(pairs), text };
+  }
+
+  async call(method, request) {
+    const json = { "content-type": "application/json" };
+    const { status, text } = await this.request("POST", `stentor.v1.${method}`, json, [JSON.stringify(request)]);
+    assert.equal(status, 200, text);
+    return JSON.parse(text);
+  }
+
+  create(bytes, user) {
+    return this.request("POST", "files", { "upload-length": bytes, "upload-metadata": `conversation ${btoa("tea")}` }, null, user);
+  }
+
+  patch(path, offset, body, user) {
+    const headers = { "upload-offset": offset, "content-type": "application/offset+octet-stream" };
+    return this.request("PATCH", path, headers, body, user);
+  }
+
+  /** The SHA-256 of a download. */
+  async digest(path, user) {
+    const [hash, curl] = [createHash("sha256"), spawn("curl", ["--fail", ...this.curl(path, user)])];
+    curl.stdout.on("data", (chunk) => hash.update(chunk));
+    assert.equal((await once(curl, "close"))[0], 0, "the download failed");
+    return hash.digest("hex");
+  }
+
+  #spawn(program, args, stderr) {
+    this.#children.push(spawn(program, args, { cwd: this.folder, stdio: ["ignore", "ignore", stderr] }));
+    return this.#children.at(-1);
+  }
+
+  async #startSeaweedFs() {
+    const [data, config, ports] = [join(this.folder, "weed"), join(this.folder, "s3.json"), await freePorts(8)];
+    mkdirSync(data);
+    const identity = { name: "stentor", credentials: [KEYS], actions: ["Admin", "Read", "Write", "List"] };
+    writeFileSync(config, JSON.stringify({ identities: [identity] }));
+    const parts = ["s3", "master", "volume", "filer"];
+    this.#weed = this.#spawn(
+      "weed",
+      [
+        ...["server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", `-dir=${data}`],
+        ...parts.flatMap((part, at) => [`-${part}.port=${ports[at]}`, `-${part}.port.grpc=${ports[4 + at]}`]),
+        ...["-s3", `-s3.config=${config}`, "-s3.port.iceberg=0", "-volume.max=32", "-master.volumeSizeLimitMB=1024"],
+        ...["s3", "filer"].map((part) => `-${part}.localSocket=${this.folder}/${part}.sock`),
+      ],
+      "ignore",
+    );
+    const endpoint = `http://127.0.0.1:${ports[0]}`;
+    const signed = ["-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", Object.values(KEYS).join(":")];
+    const put = (path) => run("curl", [...signed, "-X", "PUT", `${endpoint}/${path}`]).then(() => true, () => false);
+    await until("SeaweedFS has a bucket", () => put("files"));
+    Object.assign(this.#env, {
+      AWS_ENDPOINT_URL: endpoint,
+      AWS_REGION: "us-east-1",
+      AWS_ACCESS_KEY_ID: KEYS.accessKey,
+      AWS_SECRET_ACCESS_KEY: KEYS.secretKey,
+    });
+    return "s3://files/stentor";
+  }
+
+  async #startNginx() {
+    [this.nginxPort] = await freePorts(1);
+    mkdirSync(this.pages);
+    let recipe = /```nginx\n(.*?)```/s.exec(readFileSync("docs/operations/network.md", "utf8"))[1];
+    const replace = (example, real) => {
+      assert(recipe.search(example) >= 0, `the manual has no ${example}`);
+      recipe = recipe.replace(example, real);
+    };
+    replace(/server 10\.0\.1\.1:7443(.*?;)/g, GATEWAYS.map((name) => `server ${this.node(name).quic}$1`).join(""));
+    replace(/listen 443(.*;)/, `listen 127.0.0.1:${this.nginxPort}$1 ssl_protocols TLSv1.3; location /static/ { root ${this.folder}; }`);
+    replace(/\/etc\/stentor\/public/g, `${this.dir}/pki/gateway-1`);
+    replace(/\/etc\/stentor\/ca/g, `${this.dir}/pki/ca`);
+    const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((it) => `${it}_temp_path ${this.folder}/${it};`);
+    const config = join(this.folder, "nginx.conf");
+    writeFileSync(
+      config,
+      `daemon off; master_process off; pid ${this.folder}/nginx.pid; error_log stderr crit; events {}
+       http { access_log off; ${temporary.join("")} ${recipe} }`,
+    );
+    this.#spawn("nginx", ["-e", "stderr", "-c", config], "inherit");
+    const options = () => this.request("OPTIONS", `https://127.0.0.1:${this.nginxPort}/files`);
+    await until("nginx reaches a gateway", () => options().then((it) => it.status === 204, () => false));
+  }
+}
