@@ -69,7 +69,9 @@ fn only_media_are_inline(setup: &Setup) {
     }
     let path = ann.upload(&png, &[("filetype", "text/html")]);
     let served = ann.get(&path, &[]).expect(200);
-    assert!(served.header("content-type") == "image/png" && served.header("content-disposition").starts_with("inline;"));
+    assert!(
+        served.header("content-type") == "image/png" && served.header("content-disposition").starts_with("inline;")
+    );
     assert!(ann.get(&format!("{path}?download"), &[]).header("content-disposition").starts_with("attachment;"));
     assert!(ann.get(&format!("{path}/thumbnail"), &[]).expect(200).header("content-type").starts_with("image/"));
     assert_eq!(ann.send("PUT", &format!("{path}/thumbnail"), &[], &png).outcome(), (400, "BAD_KIND"));

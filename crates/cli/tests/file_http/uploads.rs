@@ -111,7 +111,9 @@ fn only_the_uploader_has_access(setup: &Setup) {
     let outsider = setup.user("eve", "gateway-1").post(1, &[("conversation", "tea")]);
     assert_eq!(outsider.outcome(), (403, "NOT_A_PARTICIPANT"));
     let path = setup.ann.upload(b"mine", &[]);
-    for refused in [bob.head(&path), bob.patch(&path, 4, b""), bob.get(&path, &[]), bob.send("DELETE", &path, &[TUS], b"")] {
+    for refused in
+        [bob.head(&path), bob.patch(&path, 4, b""), bob.get(&path, &[]), bob.send("DELETE", &path, &[TUS], b"")]
+    {
         assert_eq!(refused.outcome(), (404, "UNKNOWN_FILE"));
     }
     setup.send(&path);
