@@ -1,5 +1,6 @@
 //! Tests that deleted content disappears for readers at once, and then from all brokers' disks.
 
+mod attachments;
 mod batches;
 mod conversation;
 mod retention;

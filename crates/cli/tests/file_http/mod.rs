@@ -1,9 +1,10 @@
 //! Tests `/files` of real gateways over HTTP/1.1. `scripts/files.sh` adds a browser, HTTP/2, nginx and S3.
 
+mod access;
 mod downloads;
 mod faults;
 mod uploads;
-mod wire;
+pub(crate) mod wire;
 
 use std::{fs, path::PathBuf};
 
