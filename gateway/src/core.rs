@@ -80,6 +80,8 @@ struct View {
     /// The rules that the cluster follows.
     level: ApplyLevel,
     safeguards: v1::Safeguards,
+    /// As in `PlacementView`.
+    instance: u64,
 }
 
 /// One device of one user.

@@ -24,7 +24,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("transport", &["proto"]),
     ("telemetry", &["transport", "proto"]),
     ("raft-store", &["engine", "proto"]),
-    ("backup", &["raft-store", "engine", "proto"]),
+    ("backup", &["files", "raft-store", "engine", "proto"]),
     ("gossip", &["engine", "transport", "proto"]),
     ("api", &["gossip", "engine", "transport", "proto"]),
     ("files", &["engine", "proto"]),
@@ -34,7 +34,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("client", &["engine", "transport", "proto"]),
     ("cli-core", &["client", "engine", "transport", "proto"]),
     ("cli-user", &["cli-core", "client", "engine", "transport", "telemetry", "proto"]),
-    ("cli-admin", &["cli-core", "demo", "client", "backup", "raft-store", "engine", "transport", "proto"]),
+    ("cli-admin", &["cli-core", "demo", "client", "backup", "files", "worker", "raft-store", "engine", "transport", "proto"]),
     ("tui", &["cli-core", "client", "engine", "proto"]),
     ("demo", &["cli-core", "client", "api", "engine", "transport", "proto"]),
     (

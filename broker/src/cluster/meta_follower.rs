@@ -108,6 +108,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         cluster_id: text(&cluster.cluster_id),
         level: upgrade::level(cluster.level),
         founded_level: cluster.founded_level,
+        instance: cluster.instance,
         safeguards: cluster.safeguards.unwrap_or_default(),
         gossip_keys: cluster.gossip_keys,
         backup_ms: cluster.backup_ms,

@@ -59,6 +59,8 @@ pub(crate) struct MetaView {
     pub(crate) level: ApplyLevel,
     /// The level of the release that founded the cluster; 0: one before 0.3.0.
     pub(crate) founded_level: u32,
+    /// Tells the cluster from another one with the same id; 0 below apply level 5.
+    pub(crate) instance: u64,
     /// The stricter rules that are on.
     pub(crate) safeguards: Safeguards,
     /// What nodes gossip is sealed with these, the newest first.
@@ -176,6 +178,7 @@ impl MetaView {
             position: self.position + (u64::from(self.rescues) << 40),
             revoked: Some(Revoked { tokens: self.revoked.clone(), ..Revoked::default() }),
             safeguards: Some(self.safeguards),
+            instance: if self.restoring == 0 { self.instance } else { 0 },
         }
     }
 }

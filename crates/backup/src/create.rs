@@ -20,6 +20,7 @@ use stentor_proto::{
 use stentor_raft_store::snapshot::{events_of, rows_of};
 
 use crate::{
+    files::{self, FilesCopied},
     incremental,
     lineage::Lineage,
     manifest::{App, Cursor, Hex, Manifest, Piece, Shard, Totals, What},
@@ -64,6 +65,8 @@ pub struct About {
     pub shards: Vec<Shard>,
     /// The shards without a leader, which may include the meta shard.
     pub leaderless: Vec<u32>,
+    /// Its file store. Without it, the backup has the rows of files but not their bytes.
+    pub file_store: Option<stentor_files::Store>,
 }
 
 /// How to back up.
@@ -84,6 +87,8 @@ pub struct Created {
     pub stored_bytes: u64,
     /// Bytes of rows that were read from the brokers.
     pub read_bytes: u64,
+    /// The outcome of copying its files. `None` without files or without a store. The rest is complete in any case.
+    pub files: Option<Result<FilesCopied, BackupError>>,
 }
 
 /// A cluster's lineage. One that has recorded none continues the last backup that it has noted, or else is new.
@@ -158,6 +163,13 @@ pub async fn create<S: Leaders>(
              one, run `stentor admin restore`; otherwise back it up to another place"
         )));
     }
+    let files = match about.file_store.filter(|_| manifest.totals.files > 0) {
+        Some(store) => Some(Box::pin(files::back_up(place, &manifest, &store)).await),
+        None => None,
+    };
+    if let Some(Ok(copied)) = &files {
+        (manifest.has_files, manifest.missing_files) = (true, copied.missing.iter().map(|(id, _)| id.clone()).collect());
+    }
     let taken = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     manifest.done_ms = u64::try_from(taken.as_millis()).unwrap_or_default().max(now_ms);
     // Content may have been erased from the backups meanwhile.
@@ -167,7 +179,7 @@ pub async fn create<S: Leaders>(
         return Err(BackupError::Damaged { object: place.chunk(&gone.chunk).to_string(), what });
     }
     place.put_manifest(&manifest).await?;
-    Ok(Created { manifest, stored_bytes: stored_bytes.into_inner(), read_bytes: read_bytes.into_inner() })
+    Ok(Created { manifest, stored_bytes: stored_bytes.into_inner(), read_bytes: read_bytes.into_inner(), files })
 }
 
 /// The chunks of a shard's conversations or users, and the conversations that were left out.

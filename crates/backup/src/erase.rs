@@ -53,6 +53,8 @@ pub struct Erased {
     pub rows: u64,
     /// Events from which a user's name was removed, in all backups together.
     pub events: u64,
+    /// Copies of files that were removed; 0 in a dry run.
+    pub files: u64,
     /// Conversations that keep the user's data because of a legal hold.
     pub held: BTreeSet<String>,
     /// Direct conversations, whose ids still contain the user's id.
@@ -87,6 +89,7 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
     for (_, (at, _)) in place.chunks().await?.into_iter().filter(|(name, _)| !needed.contains(name)) {
         place.delete(&at).await?;
     }
+    erasure.done.files = Box::pin(crate::files::prune(place, std::time::Duration::ZERO)).await?;
     Ok(erasure.done)
 }
 
@@ -219,6 +222,7 @@ impl Erasure<'_> {
                     (totals.conversations + after.conversations).saturating_sub(before.conversations);
                 totals.users = (totals.users + after.users).saturating_sub(before.users);
                 totals.events = (totals.events + after.events).saturating_sub(before.events);
+                totals.files = (totals.files + after.files).saturating_sub(before.files);
                 totals.bytes = (totals.bytes + after.bytes).saturating_sub(before.bytes);
                 // The shard's rows are no longer those of a position in the cluster.
                 manifest.cursors.retain(|cursor| cursor.shard != shard);

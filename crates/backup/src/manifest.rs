@@ -39,6 +39,12 @@ pub struct Manifest {
     /// The shards that could not be read. Empty in a complete backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<u32>,
+    /// The place has copies of its files.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_files: bool,
+    /// The ids of the files that the cluster's store lacked, in ascending order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_files: Vec<String>,
     /// Whether it is encrypted. Set by the reader from what it found.
     #[serde(skip)]
     pub encrypted: bool,
@@ -159,6 +165,9 @@ pub struct Totals {
     pub events: u64,
     /// Bytes of rows, before they are compressed.
     pub bytes: u64,
+    /// Complete files.
+    #[serde(default)]
+    pub files: u64,
 }
 
 /// What a chunk has.
@@ -193,6 +202,13 @@ pub struct Piece {
     /// How many events, conversations or users it has; 0 in a backup of 0.2.0.
     #[serde(default)]
     pub(crate) count: u64,
+    /// How many rows of complete files it has.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) files: u64,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl Totals {
@@ -200,6 +216,7 @@ impl Totals {
         let mut totals = Self::default();
         for piece in pieces {
             totals.bytes += piece.bytes;
+            totals.files += piece.files;
             match piece.what {
                 What::Events => totals.events += piece.count,
                 What::Conversations => totals.conversations += piece.count,

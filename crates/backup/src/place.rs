@@ -19,6 +19,9 @@ use crate::{
 const OF_STORES: [&str; 3] = ["AWS_", "AZURE_", "GOOGLE_"];
 const BACKUPS: &str = "backups";
 const CHUNKS: &str = "chunks";
+pub(crate) const FILE_COPIES: &str = "file-copies";
+/// For one request about a file.
+const FILE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Manifests that are read at a time.
 const MANIFESTS_AT_ONCE: usize = 8;
 
@@ -55,7 +58,9 @@ pub struct Place {
     store: Arc<dyn ObjectStore>,
     prefix: Path,
     pub(crate) key: Option<Arc<Key>>,
-    is_dry_run: bool,
+    pub(crate) is_dry_run: bool,
+    /// The copies of files.
+    pub(crate) copies: stentor_files::Store,
 }
 
 impl Place {
@@ -79,7 +84,14 @@ impl Place {
             }
             _ => return Err(bad(&"backups lie in a folder, or at s3://, gs:// or az://")),
         };
-        Ok(Self { store, prefix, key: None, is_dry_run: false })
+        let copies = stentor_files::Store::open(at).map_err(|error| BackupError::Place(error.to_string()))?;
+        let copies = copies.within(FILE_COPIES).with_timeout(FILE_TIMEOUT);
+        Ok(Self { store, prefix, key: None, is_dry_run: false, copies })
+    }
+
+    /// False for a folder in which no backup has ever copied a file.
+    pub(crate) fn may_have_copies(&self) -> bool {
+        self.copies.local_folder().is_none_or(|folder| folder.exists())
     }
 
     /// The same place with the key that encrypts new backups and decrypts existing ones.

@@ -25,6 +25,8 @@ pub struct Pruned {
     pub damaged: Vec<String>,
     /// The number of chunks that were removed.
     pub chunks: usize,
+    /// The number of copies of files that were removed.
+    pub files: u64,
 }
 
 /// Removes a cluster's older backups so that `keep` are left with the `newest` one, which is given by its id and its
@@ -73,6 +75,13 @@ pub async fn prune(
             place.delete(&at).await?;
             pruned.chunks += 1;
         }
+    }
+    if pruned.damaged.is_empty() {
+        pruned.files = match Box::pin(crate::files::prune(place, UNDER_WAY)).await {
+            // A damaged chunk may be the one that names a copy.
+            Err(BackupError::Damaged { .. }) => 0,
+            removed => removed?,
+        };
     }
     Ok(pruned)
 }

@@ -63,16 +63,17 @@ impl Store<'_> {
         let (bytes, key) = (rows.bytes.len() as u64, self.place.key.clone());
         let named = blocking(move || {
             let summary = summary(&rows.bytes).map_err(std::io::Error::other)?;
-            Ok((chunk::name(key.as_deref(), &rows.bytes), summary, rows))
+            let files = crate::files::count(&rows.bytes).map_err(std::io::Error::other)?;
+            Ok((chunk::name(key.as_deref(), &rows.bytes), summary, files, rows))
         });
-        let (name, (first, count), rows) = named.await?;
+        let (name, (first, count), files, rows) = named.await?;
         if !self.known.contains(&name) {
             let (key, named) = (self.place.key.clone(), name.clone());
             let sealed = blocking(move || chunk::seal(key.as_deref(), &named, &rows)).await?;
             self.stored_bytes.fetch_add(sealed.len() as u64, Relaxed);
             self.place.put(&self.place.chunk(&name), sealed).await?;
         }
-        Ok(Piece { what, shard, chunk: name, bytes, run, first, count })
+        Ok(Piece { what, shard, chunk: name, bytes, run, first, count, files })
     }
 
     /// The rows of a chunk.

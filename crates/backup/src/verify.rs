@@ -17,7 +17,9 @@ const AT_ONCE: usize = 8;
 pub struct Verified {
     /// Chunks that were read.
     pub chunks: u64,
-    /// Bytes of their rows.
+    /// Files that were read.
+    pub files: u64,
+    /// Bytes of the rows and the files.
     pub bytes: u64,
     /// What is wrong.
     pub findings: Vec<Finding>,
@@ -46,6 +48,10 @@ pub async fn verify(place: &Place, manifest: &Manifest) -> Result<Verified, Back
             Err(BackupError::Damaged { object, what }) => verified.findings.push(Finding { object, what }),
             Err(error) => return Err(error),
         }
+    }
+    // The keys of files are in the chunks.
+    if manifest.has_files && verified.findings.is_empty() {
+        Box::pin(crate::files::verify(place, manifest, &mut verified)).await?;
     }
     verified.findings.sort_by(|a, b| a.object.cmp(&b.object));
     verified.findings.dedup();

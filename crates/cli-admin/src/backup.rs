@@ -4,6 +4,7 @@ pub(crate) mod args;
 pub(super) mod cluster;
 mod create;
 mod erase;
+mod files;
 mod restore;
 mod state;
 
@@ -27,6 +28,7 @@ pub(super) async fn run(verb: BackupVerb, drill: RunDrill, output: Output) -> Re
         BackupVerb::Drill { place, backup } => {
             let place = open(&place.url, &place.key)?;
             let manifest = choose(&place, backup.as_deref(), output).await?;
+            files::drill(&place, &manifest, output).await?;
             drill(Drill { place, manifest }, output).await
         }
         BackupVerb::Erase { place, app, conversation, user, dry_run } => {
@@ -79,7 +81,8 @@ fn about(manifest: &Manifest) -> serde_json::Value {
         "backup": manifest.id, "cluster_id": manifest.cluster_id, "begun_ms": manifest.begun_ms,
         "done_ms": manifest.done_ms, "conversations": totals.conversations, "users": totals.users,
         "events": totals.events, "bytes": totals.bytes, "apps": apps(manifest), "encrypted": manifest.encrypted,
-        "partial": manifest.is_partial(), "missing_shards": manifest.missing,
+        "partial": manifest.is_partial(), "missing_shards": manifest.missing, "files": totals.files,
+        "has_files": manifest.has_files, "missing_files": manifest.missing_files.len(),
     })
 }
 
@@ -87,7 +90,12 @@ fn sentence(manifest: &Manifest) -> String {
     let totals = &manifest.totals;
     let counts = format!("{} conversations, {} events, {} users", totals.conversations, totals.events, totals.users);
     let lacks = if manifest.is_partial() { format!(" ({})", partial(&manifest.missing)) } else { String::new() };
-    format!("{}: {counts}, {}{lacks}", manifest.id, size(totals.bytes))
+    let files = match (totals.files, manifest.has_files) {
+        (0, _) => String::new(),
+        (files, true) => format!(", {files} files"),
+        (files, false) => format!(", {files} files without their bytes"),
+    };
+    format!("{}: {counts}{files}, {}{lacks}", manifest.id, size(totals.bytes))
 }
 
 async fn list(args: &PlaceArgs, output: Output) -> Result<(), Failure> {
@@ -113,6 +121,7 @@ async fn list(args: &PlaceArgs, output: Output) -> Result<(), Failure> {
 async fn verify(args: &PlaceArgs, backup: Option<&str>, output: Output) -> Result<(), Failure> {
     let place = open(&args.url, &args.key)?;
     let manifest = choose(&place, backup, output).await?;
+    files::warn_of_gaps(&manifest, output);
     let verified = stentor_backup::verify(&place, &manifest).await.map_err(failed)?;
     let (ok, findings) = (verified.findings.is_empty(), &verified.findings);
     if output.json() {
@@ -121,11 +130,13 @@ async fn verify(args: &PlaceArgs, backup: Option<&str>, output: Output) -> Resul
         let (chunks, bytes) = (verified.chunks, verified.bytes);
         output.value(&json!({
             "ok": ok, "backup": manifest.id, "chunks": chunks, "bytes": bytes, "problems": problems,
+            "files": verified.files,
             "apps": apps(&manifest), "partial": manifest.is_partial(),
         }))?;
     } else {
         findings.iter().try_for_each(|finding| output.text(&format!("{}: {}", finding.object, finding.what)))?;
-        output.verdict(ok, &format!("{}: {} chunks, {}", manifest.id, verified.chunks, size(verified.bytes)))?;
+        let files = if verified.files > 0 { format!(", {} files", verified.files) } else { String::new() };
+        output.verdict(ok, &format!("{}: {} chunks{files}, {}", manifest.id, verified.chunks, size(verified.bytes)))?;
     }
     if ok { Ok(()) } else { Err(Failure::failed(format_args!("{} objects are damaged", findings.len()))) }
 }
@@ -144,7 +155,7 @@ impl Drill {
     pub fn restore<'a>(&'a self, file: &'a ClusterFile, output: Output) -> VerbFuture<'a> {
         Box::pin(async move {
             let cluster = Cluster::connect(&context::admin_of(file, output)?).await?;
-            Box::pin(restore::all(&self.place, &self.manifest, &cluster, restore::Mode::default(), output)).await
+            Box::pin(restore::all(&self.place, &self.manifest, &cluster, restore::Mode::default(), None, output)).await
         })
     }
 }

@@ -7,6 +7,7 @@ mod args;
 mod backup;
 mod erase;
 mod explain;
+mod file_store;
 mod hold;
 pub mod kubernetes;
 mod pages;

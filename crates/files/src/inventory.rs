@@ -134,12 +134,20 @@ impl Store {
     /// # Errors
     /// [`StoreError::Damaged`] if the file is removed meanwhile, [`StoreError::Unavailable`].
     pub async fn copy_to(&self, target: &Self, file: &FileName) -> Result<Copied, StoreError> {
+        self.copy_as(file, target, file).await
+    }
+
+    /// Like [`Self::copy_to`], with another name in `target`. The key stays the same.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn copy_as(&self, file: &FileName, target: &Self, to: &FileName) -> Result<Copied, StoreError> {
         let by_name = |objects: Vec<ObjectMeta>| -> BTreeMap<String, ObjectMeta> {
             objects.into_iter().map(|it| (it.location.filename().unwrap_or_default().to_owned(), it)).collect()
         };
-        let (wanted, present) = (by_name(self.objects(file).await?), by_name(target.objects(file).await?));
+        let (wanted, present) = (by_name(self.objects(file).await?), by_name(target.objects(to).await?));
         if !wanted.is_empty() && !present.contains_key(OWNER) {
-            target.create(file).await?;
+            target.create(to).await?;
         }
         let is_current = |name: &str, source: &ObjectMeta| {
             // Only a thumbnail is ever replaced.
@@ -153,7 +161,7 @@ impl Store {
         let copies = stream::iter(missing).map(|name| async move {
             let bytes = self.get(&self.path(file, &name)).await?;
             let length = bytes.len() as u64;
-            target.put(&target.path(file, &name), bytes.into(), PutMode::Overwrite).await.map(|()| length)
+            target.put(&target.path(to, &name), bytes.into(), PutMode::Overwrite).await.map(|()| length)
         });
         let lengths: Vec<u64> = copies.buffer_unordered(COPIES_AT_ONCE).try_collect().await?;
         Ok(Copied { objects: lengths.len() as u64, bytes: lengths.iter().sum() })

@@ -14,6 +14,7 @@
 
 mod chain;
 mod crypto;
+mod identity;
 mod inventory;
 mod location;
 mod name;

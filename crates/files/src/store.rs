@@ -71,6 +71,11 @@ impl Store {
         self
     }
 
+    /// The store's folder, if it is one.
+    pub fn local_folder(&self) -> Option<&FsPath> {
+        self.at.folder.as_deref()
+    }
+
     /// Creates the store's folder if it is one. No other call does, so that a folder that has vanished counts as away.
     ///
     /// # Errors

@@ -1,4 +1,5 @@
-//! Work that runs beside the log, inside gateways: the inspection of uploaded files. Brokers decode no pictures and call no
+//! Work that runs beside the log, inside gateways: the inspection of uploaded files, and the removal of deleted ones.
+//! Brokers decode no pictures and call no
 //! scanner.
 
 #![forbid(unsafe_code)]
@@ -8,6 +9,7 @@ mod inspect;
 mod media_type;
 mod picture;
 mod scanner;
+pub mod sweep;
 #[cfg(test)]
 mod tests;
 

@@ -37,6 +37,12 @@ impl Core {
         self.view.load().safeguards
     }
 
+    /// The name under which the cluster owns its file store. `None` below apply level 5 and during a restore.
+    pub(crate) fn instance(&self) -> Option<String> {
+        let view = self.view.load();
+        (view.instance != 0).then(|| format!("{}/{}", view.cluster_id, view.instance))
+    }
+
     /// Ready once there is a placement.
     pub(crate) async fn placement_known(&self) {
         // The sender lives as long as `self`.
@@ -118,8 +124,8 @@ impl Core {
         let level = upgrade::level(view.level);
         self.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));
         let (cluster_id, position) = (view.cluster_id, view.position.max(before.position));
-        let safeguards = view.safeguards.unwrap_or_default();
-        let next = Arc::new(View { cluster_id, position, shards, places, slots, brokers, apis, level, safeguards });
+        let (safeguards, instance) = (view.safeguards.unwrap_or_default(), view.instance);
+        let next = Arc::new(View { cluster_id, position, shards, places, slots, brokers, apis, level, safeguards, instance });
         self.view.store(next.clone());
         self.gossip.hear_keys(&view.gossip_keys);
         self.take_keys(view.apps, view.revoked);

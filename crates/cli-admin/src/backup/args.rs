@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use stentor_cli_core::args::ContextArgs;
 
+use crate::file_store::StoreArgs;
+
 /// The key of encrypted backups.
 #[derive(Debug, Args)]
 pub(crate) struct KeyArgs {
@@ -22,6 +24,8 @@ pub struct CreateArgs {
     pub(crate) url: String,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
+    #[command(flatten)]
+    pub(crate) store: StoreArgs,
     /// Remove this cluster's older backups, so that N are left
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) keep: Option<u32>,
@@ -125,6 +129,11 @@ pub struct RestoreArgs {
     pub(crate) conversation_app: Option<String>,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
+    #[command(flatten)]
+    pub(crate) store: StoreArgs,
+    /// Only put the bytes of the backup's files into the file store
+    #[arg(long, conflicts_with_all = ["conversation", "merge", "without_files", "dry_run"])]
+    pub(crate) files_only: bool,
     /// Restore into a cluster that already has conversations of the backup: add what it lacks, even if that was removed since
     #[arg(long, conflicts_with = "conversation")]
     pub(crate) merge: bool,

@@ -4,20 +4,20 @@ use serde_json::json;
 use stentor_backup::{About, Options, Place, Pruned};
 use stentor_cli_core::{context, failure::Failure, output::Output, unix_time};
 
-use super::{about, announce, args::CreateArgs, cluster::Cluster, failed, open, partial, sentence, size};
+use super::{about, announce, args::CreateArgs, cluster::Cluster, failed, files, open, partial, sentence, size};
 
 pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure> {
     let place = open(&args.url, &args.key)?.dry_run(args.dry_run);
     let cluster = Cluster::connect(&context::admin(&args.context)?).await?;
     // Before the settings are read: a backup has everything that was acknowledged by this time.
     let now_ms = unix_time().as_millis() as u64;
-    let known = cluster.about(output).await?;
+    let known = About { file_store: args.store.open(&args.context)?, ..cluster.about(output).await? };
     if args.dry_run {
         return preview(&place, &known, args, output).await;
     }
     let has_lineage = known.lineage.is_some();
     let line = output.spinner();
-    line.set_message("reading conversations and users");
+    line.set_message("reading conversations, users and files");
     let options = Options { full: args.full, partial: args.partial };
     let created = Box::pin(stentor_backup::create(&place, &cluster, known, (options, now_ms))).await;
     line.finish_and_clear();
@@ -32,6 +32,7 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
             );
         }
     }
+    files::report_backup(&created, args.store.without_files, output)?;
     let mut pruned = Pruned::default();
     if let (Some(keep), Some(lineage)) = (args.keep, manifest.lineage) {
         let current = cluster.state(&crate::ask(cluster.api()).await?).await?.lineage;
@@ -48,6 +49,7 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
     output.news(&format!("read {} from the brokers", size(created.read_bytes)));
     let mut value = about(manifest);
     value["stored_bytes"] = created.stored_bytes.into();
+    value["file_bytes"] = created.files.iter().flatten().map(|copied| copied.bytes).sum::<u64>().into();
     value["read_bytes"] = created.read_bytes.into();
     value["removed"] = pruned.removed.into();
     output.result(&value, &format!("{}; {} were stored for it", sentence(manifest), size(created.stored_bytes)))

@@ -53,7 +53,7 @@ pub(super) async fn subject(
     let (backups, rows) = (erased.backups, erased.rows);
     let value = json!({
         "backups": backups, "rows": rows, "events": erased.events, "held": erased.held, "direct": erased.direct,
-        "revoking_backups": erased.revoking, "app": app, "dry_run": dry_run,
+        "revoking_backups": erased.revoking, "app": app, "dry_run": dry_run, "files": erased.files,
     });
     let text = match dry_run {
         true => format!("would remove {what} from {backups} backups of the app `{app}` ({rows} rows)"),

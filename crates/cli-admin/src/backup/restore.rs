@@ -5,18 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use stentor_backup::{
-    Additions, App, BackupError, Differences, Inventory, Lineage, Manifest, Part, Place, Restored, Strictness, Target,
+    Additions, App, BackupError, Differences, FilesCopied, Inventory, Lineage, Manifest, Part, Place, Restored, Strictness, Target,
     Wanted,
 };
 use stentor_cli_core::{context, failure::Failure, output::Output};
 use stentor_engine::key::Kind;
+use stentor_files::Store;
 
 use super::{
     apps,
     args::RestoreArgs,
     choose,
     cluster::Cluster,
-    failed, open, sentence,
+    failed, files, open, sentence,
     state::{State, has_settings},
 };
 use crate::ask;
@@ -28,6 +29,8 @@ pub(super) struct Mode {
     dry_run: bool,
     /// False for a drill's temporary cluster.
     needs_safeguards: bool,
+    /// Files are restored, or their absence is reported.
+    wants_files: bool,
 }
 
 /// Brings a backup back.
@@ -40,14 +43,18 @@ pub(crate) async fn restore(args: RestoreArgs, for_app: Option<&str>, output: Ou
         ));
     }
     let place = open(&args.url, &args.key)?;
+    let (store, wants_files) = (args.store.open(&args.context)?, !args.store.without_files);
     let (Some(conversation), Some(copy)) = (&args.conversation, &args.copy_to) else {
         let manifest = choose(&place, args.backup.as_deref(), output).await?;
         if args.backup.is_none() {
             check_choice(&place, &manifest, output).await?;
         }
+        if args.files_only {
+            return Box::pin(only_files(&place, &manifest, store.as_ref(), output)).await;
+        }
         let cluster = Cluster::connect(&context::admin(&args.context)?).await?;
-        let mode = Mode { merge: args.merge, dry_run: args.dry_run, needs_safeguards: true };
-        return Box::pin(all(&place, &manifest, &cluster, mode, output)).await;
+        let mode = Mode { merge: args.merge, dry_run: args.dry_run, needs_safeguards: true, wants_files };
+        return Box::pin(all(&place, &manifest, &cluster, mode, store.as_ref(), output)).await;
     };
     let manifest = place.manifest(args.backup.as_deref()).await.map_err(failed)?;
     let cluster = Cluster::connect(&context::admin(&args.context)?).await?;
@@ -55,15 +62,31 @@ pub(crate) async fn restore(args: RestoreArgs, for_app: Option<&str>, output: Ou
     let app = app.map_or_else(|| context::app(&args.context), Ok)?;
     output.news(&format!("app: {app}"));
     let wanted = Wanted { app, conversation: conversation.clone(), copy: copy.clone(), upto_seq: args.upto_seq };
+    let restored_files = match wants_files && !args.dry_run {
+        true => files::restore((&place, &manifest), store.as_ref(), Some(&wanted), output).await?,
+        false => None,
+    };
     let target = Filtered { cluster: &cluster, skips: |_: &Part| args.dry_run };
     let copied = Box::pin(stentor_backup::copy(&place, &manifest, &wanted, &target)).await.map_err(failed)?;
     let (events, participants, id) = (copied.events, copied.participants, &manifest.id);
     output.news(&format!("the copy is as of backup {id}: it includes messages and users that were removed since"));
-    let value = json!({
+    let mut value = json!({
         "conversation": copy, "events": events, "participants": participants, "app": wanted.app, "dry_run": args.dry_run,
     });
+    files::add_to(&mut value, restored_files.as_ref());
     let verb = if args.dry_run { "would create " } else { "" };
-    output.result(&value, &format!("{verb}{copy}: {events} events, {participants} participants"))
+    output.result(&value, &format!("{verb}{copy}: {events} events, {participants} participants"))?;
+    files::check(&manifest, restored_files.as_ref())
+}
+
+/// Fills a file store, which needs no cluster.
+async fn only_files(place: &Place, manifest: &Manifest, store: Option<&Store>, output: Output) -> Result<(), Failure> {
+    let store = store.ok_or_else(|| Failure::misuse("--files-only needs the file store: --files URL, or --dir D"))?;
+    let copied = files::restore((place, manifest), Some(store), None, output).await?;
+    let mut value = json!({ "backup": manifest.id });
+    files::add_to(&mut value, copied.as_ref());
+    output.result(&value, &format!("{}: {} files", manifest.id, copied.as_ref().map_or(0, |copied| copied.files)))?;
+    files::check(manifest, copied.as_ref())
 }
 
 /// The newest backup is no safe default where an empty cluster has replaced a lost one and was backed up too.
@@ -225,6 +248,7 @@ pub(super) async fn all(
     manifest: &Manifest,
     cluster: &Cluster,
     mode: Mode,
+    store: Option<&Store>,
     output: Output,
 ) -> Result<(), Failure> {
     let mut plan = Box::pin(Plan::new(place, manifest, cluster)).await?;
@@ -251,6 +275,7 @@ pub(super) async fn all(
     if plan.has_gone_on && !words.is_empty() {
         output.notice(&format!("adding {words}"));
     }
+    let copied = if mode.wants_files { files::restore((place, manifest), store, None, output).await? } else { None };
     let lacked_keys = plan.state.lacks(manifest).iter().any(|app| !app.keys.is_empty());
     let own_rules = plan.take_own_rules(cluster);
     let line = output.spinner();
@@ -272,7 +297,8 @@ pub(super) async fn all(
             settings_words(&app)
         ));
     }
-    report(manifest, &restored, &compared, output)
+    report(manifest, (&restored, copied.as_ref()), &compared, output)?;
+    files::check(manifest, copied.as_ref())
 }
 
 /// Names the backup's signing keys that the cluster still lacks.
@@ -345,7 +371,7 @@ async fn write(
     Ok((restored, compared))
 }
 
-fn report(manifest: &Manifest, restored: &Restored, compared: &Differences, output: Output) -> Result<(), Failure> {
+fn report(manifest: &Manifest, (restored, copied): (&Restored, Option<&FilesCopied>), compared: &Differences, output: Output) -> Result<(), Failure> {
     let Restored { conversations, users, events, kept } = restored;
     let Differences { different, different_users, skipped, .. } = compared;
     let ok = different.is_empty() && different_users.is_empty();
@@ -353,12 +379,14 @@ fn report(manifest: &Manifest, restored: &Restored, compared: &Differences, outp
         let names = |kinds: &Vec<Kind>| kinds.iter().map(|kind| format!("{kind:?}")).collect::<Value>();
         let kinds: BTreeMap<_, _> =
             different.iter().chain(different_users).map(|(name, kinds)| (name, names(kinds))).collect();
-        output.value(&json!({
+        let mut value = json!({
             "ok": ok, "backup": manifest.id, "conversations": conversations, "users": users, "events": events,
             "kept": kept, "different": different.keys().collect::<Vec<_>>(),
             "different_users": different_users.keys().collect::<Vec<_>>(), "different_kinds": kinds,
             "not_compared": skipped, "apps": apps(manifest), "partial": manifest.is_partial(),
-        }))?;
+        });
+        files::add_to(&mut value, copied);
+        output.value(&value)?;
     } else {
         output.text(&format!("{}: {conversations} conversations, {events} events, {users} users", manifest.id))?;
         if !kept.is_empty() {

@@ -221,6 +221,7 @@ impl Cluster {
             apps: state.apps.iter().map(backed_up).collect(),
             safeguards: state.safeguards,
             shards: data_shards(&status).map(shard).collect(),
+            file_store: None,
             leaderless: status.shards.iter().filter(|shard| !shard.quorum).map(|shard| shard.shard).collect(),
         })
     }

@@ -33,8 +33,12 @@ impl Operation for RaiseLevel {
         let cluster = state::read::<ClusterRow>(txn.rows, &cluster_key())?.ok_or(Reason::Unavailable)?;
         if cluster.level < self.level {
             let is_new = self.is_new_cluster && txn.ctx.level > LEVEL_4;
+            let instance = if txn.ctx.level > LEVEL_4 { txn.ctx.stamp.0 } else { 0 };
             let cluster = state::change::<ClusterRow>(txn.rows, &cluster_key())?;
             cluster.level = self.level;
+            if cluster.instance == 0 {
+                cluster.instance = instance;
+            }
             if is_new {
                 cluster.founded_level = self.level;
             }

@@ -1,0 +1,35 @@
+//! The option that names the gateways' file store, for the commands that read or write it directly.
+
+use std::time::Duration;
+
+use clap::Args;
+use stentor_cli_core::{args::ContextArgs, cluster_file::ClusterFile, failure::Failure};
+use stentor_files::Store;
+use stentor_transport::tls;
+
+/// For one request. The command may run far from the store.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Where the cluster's files are.
+#[derive(Debug, Default, Args)]
+pub struct StoreArgs {
+    /// The gateways' file store, a folder or a URL such as s3://BUCKET/PREFIX; default: that of --dir
+    #[arg(long, value_name = "URL", env = "STENTOR_FILES")]
+    pub(crate) files: Option<String>,
+    /// Leave the bytes of files out
+    #[arg(long)]
+    pub(crate) without_files: bool,
+}
+
+impl StoreArgs {
+    /// The store, if it is known and wanted.
+    pub(crate) fn open(&self, context: &ContextArgs) -> Result<Option<Store>, Failure> {
+        let of_folder = || {
+            let dir = context.dir.as_ref().filter(|_| context.server.is_none())?;
+            ClusterFile::read(dir).ok()??.files
+        };
+        let Some(at) = self.files.clone().or_else(of_folder).filter(|_| !self.without_files) else { return Ok(None) };
+        tls::install_provider();
+        Ok(Some(Store::open(&at).map_err(Failure::misuse)?.with_timeout(TIMEOUT)))
+    }
+}
