@@ -185,6 +185,7 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     tasks.spawn(core.clone().tick());
     tasks.spawn(stentor_api::tell_receipts(core.clone()));
     tasks.spawn(health::run(core.clone()));
+    tasks.spawn(files::sweep::run(core.clone()));
     let accepting = tasks.spawn(accept(core.clone(), listener.clone(), Arc::new((origins, admission)))).id();
     tasks.spawn(announce(core.clone(), probes.clone(), health));
     let serving = serve_probes(http, probes.clone(), pending());

@@ -93,6 +93,18 @@ metrics! {
     file_store_errors: Counter;
     /// Reads of stored files that were missing or damaged
     damaged_file_reads: Counter;
+    /// Files in the store at the last sweep; 0 at gateways that do not sweep
+    stored_files: Level;
+    /// The bytes of those files
+    stored_file_bytes: Level;
+    /// Those of the files that are deleted and wait for their removal
+    unused_files: Level;
+    /// Files that the sweeper has removed
+    removed_files: Counter;
+    /// The bytes of the files that the sweeper has removed
+    removed_file_bytes: Counter;
+    /// 1 if the last sweep of the file store failed or skipped files
+    file_sweep_failing: Level;
 }
 
 /// Frames that devices sent, by kind.

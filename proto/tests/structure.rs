@@ -34,7 +34,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("client", &["engine", "transport", "proto"]),
     ("cli-core", &["client", "engine", "transport", "proto"]),
     ("cli-user", &["cli-core", "client", "engine", "transport", "telemetry", "proto"]),
-    ("cli-admin", &["cli-core", "demo", "client", "backup", "files", "worker", "raft-store", "engine", "transport", "proto"]),
+    (
+        "cli-admin",
+        &["cli-core", "demo", "client", "backup", "files", "worker", "raft-store", "engine", "transport", "proto"],
+    ),
     ("tui", &["cli-core", "client", "engine", "proto"]),
     ("demo", &["cli-core", "client", "api", "engine", "transport", "proto"]),
     (

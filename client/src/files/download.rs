@@ -33,6 +33,21 @@ impl Transfers {
         Receiving { attempts: self.attempts(), path, start, next: start, end, target, progress }.run().await
     }
 
+    /// Writes what [`File::url`](super::File::url) or [`File::thumbnail_url`](super::File::thumbnail_url) names to `target`,
+    /// and returns the number of bytes. It needs no token.
+    pub async fn download_url(
+        &self,
+        url: &str,
+        target: impl AsyncWrite + Unpin,
+        progress: impl FnMut(Progress),
+    ) -> Result<u64, TransferError> {
+        if !url.starts_with("files/") {
+            return Err(TransferError::Config("this is not the address of a file".into()));
+        }
+        let path = format!("/{url}");
+        Receiving { attempts: self.attempts(), path, start: 0, next: 0, end: None, target, progress }.run().await
+    }
+
     /// Writes a file's thumbnail to `target`, and returns the number of bytes.
     pub async fn download_thumbnail(
         &self,

@@ -174,7 +174,9 @@ impl Attempts<'_> {
             Some(link) => link,
             None => self.connect().await?,
         };
-        headers.push(("authorization", format!("Bearer {token}")));
+        if !token.is_empty() && !line.1.contains("?grant=") {
+            headers.push(("authorization", format!("Bearer {token}")));
+        }
         let request = within(STALL_TIMEOUT, connection.request(line, &headers, has_body)).await?;
         self.link = Some((connection, token));
         Ok(request)

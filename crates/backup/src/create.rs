@@ -168,7 +168,8 @@ pub async fn create<S: Leaders>(
         None => None,
     };
     if let Some(Ok(copied)) = &files {
-        (manifest.has_files, manifest.missing_files) = (true, copied.missing.iter().map(|(id, _)| id.clone()).collect());
+        (manifest.has_files, manifest.missing_files) =
+            (true, copied.missing.iter().map(|(id, _)| id.clone()).collect());
     }
     let taken = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     manifest.done_ms = u64::try_from(taken.as_millis()).unwrap_or_default().max(now_ms);

@@ -137,7 +137,8 @@ pub(crate) async fn back_up(place: &Place, manifest: &Manifest, store: &Store) -
     let (originals, copies) = (&inventory(store).await?, &inventory(&place.copies).await?);
     let copied = listed(place, manifest.pieces.iter().collect()).map_ok(|entry| async move {
         let is_current = copies.get(&entry.copy).is_some_and(|copy| {
-            copy.length == entry.size && originals.get(&entry.name).is_none_or(|it| it.stored_bytes == copy.stored_bytes)
+            copy.length == entry.size
+                && originals.get(&entry.name).is_none_or(|it| it.content_bytes() == copy.content_bytes())
         });
         let written = match is_current {
             true => Some(0),
@@ -247,7 +248,8 @@ pub(crate) async fn prune(place: &Place, min_age: Duration) -> Result<u64, Backu
         return Ok(0);
     }
     let mut unused = inventory(&place.copies).await?;
-    unused.retain(|name, file| name.app().as_str() == COPY_APP && file.modified.elapsed().unwrap_or_default() >= min_age);
+    unused
+        .retain(|name, file| name.app().as_str() == COPY_APP && file.modified.elapsed().unwrap_or_default() >= min_age);
     let mut seen = HashSet::new();
     for (_, at) in place.manifests().await?.iter().rev() {
         if unused.is_empty() {

@@ -138,7 +138,13 @@ pub enum AdminVerb {
         dry_run: bool,
     },
     /// Print a held conversation as it was written, with what is deleted
-    Held(InArgs),
+    Held {
+        #[command(flatten)]
+        at: InArgs,
+        /// Download its files, the deleted ones included, into this folder
+        #[arg(long, value_name = "DIR")]
+        save_files: Option<PathBuf>,
+    },
     /// Give the cluster a new key for what its nodes gossip; the old one is refused a minute later
     RotateGossipKey(ContextArgs),
     /// Which rules the cluster follows, and whether it may follow newer ones
@@ -220,6 +226,9 @@ pub enum AdminVerb {
         /// Only this conversation; may be repeated
         #[arg(long = "conversation", value_name = "ID")]
         conversations: Vec<String>,
+        /// Leave the bytes of files out; by default they go into the folder FILE.files
+        #[arg(long)]
+        without_files: bool,
         /// Where they go; default: the standard output
         file: Option<PathBuf>,
     },

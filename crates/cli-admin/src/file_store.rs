@@ -12,7 +12,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Where the cluster's files are.
 #[derive(Debug, Default, Args)]
-pub struct StoreArgs {
+pub(crate) struct StoreArgs {
     /// The gateways' file store, a folder or a URL such as s3://BUCKET/PREFIX; default: that of --dir
     #[arg(long, value_name = "URL", env = "STENTOR_FILES")]
     pub(crate) files: Option<String>,
@@ -26,7 +26,8 @@ impl StoreArgs {
     pub(crate) fn open(&self, context: &ContextArgs) -> Result<Option<Store>, Failure> {
         let of_folder = || {
             let dir = context.dir.as_ref().filter(|_| context.server.is_none())?;
-            ClusterFile::read(dir).ok()??.files
+            let named = ClusterFile::read(dir).ok()??.file_store;
+            Some(named.unwrap_or_else(|| dir.join("files").to_string_lossy().into_owned()))
         };
         let Some(at) = self.files.clone().or_else(of_folder).filter(|_| !self.without_files) else { return Ok(None) };
         tls::install_provider();

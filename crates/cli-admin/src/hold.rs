@@ -1,5 +1,7 @@
 //! `stentor admin hold` and `held`: legal holds, which keep a conversation's deleted content readable for admins.
 
+use std::path::Path;
+
 use stentor_cli_core::{args::InArgs, event_line, failure::Failure, output::Output};
 use stentor_client::Event;
 use stentor_proto::{
@@ -9,7 +11,12 @@ use stentor_proto::{
     v1::{GetHoldRequest, HoldRequest, ShowRequest, item},
 };
 
-use super::{pages::Pages, scope::Scope};
+use super::{
+    downloads::{self, Downloads},
+    pages::Pages,
+    scope::Scope,
+    words::count,
+};
 
 /// Begins a hold, or ends it.
 pub(super) async fn hold(
@@ -62,6 +69,7 @@ pub(super) async fn status(
 /// Prints a conversation as it was written, with what a hold keeps.
 pub(super) async fn held(
     InArgs { context, conversation }: InArgs,
+    folder: Option<&Path>,
     for_app: Option<&str>,
     output: Output,
 ) -> Result<(), Failure> {
@@ -69,14 +77,31 @@ pub(super) async fn held(
     let scope = Scope::open(&context, for_app, output).await?;
     let (api, app) = (scope.reader().await?, scope.app.as_str());
     let crc = key_crc(app.as_bytes(), conversation.as_bytes());
+    let (mut gateways, mut missing) = (Downloads::new(&context, &scope.own), 0);
     let mut pages = Pages::held(&api, &conversation);
     while let Some(page) = pages.next().await? {
         for item in &page.items {
             if let Some(item::Item::Record(event)) = &item.item {
                 let event = Event::from(record::decode(event, crc).map_err(Failure::failed)?);
-                event_line::print_of_app(output, Some(app), &conversation, &event, &Default::default())?;
+                let files = downloads::describe(&api, &conversation, event.extras().files.clone(), true).await?;
+                let described = files.iter().cloned().collect();
+                event_line::print_of_app(output, Some(app), &conversation, &event, &described)?;
+                let Some(folder) = folder else { continue };
+                for id in &event.extras().files {
+                    let saved = match files.iter().find(|file| file.id == *id) {
+                        Some(file) => {
+                            let path = folder.join(downloads::relative_path(file));
+                            gateways.save((&file.url, Some(file.size)), path).await?
+                        }
+                        None => Err("it was removed".to_owned()),
+                    };
+                    if let Err(why) = saved {
+                        output.notice(&format!("warning: file {id} of message {}: {why}", event.seq));
+                        missing += 1;
+                    }
+                }
             }
         }
     }
-    Ok(())
+    if missing == 0 { Ok(()) } else { Err(Failure::failed(format_args!("could not save {}", count(missing, "file")))) }
 }

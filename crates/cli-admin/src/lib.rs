@@ -5,6 +5,7 @@ mod app_config;
 mod apps;
 mod args;
 mod backup;
+mod downloads;
 mod erase;
 mod explain;
 mod file_store;
@@ -97,11 +98,11 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::EraseUser { context, erased, dry_run } => {
             erase::user(&context, for_app, erased, dry_run, output).await
         }
-        AdminVerb::Held(at) => hold::held(at, for_app, output).await,
+        AdminVerb::Held { at, save_files } => Box::pin(hold::held(at, save_files.as_deref(), for_app, output)).await,
         AdminVerb::Backup(verb) => Box::pin(backup::run(verb, drill, output)).await,
         AdminVerb::Restore(args) => Box::pin(backup::restore(args, for_app, output)).await,
-        AdminVerb::Export { context, conversations, file } => {
-            Box::pin(transfer::export(context, for_app, conversations, file.as_deref(), output)).await
+        AdminVerb::Export { context, conversations, without_files, file } => {
+            Box::pin(transfer::export(context, for_app, conversations, (file.as_deref(), without_files), output)).await
         }
         AdminVerb::Import(args) => Box::pin(transfer::import(args, for_app, output)).await,
     }

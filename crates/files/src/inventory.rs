@@ -32,6 +32,13 @@ pub struct StoredFile {
     pub unused_since: Option<SystemTime>,
 }
 
+impl StoredFile {
+    /// The stored bytes without those of its name. A whole copy has the same number.
+    pub fn content_bytes(&self) -> u64 {
+        self.stored_bytes.saturating_sub(self.name.owner().len() as u64)
+    }
+}
+
 /// What [`Store::copy_to`] has written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Copied {

@@ -125,7 +125,8 @@ impl Core {
         self.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));
         let (cluster_id, position) = (view.cluster_id, view.position.max(before.position));
         let (safeguards, instance) = (view.safeguards.unwrap_or_default(), view.instance);
-        let next = Arc::new(View { cluster_id, position, shards, places, slots, brokers, apis, level, safeguards, instance });
+        let next =
+            Arc::new(View { cluster_id, position, shards, places, slots, brokers, apis, level, safeguards, instance });
         self.view.store(next.clone());
         self.gossip.hear_keys(&view.gossip_keys);
         self.take_keys(view.apps, view.revoked);

@@ -1,6 +1,6 @@
 //! The section `[files]` of the gateway's configuration.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use stentor_files::{Store, StoreError};
@@ -26,6 +26,11 @@ pub struct FilesConfig {
     pub buffer_bytes: usize,
     /// A picture with more pixels is a plain file.
     pub max_pixels: u64,
+    /// How long the bytes of a deleted file stay in the store, such as `7d`.
+    pub keep_deleted: String,
+    /// The cluster that this one replaces as the owner of the store.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub take_over_from: Option<String>,
     /// The service that must accept each file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scanner: Option<ScannerConfig>,
@@ -34,7 +39,15 @@ pub struct FilesConfig {
 impl Default for FilesConfig {
     fn default() -> Self {
         let WorkerConfig { max_pixels, scanner } = WorkerConfig::default();
-        Self { store: String::new(), max_bytes: 4 << 30, buffer_bytes: 40 * MIB, max_pixels, scanner }
+        Self {
+            store: String::new(),
+            max_bytes: 4 << 30,
+            buffer_bytes: 40 * MIB,
+            max_pixels,
+            keep_deleted: "7d".into(),
+            take_over_from: None,
+            scanner,
+        }
     }
 }
 
@@ -72,6 +85,11 @@ impl FilesConfig {
         Store::open(&self.store).map(Some)
     }
 
+    /// An invalid value, which the check of the configuration refuses, keeps everything.
+    pub(super) fn keep_deleted(&self) -> Duration {
+        humantime::parse_duration(&self.keep_deleted).unwrap_or(Duration::MAX)
+    }
+
     pub(super) fn worker(&self) -> WorkerConfig {
         WorkerConfig { max_pixels: self.max_pixels, scanner: self.scanner.clone() }
     }
@@ -84,6 +102,10 @@ impl FilesConfig {
             (
                 (MIN_BUFFER_BYTES..=MAX_BUFFER_BYTES).contains(&self.buffer_bytes),
                 format!("`buffer_bytes` must be {MIN_BUFFER_BYTES} to {MAX_BUFFER_BYTES}"),
+            ),
+            (
+                (Duration::from_secs(1)..Duration::MAX).contains(&self.keep_deleted()),
+                "`keep_deleted` must be a duration of at least 1s, such as 7d or 12h".to_owned(),
             ),
         ];
         checks.into_iter().filter(|(holds, _)| !holds).map(|(_, mistake)| mistake).collect()

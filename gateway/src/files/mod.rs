@@ -10,6 +10,7 @@ mod headers;
 mod metadata;
 mod receive;
 mod route;
+pub(crate) mod sweep;
 mod tus;
 
 use std::{fmt, sync::Arc, time::Duration};

@@ -23,7 +23,9 @@ fn name_missing(copied: &FilesCopied, cause: &str, output: Output) {
 pub(super) fn report_backup(created: &Created, is_deliberate: bool, output: Output) -> Result<(), Failure> {
     let (id, files) = (&created.manifest.id, count(created.manifest.totals.files, "file"));
     let lacks = |why: &dyn std::fmt::Display| {
-        Failure::failed(format_args!("backup {id} has the messages, but not their {files}, so nothing was pruned: {why}"))
+        Failure::failed(format_args!(
+            "backup {id} has the messages, but not their {files}, so nothing was pruned: {why}"
+        ))
     };
     match &created.files {
         None if created.manifest.totals.files == 0 || is_deliberate => {}
@@ -41,7 +43,8 @@ pub(super) fn report_backup(created: &Created, is_deliberate: bool, output: Outp
 /// Says which files a backup cannot bring back.
 pub(super) fn warn_of_gaps(manifest: &Manifest, output: Output) {
     if manifest.totals.files > 0 && !manifest.has_files {
-        output.notice(&format!("warning: the bytes of {} are not in this backup", count(manifest.totals.files, "file")));
+        output
+            .notice(&format!("warning: the bytes of {} are not in this backup", count(manifest.totals.files, "file")));
     } else if !manifest.missing_files.is_empty() {
         let files = count(manifest.missing_files.len() as u64, "file");
         output.notice(&format!("warning: the file store lacked {files} when this backup was made"));
@@ -80,7 +83,10 @@ pub(super) fn check(manifest: &Manifest, copied: Option<&FilesCopied>) -> Result
     let missing = copied.iter().flat_map(|copied| &copied.missing);
     match missing.filter(|(id, _)| manifest.has_files && manifest.missing_files.binary_search(id).is_err()).count() {
         0 => Ok(()),
-        lost => Err(Failure::failed(format_args!("all else is restored, but the backup has lost {}", count(lost as u64, "file")))),
+        lost => Err(Failure::failed(format_args!(
+            "all else is restored, but the backup has lost {}",
+            count(lost as u64, "file")
+        ))),
     }
 }
 

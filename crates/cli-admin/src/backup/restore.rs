@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use stentor_backup::{
-    Additions, App, BackupError, Differences, FilesCopied, Inventory, Lineage, Manifest, Part, Place, Restored, Strictness, Target,
-    Wanted,
+    Additions, App, BackupError, Differences, FilesCopied, Inventory, Lineage, Manifest, Part, Place, Restored,
+    Strictness, Target, Wanted,
 };
 use stentor_cli_core::{context, failure::Failure, output::Output};
 use stentor_engine::key::Kind;
@@ -371,7 +371,12 @@ async fn write(
     Ok((restored, compared))
 }
 
-fn report(manifest: &Manifest, (restored, copied): (&Restored, Option<&FilesCopied>), compared: &Differences, output: Output) -> Result<(), Failure> {
+fn report(
+    manifest: &Manifest,
+    (restored, copied): (&Restored, Option<&FilesCopied>),
+    compared: &Differences,
+    output: Output,
+) -> Result<(), Failure> {
     let Restored { conversations, users, events, kept } = restored;
     let Differences { different, different_users, skipped, .. } = compared;
     let ok = different.is_empty() && different_users.is_empty();

@@ -34,6 +34,8 @@ enum Location {
 pub(super) struct Archive {
     zip: Option<ZipArchive<FileReader>>,
     files: BTreeMap<String, Location>,
+    /// All other files, which messages may name.
+    media: BTreeMap<String, Location>,
     name_bytes: usize,
     /// Files of other types, such as pictures.
     pub(super) other_files: u64,
@@ -72,6 +74,10 @@ impl Archive {
                  it, unpack it and import the folder"
             )));
         }
+        let size = |location: &Location| if let Location::Entry { bytes, .. } = location { *bytes } else { 0 };
+        if archive.media.values().map(size).fold(0, u64::saturating_add) > limit {
+            archive.media.clear();
+        }
         Ok(Self { zip: Some(zip), ..archive })
     }
 
@@ -103,6 +109,10 @@ impl Archive {
         let extension = name.rsplit('.').next().unwrap_or_default();
         if !["json", "jsonl", "txt", "log"].iter().any(|known| extension.eq_ignore_ascii_case(known)) {
             self.other_files += 1;
+            if self.name_bytes < MAX_NAME_BYTES / 2 {
+                self.name_bytes += name.len() + size_of::<(String, Location)>();
+                self.media.insert(name.nfc().collect(), location);
+            }
             return Ok(false);
         }
         self.name_bytes += name.len() + size_of::<(String, Location)>();
@@ -123,7 +133,13 @@ impl Archive {
     }
 
     pub(super) fn open(&self, name: &str) -> io::Result<Arc<Source>> {
-        let file = match (self.files.get(name), &self.zip) {
+        Source::of(name.to_owned(), self.open_file(name)?)
+    }
+
+    /// The bytes of a file of any type.
+    pub(super) fn open_file(&self, name: &str) -> io::Result<File> {
+        let name: String = name.nfc().collect();
+        let file = match (self.files.get(&name).or_else(|| self.media.get(&name)), &self.zip) {
             (Some(Location::Path(path)), _) => File::open(path)?,
             (Some(Location::Entry { is_encrypted: true, .. }), _) => {
                 return Err(invalid("it is encrypted; unpack the archive and import the folder"));
@@ -140,6 +156,6 @@ impl Archive {
             }
             _ => return Err(io::ErrorKind::NotFound.into()),
         };
-        Source::of(name.to_owned(), file)
+        Ok(file)
     }
 }

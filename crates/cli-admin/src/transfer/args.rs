@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use stentor_cli_core::args::ContextArgs;
 
+use crate::file_store::StoreArgs;
+
 /// Options of `import`.
 #[derive(Debug, Default, Args)]
 pub struct ImportArgs {
@@ -24,7 +26,9 @@ pub struct ImportArgs {
     /// Put this before the ids of another product's groups and channels
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     pub(super) id_prefix: String,
-    /// Import an export although lines of it are missing
+    #[command(flatten)]
+    pub(super) store: StoreArgs,
+    /// Import an export although lines or files of it are missing
     #[arg(long)]
     pub(super) allow_incomplete: bool,
 }

@@ -1,7 +1,10 @@
 //! Validates the lines of one conversation in order. A line that the cluster would refuse, or a gap in the events,
 //! rejects the whole conversation.
 
-use std::collections::HashSet;
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 use stentor_engine::{
     apply::LEVEL,
@@ -31,6 +34,7 @@ use super::{
     activity::Activity,
     event_line::EventLine,
     line::{About, Given, Hidden, Member, conversation_kind, role},
+    media::{Media, Planned},
     related::Totals,
 };
 
@@ -69,6 +73,12 @@ pub(super) struct Conversation {
     /// Who takes part still.
     pub(super) present: Vec<UserId>,
     pub(super) events: u64,
+    /// Where its files are.
+    pub(super) media: Option<Arc<Media>>,
+    /// The files of the messages that have or had some, by seq.
+    pub(super) files: BTreeMap<u64, Vec<Planned>>,
+    /// The number of files that are left out.
+    pub(super) lacking_files: u64,
     app: AppId,
     key_crc: u32,
     known: HashSet<UserId>,
@@ -99,6 +109,9 @@ impl Conversation {
             activity: Activity::default(),
             present: Vec::new(),
             events: 0,
+            media: None,
+            files: BTreeMap::new(),
+            lacking_files: 0,
             known: HashSet::new(),
             named: Named::default(),
             furthest: (0, 0),
@@ -143,8 +156,10 @@ impl Conversation {
         }
         (self.head.next_seq, self.is_lost) = (line.seq + 1, false);
         let totals = line.totals();
+        self.plan_files(&mut line)?;
         let Event { mut header, body } = line.event()?;
         self.complete(&mut header)?;
+        self.drop_files(&header, &body);
         let counts = self.leaving.counts(&header, Seq(self.head.first_seq));
         if counts {
             change_details::recount(&mut self.details, &header, &body);
@@ -161,6 +176,39 @@ impl Conversation {
         self.head.event_bytes += record.len() as u64;
         self.events += 1;
         Ok(Taken::Event { header, body, record: record.into(), counts, totals })
+    }
+
+    fn plan_files(&mut self, line: &mut EventLine) -> Result<(), String> {
+        // An edit may have emptied the text of a message whose files are left out.
+        let has_lost_files = |seq| self.files.get(&seq).is_some_and(Vec::is_empty);
+        if line.edits.is_some_and(has_lost_files) && !line.deleted && line.body.as_deref() == Some("") {
+            line.body = Some("[file]".into());
+        }
+        if line.files.is_empty() {
+            return Ok(());
+        }
+        let is_message = matches!(line.kind.as_str(), "" | "message" | "action") && line.relation.is_empty();
+        if !is_message || line.edits.is_some() || line.deleted {
+            return Err("only a message that is not deleted has `files`".into());
+        }
+        let media = self.media.as_ref().ok_or("this input has no files")?;
+        let (planned, lacking) = media.plan((&self.app, self.name()), line)?;
+        self.lacking_files += lacking;
+        self.files.insert(line.seq, planned);
+        Ok(())
+    }
+
+    /// Forgets the files whose message this event deletes.
+    fn drop_files(&mut self, header: &EventHeader, body: &Bytes) {
+        match header.relation() {
+            Relation::Deleted => drop(self.files.remove(&header.about_seq)),
+            Relation::Cleared => self.files.clear(),
+            Relation::Erased => {
+                let erasure = stentor_proto::v1::Erasure::decode(body.clone()).unwrap_or_default();
+                erasure.contents.iter().for_each(|seq| drop(self.files.remove(seq)));
+            }
+            _ => {}
+        }
     }
 
     /// Adds what a line may leave out, and checks its numbers.
@@ -219,8 +267,11 @@ impl Conversation {
             stentor_proto::v1::Erasure::decode(body.clone()).map_err(|_| Reason::Malformed)?;
         }
         if is_access || is_erasure || matches!(header.kind(), EventKind::Message | EventKind::Action) {
-            let item =
-                command::checked_item(RunItem { kind, content_type, body, ..RunItem::default() }, MAX_BODY_BYTES);
+            let files = header.files.iter().map(|file| file.id.clone()).collect();
+            let item = command::checked_item(
+                RunItem { kind, content_type, body, files, ..RunItem::default() },
+                MAX_BODY_BYTES,
+            );
             return Reason::from_number(item.refused).map_or(Ok(item.body_crc), Err);
         }
         if matches!(header.relation(), Relation::Unspecified | Relation::Opened | Relation::Cleared) {
@@ -247,6 +298,9 @@ impl Conversation {
                 reaction: header.reaction.clone(),
                 choices: header.choices.clone(),
                 poll,
+                has_files: header.relation() == Relation::Edit
+                    && body.is_empty()
+                    && self.files.contains_key(&header.about_seq),
                 content_type,
                 body,
                 ..Relate::default()

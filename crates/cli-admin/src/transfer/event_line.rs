@@ -19,6 +19,7 @@ use stentor_proto::{
 };
 
 use super::{
+    file_entry::FileEntry,
     line::{by_name, conversation_kind, role},
     related::Totals,
 };
@@ -84,6 +85,8 @@ pub(super) struct EventLine {
     pub(super) entities: Vec<EntityLine>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) fields: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) files: Vec<FileEntry>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) silent: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -164,6 +167,7 @@ impl EventLine {
             from_seq: header.from_seq,
             entities: header.entities.iter().map(EntityLine::from).collect(),
             fields: header.fields.clone(),
+            files: header.files.iter().map(FileEntry::of).collect(),
             silent: header.silent,
             system: header.system,
             confidential: header.confidential,
@@ -216,7 +220,7 @@ impl EventLine {
             name => conversation_kind(name)?,
         };
         let header = EventHeader {
-            files: Vec::new(),
+            files: self.files.iter().map(FileEntry::attachment).collect::<Result<_, _>>()?,
             seq: self.seq,
             kind: kind.into(),
             sender: self.sender.into(),
@@ -344,6 +348,7 @@ mod tests {
             from_seq: 1,
             entities: vec![stentor_proto::v1::TextEntity { kind: 1, start: 1, length: 2, value: "bob".into() }],
             fields: [("order".to_owned(), "17".to_owned())].into(),
+            files: vec![stentor_proto::v1::Attachment { id: "a".repeat(32), kind: 1, width: 3, height: 2 }],
             silent: true,
             system: true,
             confidential: true,

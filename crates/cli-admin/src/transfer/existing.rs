@@ -39,7 +39,10 @@ pub(super) async fn differs(api: &Api, survey: &Survey) -> Result<Option<u64>, F
 
 /// Whether readers see no difference: what is left out and what is written out mean the same.
 fn is_same(conversation: &str, known: &Event, told: &Event) -> bool {
-    EventLine::of(conversation, known, None).event().as_ref() == Ok(told)
+    let mut line = EventLine::of(conversation, known, None);
+    // An import gives files new ids.
+    line.files.iter_mut().zip(&told.header.files).for_each(|(entry, told)| entry.id.clone_from(&told.id));
+    line.event().as_ref() == Ok(told)
 }
 
 #[cfg(test)]

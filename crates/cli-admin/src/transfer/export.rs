@@ -33,10 +33,11 @@ use tempfile::{NamedTempFile, TempPath};
 
 use super::{
     event_line::EventLine,
+    export_files::ExportedFiles,
     line::{About, End, Gap, Head, Hidden, MEMBERS, Member, Members, Span, VERSION},
     listing::{Listing, Next},
 };
-use crate::{ask, backup::cluster::Cluster, pages::Pages, scope::Scope};
+use crate::{ask, backup::cluster::Cluster, downloads::Downloads, pages::Pages, scope::Scope};
 
 /// How often a shard is tried: its leader may change.
 const ATTEMPTS: u32 = 5;
@@ -51,7 +52,7 @@ pub(crate) async fn run(
     args: ContextArgs,
     for_app: Option<&str>,
     conversations: Vec<String>,
-    file: Option<&Path>,
+    (file, without_files): (Option<&Path>, bool),
     output: Output,
 ) -> Result<(), Failure> {
     let (scope, wanted) = (Scope::open(&args, for_app, output).await?, BTreeSet::from_iter(conversations));
@@ -59,7 +60,10 @@ pub(crate) async fn run(
     let reader = if args.user.is_some() { scope.as_user(&args).await? } else { scope.reader().await? };
     let app = scope.app.to_string();
     let head = || Head { stentor_export: VERSION, app: app.clone(), user: args.user.clone(), ..Head::default() };
-    let mut export = Export { app: app.clone(), reader, out: Out::open(file)?, conversations: 0, events: 0 };
+    let out = Out::open(file)?;
+    let beside = out.whole.as_ref().map(|(_, path)| path.as_path()).filter(|_| !without_files);
+    let files = ExportedFiles::new(beside, Downloads::new(&args, &scope.own), output);
+    let mut export = Export { app: app.clone(), reader, out, files, conversations: 0, events: 0 };
     export.out.line(&Head { has_end: true, ..head() })?;
     if args.user.is_some() {
         export.of_user(wanted).await?;
@@ -68,18 +72,22 @@ pub(crate) async fn run(
             .of_app(&scope.cluster("export a whole app; --user exports what one user may read").await?, wanted)
             .await?;
     }
-    let Export { mut out, conversations, events, .. } = export;
+    let Export { mut out, mut files, conversations, events, .. } = export;
     out.line(&Head { end: Some(End { lines: out.lines - 1 }), ..head() })?;
+    files.close()?;
     out.close()?;
-    let told = format!("{conversations} conversations, {events} events");
-    match file {
-        Some(_) => output.result(&json!({ "app": app, "conversations": conversations, "events": events }), &told),
-        // The lines are the result.
-        None => {
-            output.news(&told);
-            Ok(())
-        }
+    let saved = if files.saved > 0 { format!(", {} files", files.saved) } else { String::new() };
+    let told = format!("{conversations} conversations, {events} events{saved}");
+    let mut value = json!({ "app": app, "conversations": conversations, "events": events });
+    if files.saved + files.missing > 0 {
+        (value["files"], value["missing_files"]) = (files.saved.into(), files.missing.into());
     }
+    match file {
+        Some(_) => output.result(&value, &told)?,
+        // The lines are the result.
+        None => output.news(&told),
+    }
+    files.verdict(without_files)
 }
 
 struct Export {
@@ -87,6 +95,7 @@ struct Export {
     /// Reads the events, in the app and for the user of the export.
     reader: Api,
     out: Out,
+    files: ExportedFiles,
     conversations: u64,
     events: u64,
 }
@@ -211,7 +220,7 @@ impl Export {
         self.conversations += 1;
         while let Some(page) = pages.next().await? {
             for item in page.items {
-                if !self.item(item, (id, key_crc), upto, &page.related)? {
+                if !self.item(item, (id, key_crc), upto, &page.related).await? {
                     return Ok(());
                 }
             }
@@ -220,7 +229,7 @@ impl Export {
     }
 
     /// Writes an item; whether the next one may be wanted.
-    fn item(
+    async fn item(
         &mut self,
         item: Item,
         (id, key_crc): (&str, u32),
@@ -243,7 +252,11 @@ impl Export {
                     return Ok(false);
                 }
                 let about = related.binary_search_by_key(&seq, |related| related.seq).ok().map(|at| &related[at]);
-                self.out.line(&EventLine::of(id, &event, about))?;
+                let mut line = EventLine::of(id, &event, about);
+                if !line.files.is_empty() {
+                    Box::pin(self.files.add(&self.reader, &mut line)).await?;
+                }
+                self.out.line(&line)?;
                 self.events += 1;
                 Ok(seq < upto)
             }

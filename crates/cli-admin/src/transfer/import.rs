@@ -4,12 +4,14 @@ use std::{collections::HashMap, io, sync::Arc};
 
 use stentor_backup::Part;
 use stentor_cli_core::{api::Api, failure::Failure, output::Output};
+use stentor_files::Store;
 use stentor_proto::{
     ids::AppId,
     method::{admin, conversations},
     reason::Reason,
     v1::{Refusal, RetentionRequest, ShowRequest},
 };
+use stentor_worker::{Worker, WorkerConfig};
 
 use super::{
     args::ImportArgs,
@@ -18,6 +20,7 @@ use super::{
     existing,
     input::{self, Input, Opened},
     line::{Given, Head, VERSION},
+    media::Rules,
     plausibility::Plausibility,
     read_cursors,
     report::Report,
@@ -39,8 +42,15 @@ const EXPECTED: &str = "a line with the `id`, `kind` and `participants` of a con
 pub(crate) async fn run(args: ImportArgs, for_app: Option<&str>, output: Output) -> Result<(), Failure> {
     let users = args.user_map.as_deref().map(UserMap::read).transpose()?.unwrap_or_default();
     let mut warnings = Warnings::default();
-    let inputs = input::find(&args.path, &mut warnings)?;
+    let mut inputs = input::find(&args.path, &mut warnings)?;
     let scope = Scope::open(&args.context, for_app, output).await?;
+    let store = args.store.open(&args.context)?;
+    let rules = file_rules(&args, store.as_ref()).await;
+    inputs.iter_mut().for_each(|input| input.rules = rules.clone());
+    if rules.salt.is_some() {
+        // A message then warns of its own file.
+        warnings.dismiss(Caveat::Attachment);
+    }
     let retention_ms = match scope.api.call::<admin::Retention>(RetentionRequest::default()).await {
         // The cluster is held at a level without retention.
         Err(Failure::Refused(refusal)) if refusal.reason == Reason::NotBuilt.code() => 0,
@@ -52,6 +62,8 @@ pub(crate) async fn run(args: ImportArgs, for_app: Option<&str>, output: Output)
         reader: scope.reader().await?,
         app: scope.app,
         retention_ms,
+        store,
+        worker: Worker::new(&WorkerConfig::default()).map_err(Failure::failed)?,
         report: Report::new(output, args.dry_run),
         waiting: Vec::new(),
         bytes: 0,
@@ -60,6 +72,18 @@ pub(crate) async fn run(args: ImportArgs, for_app: Option<&str>, output: Output)
     import.report.warn(&args.path.display().to_string(), warnings);
     let outcome = Box::pin(import.inputs(&inputs, &users)).await;
     import.report.finish(&import.app, outcome)
+}
+
+/// A store that fails is an error only for an input that needs it.
+async fn file_rules(args: &ImportArgs, store: Option<&Store>) -> Rules {
+    let salt = match store {
+        None => Err("no file store is named by --files URL".to_owned()),
+        // A dry run writes nothing, and its ids are never used.
+        Some(_) if args.dry_run => Ok(stentor_proto::Bytes::new()),
+        Some(store) => store.salt().await.map_err(|error| format!("the file store fails: {error}")),
+    };
+    let (without_files, allow_incomplete) = (args.store.without_files, args.allow_incomplete);
+    Rules { no_store: salt.clone().err().unwrap_or_default(), salt: salt.ok(), without_files, allow_incomplete }
 }
 
 /// A short conversation that waits for others.
@@ -76,6 +100,9 @@ struct Import<'a> {
     reader: Api,
     app: AppId,
     retention_ms: u64,
+    store: Option<Store>,
+    /// Checks the types of files and makes thumbnails.
+    worker: Worker,
     report: Report,
     waiting: Vec<Short>,
     /// Of all that wait.
@@ -167,7 +194,7 @@ impl Import<'_> {
         Ok(())
     }
 
-    async fn conversation(&mut self, survey: Survey, warnings: &mut Warnings) -> Result<(), Failure> {
+    async fn conversation(&mut self, mut survey: Survey, warnings: &mut Warnings) -> Result<(), Failure> {
         self.report.working_on(survey.name());
         let has_expired = |(first_ms, _)| first_ms < retention::cutoff_ms(self.retention_ms);
         if self.retention_ms > 0 && survey.times.is_some_and(has_expired) {
@@ -178,6 +205,7 @@ impl Import<'_> {
         if self.args.dry_run {
             return self.preview(&survey).await;
         }
+        Box::pin(self.store_files(&mut survey)).await?;
         let mut parts = survey.parts().map_err(changed)?;
         let first = std::iter::from_fn(|| parts.next().transpose()).take(3).collect::<io::Result<Vec<Part>>>();
         let [content, end] = match <[Part; 2]>::try_from(first.map_err(changed)?) {
@@ -194,13 +222,33 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Finds out what the cluster would answer, by reading only.
-    async fn preview(&mut self, survey: &Survey) -> Result<(), Failure> {
+    async fn exists(&self, survey: &Survey) -> Result<bool, Failure> {
         let show = ShowRequest { conversation: survey.name().to_owned(), linearizable: true };
         match self.reader.call::<conversations::Show>(show).await {
-            Ok(_) => return self.goes_on(survey, Ok(false)).await.map(drop),
-            Err(Failure::Refused(refusal)) if refusal.reason == Reason::UnknownConversation.code() => {}
-            Err(failure) => return Err(failure),
+            Err(Failure::Refused(refusal)) if refusal.reason == Reason::UnknownConversation.code() => Ok(false),
+            shown => shown.map(|_| true),
+        }
+    }
+
+    /// Stores the files of a new conversation before its rows refer to them.
+    async fn store_files(&self, survey: &mut Survey) -> Result<(), Failure> {
+        let (conversation, mut rows) = (&survey.conversation, Vec::new());
+        let (Some(store), Some(media)) = (&self.store, &conversation.media) else { return Ok(()) };
+        if conversation.files.values().all(Vec::is_empty) || self.exists(survey).await? {
+            return Ok(());
+        }
+        for planned in conversation.files.values() {
+            let stored = media.store((store, &self.worker), (&self.app, survey.name()), planned).await;
+            rows.extend(stored.map_err(|why| broken_off(Failure::Failed(why)))?);
+        }
+        survey.file_rows = rows;
+        Ok(())
+    }
+
+    /// Finds out what the cluster would answer, by reading only.
+    async fn preview(&mut self, survey: &Survey) -> Result<(), Failure> {
+        if self.exists(survey).await? {
+            return self.goes_on(survey, Ok(false)).await.map(drop);
         }
         match self.previewed.get(survey.name()) {
             None => {

@@ -15,7 +15,9 @@ use super::{
     archive::{self, Archive},
     args::ImportArgs,
     convert::{UserMap, Writer, logs, slack, telegram},
+    file_entry::FOLDER_SUFFIX,
     line::Given,
+    media::{Media, Root, Rules},
     source::{self, Lines, Mark, Source, invalid},
     survey::{given, is_blank},
     warnings::{Caveat, Warnings},
@@ -35,6 +37,8 @@ pub(super) struct Input {
     /// The id of its conversation, if it is a chat log. Empty for a stream.
     id: String,
     pub(super) path: PathBuf,
+    /// What becomes of its files.
+    pub(super) rules: Rules,
 }
 
 /// An input as the lines of an export.
@@ -53,12 +57,16 @@ pub(super) fn find(path: &Path, warnings: &mut Warnings) -> Result<Vec<Input>, F
     let is_list =
         |name: &&str| Source::open(&path.join(name)).and_then(|list| list.first_byte()).ok() == Some(Some(b'['));
     if is_stream || path.is_dir() && slack::LISTS.iter().any(is_list) {
-        return Ok(vec![Input { id: String::new(), path: path.to_owned() }]);
+        return Ok(vec![Input { id: String::new(), path: path.to_owned(), rules: Rules::default() }]);
     }
     for entry in fs::read_dir(path).into_iter().flatten().flatten().filter(|entry| entry.path().is_dir()) {
-        warnings.add(Caveat::LeftOut, &format!("the subfolder {} is left out", entry.file_name().display()));
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let is_telegram = telegram::FOLDERS.contains(&name.as_str()) && path.join("result.json").exists();
+        let reason = if is_telegram || name.ends_with(FOLDER_SUFFIX) { Caveat::Attachment } else { Caveat::LeftOut };
+        warnings.add(reason, &format!("the subfolder {name} is left out"));
     }
-    let mut inputs: Vec<_> = demo::files(path)?.into_iter().map(|(id, path)| Input { id, path }).collect();
+    let mut inputs: Vec<_> =
+        demo::files(path)?.into_iter().map(|(id, path)| Input { id, path, rules: Rules::default() }).collect();
     let is_media =
         |file: &Path| file.extension().is_some_and(|it| MEDIA.split(' ').any(|known| it.eq_ignore_ascii_case(known)));
     for _ in inputs.extract_if(.., |input| path.is_dir() && is_media(&input.path)) {
@@ -81,11 +89,15 @@ pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<
     let name = source::name_of(path);
     let modified = fs::metadata(path).and_then(|file| file.modified()).map_or_else(|_| Local::now(), DateTime::from);
     let writer = Writer::new(users, &args.id_prefix).map_err(Failure::failed)?;
-    let mut reader = Reader { input, args, modified: modified.date_naive(), writer, exports: Vec::new() };
+    let mut reader =
+        Reader { input, args, modified: modified.date_naive(), writer, root: Root::None, exports: Vec::new() };
     let read = match file {
         None => Archive::of_folder(path).and_then(|folder| reader.archive(&folder)),
         Some(file) if archive::is_zip(&file).map_err(unreadable)? => {
-            Archive::of_zip(file).and_then(|zip| reader.archive(&zip))
+            Archive::of_zip(file).map(Arc::new).and_then(|zip| {
+                reader.finds_files_in(Root::Archive(zip.clone()));
+                reader.archive(&zip)
+            })
         }
         Some(file) => {
             let file = Source::of(name.clone(), file).map_err(unreadable)?;
@@ -94,14 +106,21 @@ pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<
                     "{name} is no export; the conversation of a chat log has its file's name, so give the file itself"
                 )));
             }
+            let folder = fs::canonicalize(path).ok().and_then(|path| Some(path.parent()?.to_owned()));
+            reader.finds_files_in(folder.filter(|_| !input.id.is_empty()).map_or(Root::None, Root::Folder));
             reader.file(file, &input.id)
         }
     };
     let Reader { writer, exports: mut files, .. } = reader;
+    let media = writer.media.clone();
     match read.and_then(|()| writer.close()) {
         Ok((converted, warnings, errors)) => {
             let converted = converted.map(|file| Source::of(format!("{name} (converted)"), file));
-            files.extend(converted.transpose().map_err(Failure::failed)?);
+            let converted = converted.transpose().map_err(Failure::failed)?;
+            if let (Some(file), Some(media)) = (&converted, media) {
+                file.media.get_or_init(|| media);
+            }
+            files.extend(converted);
             Ok(Opened { name, files, warnings, errors })
         }
         Err(error) => {
@@ -141,20 +160,30 @@ struct Reader<'a> {
     args: &'a ImportArgs,
     modified: NaiveDate,
     writer: Writer<'a>,
+    root: Root,
     /// Files that need no conversion.
     exports: Vec<Arc<Source>>,
 }
 
 impl Reader<'_> {
+    fn finds_files_in(&mut self, root: Root) {
+        self.writer.media = Some(Media::new(root.clone(), None, self.input.rules.clone()));
+        self.root = root;
+    }
+
     fn archive(&mut self, archive: &Archive) -> io::Result<()> {
+        // A message then warns of its own file.
+        let takes_files = self.input.rules.salt.is_some() && !slack::is_export(archive);
         if slack::is_export(archive) {
             slack::convert(archive, &mut self.writer)?;
         } else {
             let has_chat = archive.names("").any(is_chat);
             for name in archive.names("") {
                 name.clone_into(&mut self.writer.warnings.part);
-                if has_chat && !is_chat(name) {
-                    self.writer.warnings.add_general(Caveat::Attachment, "an attached file is left out");
+                if has_chat && !is_chat(name) || name.contains(&format!("{FOLDER_SUFFIX}/")) {
+                    if !takes_files {
+                        self.writer.warnings.add_general(Caveat::Attachment, "an attached file is left out");
+                    }
                     continue;
                 }
                 let id = Path::new(name).file_stem().unwrap_or_default().to_string_lossy();
@@ -163,7 +192,7 @@ impl Reader<'_> {
             }
         }
         self.writer.warnings.part.clear();
-        if archive.other_files > 0 {
+        if archive.other_files > 0 && !takes_files {
             let message = format!("files that are neither JSON nor text are left out: {}", archive.other_files);
             self.writer.warnings.add_general(Caveat::Attachment, &message);
         }
@@ -181,6 +210,8 @@ impl Reader<'_> {
                 if self.args.user_map.is_some() || !self.args.id_prefix.is_empty() {
                     return Err(invalid("--user-map and --id-prefix do not apply to Stentor's own format"));
                 }
+                let prefix = Some(self.writer.folder().to_owned());
+                file.media.get_or_init(|| Media::new(self.root.clone(), prefix, self.input.rules.clone()));
                 self.exports.push(file);
                 Ok(())
             }

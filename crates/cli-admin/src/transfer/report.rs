@@ -37,6 +37,7 @@ pub(super) struct Report {
     warnings: Vec<FileWarning>,
     conversations: u64,
     events: u64,
+    files: u64,
     /// They were there already, with the same events.
     pub(super) unchanged: u64,
     pub(super) refused: u64,
@@ -45,7 +46,7 @@ pub(super) struct Report {
 impl Report {
     pub(super) fn new(output: Output, dry_run: bool) -> Self {
         let (progress, warnings) = (output.spinner(), Vec::new());
-        Self { output, dry_run, progress, warnings, conversations: 0, events: 0, unchanged: 0, refused: 0 }
+        Self { output, dry_run, progress, warnings, conversations: 0, events: 0, files: 0, unchanged: 0, refused: 0 }
     }
 
     /// Shows what is being worked on.
@@ -58,6 +59,7 @@ impl Report {
         let (conversation, (first_ms, last_ms)) = (&survey.conversation, survey.times.unwrap_or_default());
         self.conversations += 1;
         self.events += conversation.events;
+        self.files += conversation.files.values().map(|files| files.len() as u64).sum::<u64>();
         if !self.dry_run {
             return Ok(());
         }
@@ -124,15 +126,16 @@ impl Report {
     pub(super) fn finish(self, app: &AppId, outcome: Result<(), Failure>) -> Result<(), Failure> {
         self.progress.finish_and_clear();
         outcome?;
-        let Self { output, dry_run, warnings, conversations, events, unchanged, refused, .. } = self;
+        let Self { output, dry_run, warnings, conversations, events, files, unchanged, refused, .. } = self;
         if output.json() {
             output.value(&json!({
                 "app": app.as_str(), "conversations": conversations, "events": events, "unchanged": unchanged,
-                "refused": refused, "dry_run": dry_run, "warnings": warnings,
+                "refused": refused, "dry_run": dry_run, "warnings": warnings, "files": files,
             }))?;
         } else {
             let imported = if dry_run { "would be imported" } else { "imported" };
-            output.text(&format!("{conversations} conversations {imported}, {events} events"))?;
+            let files = if files > 0 { format!(", {}", count(files, "file")) } else { String::new() };
+            output.text(&format!("{conversations} conversations {imported}, {events} events{files}"))?;
             if unchanged > 0 {
                 output.text(&format!("{unchanged} conversations were there already and have not changed"))?;
             }

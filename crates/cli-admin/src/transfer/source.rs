@@ -5,8 +5,10 @@ use std::{
     io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write},
     os::unix::fs::FileExt,
     path::Path,
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
+
+use super::media::Media;
 
 /// No line of an export is longer: the longest body, with every character written by its number.
 const LINE_BYTES: u64 = 8 * 1024 * 1024;
@@ -18,6 +20,8 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 pub(super) struct Source {
     pub(super) name: String,
     file: File,
+    /// The files that its lines name.
+    pub(super) media: OnceLock<Arc<Media>>,
 }
 
 /// An error in the content of an input.
@@ -54,7 +58,7 @@ impl Source {
             _ => file,
         };
         let file = if ends_lines_with_cr(&file)? { with_line_feeds(file)? } else { file };
-        Ok(Arc::new(Self { name, file }))
+        Ok(Arc::new(Self { name, file, media: OnceLock::new() }))
     }
 
     /// Reads it from the start, without a byte order mark.
@@ -171,6 +175,11 @@ impl Lines {
     pub(super) fn new(source: &Arc<Source>, from: Mark) -> Self {
         let at = At { source: source.clone(), at: from.at };
         Self { from: BufReader::with_capacity(BUFFER_BYTES, at), next: from, ahead: None }
+    }
+
+    /// The files that the lines name.
+    pub(super) fn media(&self) -> Option<Arc<Media>> {
+        self.from.get_ref().source.media.get().cloned()
     }
 
     /// The next one.

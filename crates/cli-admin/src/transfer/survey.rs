@@ -41,7 +41,8 @@ pub(super) struct Reading {
 impl Reading {
     /// Begins behind the conversation's own line, which has this number; and what is wrong with that line.
     fn new(lines: Lines, app: &AppId, number: u64, mut about: Result<About, String>) -> (Self, Result<(), String>) {
-        let (conversation, is_right) = Conversation::begin(app, &about);
+        let (mut conversation, is_right) = Conversation::begin(app, &about);
+        conversation.media = lines.media();
         let members = about.as_mut().map(|about| std::mem::take(&mut about.participants)).unwrap_or_default();
         (Self { lines, conversation, first: Some((number, Given::Members(members))) }, is_right)
     }
@@ -78,6 +79,8 @@ pub(super) struct Survey {
     pub(super) source: u64,
     /// Of its first and its last event.
     pub(super) times: Option<(u64, u64)>,
+    /// The rows of its files, once these are stored.
+    pub(super) file_rows: Vec<parts::Told>,
 }
 
 /// Reads a conversation from its own line up to the next one. `None`: it cannot be imported, and `wrong` was told why, by the
@@ -122,9 +125,20 @@ pub(super) fn survey(
     }
     let (_, _, head) = parts::head(conversation.head);
     let source = XxHash3_64::oneshot_with_seed(source, &head);
-    let survey = Survey { file: file.clone(), from: line.from, app: app.clone(), conversation, source, times };
+    let survey = Survey {
+        file: file.clone(),
+        from: line.from,
+        app: app.clone(),
+        conversation,
+        source,
+        times,
+        file_rows: Vec::new(),
+    };
     let mut counted = Some(related).filter(|_| is_good);
     checks.warnings.line = line.number;
+    for _ in (0..survey.conversation.lacking_files).filter(|_| is_good) {
+        checks.warnings.add(Caveat::Attachment, "a file is not imported; its message names it");
+    }
     while let Some(related) = counted {
         for key in related.unfounded() {
             let warning =
@@ -235,13 +249,17 @@ impl Parts<'_> {
         }
         self.is_over = true;
         let conversation = &self.survey.conversation;
-        let mut head = ConversationRow { related: self.has_related, ..conversation.head };
+        let mut head = ConversationRow {
+            related: self.has_related,
+            files: !self.survey.file_rows.is_empty(),
+            ..conversation.head
+        };
         conversation.activity.complete_head(&mut head);
         let leaving = conversation.leaving.rows(&conversation.details, &mut head);
         let guard = conversation.guard.rows(&mut head).into_iter().chain(leaving).chain(conversation.strangers());
         let guard = guard.map(|(kind, sub, row)| parts::told(kind, sub, row));
         let rows = parts::gaps(&conversation.gaps).into_iter().chain(parts::details(&conversation.details));
-        for row in rows.chain(guard) {
+        for row in rows.chain(self.survey.file_rows.iter().cloned()).chain(guard) {
             self.ready.extend(self.cutter.row(row));
         }
         self.ready.extend(self.cutter.rest());

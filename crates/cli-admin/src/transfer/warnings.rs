@@ -72,6 +72,11 @@ impl Warnings {
         self.line = line;
     }
 
+    /// Drops the warnings so far that have this reason.
+    pub(super) fn dismiss(&mut self, reason: Caveat) {
+        self.found.retain(|warning| warning.reason != reason);
+    }
+
     /// All warnings, grouped by reason.
     pub(super) fn finish(mut self) -> Vec<Warning> {
         self.found.sort_by_key(|warning| warning.reason);

@@ -16,6 +16,7 @@ use super::{
 };
 use crate::transfer::{
     args::DateOrder,
+    file_entry::FileEntry,
     source::{Source, invalid},
     warnings::{Caveat, Warnings},
 };
@@ -83,11 +84,18 @@ pub(in crate::transfer) fn convert(
     writer.finish(Chat { name: name.to_owned(), members: writer.speakers().to_vec(), ..Chat::default() })
 }
 
-fn write(writer: &mut Writer<'_>, said: Said, (written, order): (&Written, DateOrder), time_ms: u64) -> io::Result<()> {
+fn write(
+    writer: &mut Writer<'_>,
+    mut said: Said,
+    (written, order): (&Written, DateOrder),
+    time_ms: u64,
+) -> io::Result<()> {
     if written.has_whole_date() && written.date(order).is_none() {
         writer.warn(Caveat::Time, "a message with an impossible date gets the day of the line before");
     }
-    if said.is_attachment {
+    if let Some(caption) = attach(writer, &said) {
+        said.text = caption.into();
+    } else if said.is_attachment {
         writer.warn(Caveat::Attachment, "an attachment is not imported; the text that stands for it is");
     } else if said.is_notice {
         writer.warn(Caveat::Changed, "a notice of WhatsApp, such as that of a call, becomes a message");
@@ -98,6 +106,19 @@ fn write(writer: &mut Writer<'_>, said: Said, (written, order): (&Written, DateO
     let sender = writer.user(None, &said.name)?;
     let message = Message { time_ms, body: said.text.into(), is_action: said.is_action, ..Message::default() };
     writer.message(&sender, message).map(drop)
+}
+
+/// Gives a message the file that WhatsApp's text names, if the export has it. Returns the rest of the text.
+fn attach(writer: &mut Writer<'_>, said: &Said) -> Option<String> {
+    let (name, caption) = whatsapp::attached(std::str::from_utf8(&said.text).ok()?)?;
+    // Anybody can type such a text, and a folder may have other files than those of the chat.
+    let is_generated =
+        name.contains("-WA") || name.split_once('-').is_some_and(|(no, _)| no.len() == 8 && no.parse::<u32>().is_ok());
+    let is_trusted = writer.media.as_ref()?.is_archive() || is_generated;
+    let kind =
+        if name.starts_with("PTT-") || name.contains("-AUDIO-") && name.ends_with(".opus") { "voice" } else { "" };
+    let entry = FileEntry { kind: kind.into(), path: name.into(), ..FileEntry::default() };
+    (is_trusted && !name.contains('/') && writer.attach(entry)).then_some(caption)
 }
 
 fn survey(file: &Arc<Source>) -> io::Result<Found> {

@@ -28,6 +28,10 @@ use crate::transfer::{
 pub(in crate::transfer) const MARKS: [&str; 4] =
     ["\"messages\":[", "\"chats\":{", "\"personal_information\":{", "{\"about\":\""];
 
+/// The folders in which an export has its files.
+pub(in crate::transfer) const FOLDERS: [&str; 7] =
+    ["chats", "files", "photos", "round_video_messages", "stickers", "video_files", "voice_messages"];
+
 pub(in crate::transfer) fn convert(file: &Arc<Source>, writer: &mut Writer<'_>) -> io::Result<()> {
     let mut export = Export { json: Json::new(file)?, writer, account: None };
     export.object(true)?;

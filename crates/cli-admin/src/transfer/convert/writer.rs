@@ -5,6 +5,7 @@ use std::{
     collections::{HashMap, HashSet, VecDeque},
     fs::File,
     io::{self, BufWriter, Seek, Write},
+    sync::Arc,
 };
 
 use serde::Serialize;
@@ -20,7 +21,9 @@ use stentor_proto::{
 use super::users::{UserMap, Users, shortened};
 use crate::transfer::{
     event_line::EventLine,
+    file_entry::FileEntry,
     line::{About, MEMBERS, Member, Members},
+    media::Media,
     source::invalid,
     warnings::{Caveat, Warnings},
 };
@@ -32,6 +35,7 @@ const MAX_REACTIONS: usize = 1_000;
 const MAX_REACTION_KINDS: usize = 50;
 const MAX_REACTION_BYTES: usize = 64;
 const MAX_ENTITIES: usize = 100;
+const MAX_FILE_NAME_BYTES: usize = 255;
 const MAX_TITLE_BYTES: usize = 256;
 const MAX_DESCRIPTION_BYTES: usize = 4 * 1024;
 /// Threads whose replies are counted; beyond it, short ones are forgotten.
@@ -77,6 +81,8 @@ struct Current {
     has_spoken: HashSet<UserId>,
     pins: VecDeque<u64>,
     replies: HashMap<u64, u32>,
+    /// The files of the next message.
+    files: Vec<FileEntry>,
 }
 
 pub(in crate::transfer) struct Writer<'a> {
@@ -87,6 +93,8 @@ pub(in crate::transfer) struct Writer<'a> {
     ids: HashSet<String>,
     users: Users<'a>,
     pub(in crate::transfer) warnings: Warnings,
+    /// The files beside the input.
+    pub(in crate::transfer) media: Option<Arc<Media>>,
     /// Why conversations are missing from the output.
     pub(super) errors: Vec<String>,
 }
@@ -101,6 +109,7 @@ impl<'a> Writer<'a> {
             ids: HashSet::new(),
             users: Users::new(map),
             warnings: Warnings::default(),
+            media: None,
             errors: Vec::new(),
         })
     }
@@ -113,6 +122,24 @@ impl<'a> Writer<'a> {
 
     pub(super) fn warn(&mut self, reason: Caveat, message: &str) {
         self.warnings.add(reason, message);
+    }
+
+    /// The folder of the file that is being read within its archive, with a slash at its end; empty at the top.
+    pub(in crate::transfer) fn folder(&self) -> &str {
+        let part = &self.warnings.part;
+        &part[..part.rfind('/').map_or(0, |slash| slash + 1)]
+    }
+
+    /// Gives the next message a file, whose paths count from the file that is being read. False if it cannot be imported.
+    pub(super) fn attach(&mut self, mut entry: FileEntry) -> bool {
+        let name = if entry.name.is_empty() { entry.path.rsplit('/').next().unwrap_or_default() } else { &entry.name };
+        entry.name = shortened(&name.replace(char::is_control, " "), MAX_FILE_NAME_BYTES).to_owned();
+        for path in [&mut entry.path, &mut entry.poster_path].into_iter().filter(|path| !path.is_empty()) {
+            path.insert_str(0, self.folder());
+        }
+        let is_offered = self.media.as_ref().is_some_and(|media| media.offers(&entry.path));
+        self.current.files.extend(is_offered.then_some(entry));
+        is_offered
     }
 
     /// See [`Users::resolve`].
@@ -139,7 +166,8 @@ impl<'a> Writer<'a> {
     /// Writes a message, and returns its seq unless it is left out. Its edit and its reactions follow at once and have
     /// its time: retention stops at the first event that is young enough.
     pub(super) fn message(&mut self, sender: &UserId, mut message: Message) -> io::Result<Option<u64>> {
-        if message.body.is_empty() && !message.is_deleted {
+        let files = std::mem::take(&mut self.current.files);
+        if message.body.is_empty() && !message.is_deleted && files.is_empty() {
             self.warn(Caveat::LeftOut, "a message without text is left out");
             return Ok(None);
         }
@@ -162,7 +190,7 @@ impl<'a> Writer<'a> {
             None => self.header(sender),
         };
         let header = EventHeader { kind: kind.into(), entities: entities.clone(), erased: is_deleted, ..header };
-        let seq = self.event(header, body.clone())?;
+        let seq = self.event_with(header, body.clone(), files)?;
         if is_edited && !is_deleted {
             self.warn(Caveat::Changed, "an edited message has only its last text");
             self.event(EventHeader { entities, ..self.about(sender, Relation::Edit, seq) }, body)?;
@@ -241,9 +269,14 @@ impl<'a> Writer<'a> {
     }
 
     fn event(&mut self, header: EventHeader, body: Bytes) -> io::Result<u64> {
+        self.event_with(header, body, Vec::new())
+    }
+
+    fn event_with(&mut self, header: EventHeader, body: Bytes, files: Vec<FileEntry>) -> io::Result<u64> {
         self.current.events += 1;
         let seq = self.current.events + 1;
-        write_event(&mut self.events, EventHeader { seq, ..header }, body).map(|()| seq)
+        let line = EventLine::of("", &Event { header: EventHeader { seq, ..header }, body }, None);
+        write_line(&mut self.events, &EventLine { files, ..line }).map(|()| seq)
     }
 
     /// Ends the conversation. All members see all of it.

@@ -83,6 +83,18 @@ fn is_attachment(text: &str) -> bool {
     is_omitted || text.contains("-WA") && text.ends_with(')')
 }
 
+/// The name in `NAME (file attached)` on the first line or in `<attached: NAME>`, in any language, and the other text.
+pub(super) fn attached(text: &str) -> Option<(&str, String)> {
+    let is_filler = |c: char| c.is_whitespace() || matches!(c, '\u{200e}' | '\u{200f}');
+    let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
+    if let Some((name, _)) = first.trim_matches(is_filler).strip_suffix(')').and_then(|line| line.rsplit_once(" (")) {
+        // Android repeats the name of a document.
+        return Some((name, if rest.trim() == name { String::new() } else { rest.to_owned() }));
+    }
+    let (caption, mark) = text.trim_end_matches(is_filler).strip_suffix('>')?.rsplit_once('<')?;
+    Some((mark.split_once(':')?.1.trim_matches(is_filler), caption.trim_matches(is_filler).to_owned()))
+}
+
 fn without_marks(mut text: &[u8]) -> &[u8] {
     let marks = [LEFT_TO_RIGHT, RIGHT_TO_LEFT, "\u{feff}"];
     while let Some(rest) = marks.iter().find_map(|mark| text.strip_prefix(mark.as_bytes())) {

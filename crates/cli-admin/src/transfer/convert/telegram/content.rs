@@ -3,12 +3,13 @@
 use serde_json::Value;
 use stentor_proto::v1::EntityKind;
 
-use super::peer_id;
+use super::{FOLDERS, peer_id};
 use crate::transfer::{
     convert::{
         text::{Text, field, first_field, items, nested_texts},
         writer::Writer,
     },
+    file_entry::FileEntry,
     warnings::Caveat,
 };
 
@@ -36,7 +37,7 @@ pub(super) fn message(writer: &mut Writer<'_>, source: &Value) -> Text {
         writer.warn(Caveat::Changed, "the layout of a rich message becomes lines of text");
         text.push_line(&lines.join("\n"));
     }
-    if let Some(path) = first_field(source, &["photo", "file"]) {
+    if let Some(path) = first_field(source, &["photo", "file"]).filter(|path| !attach(writer, source, path)) {
         writer.warn(Caveat::Attachment, "a file is not imported; its message names it");
         let kind =
             first_field(source, &["media_type"]).unwrap_or(if source["photo"].is_string() { "photo" } else { "file" });
@@ -55,6 +56,28 @@ pub(super) fn message(writer: &mut Writer<'_>, source: &Value) -> Text {
         text.push_line(&format!("[{name}]"));
     }
     text
+}
+
+/// Gives the message its file, if the export has it.
+fn attach(writer: &mut Writer<'_>, source: &Value, path: &str) -> bool {
+    let is_exported = |path: &&str| path.split_once('/').is_some_and(|(folder, _)| FOLDERS.contains(&folder));
+    let number = |key: &str| source[key].as_u64().and_then(|number| u32::try_from(number).ok()).unwrap_or_default();
+    let kind = match field(source, "media_type") {
+        "voice_message" => "voice",
+        "sticker" if path.ends_with(".webp") => "sticker",
+        _ => "",
+    };
+    let entry = FileEntry {
+        kind: kind.into(),
+        name: field(source, "file_name").into(),
+        width: number("width"),
+        height: number("height"),
+        duration_ms: u64::from(number("duration_seconds")) * 1_000,
+        path: path.into(),
+        poster_path: first_field(source, &["thumbnail"]).filter(is_exported).unwrap_or_default().into(),
+        ..FileEntry::default()
+    };
+    is_exported(&path) && writer.attach(entry)
 }
 
 /// `text` is a string, or a list of strings and entities.

@@ -1,0 +1,81 @@
+//! Runs the sweeper of the file store at the gateway with the lowest name, and reports what it does.
+
+use std::{sync::Arc, time::Duration, time::SystemTime};
+
+use stentor_api::Handlers;
+use stentor_proto::{ids::AppId, v1::Refusal};
+use stentor_worker::sweep::{Rows, SweepError, Sweeper, Swept};
+use tokio::time::{Instant, sleep};
+
+use crate::{core::Core, metrics::Metrics};
+
+/// How often a gateway checks whose turn it is. The first wait lets it learn of the other gateways.
+const POLL: Duration = Duration::from_secs(30);
+/// The longest wait after a pass that has failed.
+const RETRY: Duration = Duration::from_secs(10 * 60);
+
+struct Cluster {
+    core: Arc<Core>,
+    handlers: Handlers,
+}
+
+impl Rows for Cluster {
+    fn instance(&self) -> Option<String> {
+        self.core.instance()
+    }
+
+    async fn existing(&self, app: &AppId, conversation: &str, ids: &[String]) -> Result<Vec<String>, Refusal> {
+        Box::pin(self.handlers.existing_files(app, conversation, ids)).await
+    }
+}
+
+/// Sweeps until the task is dropped.
+pub(crate) async fn run(core: Arc<Core>) {
+    let Some(files) = &core.files else { return };
+    let (store, config, metrics) = (files.store.clone(), &core.config.files, &*files.metrics);
+    let sweeper = Sweeper { store, keep_deleted: config.keep_deleted(), take_over_from: config.take_over_from.clone() };
+    let (cluster, mut due) = (Cluster { core: core.clone(), handlers: Handlers::new(core.clone()) }, Instant::now());
+    loop {
+        sleep(sweeper.interval().min(POLL)).await;
+        if !has_turn(&core) {
+            report(metrics, &Swept::default(), false);
+            due = Instant::now();
+        } else if Instant::now() >= due && core.instance().is_some() {
+            let mut swept = Swept::default();
+            let outcome = Box::pin(sweeper.pass(&cluster, SystemTime::now(), &mut swept)).await;
+            metrics.removed_files.inc_by(swept.removed);
+            metrics.removed_file_bytes.inc_by(swept.removed_bytes);
+            log(&outcome, &swept);
+            match outcome {
+                Ok(()) => report(metrics, &swept, swept.skipped > 0),
+                Err(_) => drop(metrics.file_sweep_failing.set(1)),
+            }
+            due = Instant::now() + if outcome.is_ok() { sweeper.interval() } else { sweeper.interval().min(RETRY) };
+        }
+    }
+}
+
+fn has_turn(core: &Core) -> bool {
+    let nodes = core.gossip.nodes();
+    !nodes.iter().any(|node| node.is_up && node.card.role == "gateway" && node.card.name < core.config.name)
+}
+
+fn report(metrics: &Metrics, swept: &Swept, is_failing: bool) {
+    metrics.stored_files.set(swept.files as i64);
+    metrics.stored_file_bytes.set(swept.bytes as i64);
+    metrics.unused_files.set(swept.unused as i64);
+    metrics.file_sweep_failing.set(is_failing.into());
+}
+
+fn log(outcome: &Result<(), SweepError>, &Swept { files, unused, skipped, removed, .. }: &Swept) {
+    match outcome {
+        Ok(()) if removed + skipped == 0 => {}
+        Ok(()) => tracing::info!(event = "files_swept", files, unused, skipped, removed, "swept the file store"),
+        Err(SweepError::Foreign(owner)) => tracing::warn!(
+            event = "file_store_foreign",
+            owner = owner.as_str(),
+            "no file is removed: the store is another cluster's; if that one is gone, name it in `files.take_over_from`"
+        ),
+        Err(error) => tracing::warn!(event = "file_sweep_failed", %error, removed, "the sweep ended early"),
+    }
+}
