@@ -2,6 +2,7 @@
 # Signs in at a real OpenID Connect provider on loopback, and uses its tokens in a cluster through a key rotation.
 #   oidc.sh            npm's oidc-provider
 #   oidc.sh keycloak   Keycloak, from Maven Central; it needs Java and Maven, or KEYCLOAK_HOME
+#   oidc.sh tools      only installs oidc-provider, and prints its folder
 # STENTOR_BIN names the binary; the default is that of `make dev`.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -14,12 +15,13 @@ tools=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/oidc
 mkdir -p "$tools"
 
 case $provider in
-  oidc-provider)
+  oidc-provider | tools)
     if ! cmp -s scripts/oidc/package.json "$tools/installed.json"; then
       cp scripts/oidc/package.json "$tools"
-      scripts/web.sh npm install --prefix "$tools" --ignore-scripts --no-audit --no-fund --loglevel=error
+      scripts/web.sh npm install --prefix "$tools" --ignore-scripts --no-audit --no-fund --loglevel=error >&2
       cp scripts/oidc/package.json "$tools/installed.json"
     fi
+    if [ "$provider" = tools ]; then echo "$tools" && exit 0; fi
     ;;
   keycloak)
     export KEYCLOAK_HOME=${KEYCLOAK_HOME:-$tools/keycloak-$keycloak_version}
@@ -30,7 +32,7 @@ case $provider in
       tar -C "$tools" -xzf "$tools/keycloak-quarkus-dist-$keycloak_version.tar.gz"
     fi
     ;;
-  *) sed -n '2,5s/^# //p' scripts/oidc.sh >&2 && exit 2 ;;
+  *) sed -n '2,6s/^# //p' scripts/oidc.sh >&2 && exit 2 ;;
 esac
 
 scripts/web.sh sdk

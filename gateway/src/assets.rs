@@ -22,6 +22,7 @@ pub(crate) fn beside(routes: Routes, assets: &[File], on: &WebApps, origins: &Or
     let is_off = |path: &str| path.starts_with("/chat/") && !on.chat || path.starts_with("/console/") && !on.console;
     let files: Vec<File> = assets.iter().filter(|file| !is_off(file.path)).copied().collect();
     let routes = assets::with_document(routes, "/sign-in.json", &SignIn { oidc: on.oidc.as_ref() });
+    let routes = assets::with_cache_clearing(routes, "/signed-out");
     assets::beside(routes, &files, on.chat.then_some("/chat/"), origins)
 }
 

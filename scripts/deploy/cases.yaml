@@ -33,7 +33,10 @@ good:
       publicCertificate: public
       service: { type: LoadBalancer, separateUdp: true, externalTrafficPolicy: Local, annotations: { a: b } }
       autoscaling: { enabled: true }
-      settings: { origins: ["https://chat.example"], limits: { drain_ms: 30000, sends: { per_s: 10, burst: 20 } } }
+      settings:
+        origins: ["https://chat.example"]
+        limits: { drain_ms: 30000, sends: { per_s: 10, burst: 20 } }
+        pages: { oidc: { issuer: "https://login.example", client_id: chat, scopes: [openid], parameters: [audience=chat] } }
   backups and signals:
     image: { repository: registry.example/stentor, tag: "1" }
     imagePullSecrets: [{ name: registry }]
@@ -226,6 +229,7 @@ wrong:
   - { values: { apps: [{ name: a, keys: { k: "-----BEGIN PRIVATE KEY-----" } }] }, says: "does not match pattern" }
   - { values: { image: { tag: 0.2.0 }, apps: [{ name: a, issuer: "https://a.example" }] }, says: "need an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, gateway: { settings: { trusted_proxies: [10.0.0.1] } } }, says: "need an image of 0.3.0" }
+  - { values: { image: { tag: 0.2.0 }, gateway: { settings: { pages: { oidc: { issuer: "https://a", client_id: b } } } } }, says: "needs an image of 0.3.0" }
   - { values: { certificates: { source: secrets } }, says: "minLength" }
   - { values: { certificates: { renewBeforeDays: 14 } }, says: "minimum" }
   - { values: { gateway: { replicas: 12, autoscaling: { enabled: true } } }, says: "gateway.autoscaling.maxReplicas is 10" }

@@ -120,6 +120,8 @@ gateway:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 1Gi }
   settings: {} # keys of the gateway's configuration file
+  # Sign-in to chat and console at an OpenID Connect provider, whose issuer an entry of `apps` must have too:
+  # settings: { pages: { oidc: { issuer: "https://login.example/realms/team", client_id: stentor-chat } } }
   forgetSeconds: 5 # Services forget a pod before it asks its devices to leave
   nodeSelector: {}
   tolerations: []

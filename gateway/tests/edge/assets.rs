@@ -70,6 +70,7 @@ async fn pages_may_call_the_identity_provider_but_its_pages_may_not_call_the_gat
     let cluster = Cluster::configured(|it| it.pages.oidc = Some(oidc.clone())).await;
     assert!(ask(&cluster, "GET /chat/", "").await.contains(" https://login.example"));
     assert!(ask(&cluster, "GET /sign-in.json", "").await.contains("application/json"));
+    assert!(ask(&cluster, "GET /signed-out", "").await.contains("clear-site-data: \"cache\""));
     assert!(!ask(&cluster, "GET /gateways", "origin: https://login.example\r\n").await.contains("allow-origin"));
 }
 

@@ -20,7 +20,7 @@ export async function watch(context: BrowserContext): Promise<string[]> {
   const pages = process.env.STENTOR_PAGES;
   if (pages) {
     await context.route(/\/(chat|console|stentor)\.(js|css)$/, (route) =>
-      route.fulfill({ path: join(pages, new URL(route.request().url()).pathname) }),
+      route.fulfill({ path: join(pages, new URL(route.request().url()).pathname.replace(/^\/team/, "")) }),
     );
   }
   return faults;

@@ -63,6 +63,12 @@ pub fn with_document(routes: Routes, path: &'static str, document: &impl serde::
     Routes::from(routes.into_axum_router().route(path, get(move || ready((head.clone(), body.clone())))))
 }
 
+/// Adds a path whose response makes the browser empty its HTTP cache of this origin.
+pub fn with_cache_clearing(routes: Routes, path: &'static str) -> Routes {
+    let clear = || ready(([("clear-site-data", "\"cache\""), ("cache-control", "no-store")], StatusCode::NO_CONTENT));
+    Routes::from(routes.into_axum_router().route(path, get(clear)))
+}
+
 /// A file, and what is made of it when the first one asks.
 struct Served {
     file: File,

@@ -3,6 +3,9 @@
 {{- if and $isNew (not (include "stentor.hasCommands" .)) }}
 {{- fail "trusted_proxies and connections_per_address need an image of 0.3.0 or later: an older gateway would not start" }}
 {{- end }}
+{{- if and (hasKey ($settings.pages | default dict) "oidc") (not (include "stentor.hasCommands" .)) }}
+{{- fail "pages.oidc needs an image of 0.3.0 or later: an older gateway would not start" }}
+{{- end }}
 {{- $name := printf "%s-gateway" (include "stentor.fullname" .) }}
 {{- $config := include "stentor.gatewayConfig" . }}
 {{- $common := dict "root" . "component" "gateway" "name" $name }}

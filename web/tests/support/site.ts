@@ -1,0 +1,132 @@
+// A production set-up on loopback: nodes without `development`, an identity provider, and nginx with TLS under a path prefix.
+
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { request } from "node:https";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
+import { expect } from "@playwright/test";
+import { STENTOR } from "./cluster.js";
+import { Provider, RESOURCE } from "./provider.js";
+
+const ROOT = join(import.meta.dirname, "../../..");
+
+async function run(program: string, ...words: string[]): Promise<string> {
+  return (await promisify(execFile)(program, words)).stdout.trim();
+}
+
+async function freeAddresses(count: number): Promise<string[]> {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  const addresses = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`);
+  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  return addresses;
+}
+
+export class Site {
+  readonly dir: string = mkdtempSync(join(tmpdir(), "stentor-site-"));
+  readonly #children: ChildProcess[] = [];
+  /** The gateway as browsers reach it. */
+  base = "";
+  provider!: Provider;
+
+  async up(): Promise<void> {
+    for (const [name, role] of Object.entries({ broker: "broker", gateway: "gateway", public: "gateway" }))
+      await run(STENTOR, "config", "certificates", this.dir, `--name=${name}`, `--role=${role}`, "--host=127.0.0.1");
+    const [proxy = "", gateway = "", ...others] = await freeAddresses(6);
+    this.base = `https://${proxy}/team/`;
+    const tls = { cert: readFileSync(join(this.dir, "public.pem")), key: readFileSync(join(this.dir, "public.key")) };
+    this.provider = await Provider.start(await run(join(ROOT, "scripts/oidc.sh"), "tools"), tls, this.base);
+    this.#startNodes(gateway, others);
+    await this.#startNginx(proxy, gateway);
+    // Once the cluster serves, it refuses a code that it does not know.
+    const code = Buffer.from(`${"x".repeat(16)}team/nobody`).toString("base64url");
+    const ask = (): Promise<string> => this.reason("Gateways/RedeemSignInCode", "", { code }).catch(String);
+    await expect.poll(ask, { timeout: 90_000 }).toBe("UNKNOWN_CODE");
+  }
+
+  #start(name: string, program: string, words: string[]): void {
+    const log = openSync(join(this.dir, `${name}.log`), "a");
+    this.#children.push(spawn(program, words, { stdio: ["ignore", log, log] }));
+  }
+
+  #startNodes(gateway: string, [peer, api, ...probes]: string[]): void {
+    const { issuer } = this.provider;
+    const broker = `broker = 1, name = "broker", peer_addr = "${peer}"`;
+    mkdirSync(join(this.dir, "files"));
+    const settings = {
+      broker: `data_dir = "data"
+        peer_listen = "${peer}"
+        api_listen = "${api}"
+        peers = [{ ${broker}, api_addr = "${api}" }]
+        bootstrap = { cluster_id = "team", shards = 2, people_rates = true }
+        [[apps]]
+        app = "team"
+        issuer = "${issuer}"
+        ca = "ca.pem"
+        audiences = ["stentor"]
+        admins = true
+        admin_claim = "roles=boss"`,
+      gateway: `quic_listen = "${gateway}"
+        brokers = [{ ${broker} }]
+        files = { store = "${join(this.dir, "files")}" }
+        [pages.oidc]
+        issuer = "${issuer}"
+        name = "Example ID"
+        client_id = "chat"
+        console_client_id = "console"
+        scopes = ["openid", "profile", "chat"]
+        parameters = ["resource=${RESOURCE}"]`,
+    };
+    for (const [role, own] of Object.entries(settings)) {
+      const tls = `tls = { ca = "ca.pem", cert = "${role}.pem", key = "${role}.key" }`;
+      const file = join(this.dir, `${role}.toml`);
+      writeFileSync(file, `name = "${role}"\nhttp_listen = "${probes.pop()}"\n${tls}\n${own}\n`);
+      this.#start(role, STENTOR, [role, "--config", file]);
+    }
+  }
+
+  /** With the manual's configuration, and its two lines for a prefix. */
+  async #startNginx(proxy: string, gateway: string): Promise<void> {
+    const manual = readFileSync(join(ROOT, "docs/operations/network.md"), "utf8");
+    const block = (text = ""): string => text.split("```nginx\n")[1]?.split("```")[0] ?? "";
+    const [location = "", pass = ""] = block(manual.split("## Path prefix")[1]).split("\n");
+    const recipe = block(manual)
+      .replace("    location / {", location)
+      .replace("        proxy_pass https://stentor;", pass)
+      .replaceAll("10.0.1.1:7443", gateway)
+      .replace("listen 443", `listen ${proxy}`)
+      .replaceAll("/etc/stentor", this.dir);
+    const kinds = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+    const temporary = kinds.map((kind) => `${kind}_temp_path ${this.dir}/${kind};`).join("");
+    const process = `daemon off; master_process off; pid ${this.dir}/nginx.pid; error_log stderr; events {}`;
+    writeFileSync(join(this.dir, "nginx.conf"), `${process} http { access_log off; ${temporary} ${recipe} }`);
+    const nginx = join(await run(join(ROOT, "scripts/nginx.sh")), "usr/sbin/nginx");
+    this.#start("nginx", nginx, ["-e", "stderr", "-c", join(this.dir, "nginx.conf")]);
+  }
+
+  /** A request from outside any browser; a POST if it has a body. */
+  async fetch(url: string, headers = {}, body?: string): Promise<{ status: number; text: string }> {
+    const options = { ca: readFileSync(join(this.dir, "ca.pem")), headers, method: body ? "POST" : "GET" };
+    const [response] = await once(request(new URL(url, this.base), options).end(body), "response");
+    return { status: response.statusCode, text: await text(response) };
+  }
+
+  /** The reason of a call's refusal, or "ok". */
+  async reason(method: string, token: string, message = {}): Promise<string> {
+    const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
+    const { status, text } = await this.fetch(`stentor.v1.${method}`, headers, JSON.stringify(message));
+    return status === 200 ? "ok" : JSON.parse(text).details[0].debug.reason;
+  }
+
+  async down(): Promise<void> {
+    const running = this.#children.filter((child) => child.exitCode === null);
+    await Promise.all(running.map((child) => child.kill("SIGKILL") && once(child, "exit")));
+    this.provider?.server.close().closeAllConnections();
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+}

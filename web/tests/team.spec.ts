@@ -1,0 +1,190 @@
+// A team's chat in production: behind nginx under a path prefix, with sign-in at a real OpenID Connect provider.
+
+import { type BrowserContext, expect, type Page } from "@playwright/test";
+import { kept, signOut } from "./support/account.js";
+import { test as base, Tab } from "./support/chat.js";
+import { LAUNCH } from "./support/chromium.js";
+import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
+import { Site } from "./support/site.js";
+
+const test = base.extend<object, { site: Site }>({
+  site: [
+    async ({ browserName: _ }, use) => {
+      const site = new Site();
+      await site
+        .up()
+        .then(() => use(site))
+        .finally(() => site.down());
+    },
+    { scope: "worker", timeout: 180_000 },
+  ],
+});
+
+const FLAGS = ["--ignore-certificate-errors", "--use-fake-device-for-media-stream", "--use-fake-ui-for-media-stream"];
+test.use({ launchOptions: { ...LAUNCH, args: [...(LAUNCH.args ?? []), ...FLAGS] } });
+
+const SIGN_IN = { name: "Sign in with Example ID" };
+
+async function logIn(page: Page, login: string): Promise<void> {
+  await page.getByRole("button", SIGN_IN).click();
+  await page.getByLabel("Username").fill(login);
+  await page.getByRole("button", { name: "Continue" }).click();
+}
+
+async function open(browser: BrowserContext, url: string): Promise<Tab> {
+  const page = await browser.newPage();
+  await page.goto(url);
+  return new Tab(page);
+}
+
+async function arrive(site: Site, browser: BrowserContext, login: string, fragment = ""): Promise<Tab> {
+  const tab = await open(browser, `${site.base}chat/${fragment}`);
+  await logIn(tab.page, login);
+  await expect(tab.page).toHaveTitle(new RegExp(`${site.provider.names[login] ?? login} · Stentor`));
+  return tab;
+}
+
+async function writeTo(tab: Tab, typed: string, name: string, words: string): Promise<void> {
+  await tab.button("New conversation").click();
+  await tab.page.getByRole("dialog").getByRole("combobox").fill(typed);
+  await tab.page.getByRole("option", { name }).click();
+  await tab.say(words);
+}
+
+function grantOf(page: Page): Promise<{ token: string; refreshToken: string }> {
+  return page.evaluate(() => JSON.parse(Object.values(localStorage).find((value) => value.includes("refreshToken"))));
+}
+
+async function leave(site: Site, { page }: Tab, login: string): Promise<void> {
+  const { token, refreshToken } = await grantOf(page);
+  await signOut(page);
+  await page.getByRole("button", { name: "Yes, sign me out" }).click();
+  await expect(page.getByRole("button", SIGN_IN)).toBeVisible();
+  expect(page.url()).toBe(`${site.base}chat/`);
+  expect(await kept(page)).not.toMatch(new RegExp(`eyJ|id-${login}|${site.provider.names[login]}`));
+  expect(await site.reason("Users/ListDevices", token)).toMatch(/TOKEN_(REVOKED|EXPIRED)/);
+  const form = String(
+    new URLSearchParams({ grant_type: "refresh_token", client_id: "chat", refresh_token: refreshToken }),
+  );
+  const headers = { "content-type": "application/x-www-form-urlencoded" };
+  expect((await site.fetch(`${site.provider.issuer}/token`, headers, form)).text).toContain("invalid_grant");
+}
+
+/** Waits until Ann's tokens have been renewed and the first has expired, while she has something typed. */
+async function liveThroughRenewal(site: Site, ann: Tab, bob: Tab): Promise<void> {
+  const [second, { token }] = [await open(ann.page.context(), `${site.base}chat/`), await grantOf(ann.page)];
+  await ann.box.fill("Typed before the renewal");
+  site.provider.tokenSeconds = 600;
+  await expect.poll(() => site.reason("Users/ListDevices", token), { timeout: 60_000 }).toBe("TOKEN_EXPIRED");
+  await expect(ann.box).toHaveValue("Typed before the renewal");
+  await ann.box.press("Enter");
+  await expect(bob.message("Typed before the renewal")).toBeVisible();
+  await expect(second.room("Bob Lindqvist")).toContainText("Typed before the renewal");
+  expect(site.provider.spent.length).toBeGreaterThan(0);
+  expect(site.provider.refusals, "a refresh token was used twice").toBe(0);
+}
+
+test("two people sign in, find each other, exchange a photo and a voice message, and sign out", async ({
+  site,
+  newBrowser,
+}) => {
+  site.provider.tokenSeconds = 15;
+  const ann = await open(await newBrowser(), site.base.slice(0, -1));
+  await expect(ann.page.getByRole("button", SIGN_IN)).toBeVisible();
+  await expectAccessible(ann.page);
+  await screenshot(ann.page, "sign-in-wide");
+  await logIn(ann.page, "ann");
+  await expect(ann.page).toHaveTitle("Ann Okafor · Stentor");
+  expect(ann.page.url()).toBe(`${site.base}chat/`);
+  const bob = await arrive(site, await newBrowser({ viewport: PHONE, colorScheme: "dark", hasTouch: true }), "bob");
+
+  await writeTo(bob, "okaf", "Ann Okafor", "Hello Ann, is this thing on?");
+  await writeTo(ann, "Bob L", "Bob Lindqvist", "Loud and clear.");
+  await expect(ann.texts).toHaveText(["Hello Ann, is this thing on?", "Loud and clear."]);
+  await liveThroughRenewal(site, ann, bob);
+
+  await leave(site, ann, "ann");
+  await expect(ann.page.context().pages()[1]?.getByRole("button", SIGN_IN) ?? ann.box).toBeVisible();
+  await leave(site, bob, "bob");
+  await screenshot(bob.page, "sign-in-phone");
+  // The provider's session has ended too.
+  await bob.page.getByRole("button", SIGN_IN).click();
+  await expect(bob.page.getByLabel("Username")).toBeVisible();
+});
+
+test("a link survives a refusal and the sign-in, and a chosen name survives the next one", async ({
+  site,
+  newBrowser,
+}) => {
+  site.provider.tokenSeconds = 600;
+  const first = await arrive(site, await newBrowser(), "cat");
+  const { token } = await grantOf(first.page);
+  for (const conversation of ["plans", "newer"])
+    await site.reason("Conversations/Create", token, { conversation, kind: "CONVERSATION_KIND_GROUP" });
+  await site.reason("Messages/Send", token, { conversation: "plans", text: "the linked one" });
+  await site.reason("Messages/Send", token, { conversation: "newer", text: "another" });
+  await site.reason("Users/UpdateProfile", token, { profile: { name: "Kitty" } });
+
+  const second = await open(await newBrowser(), `${site.base}chat#open=plans`);
+  await second.page.getByRole("button", SIGN_IN).click();
+  await second.page.getByRole("button", { name: "Deny" }).click();
+  await expect(second.page.getByRole("alert")).toContainText("this account may not use the chat (access_denied)");
+  await logIn(second.page, "cat");
+  await expect(second.message("the linked one")).toBeVisible();
+  await expect.poll(() => kept(second.page)).not.toContain("claims");
+  await second.page.reload();
+  await expect(second.page).toHaveTitle(/Kitty/);
+
+  // The token names no device, and the other browser stays signed in.
+  await leave(site, second, "cat");
+  expect(await site.reason("Users/ListDevices", token)).toBe("ok");
+  await second.page.goto(`${site.base}chat/?code=old&state=old`);
+  await expect(second.page.getByRole("alert")).toContainText("already used");
+  expect(second.page.url()).toBe(`${site.base}chat/`);
+  const sdk = await site.fetch("stentor.js");
+  expect([sdk.status, (await site.fetch("gateways")).status]).toEqual([200, 200]);
+});
+
+test("a message waits while the provider is away, and after its session has ended", async ({ site, newBrowser }) => {
+  site.provider.tokenSeconds = 4;
+  const dan = await arrive(site, await newBrowser(), "dan");
+  const create = { conversation: "notes", kind: "CONVERSATION_KIND_GROUP" };
+  await expect
+    .poll(async () => site.reason("Conversations/Create", (await grantOf(dan.page)).token, create))
+    .toBe("ok");
+  await dan.page.locator(".rooms button").first().click();
+  site.provider.isDown = true;
+  await expect(dan.connection).toContainText("provider cannot be reached");
+  await dan.say("written meanwhile");
+  await dan.box.fill("still typing");
+  const form = String(new URLSearchParams({ client_id: "chat", token: (await grantOf(dan.page)).refreshToken }));
+  await site.fetch(
+    `${site.provider.issuer}/token/revocation`,
+    { "content-type": "application/x-www-form-urlencoded" },
+    form,
+  );
+  [site.provider.isDown, site.provider.tokenSeconds] = [false, 600];
+  await expect(dan.page.getByRole("alert")).toContainText("Your session has ended");
+  await expect(dan.button("Remove my data from this browser")).toBeVisible();
+  await logIn(dan.page, "dan");
+  await expect(dan.list.locator("article[data-seq]", { hasText: "written meanwhile" })).toBeVisible();
+  await expect(dan.box).toHaveValue("still typing");
+});
+
+test("the console lets in only an admin, at the view of the link, and signs out", async ({ site, newBrowser }) => {
+  site.provider.tokenSeconds = 600;
+  const { page } = await open(await newBrowser(), `${site.base}console#/shards`);
+  await logIn(page, "eve");
+  await expect(page.getByRole("alert")).toContainText("admin claim");
+  await screenshot(page, "console-sign-in");
+  await logIn(page, "boss");
+  await expect(page.getByText("Grace Boss")).toBeVisible();
+  expect(page.url()).toBe(`${site.base}console/#/shards`);
+  const [other, { token }] = [await open(page.context(), `${site.base}console/`), await grantOf(page)];
+  await expect(other.page.getByText("Grace Boss")).toBeVisible();
+  await page.getByRole("button", { name: "Sign out" }).click();
+  await page.getByRole("button", { name: "Yes, sign me out" }).click();
+  for (const tab of [page, other.page]) await expect(tab.getByRole("button", SIGN_IN)).toBeVisible();
+  expect(await kept(page)).not.toContain("eyJ");
+  await expect.poll(() => site.reason("Admin/Status", token)).toBe("TOKEN_REVOKED");
+});
