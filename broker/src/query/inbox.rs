@@ -141,6 +141,14 @@ impl Query for ActivityRequest {
             }
             activities.push(activity);
         }
+        if self.find_spaces {
+            let details = cx.hosted.reader.rows(entities.iter().map(|entity| entity.details()).collect()).await?;
+            for (activity, row) in activities.iter_mut().zip(details) {
+                let Some(Row::Details(row)) = row else { continue };
+                let lists_others = row.details.as_ref().is_some_and(|details| !details.conversations.is_empty());
+                activity.is_space = activity.is_participant && lists_others;
+            }
+        }
         Ok(ActivityResponse { activities })
     }
 }

@@ -69,6 +69,8 @@ export interface Told {
   presence: [users: UserPresence[]];
   /** The user has read up to here, in this tab or another one. */
   read: [conversation: string, seq: bigint];
+  /** The server has stored this read cursor, from any device of the user. It may be late or lost. */
+  readStored: [conversation: string, seq: bigint];
   /** `pending` has changed. */
   pending: [];
   /** A send of this device has its answer, also one of another tab or of an earlier visit. */
@@ -262,7 +264,12 @@ export class Core extends Emitter<Told> {
     } catch (error) {
       if (error instanceof StentorError) return this.#end(refusal(error.reason, error.message));
       if (!this.#closed) this.#tokenTimer = setTimeout(() => this.#start(), TOKEN_AGAIN_MS);
-      return this.#setStatus({ state: "offline", cause: describe(error), retryAtMs: Date.now() + TOKEN_AGAIN_MS });
+      return this.#setStatus({
+        state: "offline",
+        reason: "NO_TOKEN",
+        cause: describe(error),
+        retryAtMs: Date.now() + TOKEN_AGAIN_MS,
+      });
     }
     if (this.#closed) return;
     const name = `stentor/${Object.values(this.#identity).map(encodeURIComponent).join("/")}`;
@@ -370,6 +377,9 @@ export class Core extends Emitter<Told> {
     contacts: ({ changed }) => this.emit("contacts", changed),
     error: ({ refusal }) => this.emit("error", new StentorError(refusal)),
     read: ({ conversation, seq }) => this.emit("read", conversation, seq),
+    readStored: ({ read }) => {
+      for (const { conversation, seq } of read) this.emit("readStored", conversation, seq);
+    },
     response: ({ ticket, result }) => this.#calls.answered(ticket, result),
     lost: ({ ticket }) => this.#calls.lost(ticket),
     answered: ({ ticket, answer }) => this.#answered(ticket, answer),

@@ -32,6 +32,7 @@ export type { Transport } from "./link/link.js";
 export { type ClientOptions, type Identity, identityOf, type Status } from "./options.js";
 export { type Author, isPost, isPostReply, isPostsChannel, type Post, Posts } from "./posts.js";
 export { relate } from "./relations.js";
+export * from "./stores/index.js";
 export { inThread, isThreadOnly } from "./threads.js";
 export { Timeline, type TimelineOptions } from "./timeline.js";
 export { isMessage } from "./wire/record.js";

@@ -43,11 +43,23 @@ export interface Identity {
 }
 
 export type Status =
-  | { state: "connecting" }
-  /** `upToDate`: everything that the device has missed has arrived. `identity`: as the gateway has verified it. */
-  | { state: "online"; gateway: string; url?: string; transport: Transport; upToDate: boolean; identity?: Identity }
-  /** `retryAtMs` is the time of the next attempt, in ms since 1970. */
-  | { state: "offline"; cause: string; retryAtMs: number }
+  /** After a failure, it has the `reason` and `cause` of that. */
+  | { state: "connecting"; reason?: string; cause?: string }
+  /**
+   * `upToDate`: everything that the device has missed has arrived. `identity`: as the gateway has verified it.
+   * `clockOffsetMs`: the gateway's clock minus this device's.
+   */
+  | {
+      state: "online";
+      gateway: string;
+      url?: string;
+      transport: Transport;
+      upToDate: boolean;
+      identity?: Identity;
+      clockOffsetMs?: number;
+    }
+  /** `reason` is stable, and `cause` is for people. `retryAtMs` is the time of the next attempt, in ms since 1970. */
+  | { state: "offline"; reason?: string; cause: string; retryAtMs: number }
   /** For good: by `close`, or since the gateway refuses the session. */
   | { state: "closed"; refusal: Refusal };
 

@@ -52,7 +52,12 @@ export class Device implements Port {
     private readonly tell: (notice: Notice) => void,
   ) {
     const [onlyListed, seed] = [!!options.onlySubscribed, BigInt(`0x${randomId()}`)];
-    const config = { agent: "stentor-web", device: options.device, deviceKind: options.deviceKind };
+    const config = {
+      agent: "stentor-web",
+      device: options.device,
+      deviceKind: options.deviceKind,
+      withReadPositions: true,
+    };
     this.#session = new Session({ ...config, onlyListed, withContacts: !onlyListed, creditBytes: CREDIT_BYTES, seed });
     this.#kept = new Kept(store, (error) => tell({ type: "error", refusal: refusal("STORAGE", describe(error)) }));
     this.#driver = new Driver(this.#session, new Dialer(urlsOf(options), openersOf(options), this.#kept), options, {

@@ -2,10 +2,11 @@
 
 import { describe, refusal, StentorError } from "../error.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
+import { blameClock, classify, diagnose, type Failure } from "../link/diagnose.js";
 import type { Dialer } from "../link/dialer.js";
 import type { Link } from "../link/link.js";
 import { randomBytes } from "../numbers.js";
-import { type ClientOptions, type Status, tokenOf } from "../options.js";
+import { type ClientOptions, type Status, tokenOf, urlsOf } from "../options.js";
 import { BACKGROUND, FOREGROUND, type Session } from "../session/session.js";
 import type { Output } from "../session/types.js";
 
@@ -14,6 +15,8 @@ const HANGS_MS = 2_000;
 const LONGEST_WAIT_MS = { foreground: 5_000, background: 30_000 };
 /** A connection that has lasted so long was a good one: the backoff begins anew. */
 const STEADY_MS = 10_000;
+/** While attempts fail, their cause is looked for at most so often. */
+const DIAGNOSE_EVERY_MS = 10_000;
 const SHAKY = { ...FOREGROUND, silentMs: BACKGROUND.silentMs };
 /** After these, a fresh token may be good. */
 const OF_OLD_TOKENS = ["TOKEN_EXPIRED", "TOKEN_REVOKED"];
@@ -42,6 +45,11 @@ export class Driver {
   #dialingSince: number | undefined;
   #isDue = false;
   #failures = 0;
+  /** Why there is no connection. */
+  #failure: Failure | undefined;
+  /** The last search for the cause of failed attempts; without a `failure` while it runs. */
+  #diagnosis: { at: number; failure?: Failure } | undefined;
+  #token = "";
   /** When the gateway first spoke on this connection. */
   #heardAt: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -64,6 +72,7 @@ export class Driver {
     if (this.#link) return;
     // Failures, and an attempt that hangs, were of the network before.
     this.#failures = 0;
+    if (this.#diagnosis?.failure) this.#diagnosis.at = -Infinity;
     if (this.#dialingSince !== undefined && now() - this.#dialingSince > HANGS_MS) this.dialer.stop();
     void this.#dial();
   }
@@ -109,15 +118,17 @@ export class Driver {
     if (this.#dialingSince !== undefined || this.#spare || this.#isClosed) return;
     this.#dialingSince = now();
     clearTimeout(this.#retry);
-    if (!this.#link) this.#tell({ state: "connecting" });
+    if (!this.#link) this.#tell({ state: "connecting", ...this.#failure });
     let dialed: Dialed;
+    let token: string | undefined;
     try {
-      const token = await tokenOf(this.options);
+      token = await tokenOf(this.options);
       if (this.#isClosed) return;
       dialed = { token, link: await this.dialer.dial() };
     } catch (error) {
       if (error instanceof StentorError) this.close(refusal(error.reason, error.message));
-      else this.#dialLater(describe(error));
+      else if (token === undefined) this.#dialLater({ reason: "NO_TOKEN", cause: describe(error) });
+      else this.#dialLater(this.#explain(describe(error)));
       return;
     } finally {
       this.#dialingSince = undefined;
@@ -133,20 +144,43 @@ export class Driver {
     this.touch();
   }
 
-  #dialLater(cause: string): void {
+  /** Why an attempt has failed, as far as that is known now. A page finds out more without delaying the next attempt. */
+  #explain(cause: string): Failure {
+    if (!("location" in globalThis)) return classify(cause);
+    const last = this.#diagnosis;
+    const isDue = !last || (last.failure && now() - last.at > DIAGNOSE_EVERY_MS);
+    // One of several gateways may fail without any cause on this side.
+    if (isDue && !this.#link && this.#failures + 1 >= this.dialer.gateways) void this.#diagnose();
+    return this.#diagnosis?.failure ?? this.#failure ?? { reason: "CONNECTION_LOST", cause };
+  }
+
+  async #diagnose(): Promise<void> {
+    const diagnosis: { at: number; failure?: Failure } = { at: now() };
+    this.#diagnosis = diagnosis;
+    diagnosis.failure = await diagnose(urlsOf(this.options)[0] as string);
+    const { status } = this;
+    if (this.#diagnosis !== diagnosis || (status.state !== "offline" && status.state !== "connecting")) return;
+    this.#failure = diagnosis.failure;
+    this.#tell({ ...status, ...diagnosis.failure });
+  }
+
+  #dialLater(failure: Failure): void {
     if (this.#isClosed) return;
+    this.#failure = failure;
     // The wait grows once all gateways have had their turn.
     const round = Math.floor(this.#failures++ / this.dialer.gateways);
     const longest = LONGEST_WAIT_MS[this.foreground ? "foreground" : "background"];
     const wait = Math.round(Math.random() * Math.min(FIRST_WAIT_MS * 2 ** round, longest));
     clearTimeout(this.#retry);
     this.#retry = setTimeout(() => this.#dial(), wait);
-    if (!this.#link) this.#tell({ state: "offline", cause, retryAtMs: Date.now() + wait });
+    if (!this.#link) this.#tell({ state: "offline", ...failure, retryAtMs: Date.now() + wait });
   }
 
   #adopt({ link, token }: Dialed): void {
     clearTimeout(this.#retry);
     this.#link = link;
+    this.#token = token;
+    this.#diagnosis = undefined;
     link.onEnd = (why) => this.#lost(why);
     link.onBytes = (bytes) => {
       this.#heardAt ??= now();
@@ -163,7 +197,7 @@ export class Driver {
     this.session.disconnected();
   }
 
-  #lost(cause: string): void {
+  #lost(cause: string, reason = "CONNECTION_LOST"): void {
     if (!this.#link) return;
     if (this.#heardAt === undefined) this.dialer.wasMute(this.#link);
     if (this.#isSteady()) this.#failures = 0;
@@ -171,7 +205,7 @@ export class Driver {
     const spare = this.#spare;
     this.#spare = undefined;
     if (spare) this.#adopt(spare);
-    else this.#dialLater(cause);
+    else this.#dialLater({ reason, cause });
     this.touch();
   }
 
@@ -183,7 +217,9 @@ export class Driver {
       this.session.tick(now());
     } catch (error) {
       this.#passOn();
-      if (link === this.#link) this.#lost(describe(error));
+      // Before the welcome, this is the gateway's reason for refusing the session.
+      const reason = error instanceof StentorError && this.status.state !== "online" ? error.reason : undefined;
+      if (link === this.#link) this.#lost(describe(error), reason);
     }
     this.#passOn();
     const out = this.session.write(now());
@@ -200,7 +236,17 @@ export class Driver {
         this.dialer.learn(link.url, output.welcome.gateways);
         const { gateway, app, user, device } = output.welcome;
         const identity = { app, user, device };
-        this.#tell({ state: "online", gateway, url: link.url, transport: link.transport, upToDate: false, identity });
+        const clockOffsetMs = Number(output.welcome.serverMs) - Date.now();
+        this.#failure = undefined;
+        this.#tell({
+          state: "online",
+          clockOffsetMs,
+          gateway,
+          url: link.url,
+          transport: link.transport,
+          upToDate: false,
+          identity,
+        });
       } else if (output.type === "upToDate" && this.status.state === "online") {
         this.#tell({ ...this.status, upToDate: true });
       } else if (output.type === "gateways" && link && output.gateways.length) {
@@ -211,8 +257,10 @@ export class Driver {
         this.#lost("the gateway is going away");
       } else if (output.type === "final") {
         const mayPass = OF_OLD_TOKENS.includes(output.refusal.reason) && typeof this.options.token === "function";
-        if (mayPass) this.#lost(output.refusal.message);
-        else this.close(output.refusal);
+        const { reason = output.refusal.reason, cause = output.refusal.message } =
+          blameClock(output.refusal, this.#token) ?? {};
+        if (mayPass) this.#lost(cause, reason);
+        else this.close({ ...output.refusal, message: cause });
       }
       this.listener.output(output);
     }

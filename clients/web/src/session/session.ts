@@ -31,6 +31,8 @@ export interface SessionConfig {
   /** False: also every conversation of the user that was not subscribed to, from the cursor that the server keeps. */
   onlyListed: boolean;
   withContacts?: boolean;
+  /** Also hear of the read cursors that the user's other devices move. */
+  withReadPositions?: boolean;
   /** Event bytes that may be on their way. */
   creditBytes: number;
   seed: bigint;
@@ -83,7 +85,7 @@ export class Session {
   connected(now: number, token: string, sessionNonce: Uint8Array): void {
     this.disconnected();
     this.#connection = new Connection(now);
-    const asks = { withDeleted: true, withErasures: true };
+    const asks = { withDeleted: true, withErasures: true, withReadPositions: this.config.withReadPositions };
     const takes = { minVersion: VERSION, maxVersion: VERSION, maxFrameBytes: MAX_FRAME_BYTES, ...asks };
     const { agent, device, deviceKind = "" } = this.config;
     this.#connection.control.push(encode("hello", { ...takes, token, sessionNonce, agent, device, deviceKind }));
@@ -286,6 +288,8 @@ export class Session {
         break;
       case "stentor.v1.CursorsMoved":
         this.#cursors.confirmed(frame);
+        if (this.config.withReadPositions && frame.read.length)
+          this.outputs.push({ type: "readStored", read: frame.read });
         break;
       case "stentor.v1.UpToDate":
         this.outputs.push({ type: "upToDate" });

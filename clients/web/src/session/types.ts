@@ -2,6 +2,7 @@
 
 import type {
   ContactsChanged,
+  Cursor,
   Received,
   Request,
   Response,
@@ -33,6 +34,7 @@ export type News =
   | { type: "upToDate" }
   | { type: "signal"; signal: Signaled }
   | { type: "received"; received: Received }
+  | { type: "readStored"; read: Cursor[] }
   | { type: "expired"; conversation: string; firstSeq: bigint }
   | { type: "view"; view: ViewChanged }
   | { type: "presence"; users: UserPresence[] }

@@ -62,6 +62,7 @@ impl Ranked {
     fn passes(&self, filters: &InboxRequest) -> bool {
         self.is_in(filters.requests)
             && self.is_archived() == filters.archived
+            && (!filters.spaces || self.activity.is_space)
             && (!filters.unread || self.is_unread())
             && (!filters.favourites || self.view.as_ref().is_some_and(|view| view.favourite > 0))
     }
@@ -83,7 +84,8 @@ impl Handlers {
         let limit = if request.limit == 0 { limits::INBOX_PAGE } else { request.limit.min(limits::LIST_PAGE) } as usize;
         let claims = &Claims { admin: false, ..claims.clone() };
         let is_named = !request.conversations.is_empty();
-        let mut all = if is_named { self.named(claims, &request).await? } else { self.ranked(claims).await? };
+        let mut all =
+            if is_named { self.named(claims, &request).await? } else { self.ranked(claims, request.spaces).await? };
         // The wanted conversations come first, each group in the order of the inbox.
         let is_wanted = |it: &Ranked| (is_named || it.passes(&request)) && after.is_none_or(|after| it.order() > after);
         let wanted = all.iter().filter(|it| is_wanted(it)).count();
@@ -108,11 +110,11 @@ impl Handlers {
     /// The caller's unread total.
     pub async fn count_unread(&self, claims: &Claims, _: CountUnreadRequest) -> Result<UnreadTotal, Refusal> {
         let claims = &Claims { admin: false, ..claims.clone() };
-        self.total(claims, self.ranked(claims).await?).await
+        self.total(claims, self.ranked(claims, false).await?).await
     }
 
     /// All conversations of the caller that are not hidden, in the order of the inbox. It fails if one shard does.
-    async fn ranked(&self, claims: &Claims) -> Result<Vec<Ranked>, Refusal> {
+    async fn ranked(&self, claims: &Claims, find_spaces: bool) -> Result<Vec<Ranked>, Refusal> {
         let (mut listed, mut request) = (Vec::new(), InboxListRequest::default());
         loop {
             let page = self.query::<List>(claims, claims.user.as_str(), &request).await?;
@@ -122,7 +124,7 @@ impl Handlers {
             }
             request.after = page.next;
         }
-        let mut all = self.rank(claims, listed).await?;
+        let mut all = self.rank(claims, listed, find_spaces).await?;
         all.retain(|it| !is_hidden(it.view.as_ref(), it.activity.last_message_seq));
         Ok(all)
     }
@@ -131,7 +133,7 @@ impl Handlers {
     async fn named(&self, claims: &Claims, request: &InboxRequest) -> Result<Vec<Ranked>, Refusal> {
         let ids = &request.conversations;
         Reason::Malformed.at_most("conversations", ids.len(), limits::LIST_PAGE as usize, "entries")?;
-        if request.requests || request.archived || request.unread || request.favourites {
+        if request.requests || request.archived || request.unread || request.favourites || request.spaces {
             return Err(Reason::Malformed.with("`conversations` cannot be combined with a filter"));
         }
         // A new conversation may not have reached the caller's list yet.
@@ -143,11 +145,16 @@ impl Handlers {
         let request = InboxListRequest { only: ids.clone(), after: String::new() };
         let found = self.query::<List>(claims, claims.user.as_str(), &request).await?.conversations;
         listed.extend(found.into_iter().map(|it| (it.conversation.clone(), it)));
-        self.rank(claims, listed.into_values().collect()).await
+        self.rank(claims, listed.into_values().collect(), false).await
     }
 
     /// Those of these conversations that the caller is in, in the order of the inbox.
-    async fn rank(&self, claims: &Claims, conversations: Vec<InboxListed>) -> Result<Vec<Ranked>, Refusal> {
+    async fn rank(
+        &self,
+        claims: &Claims,
+        conversations: Vec<InboxListed>,
+        find_spaces: bool,
+    ) -> Result<Vec<Ranked>, Refusal> {
         let mut by_shard = BTreeMap::<ShardId, Vec<Vec<InboxListed>>>::new();
         for listed in conversations {
             let batches = by_shard.entry(self.shard_of(&claims.app, &listed.conversation)?).or_default();
@@ -156,16 +163,22 @@ impl Handlers {
                 None => batches.push(vec![listed]),
             }
         }
-        let queries: Vec<_> = by_shard.into_values().flatten().map(|batch| self.activities(claims, batch)).collect();
+        let queries: Vec<_> =
+            by_shard.into_values().flatten().map(|batch| self.activities(claims, batch, find_spaces)).collect();
         let mut all: Vec<Ranked> = stream::iter(queries).buffer_unordered(QUERIES_AT_ONCE).try_concat().await?;
         all.sort_unstable_by(|a, b| a.order().cmp(&b.order()));
         Ok(all)
     }
 
     /// Asks one shard. The user's list can be stale, so that shard decides whether the caller is a participant.
-    async fn activities(&self, claims: &Claims, mut conversations: Vec<InboxListed>) -> Result<Vec<Ranked>, Refusal> {
+    async fn activities(
+        &self,
+        claims: &Claims,
+        mut conversations: Vec<InboxListed>,
+        find_spaces: bool,
+    ) -> Result<Vec<Ranked>, Refusal> {
         let views: Vec<_> = conversations.iter_mut().map(|listed| listed.view.take()).collect();
-        let request = ActivityRequest { conversations };
+        let request = ActivityRequest { conversations, find_spaces };
         let Some(first) = request.conversations.first() else { return Ok(Vec::new()) };
         let activities = self.query::<Activity>(claims, &first.conversation, &request).await?.activities;
         let all = request.conversations.into_iter().zip(views).zip(activities);

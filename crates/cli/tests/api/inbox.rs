@@ -179,6 +179,8 @@ async fn filters_and_named_conversations(nodes: &Nodes) {
     fay.at("f1", "Users/SetView", json!({ "favourite": 1 })).await;
     assert_eq!(summary(&fay.inbox(json!({ "unread": true })).await), "f3:hi:1 f1:hi:1");
     assert_eq!(summary(&fay.inbox(json!({ "favourites": true })).await), "f1:hi:1");
+    gil.at("f2", "Conversations/Update", json!({ "details": { "conversations": { "f1": "One" } } })).await;
+    assert_eq!(summary(&fay.inbox(json!({ "spaces": true })).await), "f2:hi:0");
 
     fay.at("f3", "Users/SetView", json!({ "archived": true })).await;
     let named = fay.inbox(json!({ "conversations": ["f2", "f3", "f3", "f4", "absent"] })).await;

@@ -105,6 +105,7 @@ impl View {
         ConversationActivity {
             is_participant: true,
             head: self.head().0,
+            is_space: false,
             time_ms: match (last_message_seq, joined_ms) {
                 (1.., _) => head.last_ms,
                 (0, 0) => head.created_ms,

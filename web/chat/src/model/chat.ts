@@ -1,17 +1,20 @@
 // The state of the page: the user's conversations, the open one, and the connection.
 
-import { batch, computed, effect, type ReadonlySignal, type Signal, signal } from "@preact/signals";
+import { batch, computed, effect, type ReadonlySignal, signal } from "@preact/signals";
 import {
   type Client,
-  type Conversation,
+  type InboxSnapshot,
+  isHidden,
   isPostsChannel,
   type Send,
   type Status,
   StentorError,
-  TYPING,
+  Stores,
+  type Unread,
 } from "@stentor/client";
 import { sentence } from "../text/words.js";
-import { coalesce } from "./coalesce.js";
+import { t } from "../texts/index.js";
+import { mirror } from "./mirror.js";
 import { People } from "./people.js";
 import { Room } from "./room.js";
 import { Social } from "./social.js";
@@ -20,27 +23,36 @@ import { Social } from "./social.js";
 const KEPT_OPEN = 12;
 /** Of partners in direct conversations, and of participants of the open one: all tabs together may watch 500. */
 const WATCHED = 100;
-const LIST_AGAIN_MS = 5_000;
 
 export class Chat {
+  readonly stores: Stores;
   readonly people: People;
   readonly social: Social;
-  readonly status: Signal<Status>;
+  readonly status: ReadonlySignal<Status>;
+  readonly unread: ReadonlySignal<Unread>;
   readonly pending = signal<Send[]>([]);
   readonly current = signal<Room | undefined>(undefined);
-  readonly isListed = signal(false);
+  readonly isListed = computed(() => this.#list.value.isLoaded);
   readonly isSignedOut = signal(false);
   /** What has gone wrong last. */
   readonly problem = signal("");
   readonly #rooms = new Map<string, Room>();
+  readonly #list: ReadonlySignal<InboxSnapshot>;
+  /** Those that the inbox has loaded. */
   readonly #all = signal<Room[]>([]);
   #opened: Room[] = [];
 
-  /** Favourites first, then the newest. */
+  /** The loaded ones: favourites first, then the newest. `loadAll` completes them. */
   readonly rooms: ReadonlySignal<Room[]> = computed(() => {
     const rank = (room: Room): number => room.view.value?.favourite || 2 ** 32;
     return this.#all.value
-      .filter((room) => !room.view.value?.request && room.info.value && !isPostsChannel(room.info.value))
+      .filter(
+        (room) =>
+          !room.view.value?.request &&
+          room.item.value &&
+          !isHidden(room.item.value) &&
+          !isPostsChannel(room.info.value),
+      )
       .sort((a, b) => rank(a) - rank(b) || b.timeMs.value - a.timeMs.value);
   });
 
@@ -48,24 +60,30 @@ export class Chat {
     readonly client: Client,
     readonly user: string,
   ) {
-    this.people = new People(client);
+    this.stores = new Stores(client);
+    this.people = new People(this.stores);
     this.social = new Social(this);
-    this.status = signal(client.status);
+    this.status = mirror(this.stores.status);
+    this.unread = mirror(this.stores.inbox.unread);
+    this.#list = mirror(this.stores.inbox.list());
+    // The list's filter offers all spaces, however old their last message is.
+    this.stores.inbox.list("spaces").subscribe(() => {});
     this.#listen();
     const watched = computed(() => JSON.stringify(this.#watched()));
     effect(() => client.watchPresence(JSON.parse(watched.value)));
-    addEventListener("popstate", () => this.#show(this.#rooms.get(history.state?.open)));
-    // Other devices do not tell what they have read in large conversations.
-    document.addEventListener("visibilitychange", () => document.hidden || this.#list());
+    addEventListener("popstate", () =>
+      this.#show(this.#opened.find(({ id }) => id === history.state?.open) ?? this.#loaded(history.state?.open)),
+    );
   }
 
   /** Opens the first conversation: the named one, the direct one with a user, or on a wide screen the newest. */
   async arrive(conversation: string | undefined, partner: string | null): Promise<void> {
+    const { inbox } = this.stores;
     const [direct] = await Promise.all([
       partner ? this.client.direct(partner).catch(this.report) : undefined,
-      this.#list(),
+      new Promise((listed) => this.isListed.subscribe((isListed) => isListed && listed(true))),
     ]);
-    const named = conversation && this.#rooms.has(conversation) ? conversation : direct;
+    const named = conversation && (await inbox.load(conversation)) ? conversation : direct;
     const first =
       named ||
       (matchMedia("(min-width: 48rem)").matches
@@ -85,8 +103,12 @@ export class Chat {
     if (known) return known;
     const room = new Room(this, conversation);
     this.#rooms.set(conversation, room);
-    queueMicrotask(() => this.#publish());
     return room;
+  }
+
+  /** Loads the remaining pages of the inbox, until the returned function is called. */
+  loadAll(): () => void {
+    return this.stores.search("").subscribe(() => {});
   }
 
   async signOut(): Promise<void> {
@@ -105,33 +127,35 @@ export class Chat {
     if (!passes && this.status.value.state !== "closed") this.report(error);
   }
 
+  #loaded(conversation: string | undefined): Room | undefined {
+    return conversation && this.stores.inbox.get(conversation) ? this.room(conversation) : undefined;
+  }
+
   #publish(): void {
-    const all = this.#all.value;
-    if (all.length !== this.#rooms.size) this.#all.value = [...this.#rooms.values()];
+    this.#all.value = [...this.#rooms.values()].filter((room) => room.item.peek());
   }
 
   #show(room: Room | undefined): void {
     this.current.value = room;
     if (!room) return;
     void room.refresh();
-    if (room.partner) this.people.refresh(room.partner);
     this.#opened = [room, ...this.#opened.filter((other) => other !== room)];
     for (const old of this.#opened.splice(KEPT_OPEN)) old.release();
   }
 
   #drop(room: Room | undefined): void {
     if (!room) return;
-    this.#rooms.delete(room.id);
-    this.#all.value = [...this.#rooms.values()];
-    room.release();
     if (this.current.value === room || room.outcomes.refused.length) this.#tellRemoval(room);
     if (this.current.value === room) this.open(undefined);
+    this.#opened = this.#opened.filter((other) => other !== room);
+    room.shown.value = undefined;
+    room.release();
   }
 
   /** With what the user has written there in vain, which has no other place now. */
   #tellRemoval(room: Room): void {
-    const unsent = room.outcomes.refused.map(({ send }) => ` Not sent: “${send.text}”`);
-    this.problem.value = `You are no longer in ${room.title}.${unsent.join("")}`;
+    const unsent = room.outcomes.refused.map(({ send }) => t.list.notSent(send.text));
+    this.problem.value = [t.list.removed(room.title), ...unsent].join(" ");
   }
 
   #watched(): { users: string[]; conversations: string[] } {
@@ -141,74 +165,37 @@ export class Chat {
   }
 
   #listen(): void {
-    const { client } = this;
+    const { client, stores } = this;
+    stores.inbox.on("change", (conversations) =>
+      batch(() => {
+        for (const id of conversations) this.room(id).onItem(stores.inbox.get(id));
+        this.#publish();
+      }),
+    );
+    let wasOnline = false;
     client.on("status", (status) => {
-      const isNew = status.state === "online" && (this.status.value.state !== "online" || !status.upToDate);
-      this.status.value = status;
+      const isNew = status.state === "online" && (!wasOnline || !status.upToDate);
+      wasOnline = status.state === "online";
       if (status.state === "closed" && status.refusal.reason === "SIGNED_OUT") this.isSignedOut.value = true;
       if (!isNew) return;
-      void this.#list();
       void this.current.value?.refresh();
       for (const room of this.#rooms.values()) void room.draft.reconnected();
     });
-    client.on("event", (event, conversation) => {
-      const room = this.room(conversation);
-      batch(() => room.onEvent(event));
-      if (!room.listed.value) void this.#list();
-    });
-    client.on("skipped", (conversation, head) => {
-      this.room(conversation).onStreamed(head);
-      if (this.current.value?.id === conversation) void this.current.value.refresh();
-      void this.#list();
-    });
+    client.on("event", (event, conversation) => this.#rooms.get(conversation)?.onEvent(event));
+    client.on("skipped", (conversation) => this.current.value?.id === conversation && this.current.value.refresh());
     client.on("ended", (conversation, why) => {
       if (["NOT_A_PARTICIPANT", "UNKNOWN_CONVERSATION"].includes(why.reason)) this.#drop(this.#rooms.get(conversation));
     });
-    client.on("signal", ({ conversation, user, contentType }) => {
-      if (contentType === TYPING && user !== this.user) this.room(conversation).onTyping(user);
-    });
-    client.on("receipts", ({ conversation, positions }) => this.room(conversation).onReceipts(positions));
-    client.on("read", (conversation, seq) => this.room(conversation).unread.readUpto(seq));
-    client.on("view", ({ conversation, view }) => this.room(conversation).onView(view));
-    client.on("answered", (send, answer) => {
-      const room = this.room(send.conversation);
-      room.outcomes.answered(send, answer);
-      if (answer instanceof StentorError && answer.reason === "NOT_A_PARTICIPANT") this.#tellRemoval(room);
+    client.on("view", ({ conversation, view }) => this.#rooms.get(conversation)?.draft.told(view?.draft ?? ""));
+    client.on("answered", ({ conversation }, answer) => {
+      if (answer instanceof StentorError && answer.reason === "NOT_A_PARTICIPANT")
+        this.#tellRemoval(this.room(conversation));
     });
     client.on("pending", () => {
       this.pending.value = client.pending;
+      // Its room keeps a refusal over a reload.
+      for (const { conversation } of this.pending.value) this.room(conversation);
     });
-    client.on("error", (error) => {
-      if (error.reason === "STORAGE")
-        this.report("this browser stores nothing: messages that are not sent yet end with the tab");
-    });
+    client.on("error", ({ reason }) => reason === "STORAGE" && this.report(t.list.noStorage));
   }
-
-  readonly #list = coalesce(
-    async () => {
-      const before = new Map([...this.#rooms.values()].map((room) => [room, room.view.value]));
-      const all = new Map<string, Conversation>();
-      let after = "";
-      do {
-        const page = await this.client.list({ after });
-        for (const listed of page.conversations) all.set(listed.conversation, listed);
-        after = page.next;
-      } while (after);
-      batch(() => {
-        for (const room of before.keys()) if (room.listed.value && !all.has(room.id)) this.#drop(room);
-        for (const listed of all.values()) {
-          const room = this.room(listed.conversation);
-          room.onListed(listed);
-          // A change that has come meanwhile is newer.
-          if (room.view.value === before.get(room)) room.onView(listed.view);
-        }
-        this.#publish();
-        this.isListed.value = true;
-      });
-    },
-    (error) => {
-      this.reportUnlessPassing(error);
-      if (this.status.value.state === "online") setTimeout(this.#list, LIST_AGAIN_MS);
-    },
-  );
 }

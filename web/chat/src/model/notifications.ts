@@ -3,7 +3,9 @@
 import { effect, signal } from "@preact/signals";
 import { type Event, isPostsChannel, Relation } from "@stentor/client";
 import { summary } from "../text/words.js";
+import { t } from "../texts/index.js";
 import { notifications } from "./account.js";
+import { isAttended } from "./attention.js";
 import type { Chat } from "./chat.js";
 import { mentions, type Room } from "./room.js";
 
@@ -50,7 +52,7 @@ async function show(room: Room, event: Event): Promise<void> {
   if (room.unread.read.value >= event.seq) return;
   const { label: name } = room.chat.people;
   // The system may keep a notification for longer than such a message lives.
-  const words = event.vanishesMs ? "New message" : summary(event, name);
+  const words = event.vanishesMs ? t.list.newMessage : summary(event, name);
   const body = room.partner ? words : `${name(event.sender)}: ${words}`;
   const data = { tab, conversation: room.id, seq: event.seq };
   await registration.showNotification(room.title, { body, data, tag: tagOf(room), icon: "icon.svg", dir: "auto" });
@@ -64,7 +66,7 @@ async function withdraw(room: Room, isOver: (seq: bigint) => boolean): Promise<v
 export function notifyOf(chat: Chat): void {
   effect(() => {
     if (chat.status.value.state === "closed") return;
-    const unread = chat.rooms.value.filter((room) => room.unread.count.value && !room.isMuted).length;
+    const unread = chat.unread.value.conversations;
     document.title = `${unread ? `(${unread}) ` : ""}${chat.people.name(chat.user)} · Stentor`;
   });
   if (!CAN_NOTIFY) return;
@@ -78,21 +80,24 @@ export function notifyOf(chat: Chat): void {
       if (read >= newest && notified.value.delete(room)) withdraw(room, (seq) => seq <= read).catch(ignore);
     }
   });
-  chat.client.on("message", (event, conversation) => {
-    const room = chat.room(conversation);
-    if (event.silent || isPostsChannel(room.info.value)) return;
-    const isSeen = !document.hidden && chat.current.value === room;
-    const isWanted = event.sender !== chat.user && (!room.isMuted || mentions(event, chat.user));
+  chat.client.on("message", async (event, conversation) => {
     const status = chat.status.value;
     // What a page finds when it is opened is no news.
-    const isNews = document.hidden || (status.state === "online" && status.upToDate);
+    const isNews = chat.isListed.value && (document.hidden || (status.state === "online" && status.upToDate));
+    const isSeen = isAttended.value && chat.current.value?.id === conversation;
+    if (!isNotifying() || !isNews || isSeen || event.silent || event.sender === chat.user) return;
+    const listed = (await chat.stores.inbox.load(conversation))?.conversation;
+    if (!listed || isPostsChannel(listed) || listed.view?.declined) return;
+    if (listed.view?.muted && !mentions(event, chat.user)) return;
+    const room = chat.room(conversation);
     const shown = (): void => {
       notified.value = new Map(notified.value).set(room, event.seq);
     };
-    if (isNotifying() && chat.isListed.value && isNews && isWanted && !isSeen) show(room, event).then(shown, ignore);
+    show(room, event).then(shown, ignore);
   });
 
   chat.client.on("event", ({ relation, aboutSeq }, conversation) => {
-    if (relation === Relation.DELETED) withdraw(chat.room(conversation), (seq) => seq === aboutSeq).catch(ignore);
+    if (relation === Relation.DELETED && worker)
+      withdraw(chat.room(conversation), (seq) => seq === aboutSeq).catch(ignore);
   });
 }

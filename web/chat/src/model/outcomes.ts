@@ -1,54 +1,41 @@
-// Sends with an answer that are still shown as sends: accepted ones until their events come, and refused ones until the user
-// sends them again or discards them. Those outlive a reload.
+// A conversation's sends that are not events, from the SDK's store. Refused ones outlive a reload, until the user sends them
+// again or discards them.
 
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
-import { type Signal, signal } from "@preact/signals";
-import { type Send, SendSchema, type Sent, StentorError } from "@stentor/client";
+import type { ReadonlySignal } from "@preact/signals";
+import { type Outgoing, type OutgoingStore, type Send, SendSchema } from "@stentor/client";
 import type { Note } from "./account.js";
+import { mirror } from "./mirror.js";
 
-export interface Outcome {
-  send: Send;
-  seq?: bigint;
-  refusal?: { message: string; maybeDone: boolean };
-}
+export type Outcome = Outgoing;
 
 export class Outcomes {
-  readonly all: Signal<Outcome[]>;
-  /** The last seq of the stream. */
-  #streamed = 0n;
+  readonly all: ReadonlySignal<readonly Outcome[]>;
 
-  constructor(private readonly note: Note) {
-    this.all = signal(decode(note.read() ?? "[]"));
+  constructor(
+    private readonly store: OutgoingStore,
+    conversation: string,
+    note: Note,
+  ) {
+    for (const kept of decode(note.read() ?? "[]")) store.add(kept);
+    const sends = store.of(conversation);
+    this.all = mirror(sends);
+    sends.subscribe(() => note.write(encode(sends.getSnapshot().filter(({ refusal }) => refusal))));
   }
 
   get refused(): Outcome[] {
     return this.all.value.filter(({ refusal }) => refusal);
   }
 
-  answered(send: Send, answer: Sent | StentorError): void {
-    if (answer instanceof StentorError)
-      this.#set([...this.all.value, { send, refusal: { message: answer.message, maybeDone: answer.maybeDone } }]);
-    else if (!answer.repeat && answer.seq > this.#streamed) this.#set([...this.all.value, { send, seq: answer.seq }]);
-  }
-
-  streamed(upto: bigint): void {
-    this.#streamed = upto;
-    if (this.all.value.some(({ seq }) => seq)) this.#set(this.all.value.filter(({ seq }) => !seq || seq > upto));
-  }
-
   dismiss(send: Send): void {
-    this.#set(this.all.value.filter((other) => other.send !== send));
+    this.store.dismiss(send);
   }
+}
 
-  #set(all: Outcome[]): void {
-    this.all.value = all;
-    const refused = this.refused.map(({ send, refusal }) => ({
-      refusal,
-      send: base64Encode(toBinary(SendSchema, send)),
-    }));
-    this.note.write(refused.length ? JSON.stringify(refused) : undefined);
-  }
+function encode(refused: Outcome[]): string | undefined {
+  const all = refused.map(({ send, refusal }) => ({ refusal, send: base64Encode(toBinary(SendSchema, send)) }));
+  return all.length ? JSON.stringify(all) : undefined;
 }
 
 function decode(noted: string): Outcome[] {

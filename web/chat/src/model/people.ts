@@ -1,58 +1,33 @@
-// Profiles and presence of users. A profile is watched from when it is first shown.
+// Profiles and presence of users, from the SDK's stores. A profile is watched from when it is first shown.
 
-import { batch, type Signal, signal } from "@preact/signals";
-import type { Client, Profile, UserPresence } from "@stentor/client";
-import { coalesce } from "./coalesce.js";
+import type { ReadonlySignal } from "@preact/signals";
+import type { Profile, ReadableStore, Stores, UserPresence } from "@stentor/client";
+import { mirror } from "./mirror.js";
 import { Names } from "./names.js";
 
-const PER_CALL = 100;
+function mirrored<T>(signals: Map<string, ReadonlySignal<T>>, user: string, store: ReadableStore<T>): T {
+  const known = signals.get(user) ?? mirror(store);
+  signals.set(user, known);
+  return known.value;
+}
 
 export class People extends Names {
-  readonly #profiles = new Map<string, Signal<Profile | undefined>>();
-  readonly #wanted = new Set<string>();
-  readonly #presence = signal(new Map<string, UserPresence>());
+  readonly #profiles = new Map<string, ReadonlySignal<Profile | undefined>>();
+  readonly #presence = new Map<string, ReadonlySignal<UserPresence | undefined>>();
 
-  constructor(private readonly client: Client) {
+  constructor(private readonly stores: Stores) {
     super();
-    client.on("presence", (users) => {
-      this.#presence.value = new Map([...this.#presence.value, ...users.map((told) => [told.user, told] as const)]);
-    });
-    client.on("status", ({ state }) => state === "online" && this.refresh(...this.#profiles.keys()));
-    client.on("profiles", (users) => this.refresh(...users.filter((user) => this.#profiles.has(user))));
   }
 
   profile(user: string): Profile | undefined {
-    if (!this.#profiles.has(user)) this.refresh(user);
-    return this.#profiles.get(user)?.value;
+    return mirrored(this.#profiles, user, this.stores.profiles.of(user));
   }
 
   presence(user: string): UserPresence | undefined {
-    return this.#presence.value.get(user);
+    return mirrored(this.#presence, user, this.stores.presence.of(user));
   }
 
   refresh(...users: string[]): void {
-    for (const user of users) {
-      if (!this.#profiles.has(user)) this.#profiles.set(user, signal(undefined));
-      this.#wanted.add(user);
-    }
-    void this.#load();
+    for (const user of users) this.stores.profiles.refresh(user);
   }
-
-  // After a failure ids stand for names, until the next connection.
-  readonly #load = coalesce(
-    async () => {
-      const users = [...this.#wanted].slice(0, PER_CALL);
-      if (!users.length) return;
-      for (const user of users) this.#wanted.delete(user);
-      const { profiles, left } = await this.client.watchProfiles({ users });
-      batch(() => {
-        for (const { user, profile } of profiles) {
-          const known = this.#profiles.get(user);
-          if (known) known.value = profile;
-        }
-      });
-      this.refresh(...left);
-    },
-    () => {},
-  );
 }

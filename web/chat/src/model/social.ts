@@ -1,14 +1,15 @@
 // The user's contacts, blocks, invitations and message requests, and whose card is open.
 
 import { computed, type ReadonlySignal, signal } from "@preact/signals";
-import { type Contact, ContactState, type InboxEntry, type ReceivedInvitation } from "@stentor/client";
+import { type Contact, ContactState, type InboxItem, type ReceivedInvitation } from "@stentor/client";
 import type { Chat } from "./chat.js";
 import { coalesce } from "./coalesce.js";
+import { mirror } from "./mirror.js";
 import { Pictures, pictures } from "./pictures.js";
 
 /** Pages that are read of one list: enough for the 5,000 contacts that a user can have. */
 const PAGES = 60;
-/** Anybody can send requests and invitations. Later ones appear as earlier ones are answered. */
+/** Anybody can send invitations. Later ones appear as earlier ones are answered. */
 const PAGES_OF_STRANGERS = 2;
 const RETRY_MS = 5_000;
 
@@ -26,7 +27,7 @@ export class Social {
   readonly contacts = signal<Contact[]>([]);
   readonly blocked = signal<string[]>([]);
   readonly invitations = signal<ReceivedInvitation[]>([]);
-  readonly requests = signal<InboxEntry[]>([]);
+  readonly requests: ReadonlySignal<readonly InboxItem[]>;
   /** The user whose card is open. */
   readonly card = signal("");
   readonly #states = computed(() => new Map(this.contacts.value.map(({ user, state }) => [user, state])));
@@ -35,6 +36,8 @@ export class Social {
   constructor(private readonly chat: Chat) {
     const { client } = chat;
     let [contacts, invitations, wasOnline] = [-1n, -1n, false];
+    const requests = mirror(chat.stores.inbox.list("requests"));
+    this.requests = computed(() => requests.value.items);
     pictures.value = new Pictures(chat);
     client.on("contacts", ({ contactsVersion, invitationsVersion }) => {
       if (contactsVersion !== contacts) void this.#loadContacts();
@@ -44,15 +47,10 @@ export class Social {
     client.on("status", ({ state }) => {
       if (state === "online" && !wasOnline) {
         // A tab that joins a shared connection gets no first notice.
-        for (const load of [this.#loadContacts, this.#loadInvitations, this.#loadRequests]) void load();
+        for (const load of [this.#loadContacts, this.#loadInvitations]) void load();
       }
       wasOnline = state === "online";
     });
-    client.on("view", ({ conversation, view }) => {
-      if (view?.request || this.isRequest(conversation)) void this.#loadRequests();
-    });
-    client.on("event", (_, conversation) => this.isRequest(conversation) && this.#loadRequests());
-    client.on("ended", (conversation) => this.isRequest(conversation) && this.#loadRequests());
   }
 
   stateOf(user: string): ContactState {
@@ -61,10 +59,6 @@ export class Social {
 
   usersIn(state: ContactState): string[] {
     return this.contacts.value.filter((contact) => contact.state === state).map(({ user }) => user);
-  }
-
-  isRequest(conversation: string): boolean {
-    return this.requests.value.some((entry) => entry.conversation?.conversation === conversation);
   }
 
   async addContact(user: string): Promise<void> {
@@ -99,7 +93,6 @@ export class Social {
   async answerRequest(conversation: string, decline: boolean): Promise<void> {
     await this.chat.client.answerMessageRequest({ conversation, decline });
     if (decline) this.chat.open(undefined);
-    await this.#loadRequests();
   }
 
   /** Blocks send no notice, so a view that shows them calls this when it opens. */
@@ -116,11 +109,6 @@ export class Social {
   readonly #loadInvitations = this.#loader(async () => {
     const pages = await all((after) => this.chat.client.listInvitations({ after }), PAGES_OF_STRANGERS);
     this.invitations.value = pages.flatMap((page) => page.invitations);
-  });
-
-  readonly #loadRequests = this.#loader(async () => {
-    const pages = await all((after) => this.chat.client.inbox({ after, requests: true }), PAGES_OF_STRANGERS);
-    this.requests.value = pages.flatMap((page) => page.entries);
   });
 
   /** Repeats after a passing failure. A cluster in a rolling upgrade has none of these lists yet. */

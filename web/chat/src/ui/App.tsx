@@ -4,7 +4,9 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useLayoutEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
-import { sentence, summary } from "../text/words.js";
+import { summary } from "../text/words.js";
+import { t } from "../texts/index.js";
+import { Connection } from "./Connection.js";
 import { Overlays } from "./controls/Overlays.js";
 import { JoinDialog } from "./dialogs.js";
 import { OpenCard } from "./Person.js";
@@ -25,11 +27,7 @@ export function App({ chat, invitation }: { chat: Chat; invitation: string | nul
       <Connection chat={chat} />
       <Sidebar chat={chat} />
       <main>
-        {room ? (
-          <RoomView key={room.id} room={room} />
-        ) : (
-          <p class="splash">{chat.isListed.value && "Choose a conversation, or start one."}</p>
-        )}
+        {room ? <RoomView key={room.id} room={room} /> : <p class="splash">{chat.isListed.value && t.list.choose}</p>}
       </main>
       <OpenCard chat={chat} />
       <Problem chat={chat} />
@@ -58,37 +56,12 @@ function shortcut(chat: Chat, event: KeyboardEvent): void {
   event.preventDefault();
 }
 
-function Connection({ chat }: { chat: Chat }): VNode {
-  const status = chat.status.value;
-  const isTakenOver = status.state === "closed" && status.refusal.reason === "SESSION_SUPERSEDED";
-  return (
-    <div class="connection" role="status" aria-label="Connection">
-      {status.state === "closed" && (
-        <p>
-          {isTakenOver ? "This device is now connected in another browser." : sentence(status.refusal.message)}
-          <button type="button" onClick={() => location.reload()}>
-            Connect here
-          </button>
-        </p>
-      )}
-      {(status.state === "offline" || (status.state === "connecting" && chat.isListed.value)) && (
-        <p>
-          Reconnecting… What you write is sent afterwards.
-          <button type="button" onClick={() => chat.client.reconnect()}>
-            Try now
-          </button>
-        </p>
-      )}
-    </div>
-  );
-}
-
 function Problem({ chat }: { chat: Chat }): VNode | null {
   if (!chat.problem.value) return null;
   return (
     <div class="toast">
       <span role="alert">{chat.problem}</span>
-      <IconButton icon="close" label="Dismiss" onClick={() => (chat.problem.value = "")} />
+      <IconButton icon="close" label={t.list.dismiss} onClick={() => (chat.problem.value = "")} />
     </div>
   );
 }
@@ -108,7 +81,7 @@ function Announcer({ chat }: { chat: Chat }): VNode {
     [chat, lines],
   );
   return (
-    <div class="unseen" role="log" aria-label="New messages">
+    <div class="unseen" role="log" aria-label={t.list.newMessages}>
       {lines.value.map(({ key, words }) => (
         <p key={key}>{words}</p>
       ))}

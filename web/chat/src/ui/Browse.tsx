@@ -6,6 +6,7 @@ import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
 import { PAUSE_MS, QUERY_CHARACTERS } from "../model/choice.js";
+import { useStore } from "../model/mirror.js";
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Avatar } from "./parts.js";
@@ -90,7 +91,7 @@ interface FoundProps {
 
 function Found({ chat, found, problem, onClose }: FoundProps): VNode {
   const { conversation, kind, participants, picture } = found;
-  const [title, isJoined] = [found.title || conversation, chat.rooms.value.some(({ id }) => id === conversation)];
+  const [title, isJoined] = [found.title || conversation, !!useStore(chat.stores.inbox.of(conversation))];
   const enter = async (): Promise<void> => {
     if (!isJoined) await chat.client.join({ conversation });
     onClose();

@@ -1,24 +1,29 @@
 // The scrolling list of a timeline, with the user's sends behind it that are no events yet.
 
-import { type Event, isMessage, isThreadOnly, Relation } from "@stentor/client";
+import { type Event, isMessage, isThreadOnly, notAmong, Relation } from "@stentor/client";
 import type { VNode } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { day, isSameDay } from "../text/time.js";
 import { sentence } from "../text/words.js";
+import { t } from "../texts/index.js";
 import { Menu } from "./Menu.js";
 import { Happening, Message, Outgoing } from "./Message.js";
 import { type Pane, useTimeline } from "./pane.js";
 import { IconButton, moveFocus } from "./parts.js";
+import { Reading } from "./reading.js";
+import "../styles/reading.css";
 
 /** Messages of one sender within this time stand together. */
 const TOGETHER_MS = 5 * 60 * 1_000;
 
-export function Messages({ pane, newAfter }: { pane: Pane; newAfter?: bigint }): VNode {
+export function Messages({ pane }: { pane: Pane }): VNode {
   const { timeline, scroller } = pane;
   const box = useRef<HTMLElement>(null);
+  const reading = useMemo(() => new Reading(pane), [pane]);
   useTimeline(timeline);
   scroller.before();
   useLayoutEffect(() => scroller.attach(box.current as HTMLElement), [scroller]);
+  useLayoutEffect(() => reading.attach(box.current as HTMLElement), [reading]);
   useLayoutEffect(() => scroller.after());
   const onKey = (event: KeyboardEvent): void => {
     moveFocus(event, "[data-seq]", -1);
@@ -38,24 +43,25 @@ export function Messages({ pane, newAfter }: { pane: Pane; newAfter?: bigint }):
         class="messages"
         // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be reachable by keyboard
         tabIndex={0}
-        aria-label={pane.thread ? "Replies" : "Messages"}
+        aria-label={pane.thread ? t.list.replies : t.list.messages}
         onKeyDown={onKey}
       >
         <div>
-          {(timeline.hasOlder || !timeline.isLoaded) && <p class="note">Loading…</p>}
-          {rows(pane, newAfter)}
-          {timeline.hasNewer && <p class="note">Loading…</p>}
+          {(timeline.hasOlder || !timeline.isLoaded) && <p class="note">{t.core.loading}</p>}
+          {rows(pane, reading.newAfter.value)}
+          {timeline.hasNewer && <p class="note">{t.core.loading}</p>}
           {outgoing(pane)}
         </div>
       </section>
       {timeline.error && (
         <p class="failed" role="alert">
-          Messages could not be loaded. {sentence(timeline.error)}{" "}
+          {t.list.messagesFailed(sentence(timeline.error))}{" "}
           <button type="button" onClick={() => timeline.retry()}>
-            Try again
+            {t.list.tryAgain}
           </button>
         </p>
       )}
+      <Missed pane={pane} reading={reading} />
       <ToEnd pane={pane} />
       <Menu pane={pane} />
     </div>
@@ -73,11 +79,14 @@ function rows(pane: Pane, newAfter: bigint | undefined): VNode[] {
   const firstNew =
     timeline.hasOlder && events.every(isNew)
       ? undefined
-      : events.find((event) => isNew(event) && isMessage(event) && event.sender !== room.chat.user);
+      : events.find(
+          (event) =>
+            isNew(event) && isMessage(event) && event.sender !== room.chat.user && !event.deleted && !event.silent,
+        );
   if (!events.length && timeline.isLoaded && !timeline.hasOlder)
     return [
       <p key="none" class="note">
-        No messages yet.
+        {t.list.noMessages}
       </p>,
     ];
   return events.flatMap((event, at) => {
@@ -94,7 +103,7 @@ function rows(pane: Pane, newAfter: bigint | undefined): VNode[] {
       ...(event === firstNew
         ? [
             <h3 key="new" class="note new">
-              New messages
+              {t.list.newMessages}
             </h3>,
           ]
         : []),
@@ -112,15 +121,26 @@ function rows(pane: Pane, newAfter: bigint | undefined): VNode[] {
 }
 
 function outgoing({ room, timeline, thread }: Pane): VNode[] {
-  const pending = room.chat.pending.value.filter((send) => send.conversation === room.id);
-  // The event of a send may come before its answer.
-  const arrived = new Set(
-    timeline.events.filter((event) => event.sender === room.chat.user).map((event) => event.clientId),
-  );
-  return [...room.outcomes.all.value, ...pending.map((send) => ({ send, refusal: undefined }))]
-    .filter(({ send }) => !arrived.has(send.clientId) && (!thread || send.replyTo === thread))
+  return notAmong(room.outcomes.all.value, timeline.events, room.chat.user)
+    .filter(({ send }) => !thread || send.replyTo === thread)
     .filter(({ send, refusal }) => thread || refusal || !isThreadOnly(send))
     .map(({ send, refusal }) => <Outgoing key={send.clientId} room={room} send={send} refusal={refusal} />);
+}
+
+/** Offers the way back to unread messages that were never on the screen. */
+function Missed({ pane: { room }, reading }: { pane: Pane; reading: Reading }): VNode | null {
+  const count = room.unread.count.value;
+  if (!reading.hasGap.value || !count) return null;
+  return (
+    <div class="missed">
+      <button type="button" class="plain accent" onClick={() => reading.toFirstUnread()}>
+        {t.list.firstNew(count)}
+      </button>
+      <button type="button" class="plain" onClick={() => reading.markAllRead()}>
+        {t.list.markRead}
+      </button>
+    </div>
+  );
 }
 
 function ToEnd({ pane: { scroller, room, thread } }: { pane: Pane }): VNode | null {
@@ -128,8 +148,8 @@ function ToEnd({ pane: { scroller, room, thread } }: { pane: Pane }): VNode | nu
   const count = thread ? 0 : room.unread.count.value;
   return (
     <div class="to-end">
-      {count > 0 && <span class="badge">{count}</span>}
-      <IconButton icon="down" label="Go to the newest message" onClick={() => scroller.toEnd()} />
+      {count > 0 && <span class="badge">{t.list.badge(count)}</span>}
+      <IconButton icon="down" label={t.list.toEnd} onClick={() => scroller.toEnd()} />
     </div>
   );
 }

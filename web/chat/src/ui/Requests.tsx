@@ -1,6 +1,6 @@
 // Message requests and invitations: their section in the list, and the bar in a conversation that is a request.
 
-import type { InboxEntry, ReceivedInvitation } from "@stentor/client";
+import type { InboxItem, ReceivedInvitation } from "@stentor/client";
 import type { VNode } from "preact";
 import type { Chat } from "../model/chat.js";
 import type { Room } from "../model/room.js";
@@ -20,7 +20,7 @@ export function Requests({ chat }: { chat: Chat }): VNode | null {
       </summary>
       <ul>
         {requests.map((entry) => (
-          <Request key={entry.conversation?.conversation} chat={chat} entry={entry} />
+          <Request key={entry.id} chat={chat} entry={entry} />
         ))}
         {invitations.map((invitation) => (
           <Invitation key={invitation.conversation} chat={chat} invitation={invitation} />
@@ -30,9 +30,7 @@ export function Requests({ chat }: { chat: Chat }): VNode | null {
   );
 }
 
-function Request({ chat, entry: { conversation, lastMessage } }: { chat: Chat; entry: InboxEntry }): VNode {
-  const id = conversation?.conversation ?? "";
-  const [, ...users] = id.split("/");
+function Request({ chat, entry: { id, partner, lastMessage } }: { chat: Chat; entry: InboxItem }): VNode {
   return (
     <li>
       <button
@@ -41,7 +39,7 @@ function Request({ chat, entry: { conversation, lastMessage } }: { chat: Chat; e
         aria-current={chat.current.value?.id === id}
         onClick={() => chat.open(id)}
       >
-        <Identity chat={chat} user={users.find((user) => user !== chat.user) ?? ""}>
+        <Identity chat={chat} user={partner ?? ""}>
           <bdi>{lastMessage ? summary(lastMessage, chat.people.name) : t.people.wantsToWrite}</bdi>
         </Identity>
       </button>

@@ -1,6 +1,6 @@
 // The open conversation, and what is open beside it.
 
-import { signal, useSignal } from "@preact/signals";
+import { signal } from "@preact/signals";
 import { isMessage, isThreadOnly, PresenceState, Timeline } from "@stentor/client";
 import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
@@ -28,8 +28,6 @@ const LIVE_RECEIPTS = 100;
 
 export function RoomView({ room }: { room: Room }): VNode {
   const pane = useMemo(() => new Pane(room, room.timeline, signal<Side>(undefined)), [room]);
-  /** How things stood when it was opened. */
-  const unread = useMemo(() => ({ count: room.unread.count.peek(), after: room.unread.read.peek() }), [room]);
   const side = pane.side.value;
   useEffect(() => pane.scheduled.watch(), [pane]);
   useLayoutEffect(() => void findMentions(pane), [pane]);
@@ -40,9 +38,8 @@ export function RoomView({ room }: { room: Room }): VNode {
         <Header pane={pane} />
         <Pinned pane={pane} />
         {(room.info.value?.participants ?? 0) > LIVE_RECEIPTS && <AskingReceipts pane={pane} />}
-        <Unread pane={pane} {...unread} />
         <UnreadThreads pane={pane} />
-        <Messages pane={pane} newAfter={unread.count ? unread.after : undefined} />
+        <Messages pane={pane} />
         <SendingNotes pane={pane} />
         <RequestBar room={room} />
         <Composer pane={pane} />
@@ -123,31 +120,6 @@ function Header({ pane: { room, side } }: { pane: Pane }): VNode {
       <IconButton icon="thread" label={t.controls.threads} onClick={toggle("threads")} />
       <IconButton icon="info" label={t.controls.details} onClick={toggle("details")} />
     </header>
-  );
-}
-
-/** Moves the read cursor, and offers the way to the first of many messages that were unread. */
-function Unread({ pane, count, after }: { pane: Pane; count: number; after: bigint }): VNode | null {
-  const { room, timeline, scroller } = pane;
-  useTimeline(timeline);
-  const isOffered = useSignal(count > 10);
-  const isCovered = !!pane.side.value && !matchMedia(BESIDE).matches;
-  const seen = scroller.atEnd.value && isVisible.value && !isCovered && !timeline.hasNewer ? timeline.upto : 0n;
-  useEffect(() => {
-    if (seen) room.markRead(seen);
-  }, [room, seen]);
-  if (!isOffered.value) return null;
-  const jump = (): void => {
-    isOffered.value = false;
-    scroller.jump(after + 1n);
-  };
-  return (
-    <div class="strip">
-      <button type="button" class="plain accent" onClick={jump}>
-        {t.controls.firstNew(count)}
-      </button>
-      <IconButton icon="close" label={t.controls.stayHere} onClick={() => (isOffered.value = false)} />
-    </div>
   );
 }
 
@@ -245,10 +217,6 @@ function Thread({ of, seq }: { of: Pane; seq: bigint }): VNode {
   );
   useLayoutEffect(() => () => pane.timeline.close(), [pane]);
   useTimeline(pane.timeline);
-  const uptoSeq = pane.scroller.atEnd.value && isVisible.value && pane.timeline.events.at(-1)?.seq;
-  useEffect(() => {
-    if (uptoSeq) pane.readThread(seq, uptoSeq);
-  }, [pane, seq, uptoSeq]);
   const wanted = of.wantedReply.value;
   useLayoutEffect(() => {
     if (!wanted) return;

@@ -1,12 +1,15 @@
 // The list of conversations.
 
-import { useSignal } from "@preact/signals";
+import { type Signal, useSignal } from "@preact/signals";
+import { type InboxFilter, type InboxSnapshot, isPostsChannel } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
+import { useStore } from "../model/mirror.js";
 import type { Room } from "../model/room.js";
 import { brief } from "../text/time.js";
-import { stateName, summary, typingLine } from "../text/words.js";
+import { sentence, stateName, summary, typingLine } from "../text/words.js";
+import { t } from "../texts/index.js";
 import { ContactsButton } from "./Contacts.js";
 import { More } from "./controls/More.js";
 import { NewDialog } from "./dialogs.js";
@@ -18,13 +21,7 @@ import { isInChosenSpace, SpaceBar } from "./spaces/Spaces.js";
 
 /** Rows that are added when the list is scrolled near its end. */
 const ROWS = 20;
-const FILTERS = {
-  All: (room: Room): boolean => !room.view.value?.archived,
-  Unread: (room: Room): boolean => room.unread.count.value > 0 || !!room.view.value?.unread,
-  Archived: (room: Room): boolean => !!room.view.value?.archived,
-};
-
-const plain = (text: string): string => text.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase().trim();
+const FILTERS = ["all", "unread", "archived"] as const;
 
 export function Sidebar({ chat }: { chat: Chat }): VNode {
   const dialog = useSignal<"new" | "settings" | "">("");
@@ -33,19 +30,19 @@ export function Sidebar({ chat }: { chat: Chat }): VNode {
     dialog.value = "";
   };
   return (
-    <nav class="sidebar" aria-label="Conversations">
+    <nav class="sidebar" aria-label={t.list.conversations}>
       <h1 class="unseen">Stentor</h1>
       <div class="bar">
         <button type="button" class="plain me" onClick={() => (dialog.value = "settings")}>
           <Avatar id={chat.user} name={name} />
           <span class="lines">
             <strong dir="auto">{name}</strong>
-            <small class="quiet">Settings</small>
+            <small class="quiet">{t.list.settings}</small>
           </span>
         </button>
         <More chat={chat} />
         <ContactsButton chat={chat} />
-        <IconButton icon="plus" label="New conversation" onClick={() => (dialog.value = "new")} />
+        <IconButton icon="plus" label={t.list.newConversation} onClick={() => (dialog.value = "new")} />
       </div>
       <PostsRow chat={chat} />
       <SpaceBar chat={chat} />
@@ -56,45 +53,30 @@ export function Sidebar({ chat }: { chat: Chat }): VNode {
   );
 }
 
+/** The rooms of the search, or else of the filter and the chosen space. */
+function roomsOf(chat: Chat, { items }: InboxSnapshot, isSearch: boolean): Room[] {
+  const rooms = items.filter(({ conversation }) => !isPostsChannel(conversation)).map(({ id }) => chat.room(id));
+  return isSearch ? rooms : rooms.filter(isInChosenSpace(chat));
+}
+
 function Rooms({ chat }: { chat: Chat }): VNode {
-  const [search, filter] = [useSignal(""), useSignal<keyof typeof FILTERS>("All")];
+  const [search, filter] = [useSignal(""), useSignal<InboxFilter>("all")];
   const rows = useSignal(Math.max(ROWS, Math.ceil(screen.height / 50)));
-  const matching = (): Room[] => {
-    const words = plain(search.value);
-    return (words ? chat.rooms.value : chat.rooms.value.filter(isInChosenSpace(chat))).filter(
-      words ? (room) => plain(`${room.title} ${room.partner ?? ""}`).includes(words) : FILTERS[filter.value],
-    );
-  };
-  const rooms = matching();
-  const onKey = (event: KeyboardEvent): void => {
-    const [first] = matching();
-    if (event.isComposing || !first) return;
-    if (event.key === "ArrowDown") document.querySelector<HTMLElement>(".rooms button")?.focus();
-    if (event.key !== "Enter") return;
-    event.preventDefault();
-    search.value = "";
-    chat.open(first.id);
-    document.querySelector<HTMLElement>(".entry textarea")?.focus();
-  };
+  const [words, list] = [search.value.trim(), chat.stores.inbox.list(filter.value)];
+  const shown = useStore(words ? chat.stores.search(words) : list);
+  const rooms = roomsOf(chat, shown, !!words);
+  const isShort = !words && shown.hasMore && !shown.error && rooms.length < rows.value + ROWS;
+  useEffect(() => void (isShort && shown && list.more()), [isShort, shown, list]);
   const onScroll = ({ scrollTop, clientHeight, scrollHeight }: Element): void => {
     if (scrollTop + 2 * clientHeight > scrollHeight && rows.value < rooms.length) rows.value += ROWS;
   };
   return (
     <>
-      <input
-        id="search"
-        type="search"
-        dir="auto"
-        aria-label="Find a conversation"
-        placeholder="Find a conversation"
-        value={search.value}
-        onInput={(event) => (search.value = event.currentTarget.value)}
-        onKeyDown={onKey}
-      />
+      <Search chat={chat} search={search} />
       <div class="chips">
-        {(Object.keys(FILTERS) as (keyof typeof FILTERS)[]).map((name) => (
+        {FILTERS.map((name) => (
           <button key={name} type="button" aria-pressed={filter.value === name} onClick={() => (filter.value = name)}>
-            {name}
+            {t.list.filters[name]}
           </button>
         ))}
       </div>
@@ -107,15 +89,59 @@ function Rooms({ chat }: { chat: Chat }): VNode {
         {rooms.slice(0, rows.value).map((room, at) => (
           <Row key={room.id} room={room} isFirst={at === 0} isOpen={room === chat.current.value} />
         ))}
-        {!rooms.length && <li class="note">{chat.isListed.value ? "No conversations here." : "Loading…"}</li>}
+        {rooms.length <= rows.value && <End chat={chat} shown={shown} isEmpty={!rooms.length} isSearch={!!words} />}
       </ul>
     </>
   );
 }
 
+function Search({ chat, search }: { chat: Chat; search: Signal<string> }): VNode {
+  const onKey = (event: KeyboardEvent): void => {
+    if (event.isComposing) return;
+    if (event.key === "ArrowDown") document.querySelector<HTMLElement>(".rooms button")?.focus();
+    if (event.key !== "Enter") return;
+    // The list may not have been drawn since the last key.
+    const found = chat.stores.search(search.value.trim());
+    const stop = found.subscribe(() => {});
+    const [first] = roomsOf(chat, found.getSnapshot(), true);
+    stop();
+    if (!first) return;
+    event.preventDefault();
+    search.value = "";
+    chat.open(first.id);
+    document.querySelector<HTMLElement>(".entry textarea")?.focus();
+  };
+  return (
+    <input
+      id="search"
+      type="search"
+      dir="auto"
+      aria-label={t.list.find}
+      placeholder={t.list.find}
+      value={search.value}
+      onInput={(event) => (search.value = event.currentTarget.value)}
+      onKeyDown={onKey}
+    />
+  );
+}
+
+interface EndProps {
+  chat: Chat;
+  shown: InboxSnapshot;
+  isEmpty: boolean;
+  isSearch: boolean;
+}
+
+function End({ chat, shown: { isLoaded, hasMore, error }, isEmpty, isSearch }: EndProps): VNode | null {
+  if (isLoaded && !hasMore) return isEmpty ? <li class="note">{t.list.noConversations}</li> : null;
+  const { state } = chat.status.value;
+  if (state === "closed") return null;
+  if (error && state === "online") return <li class="note problem">{t.list.listFailed(sentence(error))}</li>;
+  return <li class="note">{isSearch ? t.list.searching : t.core.loading}</li>;
+}
+
 function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: boolean }): VNode {
   const { chat, unread } = room;
-  useEffect(() => room.listed.subscribe(() => void room.preview()), [room]);
   const state = room.partner ? stateName(chat.people.presence(room.partner)) : "";
   const count = unread.count.value;
   return (
@@ -134,21 +160,21 @@ function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: 
               <bdi>{room.title}</bdi>
             </strong>
             <span class="unseen">{state}</span>
-            {!!room.view.value?.favourite && <Icon name="star" label="Favourite" />}
-            {room.isMuted && <Icon name="muted" label="Muted" />}
+            {!!room.view.value?.favourite && <Icon name="star" label={t.list.favourite} />}
+            {room.isMuted && <Icon name="muted" label={t.list.muted} />}
             <small class="quiet">{brief(room.timeMs.value)}</small>
           </span>
           <span class="line">
             <Preview room={room} isOpen={isOpen} />
             {unread.hasMention.value && (
-              <span class="badge" role="img" aria-label="mentions you">
+              <span class="badge" role="img" aria-label={t.list.mentionsYou}>
                 @
               </span>
             )}
             {(count > 0 || room.view.value?.unread) && (
               <span class={`badge ${room.isMuted ? "muted" : ""}`}>
-                {count > 999 ? "999+" : count || ""}
-                <span class="unseen"> unread</span>
+                {count ? t.list.badge(count) : ""}
+                <span class="unseen"> {t.list.unread}</span>
               </span>
             )}
           </span>
@@ -161,14 +187,14 @@ function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: 
 function Preview({ room, isOpen }: { room: Room; isOpen: boolean }): VNode {
   const { user, people } = room.chat;
   const [typing, last] = [typingLine(room.typing.value, people.name), room.last.value];
-  if (room.outcomes.refused.length) return <span class="problem">A message was not sent</span>;
+  if (room.outcomes.refused.length) return <span class="problem">{t.list.unsent}</span>;
   if (typing) return <span class="accent">{typing}</span>;
   const draft = !isOpen && room.draft.text.value;
-  const who = last?.sender === user ? "You" : last && !room.partner && people.label(last.sender);
+  const who = last?.sender === user ? t.core.you : last && !room.partner && people.label(last.sender);
   return (
     <span class="quiet">
       {draft ? (
-        <span class="accent">Draft: </span>
+        <span class="accent">{t.list.draft}</span>
       ) : (
         who && (
           <span>

@@ -51,8 +51,6 @@ export const controls = {
   allConversations: "All conversations",
   participants: (count: number): string => counted(count, "participant"),
   participantsOnline: (count: number, online: number): string => `${counted(count, "participant")}, ${online} online`,
-  firstNew: (count: number): string => `Go to the first of ${counted(count, "new message")}`,
-  stayHere: "Stay here",
   pinnedMessages: "Pinned messages",
   pinnedPrefix: "Pinned:",
   pins: (count: number): string => counted(count, "pin"),

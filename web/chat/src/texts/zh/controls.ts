@@ -49,8 +49,6 @@ export const controls: Catalogue["controls"] = {
   allConversations: "所有会话",
   participants: (count) => `${count} 位成员`,
   participantsOnline: (count, online) => `${count} 位成员，${online} 人在线`,
-  firstNew: (count) => `跳到 ${count} 条新消息中的第一条`,
-  stayHere: "留在此处",
   pinnedMessages: "置顶消息",
   pinnedPrefix: "置顶：",
   pins: (count) => `${count} 条置顶`,

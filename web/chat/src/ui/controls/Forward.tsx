@@ -37,7 +37,7 @@ export function Forward({ room, event, onClose }: { room: Room; event: Event; on
         <p class="excerpt quiet" dir="auto">
           {summary(event, chat.people.label)}
         </p>
-        <RoomPicker rooms={writable} chosen={chosen} />
+        <RoomPicker chat={chat} rooms={writable} chosen={chosen} />
       </Form>
     </Dialog>
   );

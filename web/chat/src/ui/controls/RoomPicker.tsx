@@ -2,6 +2,8 @@
 
 import { type Signal, useSignal } from "@preact/signals";
 import type { VNode } from "preact";
+import { useEffect } from "preact/hooks";
+import type { Chat } from "../../model/chat.js";
 import type { Room } from "../../model/room.js";
 import { t } from "../../texts/index.js";
 import { Avatar } from "../parts.js";
@@ -9,8 +11,17 @@ import { folded } from "./common.js";
 
 const ROWS = 50;
 
-export function RoomPicker({ rooms, chosen }: { rooms: readonly Room[]; chosen: Signal<Room[]> }): VNode {
+export function RoomPicker({
+  chat,
+  rooms,
+  chosen,
+}: {
+  chat: Chat;
+  rooms: readonly Room[];
+  chosen: Signal<Room[]>;
+}): VNode {
   const search = useSignal("");
+  useEffect(() => chat.loadAll(), [chat]);
   const words = folded(search.value);
   const matching = rooms.filter((room) => !words || folded(`${room.title} ${room.partner ?? ""}`).includes(words));
   const found = matching.slice(0, ROWS);

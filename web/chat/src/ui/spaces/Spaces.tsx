@@ -63,6 +63,7 @@ export function SpaceBar({ chat }: { chat: Chat }): VNode | null {
 function Entries({ space, onOpen }: { space: Room; onOpen?: () => void }): VNode {
   const { chat, client } = space;
   const problem = useSignal("");
+  useEffect(() => chat.loadAll(), [chat]);
   const joined = new Map(chat.rooms.value.map((room) => [room.id, room]));
   const attempt = (work: () => Promise<unknown>): void => {
     problem.value = "";
@@ -153,7 +154,7 @@ export function NewSpace({ chat, onClose }: { chat: Chat; onClose: () => void })
       <Form action={t.spaces.create} onSubmit={create}>
         <small class="quiet">{t.spaces.aboutSpaces}</small>
         <Field label={t.spaces.title} name="title" required />
-        <RoomPicker rooms={chat.rooms.value.filter((room) => !room.partner)} chosen={chosen} />
+        <RoomPicker chat={chat} rooms={chat.rooms.value.filter((room) => !room.partner)} chosen={chosen} />
         <Check label={t.spaces.openThem} name="open" />
       </Form>
     </Dialog>
@@ -229,7 +230,7 @@ function Adding({ space }: { space: Room }): VNode {
       {isOpen.value && (
         <Dialog title={t.spaces.addConversations} onClose={close}>
           <Form action={t.spaces.add} onSubmit={add}>
-            <RoomPicker rooms={others} chosen={chosen} />
+            <RoomPicker chat={chat} rooms={others} chosen={chosen} />
             <Field label={t.spaces.newGroup} name="title" />
             <Check label={t.spaces.openThem} name="open" />
           </Form>

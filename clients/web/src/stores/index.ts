@@ -1,0 +1,13 @@
+// The stores' exports. Gateways serve them as /stentor-stores.js.
+
+export type { InboxStore, Unread } from "./inbox.js";
+export { type InboxItem, isHidden, isUnread, mentions, partnerOf } from "./inbox-item.js";
+export type { InboxFilter, InboxListStore, InboxSnapshot } from "./inbox-list.js";
+export type { MessagesSnapshot, MessagesStore } from "./messages.js";
+export { notAmong, type Outgoing, type OutgoingStore } from "./outgoing.js";
+export type { PresenceStore } from "./presence.js";
+export type { ProfileStore } from "./profiles.js";
+export type { Position, ReceiptStore, Receipts } from "./receipts.js";
+export type { ReadableStore } from "./store.js";
+export { Stores } from "./stores.js";
+export type { TypingStore } from "./typing.js";

@@ -1,0 +1,94 @@
+// The device's sends that are not events yet: pending, accepted but not streamed, or refused.
+
+import type { Client } from "../client.js";
+import { StentorError } from "../error.js";
+import type { Send } from "../gen/stentor/v1/client_pb.js";
+import type { Event } from "../gen/stentor/v1/event_pb.js";
+import { Cell, Lazy, type ReadableStore, stable } from "./store.js";
+
+export interface Outgoing {
+  readonly send: Send;
+  /** Set once it is accepted. */
+  readonly seq?: bigint;
+  /** Set if it was refused. With `maybeDone` it may have been sent nevertheless. */
+  readonly refusal?: { readonly reason?: string; readonly message: string; readonly maybeDone: boolean };
+}
+
+/** Those that are not among the events. The event of a send can arrive before its response. */
+export function notAmong(outgoing: readonly Outgoing[], events: readonly Event[], user: string): Outgoing[] {
+  if (!outgoing.length) return [];
+  const arrived = new Set(events.filter(({ sender }) => sender === user).map(({ clientId }) => clientId));
+  return outgoing.filter(({ send }) => !arrived.has(send.clientId));
+}
+
+export class OutgoingStore {
+  readonly #cells = new Lazy(() => new Cell<readonly Outgoing[]>([]));
+  readonly #answered = new Map<string, Outgoing[]>();
+  #pending = new Map<string, Outgoing[]>();
+  readonly #wrapped = new WeakMap<Send, Outgoing>();
+  /** The last seq of each stream. */
+  readonly #streamed = new Map<string, bigint>();
+
+  constructor(private readonly client: Client) {
+    client.on("pending", () => this.#readPending());
+    client.on("event", ({ seq }, conversation) => this.#advance(conversation, seq));
+    client.on("skipped", (conversation, head) => this.#advance(conversation, head));
+    client.on("answered", (send, answer) => {
+      if (answer instanceof StentorError) {
+        const { reason, message, maybeDone } = answer;
+        this.add({ send, refusal: { reason, message, maybeDone } });
+      } else if (!answer.repeat && answer.seq > (this.#streamed.get(send.conversation) ?? 0n)) {
+        this.add({ send, seq: answer.seq });
+      }
+    });
+    this.#readPending();
+  }
+
+  /** The sends of a conversation, in their order. A refused one stays until it is dismissed. */
+  of(conversation: string): ReadableStore<readonly Outgoing[]> {
+    return this.#cells.of(conversation);
+  }
+
+  /** Adds a send with its response, such as a refused one that the application has kept over a reload. */
+  add(outgoing: Outgoing): void {
+    const { conversation } = outgoing.send;
+    this.#answered.set(conversation, [...(this.#answered.get(conversation) ?? []), outgoing]);
+    this.#publish(conversation);
+  }
+
+  dismiss(send: Send): void {
+    this.#keep(send.conversation, (other) => other.send !== send);
+  }
+
+  #advance(conversation: string, upto: bigint): void {
+    this.#streamed.set(conversation, upto);
+    this.#keep(conversation, ({ seq }) => !seq || seq > upto);
+  }
+
+  #keep(conversation: string, isKept: (outgoing: Outgoing) => boolean): void {
+    const kept = this.#answered.get(conversation)?.filter(isKept);
+    if (!kept) return;
+    if (kept.length) this.#answered.set(conversation, kept);
+    else this.#answered.delete(conversation);
+    this.#publish(conversation);
+  }
+
+  #readPending(): void {
+    const [before, pending] = [this.#pending, new Lazy((): Outgoing[] => [])];
+    for (const send of this.client.pending) {
+      const outgoing = this.#wrapped.get(send) ?? { send };
+      this.#wrapped.set(send, outgoing);
+      pending.of(send.conversation).push(outgoing);
+    }
+    this.#pending = pending;
+    for (const conversation of new Set([...before.keys(), ...pending.keys()])) this.#publish(conversation);
+  }
+
+  #publish(conversation: string): void {
+    const answered = this.#answered.get(conversation) ?? [];
+    const sends = new Set(answered.map(({ send }) => send));
+    const pending = this.#pending.get(conversation)?.filter(({ send }) => !sends.has(send)) ?? [];
+    const cell = this.#cells.of(conversation);
+    cell.set(stable(cell.getSnapshot(), [...answered, ...pending]));
+  }
+}
