@@ -54,7 +54,7 @@ export async function withPage(setup, check) {
 }
 
 /** Uploads a file, and returns its address or the error. */
-async function upload(page, setup, file, endpoint = "/files") {
+async function upload(page, setup, file, endpoint = new URL("/files", page.url()).href) {
   await page.setInputFiles("input", file);
   const inPage = ([endpoint, token]) =>
     new Promise((resolve) => {
