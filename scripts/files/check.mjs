@@ -63,7 +63,7 @@ async function growth(setup, work) {
   return figures;
 }
 
-/** Downloads the same bytes from a gateway and from nginx in turn. Each has one thread, TLS 1.3 and the same cipher. */
+/** Downloads the same bytes from a gateway and from nginx in turn. Each has one event loop, TLS 1.3 and the same cipher. */
 async function rate(setup, path, version, minRatio) {
   const rates = [[], []];
   for (let round = 0; round < Number(options.rounds ?? 5); round++) {
@@ -111,6 +111,7 @@ async function checkStore(setup, store) {
     });
     await check(`${store}: files in a browser tab`, () => openFiles(setup, page));
   });
+  if (!path) return;
   await check(`${store}: copy`, async () => {
     const copy = await setup.call("Files/Copy", { conversation: "tea", id: path.split(".")[1], toConversation: "tea" });
     assert.equal(await setup.digest(copy.url), digest);

@@ -168,8 +168,9 @@ export class Setup {
     );
     const endpoint = `http://127.0.0.1:${ports[0]}`;
     const signed = ["-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", Object.values(KEYS).join(":")];
-    const put = (path) => run("curl", [...signed, "-X", "PUT", `${endpoint}/${path}`]).then(() => true, () => false);
+    const put = (path, ...body) => run("curl", [...signed, ...body, "-X", "PUT", `${endpoint}/${path}`]).then(() => true, () => false);
     await until("SeaweedFS has a bucket", () => put("files"));
+    await until("SeaweedFS has a volume", () => put("files/first", "--data-binary", "x".repeat(10_000)));
     Object.assign(this.#env, {
       AWS_ENDPOINT_URL: endpoint,
       AWS_REGION: "us-east-1",

@@ -1,22 +1,18 @@
 //! The location of backups: a folder or an object store bucket. A partial object is not taken for a whole one.
 
-use std::{collections::HashMap, path::absolute, sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use object_store::{
-    ObjectStore, ObjectStoreExt, ObjectStoreScheme, local::LocalFileSystem, parse_url_opts, path::Path,
-};
+use object_store::{ObjectStore, ObjectStoreExt, RetryConfig, path::Path};
+use stentor_files::Location;
 use thiserror::Error;
-use url::Url;
 
 use crate::{
     encryption::{self, Key},
     manifest::Manifest,
 };
 
-/// Variables that say how to reach an object store, by how they begin.
-const OF_STORES: [&str; 3] = ["AWS_", "AZURE_", "GOOGLE_"];
 const BACKUPS: &str = "backups";
 const CHUNKS: &str = "chunks";
 pub(crate) const FILE_COPIES: &str = "file-copies";
@@ -70,20 +66,9 @@ impl Place {
     /// # Errors
     /// [`BackupError::Place`].
     pub fn open(at: &str) -> Result<Self, BackupError> {
-        let bad = |why: &dyn std::fmt::Display| BackupError::Place(format!("{at}: {why}"));
-        let path = if at.contains("://") { None } else { Some(absolute(at).map_err(|error| bad(&error))?) };
-        let url = match path {
-            Some(path) => Url::from_file_path(path).map_err(|()| bad(&"this is no path"))?,
-            None => Url::parse(at).map_err(|error| bad(&error))?,
-        };
-        let (scheme, prefix) = ObjectStoreScheme::parse(&url).map_err(|error| bad(&error))?;
-        let store: Arc<dyn ObjectStore> = match scheme {
-            ObjectStoreScheme::Local => Arc::new(LocalFileSystem::new().with_fsync(true)),
-            ObjectStoreScheme::AmazonS3 | ObjectStoreScheme::GoogleCloudStorage | ObjectStoreScheme::MicrosoftAzure => {
-                parse_url_opts(&url, options(std::env::vars())).map_err(|error| bad(&error))?.0.into()
-            }
-            _ => return Err(bad(&"backups lie in a folder, or at s3://, gs:// or az://")),
-        };
+        let location = Location::open(at, std::env::vars(), RetryConfig::default());
+        let Location { objects: store, prefix, .. } =
+            location.map_err(|error| BackupError::Place(error.to_string()))?;
         let copies = stentor_files::Store::open(at).map_err(|error| BackupError::Place(error.to_string()))?;
         let copies = copies.within(FILE_COPIES).with_timeout(FILE_TIMEOUT);
         Ok(Self { store, prefix, key: None, is_dry_run: false, copies })
@@ -264,15 +249,6 @@ fn refused(at: &Path, error: &object_store::Error) -> BackupError {
     BackupError::Store { object: at.to_string(), why: error.to_string() }
 }
 
-/// What the environment says about object stores. An endpoint without TLS is one that somebody has written so.
-fn options(vars: impl Iterator<Item = (String, String)>) -> Vec<(String, String)> {
-    let mut options: Vec<_> = vars.filter(|(name, _)| OF_STORES.iter().any(|start| name.starts_with(start))).collect();
-    if options.iter().any(|(name, value)| name.starts_with("AWS_ENDPOINT_URL") && value.starts_with("http://")) {
-        options.push(("AWS_ALLOW_HTTP".into(), "true".into()));
-    }
-    options
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -283,16 +259,5 @@ mod tests {
             let Err(BackupError::Place(told)) = Place::open(at) else { panic!("{at} is a place") };
             assert!(told.starts_with(at), "{told}");
         }
-    }
-
-    #[test]
-    fn only_variables_of_stores_are_read() {
-        let of = |vars: &[(&str, &str)]| {
-            let vars = vars.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-            options(vars).into_iter().map(|(name, _)| name).collect::<Vec<_>>()
-        };
-        assert_eq!(of(&[("TOKEN", "x"), ("AWS_REGION", "y")]), ["AWS_REGION"]);
-        assert_eq!(of(&[("AWS_ENDPOINT_URL", "http://a:1")]), ["AWS_ENDPOINT_URL", "AWS_ALLOW_HTTP"]);
-        assert_eq!(of(&[("AWS_ENDPOINT_URL", "https://a:1")]), ["AWS_ENDPOINT_URL"]);
     }
 }

@@ -1,17 +1,23 @@
 //! The pieces of a file, and ranged reads from them. A read fetches only the frames that it needs, and returns no byte of
 //! a frame that fails authentication.
 
-use std::{ops::Range, sync::Arc};
+use std::{
+    fs::File,
+    io::{self, Read, Seek, SeekFrom},
+    ops::Range,
+    path::PathBuf,
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use object_store::{ObjectMeta, ObjectStoreExt, path::Path};
 
 use crate::{
-    FRAME_BYTES, Key, Store, StoreError,
+    FRAME_BYTES, FileName, Key, Store, StoreError,
     crypto::{OVERHEAD, Purpose, STORED_FRAME, plain_length},
     name::is_hex,
-    store::damaged,
+    store::{damaged, relative, unavailable},
 };
 
 const FRAME: u64 = FRAME_BYTES as u64;
@@ -94,13 +100,16 @@ pub struct Reader(Arc<Opened>);
 struct Opened {
     store: Store,
     folder: Path,
+    /// The same, if the store is a folder.
+    on_disk: Option<PathBuf>,
     key: Key,
     chain: Chain,
 }
 
 impl Reader {
-    pub(crate) fn new(store: Store, folder: Path, key: Key, chain: Chain) -> Self {
-        Self(Arc::new(Opened { store, folder, key, chain }))
+    pub(crate) fn new(store: Store, file: &FileName, key: Key, chain: Chain) -> Self {
+        let (folder, on_disk) = (store.folder(file), store.at.folder.as_ref().map(|root| root.join(relative(file))));
+        Self(Arc::new(Opened { store, folder, on_disk, key, chain }))
     }
 
     pub(crate) fn key(&self) -> &Key {
@@ -135,12 +144,16 @@ impl Reader {
     /// # Errors
     /// [`StoreError::Damaged`], [`StoreError::Unavailable`].
     pub async fn read_span(&self, span: &Span) -> Result<Bytes, StoreError> {
-        let Opened { store, folder, key, .. } = &*self.0;
+        let Opened { store, folder, on_disk, key, .. } = &*self.0;
         let path = folder.clone().join(piece_name(span.piece));
         let stored_at = |offset: u64| offset - span.piece + (offset - span.piece).div_ceil(FRAME) * OVERHEAD as u64;
         let range = stored_at(span.frames.start)..stored_at(span.frames.end);
-        let stored = store.request(store.at.objects.get_range(&path, range)).await?;
-        let plain = key.open(Purpose::Content, span.frames.start, stored.into(), STORED_FRAME);
+        let (key, offset) = (key.clone(), span.frames.start);
+        let decrypt = move |stored: Vec<u8>| key.open(Purpose::Content, offset, stored, STORED_FRAME);
+        let plain = match on_disk {
+            Some(folder) => read_from_disk(store, folder.join(piece_name(span.piece)), range, decrypt).await?,
+            None => decrypt(store.request(store.at.objects.get_range(&path, range)).await?.into()),
+        };
         let plain = plain.filter(|plain| plain.len() == span.buffer_bytes()).ok_or_else(|| damaged(&path))?;
         let within = |offset: u64| (offset - span.frames.start) as usize;
         Ok(Bytes::from(plain).slice(within(span.wanted.start)..within(span.wanted.end)))
@@ -167,4 +180,32 @@ impl Reader {
         }
         Ok(bytes.into())
     }
+}
+
+/// Reads and decrypts in one step on a blocking thread. The buffer is allocated before, because the allocator keeps freed
+/// memory for each thread that has allocated some. A missing piece counts as one that fails authentication.
+async fn read_from_disk(
+    store: &Store,
+    path: PathBuf,
+    range: Range<u64>,
+    decrypt: impl FnOnce(Vec<u8>) -> Option<Vec<u8>> + Send + 'static,
+) -> Result<Option<Vec<u8>>, StoreError> {
+    let length = range.end - range.start;
+    let mut stored = Vec::with_capacity(length as usize);
+    let read = move || {
+        let filled = File::open(&path).and_then(|mut file| {
+            file.seek(SeekFrom::Start(range.start))?;
+            file.take(length).read_to_end(&mut stored)
+        });
+        match filled {
+            Ok(_) => Ok(decrypt(stored)),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(unavailable(&path, &error)),
+        }
+    };
+    let plain = store.blocking(read).await??;
+    if plain.is_none() {
+        store.check_folder().await?;
+    }
+    Ok(plain)
 }

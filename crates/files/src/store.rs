@@ -185,7 +185,7 @@ impl Store {
             true => Key::from_derived(&self.get_whole(file, KEY, key, Purpose::Key).await?)?,
             false => key.clone(),
         };
-        Ok(Reader::new(self.clone(), self.folder(file), key, chain))
+        Ok(Reader::new(self.clone(), file, key, chain))
     }
 
     /// Stores or replaces a file's thumbnail.
@@ -325,10 +325,21 @@ impl Store {
     /// Runs blocking work with the store's folder; does nothing for a bucket.
     async fn in_folder(&self, work: impl FnOnce(&FsPath) -> io::Result<()> + Send + 'static) -> Result<(), StoreError> {
         let Some(root) = self.at.folder.clone() else { return Ok(()) };
-        let work = spawn_blocking(move || work(&root).map_err(|error| format!("{}: {error}", root.display())));
-        let done = timeout(self.timeout, work).await.map_err(|_| self.timed_out())?;
-        done.unwrap_or_else(|error| Err(error.to_string())).map_err(StoreError::Unavailable)
+        self.blocking(move || work(&root).map_err(|error| unavailable(&root, &error))).await?
     }
+
+    /// Runs blocking work with the timeout.
+    pub(crate) async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let done = timeout(self.timeout, spawn_blocking(work)).await.map_err(|_| self.timed_out())?;
+        done.map_err(|error| StoreError::Unavailable(error.to_string()))
+    }
+}
+
+pub(crate) fn unavailable(path: &FsPath, error: &io::Error) -> StoreError {
+    StoreError::Unavailable(format!("{}: {error}", path.display()))
 }
 
 pub(crate) fn damaged(path: &Path) -> StoreError {
@@ -336,7 +347,7 @@ pub(crate) fn damaged(path: &Path) -> StoreError {
 }
 
 /// A file's directory within a store that is a folder.
-fn relative(file: &FileName) -> PathBuf {
+pub(crate) fn relative(file: &FileName) -> PathBuf {
     let group = file.group();
     [&group[..2], group.as_str(), file.id()].iter().collect()
 }

@@ -85,8 +85,8 @@ pub(super) async fn create(context: &Context, body: RequestBody) -> Result<Respo
     let record = Record::new(&claims, &asked.conversation, &row)?;
     let begun = Box::pin(begin(context, &claims, &record, has_content(context).then_some(body))).await;
     if begun.is_err() && asked.client_id.is_empty() {
-        // Nobody will learn this upload's address.
-        let _ = files.remove(handlers, &claims, &record).await;
+        // Nobody will learn this upload's address. The store may be away, so any bytes are left to the sweeper.
+        let _ = handlers.remove_upload(&claims, &asked.conversation, &record.file.id).await;
     }
     // It is relative to the request's path, so that it works under a proxy's path prefix.
     let path = grant::path(&asked.conversation, &record.file.id);

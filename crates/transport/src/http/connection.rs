@@ -38,6 +38,9 @@ use crate::admission::Permit;
 
 /// What a server holds for one stream whose reader is slow, before writing waits.
 const MAX_SEND_BYTES: usize = 512 * 1024;
+/// What a port with uploads receives of one request before it is read. Every upload fills this while its store is slow. Ten
+/// of them leave room for other calls in their connection's window.
+const UPLOAD_WINDOW_BYTES: u32 = 256 * 1024;
 /// Calls at a time on one connection; the next waits at the caller.
 const MAX_STREAMS: u32 = 1_024;
 /// HTTP/2 pings find clients that have vanished.
@@ -62,6 +65,8 @@ pub(super) struct Caller {
     pub(super) tls: Option<TlsConnectInfo<TcpConnectInfo>>,
     /// False for a node of the cluster.
     pub(super) is_client: bool,
+    /// Whether its port takes uploads.
+    pub(super) may_upload: bool,
 }
 
 /// Serves a connection to its end. Only those of clients have an idle timeout: nodes keep theirs.
@@ -69,7 +74,7 @@ pub(super) async fn serve<S>(stream: S, caller: Caller, routes: Routes, stop: Ca
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    let Caller { address, tls, is_client } = caller;
+    let Caller { address, tls, is_client, may_upload } = caller;
     let calls = Arc::new(Calls::default());
     let counted = calls.clone();
     let service = service_fn(move |mut request: Request<Incoming>| {
@@ -106,6 +111,11 @@ where
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(if is_client { CLIENT_PING_TIMEOUT } else { NODE_PING_TIMEOUT })
         .auto_date_header(false);
+    if may_upload {
+        builder.http2().initial_stream_window_size(UPLOAD_WINDOW_BYTES);
+        // HTTP/1 holds one buffer while it fills the next.
+        builder.http1().max_buf_size(UPLOAD_WINDOW_BYTES as usize / 2);
+    }
     let connection = pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));
     let stop = stop.child_token();
     tokio::select! {

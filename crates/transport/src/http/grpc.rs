@@ -139,6 +139,8 @@ async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port,
         ByteStream::Left(stream) => stream,
         ByteStream::Right(stream) => return serve_memory(stream, (routes, lines), stop).await,
     };
+    // Only a gateway's port is one for browsers.
+    let may_upload = plain.is_some();
     let deadline = Instant::now() + HANDSHAKE_TIMEOUT;
     let opening = async {
         let (address, permit) = admit_client(&mut stream, &admission).await?;
@@ -165,7 +167,8 @@ async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port,
         }
         return server.serve(line::Io::Left(Box::new(TlsStream::Server(stream)))).await;
     }
-    let caller = Caller { address, is_client: tls.peer_certificates().is_none(), tls: Some(stream.connect_info()) };
+    let caller =
+        Caller { address, is_client: tls.peer_certificates().is_none(), tls: Some(stream.connect_info()), may_upload };
     connection::serve(Guarded::new(stream, permit), caller, routes, stop).await
 }
 
@@ -197,7 +200,7 @@ async fn serve_memory(mut stream: sim::Stream, (routes, lines): (Routes, Lines),
     }
     let (local, remote) = (stream.local_addr(), stream.remote_addr());
     let address = TcpConnectInfo { local_addr: Some(local), remote_addr: Some(remote) };
-    connection::serve(stream, Caller { address, tls: None, is_client: false }, routes, stop).await
+    connection::serve(stream, Caller { address, tls: None, is_client: false, may_upload: false }, routes, stop).await
 }
 
 /// Lets a call pass whose caller's certificate allows it: an interceptor for a service of nodes.

@@ -20,7 +20,12 @@ fn connect(is_client: bool) -> (DuplexStream, JoinHandle<()>) {
         .route("/quiet", get(async || Body::from_stream(stream::pending::<Chunk>())))
         .route("/endless", get(async || Body::from_stream(stream::repeat::<Chunk>(Ok("more")))));
     let (client, server) = duplex(4_096);
-    let caller = Caller { address: TcpConnectInfo { local_addr: None, remote_addr: None }, tls: None, is_client };
+    let caller = Caller {
+        address: TcpConnectInfo { local_addr: None, remote_addr: None },
+        tls: None,
+        is_client,
+        may_upload: false,
+    };
     let server = Guarded::new(server, Permit::default());
     (client, tokio::spawn(serve(server, caller, Routes::from(router), CancellationToken::new())))
 }
