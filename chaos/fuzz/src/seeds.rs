@@ -130,6 +130,8 @@ pub fn commands() -> Vec<Command> {
         op!(Create { actor: actor("bob"), kind: v1::ConversationKind::Group as i32 }),
     ];
     let [ann, bob] = ["ann", "bob"].map(|name| UserId::new(name).expect("a valid id"));
+    let (channel, concealed) =
+        (v1::ConversationKind::Channel as i32, message!(CreateSetup { conceal_subscribers: true }));
     let direct_id = ConversationId::direct(&ann, &bob);
     let all = [
         ("a", "c", group()),
@@ -142,6 +144,7 @@ pub fn commands() -> Vec<Command> {
         ("a", "d", deleted),
         ("a", "lobby", public_group()),
         ("a", "f", files()),
+        ("a", "posts", vec![op!(Create { actor: actor("ann"), kind: channel, setup: Some(Box::new(concealed)) })]),
         ("a", "ann", user()),
         ("", "", meta()),
         ("", "", vec![op!(RaiseSeqFloor { floor: 1 << 32 })]),
@@ -204,7 +207,7 @@ fn group() -> Vec<Op> {
 fn public_group() -> Vec<Op> {
     let (admin, owner, fields) = (|| actor("admin"), v1::Role::Owner as i32, || [("k".to_owned(), "v".to_owned())].into());
     let (details, permissions) = (message!(v1::Details { title: Some("t".into()) }), message!(v1::Permissions { public: Some(true) }));
-    let setup = CreateSetup { without_actor: true, roles: [("ann".to_owned(), owner)].into(), details: Some(details), permissions: Some(permissions), conceal_subscribers: true };
+    let setup = CreateSetup { without_actor: true, roles: [("ann".to_owned(), owner)].into(), details: Some(details), permissions: Some(permissions), conceal_subscribers: false };
     let item = |key: &'static str| message!(RunItem { body: "hi".into(), body_crc: crc32fast::hash(b"hi"), client_key: Some(message!(ClientKey { client_id: key.into() })) });
     let after = Some(Box::new(Predecessor { user: "admin".into(), client_id: "k/0".into() }));
     vec![

@@ -70,7 +70,7 @@ impl Scene {
     }
 
     fn send(&self, by: &Http, file: Known, mut send: Value) -> Known {
-        (send["files"], send["clientId"]) = (json!([file.id()]), json!(file.name));
+        (send["files"], send["clientId"]) = (json!([file.id()]), json!(file.id()));
         let seq = Self::call(by, file.conversation, "Messages/Send", send)["seq"].clone();
         let got = Self::call(&self.user("bob"), file.conversation, "Files/Get", json!({ "ids": [file.id()] }));
         Known { seq, url: got["files"][0]["url"].as_str().unwrap().to_owned(), ..file }
@@ -82,9 +82,11 @@ impl Scene {
     }
 
     fn until_gone(&self, file: &Known) {
-        eventually(&format!("{} is on no disk", file.name), || {
-            (self.brokers_with(&file.key) + self.brokers_with(file.name.as_bytes()) == 0).then_some(())
-        });
+        for (what, bytes) in [("key", &file.key[..]), ("name", file.name.as_bytes())] {
+            eventually(&format!("no disk has the {what} of {}", file.name), || {
+                (self.brokers_with(bytes) == 0).then_some(())
+            });
+        }
         assert_eq!(self.admin.get(&file.path, &[]).status, 404, "{}", file.name);
     }
 }

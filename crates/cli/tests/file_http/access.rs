@@ -113,7 +113,7 @@ fn an_address_ends_with_its_token(setup: &Setup, admin: &Http) {
     for (user, by, method, request, reason) in [
         (&revoked, admin, "Admin/Revoke", json!({ "user": "revoked", "device": "phone" }), "TOKEN_REVOKED"),
         (&suspended, admin, "Admin/SuspendUser", json!({ "user": "suspended" }), "USER_SUSPENDED"),
-        (&leaves, &leaves, "Users/SignOut", json!({}), "TOKEN_REVOKED"),
+        (&leaves, &leaves, "Users/SignOut", json!({ "token": leaves.token }), "TOKEN_REVOKED"),
     ] {
         let url = address(user, &path);
         browser.get(&url, &[]).expect(200);
