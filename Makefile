@@ -27,6 +27,7 @@ help:
 	@echo "make soak          what takes too long for every change: 1,000 simulated seeds, fuzzing, make chaos"
 	@echo "make scale-test    check that costs do not grow with the data; needs 30 GB of disk (ARGS=--help: all options)"
 	@echo "make inbox-test    measure the server CPU of the first inbox page of 5,000 conversations (ARGS=--help: all options)"
+	@echo "make directory-test  measure directory searches at 10,000 and 100,000 users (ARGS=--help: all options)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
@@ -94,6 +95,10 @@ scale-test: build
 .PHONY: inbox-test
 inbox-test: build
 	@. scripts/env.sh && exec python3 -B scripts/scale/inbox.py $(DIST) $(ARGS)
+
+.PHONY: directory-test
+directory-test: build
+	@. scripts/env.sh && exec python3 -B scripts/scale/directory.py $(DIST) $(ARGS)
 
 .PHONY: flood-test
 flood-test: build
