@@ -120,7 +120,7 @@ test("names and pictures change live, and equal names get a hint", async ({ clus
 
   await senders.last().click();
   await expect(tia.page.getByRole("dialog")).toContainText("@sol");
-  await cluster.run("admin", "erase-user", "sol", "--yes");
+  await cluster.run("admin", "erase-user", "sol");
   await expect(tia.page.getByRole("dialog")).not.toContainText("Novak");
   await expect(senders.first()).toHaveText("Rae Novak");
 });

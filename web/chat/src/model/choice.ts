@@ -5,6 +5,7 @@ import { ContactState } from "@stentor/client";
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
 import type { Chat } from "./chat.js";
+import { skeleton } from "./namesakes.js";
 
 /** A search costs 10 calls of the user's rate. */
 export const PAUSE_MS = 200;
@@ -108,8 +109,9 @@ export class Choice {
     const { users, problem } = await this.#find(text);
     if (problem) throw new Error(problem);
     const all = [...new Set([...users, ...this.#acquaintances()])].filter((user) => this.#isOffered(user));
-    const named = all.filter((user) => user === text || plain(this.chat.people.name(user)) === plain(text));
-    return named.length === 1 ? named[0] : undefined;
+    const { name } = this.chat.people;
+    const alike = all.filter((user) => user === text || skeleton(name(user)) === skeleton(text));
+    return alike.length === 1 ? alike.find((user) => user === text || plain(name(user)) === plain(text)) : undefined;
   }
 
   async #find(query: string, after = ""): Promise<Matches> {
