@@ -47,7 +47,7 @@ function looks(image: Locator): Promise<unknown[]> {
 }
 
 const options = (tab: Tab): Locator => tab.page.getByRole("listbox").getByRole("option");
-const picker = (tab: Tab): Locator => tab.page.getByPlaceholder("Search by name or id");
+const picker = (tab: Tab): Locator => tab.page.getByRole("dialog").getByRole("combobox");
 
 test("people are found by name, and nobody is written to by mistake", async ({ cluster, visit }) => {
   await named(cluster, { p1: "Céline Pariel", p2: "王小明", [SAM]: "Sam Leeds", [TWIN]: "Sam  leeds" });
@@ -87,7 +87,7 @@ test("people are found by name, and nobody is written to by mistake", async ({ c
 
   const quinn = await visit("quinn", { viewport: PHONE });
   await quinn.button("New conversation").click();
-  await quinn.button("Browse public").click();
+  await quinn.button("Browse").click();
   await quinn.page.getByLabel("Public groups and channels").fill("cafe");
   await expect(quinn.page.getByRole("dialog").getByRole("listitem").locator("img")).toBeVisible();
   await expectAccessible(quinn.page);

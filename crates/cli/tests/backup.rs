@@ -84,6 +84,32 @@ fn a_conversation_comes_back_beside_the_living_one_as_it_was() {
     cluster.run(&["admin", "verify", "--json"], b"").well();
 }
 
+#[test]
+fn avatars_and_names_come_back() {
+    let (before, folder, files) = (Cluster::start(), tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (place, path) = (folder.path().to_str().unwrap(), files.path().join("avatar.png"));
+    let (group, file) = (chat(&before, 1), path.to_str().unwrap());
+    let png = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01";
+    fs::write(&path, png).unwrap();
+    before.run(&["avatar", "set", file, "--user", "ann"], b"").well();
+    before.run(&["avatar", "set", file, "--conversation", &group, "--user", "ann"], b"").well();
+    before.run(&["profile", "set", "--name", "Annika", "--user", "ann"], b"").well();
+    create(&before, place);
+    drop(before);
+
+    let after = Cluster::start();
+    let found = || after.run(&["directory", "annika", "--json"], b"").well().rows().len();
+    assert_eq!(found(), 0);
+    after.run(&["admin", "restore", place], b"").well();
+    assert_eq!(found(), 1);
+    after.run(&["admin", "restore", place, "--conversation", &group, "--copy-to", "copy"], b"").well();
+    for [option, owner] in [["--of", "ann"], ["--conversation", group.as_str()], ["--conversation", "copy"]] {
+        fs::remove_file(&path).unwrap();
+        after.run(&["avatar", "get", option, owner, "--output", file, "--user", "bob"], b"").well();
+        assert_eq!(fs::read(&path).unwrap(), png, "{owner}");
+    }
+}
+
 fn chunks(folder: &Path) -> Vec<std::path::PathBuf> {
     let folders = fs::read_dir(folder.join("chunks")).unwrap();
     folders.flat_map(|folder| fs::read_dir(folder.unwrap().path()).unwrap()).map(|file| file.unwrap().path()).collect()

@@ -124,5 +124,15 @@ fn replaced_drafts_profiles_and_status_texts_leave_the_disks() {
         cluster.says(&format!("{command} {STAYS}"));
         cluster.until_on_disk(text, false);
     }
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("avatar.png");
+    fs::write(&path, [&b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01"[..], VANISHES.as_bytes()].concat())
+        .unwrap();
+    for owner in ["--of ann".to_owned(), format!("--conversation {tea}")] {
+        cluster.says(&format!("avatar set {} {owner}", path.display()));
+        cluster.until_on_disk(VANISHES, true);
+        cluster.says(&format!("avatar remove {owner}"));
+        cluster.until_on_disk(VANISHES, false);
+    }
     cluster.until_on_disk(STAYS, true);
 }

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 use stentor_client::{Client, Incoming, UserId};
 use stentor_transport::grpc::{self, Channel};
@@ -87,6 +88,7 @@ async fn people_are_found_watched_and_pictured() {
     results_are_ranked_paged_and_current(&app).await;
     public_conversations_have_titles_and_avatars(&app).await;
     changes_and_erasures_arrive_at_another_gateway(&app).await;
+    new_leaders_load_the_names(&app).await;
     the_policy_limits_the_directory(&app).await;
 }
 
@@ -168,6 +170,26 @@ async fn changes_and_erasures_arrive_at_another_gateway(app: &App) {
     assert_eq!(next_change(&ann).await, ["dan"]);
     assert!(app.find("dan").await.is_empty());
     assert_eq!(ann.avatar(&dan).await.unwrap_err().refusal().unwrap().reason, "UNKNOWN_AVATAR");
+}
+
+/// A leader reads 500 users at a time.
+async fn new_leaders_load_the_names(app: &App) {
+    let way = Way::Http(app.channel.clone(), app.cluster.admin_token());
+    let users: Vec<String> = (1_000..3_200).map(|n| format!("c{n}")).collect();
+    for batch in users.chunks(100) {
+        let requests: Vec<_> =
+            batch.iter().map(|user| json!({ "user": user, "profile": { "name": "Crowd" } })).collect();
+        let results = join_all(requests.iter().map(|request| way.call("Users/UpdateProfile", request))).await;
+        for (user, _) in batch.iter().zip(results).filter(|(_, result)| result.is_err()) {
+            app.name(user, "Crowd").await;
+        }
+    }
+    for broker in ["broker-1", "broker-2"] {
+        for action in ["stop", "start"] {
+            app.cluster.run(&["cluster", action, broker], b"").well();
+        }
+    }
+    assert_eq!(column(&json!(app.command("ann", &["directory", "crowd", "--limit", "5000"])), "user"), users);
 }
 
 async fn the_policy_limits_the_directory(app: &App) {

@@ -228,7 +228,9 @@ async fn run_column(
             }
             None => grpc.call(line.method, &request).await,
         };
-        let (got, expected) = (outcome(method, &answer), line.expected[column]);
+        let needs_frames = line.method == "Users/WatchProfiles" && frames.is_none();
+        let (got, expected) =
+            (outcome(method, &answer), if needs_frames { "MALFORMED" } else { line.expected[column] });
         let leaked: Vec<_> = forbidden.iter().filter(|word| format!("{answer:?}").contains(**word)).collect();
         if got != expected || !leaked.is_empty() {
             wrong.push(format!("{} {request} as {name}: {got}, expected {expected}; leaked {leaked:?}", line.method));

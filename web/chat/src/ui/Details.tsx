@@ -6,7 +6,7 @@ import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Room } from "../model/room.js";
 import { moment } from "../text/time.js";
-import { presenceLine, roleName } from "../text/words.js";
+import { presenceLine, roleName, stateName } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { AvatarEditor } from "./AvatarEditor.js";
 import { Invite } from "./Invite.js";
@@ -124,7 +124,7 @@ function Person({ room, participant }: { room: Room; participant: Participant })
   return (
     <li class="person">
       <button type="button" class="plain" aria-haspopup="dialog" onClick={() => (chat.social.card.value = user)}>
-        <Identity chat={chat} user={user}>
+        <Identity chat={chat} user={user} state={stateName(presence)}>
           {(isMutedNow(participant) ? muted : presenceLine(presence)) || undefined}
         </Identity>
       </button>

@@ -72,7 +72,7 @@ export function PeoplePicker({ choice, label, onPick, isOpen }: PickerProps): VN
           aria-expanded={options.length > 0}
           aria-controls={`${id}-list`}
           aria-activedescendant={active < 0 ? undefined : `${id}-${active}`}
-          placeholder={t.people.nameOrId}
+          placeholder={choice.chosen.value.length ? "" : t.people.nameOrId}
           dir="auto"
           autocomplete="off"
           autocapitalize="off"

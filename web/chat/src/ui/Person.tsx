@@ -16,17 +16,21 @@ interface PersonProps {
   user: string;
 }
 
+interface IdentityProps extends PersonProps {
+  /** As in `Avatar`. */
+  state?: string;
+  children?: ComponentChildren;
+}
+
 /** Avatar, name and id. A second line replaces the id, which then appears only to tell equal names apart. */
-export function Identity({ chat: { people }, user, children }: PersonProps & { children?: ComponentChildren }): VNode {
-  const name = people.name(user);
-  const id = people.hint(user) || (name !== user && `@${shortId(user, [])}`);
+export function Identity({ chat, user, state, children }: IdentityProps): VNode {
+  const name = chat.people.name(user);
+  const id = chat.people.hint(user) || (name !== user && `@${shortId(user, [])}`);
   return (
     <>
-      <Avatar id={user} name={name} state={stateName(people.presence(user))} />
+      <Avatar id={user} name={name} state={state} />
       <span class="lines">
-        <span>
-          <bdi>{children ? people.label(user) : name}</bdi>
-        </span>
+        <span class="named">{children ? <SenderName chat={chat} user={user} /> : <bdi>{name}</bdi>}</span>
         <small class="quiet">{children ?? <bdi>{id}</bdi>}</small>
       </span>
     </>
@@ -82,14 +86,13 @@ function Card({ chat, user }: PersonProps): VNode {
     const conversations = room && !room.partner ? [room.id] : [];
     chat.people.refresh(user);
     void chat.social.loadBlocked();
-    if (chat.people.presence(user)) return;
     // The presence of a stranger is refused.
     chat.client.getPresence({ users: [user], conversations }).then(
       ({ users }) => (asked.value = users.find((one) => one.user === user)),
       () => {},
     );
   }, [chat, user, asked]);
-  const [name, presence] = [people.name(user), people.presence(user) ?? asked.value];
+  const [name, presence] = [people.name(user), asked.value ?? people.presence(user)];
   const close = (): void => {
     social.card.value = "";
   };

@@ -147,7 +147,7 @@ export function Form({ action, onSubmit, children }: FormProps): VNode {
     isBusy.value = false;
   };
   return (
-    <form class="form" onSubmit={submit}>
+    <form class="form" onSubmit={submit} onInput={() => (problem.value = "")}>
       {children}
       {problem.value && (
         <p role="alert" class="problem">

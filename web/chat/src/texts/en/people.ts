@@ -9,7 +9,7 @@ export const people = {
   labelled: (name: string, hint: string): string => `${name} (${hint})`,
   deletedUser: "Deleted user",
   newConversation: "New conversation",
-  modes: { direct: "Direct", group: "Group", channel: "Channel", browse: "Browse public" },
+  modes: { direct: "Direct", group: "Group", channel: "Channel", browse: "Browse" },
   user: "User",
   title: "Title",
   participants: "Participants",

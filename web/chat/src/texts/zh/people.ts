@@ -9,7 +9,7 @@ export const people: Catalogue["people"] = {
   labelled: (name, hint) => `${name}（${hint}）`,
   deletedUser: "已删除的用户",
   newConversation: "新建会话",
-  modes: { direct: "私聊", group: "群组", channel: "频道", browse: "浏览公开会话" },
+  modes: { direct: "私聊", group: "群组", channel: "频道", browse: "发现" },
   user: "用户",
   title: "名称",
   participants: "成员",
