@@ -11,4 +11,7 @@ function chromium(): string {
   return found;
 }
 
-export const LAUNCH: LaunchOptions = { executablePath: chromium(), args: ["--disable-gpu", "--no-proxy-server"] };
+export const LAUNCH: LaunchOptions = {
+  executablePath: chromium(),
+  args: ["--disable-gpu", "--no-proxy-server", "--use-fake-device-for-media-stream"],
+};

@@ -18,6 +18,7 @@ import { mirror } from "./mirror.js";
 import { People } from "./people.js";
 import { Room } from "./room.js";
 import { Social } from "./social.js";
+import { isStickerShelf } from "./stickers.js";
 
 /** Conversations whose messages stay in memory, and so can be read without a connection. */
 const KEPT_OPEN = 12;
@@ -51,6 +52,7 @@ export class Chat {
           !room.view.value?.request &&
           room.item.value &&
           !isHidden(room.item.value) &&
+          !isStickerShelf(room.info.value) &&
           !isPostsChannel(room.info.value),
       )
       .sort((a, b) => rank(a) - rank(b) || b.timeMs.value - a.timeMs.value);

@@ -1,4 +1,4 @@
-// What a message says. All of it becomes text nodes; only addresses that `isLink` passes become links, and nothing is fetched.
+// What a message says. All of it becomes text nodes; only addresses that `isLink` passes become links, and only its files are fetched.
 
 import { useSignal } from "@preact/signals";
 import {
@@ -15,8 +15,11 @@ import {
 import type { ComponentChildren, VNode } from "preact";
 import type { Room } from "../model/room.js";
 import { addresses, type Entity, type Piece, pieces } from "../text/markup.js";
-import { counted, summary } from "../text/words.js";
+import { summary } from "../text/words.js";
+import { t } from "../texts/index.js";
 import { join } from "./dialogs.js";
+import { Files } from "./media/Files.js";
+import { LocationCard } from "./media/Location.js";
 
 interface Props<Type extends Content["type"]> {
   room: Room;
@@ -38,6 +41,16 @@ const TAGS: Partial<Record<EntityKind, "strong" | "em" | "s" | "code" | "q" | "m
 };
 
 export function Body({ room, event }: { room: Room; event: Event }): VNode {
+  if (!event.files.length || event.deleted) return <Said room={room} event={event} />;
+  return (
+    <>
+      <Files room={room} event={event} />
+      {!!event.content.value?.length && <Said room={room} event={event} />}
+    </>
+  );
+}
+
+function Said({ room, event }: { room: Room; event: Event }): VNode {
   const { chat } = room;
   if (event.content.case === "text") return <Text room={room} event={event} />;
   const [content, words] = [contentOf(event), summary(event, chat.people.name)];
@@ -47,11 +60,10 @@ export function Body({ room, event }: { room: Room; event: Event }): VNode {
     case "card":
       return <Card room={room} event={event} content={content} />;
     case "location":
-      return (
-        <p class="text">
-          <Link to={`https://www.openstreetmap.org/?mlat=${content.latitude}&mlon=${content.longitude}`}>{words}</Link>
-        </p>
-      );
+      return <LocationCard room={room} event={event} place={content} />;
+    case "sticker":
+      // Its `picture` is an address or an id of the application, which the page does not fetch.
+      return <p class={`text ${ONLY_EMOJI.test(words) ? "sticker" : "quiet aside"}`}>{words}</p>;
     case "contact":
       return (
         <p class="text">
@@ -64,7 +76,7 @@ export function Body({ room, event }: { room: Room; event: Event }): VNode {
           <strong>{words}</strong>
           {event.sender !== chat.user && (
             <button type="button" class="primary" onClick={() => join(chat, content.token).catch(chat.report)}>
-              Join
+              {t.media.body.join}
             </button>
           )}
         </div>
@@ -102,7 +114,7 @@ function Folded({ whole, entities = [] }: { whole: string; entities?: Entity[] }
       {pieces(shown, entities).map(marked)}
       {shown !== whole && (
         <button type="button" class="plain accent" onClick={() => (isUnfolded.value = true)}>
-          … Show all
+          {t.media.body.showAll}
         </button>
       )}
     </>
@@ -142,7 +154,7 @@ function Spoiler({ children }: { children: ComponentChildren }): VNode {
     <span>{children}</span>
   ) : (
     <button type="button" class="spoiler" onClick={() => (isShown.value = true)}>
-      Show spoiler
+      {t.media.body.showSpoiler}
     </button>
   );
 }
@@ -165,19 +177,20 @@ function Poll({ room, event: { seq, poll, sender }, content }: Props<"poll">): V
       <legend dir="auto">{brief(question)}</legend>
       {options.map((option, at) => (
         <button key={at} type="button" class="option" aria-pressed={own.includes(at)} onClick={() => vote(at)}>
-          <bdi>{brief(option)}</bdi> <small>{counted(poll?.votes[at] ?? 0, "vote")}</small>
+          <bdi>{brief(option)}</bdi> <small>{t.media.body.votes(poll?.votes[at] ?? 0)}</small>
           <span class="share" style={{ width: `${(100 * (poll?.votes[at] ?? 0)) / (voters || 1)}%` }} />
         </button>
       ))}
       <small class="quiet">
-        {hasEnded ? "Ended" : most > 1 ? `Choose up to ${most}` : "Choose one"} · {counted(voters, "voter")}
+        {hasEnded ? t.media.body.ended : most > 1 ? t.media.body.chooseUpTo(most) : t.media.body.chooseOne} ·{" "}
+        {t.media.body.voters(voters)}
         {!hasEnded && (sender === room.chat.user || (!room.partner && room.role >= Role.ADMIN)) && (
           <button
             type="button"
             class="plain accent"
             onClick={() => room.client.endPoll({ conversation, seq }).catch(room.chat.report)}
           >
-            End poll
+            {t.media.body.endPoll}
           </button>
         )}
       </small>

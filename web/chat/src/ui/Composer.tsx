@@ -9,6 +9,9 @@ import { compose, trimmed } from "../model/compose.js";
 import type { Draft } from "../model/draft.js";
 import { markUnsaved } from "../model/lasting.js";
 import { SendOptions, useWriteBar } from "./controls/Sending.js";
+import { AttachButton, QuickButtons } from "./media/Attach.js";
+import { Recorder } from "./media/Recorder.js";
+import { DropZone, TrayView, trayOf } from "./media/Tray.js";
 import "../styles/composer.css";
 import { isSame } from "../text/markup.js";
 import { summary } from "../text/words.js";
@@ -36,10 +39,12 @@ export function Composer({ pane }: { pane: Pane }): VNode {
     );
   const later = (): Exclude<Message, string> => {
     const message = compose(room, draft, task);
-    if (!message.text) throw new Error(t.controls.writeFirst);
-    return { ...message, replyTo: task?.event.seq };
+    const files = trayOf(pane).ids();
+    if (!message.text && !files.length) throw new Error(t.controls.writeFirst);
+    return { ...message, files, replyTo: task?.event.seq };
   };
   const clear = (): void => {
+    trayOf(pane).clear();
     draft.write("");
     pane.task.value = undefined;
   };
@@ -57,9 +62,14 @@ export function Composer({ pane }: { pane: Pane }): VNode {
         </div>
       )}
       <Formatting pane={pane} draft={draft} />
+      <DropZone pane={pane} />
+      <TrayView pane={pane} />
+      <Recorder pane={pane} />
       <div class="entry">
+        <AttachButton pane={pane} onPoll={pane.thread ? undefined : () => (isAsking.value = true)} />
         {!pane.thread && <IconButton icon="poll" label={t.composer.newPoll} onClick={() => (isAsking.value = true)} />}
         <Entry pane={pane} draft={draft} onSubmit={() => submit(pane, draft)}>
+          {task?.kind !== "edit" && <QuickButtons pane={pane} isEmpty={!draft.text.value} />}
           {task?.kind !== "edit" && <SendOptions pane={pane} message={later} onScheduled={clear} />}
         </Entry>
       </div>
@@ -94,12 +104,18 @@ function submit(pane: Pane, draft: Draft): void {
   const { room } = pane;
   const task = pane.task.value;
   const { kind, ...words } = compose(room, draft, task);
-  if (!words.text || room.chat.status.value.state === "closed") return;
+  const tray = trayOf(pane);
+  const hasFiles = (task?.kind === "edit" ? task.event.files : tray.items.value).length > 0;
+  if ((!words.text && !hasFiles) || room.chat.status.value.state === "closed") return;
   const [bytes, most] = [new TextEncoder().encode(words.text).length, room.info.value?.maxBodyBytes || Infinity];
   if (bytes > most) {
     room.chat.report(t.composer.tooLong(bytes, most));
   } else if (task?.kind !== "edit") {
-    pane.send({ ...words, kind, replyTo: task?.event.seq });
+    const replyTo = task?.event.seq;
+    if (hasFiles)
+      tray.send((isFirst) => pane.prepare(isFirst ? { ...words, kind, replyTo } : { replyTo }), draft.text.value);
+    else pane.send({ ...words, kind, replyTo });
+    pane.sent();
     draft.write("");
     pane.task.value = undefined;
     pane.scroller.toEnd();

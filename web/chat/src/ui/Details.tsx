@@ -10,6 +10,7 @@ import { presenceLine, roleName, stateName } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { AvatarEditor } from "./AvatarEditor.js";
 import { Invite } from "./Invite.js";
+import { Gallery } from "./media/Gallery.js";
 import { Identity } from "./Person.js";
 import { Field, type Fields, Form } from "./parts.js";
 import { Clearing, VanishingSettings } from "./spaces/History.js";
@@ -38,6 +39,7 @@ export function Details({ room }: { room: Room }): VNode {
         </p>
       )}
       <Keeping room={room} />
+      <Gallery room={room} />
       {room.may("changeDetails") && (
         <details>
           <summary>{t.spaces.titleAndDescription}</summary>

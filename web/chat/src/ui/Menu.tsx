@@ -15,6 +15,7 @@ import { Reactors } from "./controls/Reactors.js";
 import { useWriteBar } from "./controls/Sending.js";
 import { EmojiPicker } from "./EmojiPicker.js";
 import { toggleReaction } from "./Message.js";
+import { canKeepSticker, keepStickers } from "./media/Stickers.js";
 import type { MenuStep, Pane } from "./pane.js";
 import { Dialog, Form, Icon, moveFocus } from "./parts.js";
 
@@ -84,6 +85,7 @@ function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }):
         {!thread && item(words.openThread, () => (side.value = event.replies ? seq : event.aboutSeq || seq))}
         {canForward(event) && next(words.forward, "forward")}
         {text(event) && item(words.copyText, () => copy(text(event)))}
+        {canKeepSticker(event) && item(t.media.keepSticker, () => keepStickers(room, event))}
         {item(words.copyLink, () => copy(linkTo(conversation, seq)))}
         {item(isSaved ? words.unsave : words.save, () =>
           room.client.setView(isSaved ? { conversation, unsave: seq } : { conversation, save: seq }),
@@ -92,7 +94,7 @@ function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }):
           item(event.pinned ? words.unpin : words.pin, () =>
             room.client.pin({ conversation, seq, remove: event.pinned }),
           )}
-        {canEdit && text(event) && item(words.edit, () => pane.edit(event))}
+        {canEdit && event.content.case === "text" && item(words.edit, () => pane.edit(event))}
         {event.poll?.voters
           ? next(words.whoVoted, "reactors")
           : event.reactions.length > 0 && next(words.whoReacted, "reactors")}

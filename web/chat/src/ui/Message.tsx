@@ -172,6 +172,7 @@ export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNo
     contentType,
     entities,
     content,
+    files: send.files.map((id) => ({ id })),
   });
   const again = (): void => {
     room.outcomes.dismiss(send);

@@ -8,6 +8,7 @@ import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Menu } from "./Menu.js";
 import { Happening, Message, Outgoing } from "./Message.js";
+import { Parcels } from "./media/Tray.js";
 import { type Pane, useTimeline } from "./pane.js";
 import { IconButton, moveFocus } from "./parts.js";
 import { Reading } from "./reading.js";
@@ -51,6 +52,7 @@ export function Messages({ pane }: { pane: Pane }): VNode {
           {rows(pane, reading.newAfter.value)}
           {timeline.hasNewer && <p class="note">{t.core.loading}</p>}
           {outgoing(pane)}
+          <Parcels pane={pane} />
         </div>
       </section>
       {timeline.error && (

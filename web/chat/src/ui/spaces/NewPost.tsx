@@ -6,6 +6,7 @@ import type { VNode } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
 import type { Chat } from "../../model/chat.js";
 import { postsOf } from "../../model/posts.js";
+import { prepare } from "../../model/prepare.js";
 import { t } from "../../texts/index.js";
 import { tell } from "../controls/common.js";
 import { Dialog, type Fields, Form } from "../parts.js";
@@ -19,7 +20,8 @@ export function NewPost({ chat, onClose }: { chat: Chat; onClose: () => void }):
   useEffect(() => () => address && URL.revokeObjectURL(address), [address]);
   const upload = async (conversation: string): Promise<string[]> => {
     if (!picture) return [];
-    const { id, kind } = await uploadFile(chat.client, conversation, picture);
+    const { content, ...options } = await prepare(picture);
+    const { id, kind } = await uploadFile(chat.client, conversation, content, options);
     if (kind === FileKind.PICTURE) return [id];
     removeUpload(chat.client, conversation, id).catch(() => {});
     throw new Error(words.noPicture);
