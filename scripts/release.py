@@ -69,6 +69,7 @@ def check_versions(binary: Path) -> None:
         str(binary): [run(binary, "--version").split()[-1]],
         "Chart.yaml": re.findall(r"(?m)^(?:version|appVersion): (\S+)", chart),
         "compose.yaml": re.findall(r"STENTOR_IMAGE:-stentor:([^}]+)", (ROOT / "deploy/compose.yaml").read_text()),
+        "package.json": [json.loads((ROOT / "package.json").read_text())["version"]],
         "clients/web/package.json": [json.loads((ROOT / "clients/web/package.json").read_text())["version"]],
     }
     for source, found in versions.items():

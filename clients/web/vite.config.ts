@@ -1,4 +1,4 @@
-// The SDK as one module, which gateways serve at /stentor.js.
+// The SDK as gateways serve it: /stentor.js, and two modules that add to it and import their shared code from it.
 
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
@@ -36,12 +36,37 @@ const dropAdmin: Plugin = {
     id.endsWith("/api_pb.ts") ? code.replace(/(?<=fileDesc\(")[^"]+/, withoutAdmin) : undefined,
 };
 
+/** Base64 hides repeated names from gzip, so the bundle has the descriptors' bytes and encodes them when it loads. */
+const rawDescriptors: Plugin = {
+  name: "raw-descriptors",
+  transform: (code, id) =>
+    id.endsWith("_pb.ts")
+      ? code.replace(/(?<=fileDesc\()"([^"]+)"/, (_, encoded) => `btoa(${JSON.stringify(atob(encoded))})`)
+      : undefined,
+};
+
+/** Makes /stentor.js the home of all shared code. */
+const importBase: Plugin = {
+  name: "import-base",
+  transform: (code, id) =>
+    /\/src\/(stores|files)\/index\.ts$/.test(id) ? `export * from "../base.js";${code}` : undefined,
+};
+
+const entry = {
+  stentor: "src/base.ts",
+  "stentor-stores": "src/stores/index.ts",
+  "stentor-files": "src/files/index.ts",
+};
+
 export default defineConfig({
-  plugins: [dropAdmin],
+  plugins: [dropAdmin, rawDescriptors, importBase],
   build: {
     outDir: PAGES,
     emptyOutDir: false,
-    lib: { entry: "src/index.ts", formats: ["es"], fileName: "stentor" },
-    rolldownOptions: { output: { minify: true, comments: false, postBanner: CREDIT.sdk } },
+    lib: { entry, formats: ["es"] },
+    rolldownOptions: {
+      preserveEntrySignatures: "allow-extension",
+      output: { minify: true, comments: false, postBanner: CREDIT.sdk },
+    },
   },
 });

@@ -1,26 +1,16 @@
 // A newcomer's first minutes: the addresses that `make run` prints, and the programs of docs/clients.md as they stand there.
 
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
 import { expect } from "@playwright/test";
 import { figure, Tab, test } from "./support/chat.js";
 import { STENTOR } from "./support/cluster.js";
+import { documented, ROOT } from "./support/docs.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
-
-const ROOT = join(import.meta.dirname, "../..");
-
-/** The first code of this language below a heading. */
-function documented(heading: string, language: string): string {
-  const section = readFileSync(join(ROOT, "docs/clients.md"), "utf8").split(`# ${heading}\n`)[1];
-  return section?.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
-}
 
 test("the demo's addresses lead into its conversations", async ({ newBrowser }) => {
   const since = Date.now();
@@ -88,17 +78,19 @@ test("the SDK has less than 60 kB compressed", async ({ cluster }) => {
   expect(bytes).toBeLessThan(60_000);
 });
 
-test("the packed SDK runs in Node, over TLS, and lets it exit", async ({ cluster }) => {
-  const [run, cwd] = [promisify(execFile), join(cluster.dir, "project")];
-  mkdirSync(cwd);
-  await run("npm", ["pack", "--workspace=clients/web", `--pack-destination=${cwd}`], { cwd: ROOT });
-  await run("npm", ["install", "--prefix=.", "--prefer-offline", "--no-audit", "./stentor-client-0.3.0.tgz"], { cwd });
-  writeFileSync(join(cwd, "bot.mjs"), documented("In Node", "js"));
-  const env = {
-    ...process.env,
-    GATEWAY: new URL(cluster.url()).host,
-    CA: cluster.file.ca,
-    TOKEN: await cluster.token("bot"),
-  };
-  expect((await run("node", ["bot.mjs"], { cwd, env })).stdout).toBe("bot: hello from Node\n");
+test("the modules for stores and files are small, and share the SDK's classes", async ({ cluster, newBrowser }) => {
+  const page = await (await newBrowser()).newPage();
+  await page.goto(`${cluster.url()}/chat/`);
+  for (const [part, name, limit] of [
+    ["stores", "Stores", 15_000],
+    ["files", "uploadFile", 8_000],
+  ] as const) {
+    const path = `/stentor-${part}.js`;
+    const bytes = gzipSync(await page.evaluate((path) => fetch(path).then((file) => file.text()), path)).length;
+    console.log(`figure: the SDK's ${part}, compressed: ${bytes} bytes`);
+    expect(bytes).toBeLessThan(limit);
+    const both = `Promise.all([import("/stentor.js"), import("${path}")])`;
+    const facts = `${both}.then(([base, part]) => [part.Client === base.Client, typeof part.${name}, typeof base.${name}])`;
+    expect(await page.evaluate(facts)).toEqual([true, "function", "undefined"]);
+  }
 });

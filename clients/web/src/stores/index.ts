@@ -1,5 +1,6 @@
 // The stores' exports. Gateways serve them as /stentor-stores.js.
 
+export { type Author, isPost, isPostReply, isPostsChannel, type Post, Posts } from "../posts.js";
 export type { InboxStore, Unread } from "./inbox.js";
 export { type InboxItem, isHidden, isUnread, mentions, partnerOf } from "./inbox-item.js";
 export type { InboxFilter, InboxListStore, InboxSnapshot } from "./inbox-list.js";

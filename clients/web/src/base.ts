@@ -1,0 +1,32 @@
+// The client without stores and files. Gateways serve it as /stentor.js.
+
+export { Client, TYPING } from "./client.js";
+export { type Button, type Content, contentOf, isLink, messageOf, text } from "./content.js";
+export type { Message, Told } from "./core.js";
+export { IndexedDbStore, MemoryStore, type Store } from "./device/store.js";
+export { type Segment, segments, type TextRange, toByteOffsets, toStringOffsets } from "./entities.js";
+export { StentorError } from "./error.js";
+export { canForward, forwarded, forwardedFrom } from "./forward.js";
+export type { File as FileInfo } from "./gen/stentor/v1/api_pb.js";
+export {
+  type Avatar,
+  type Contact,
+  ContactState,
+  Conversations,
+  Files,
+  type FoundUser,
+  type InboxEntry,
+  Messages,
+  Presence,
+  type PublicConversation,
+  type ReceivedInvitation,
+  Users,
+} from "./gen/stentor/v1/api_pb.js";
+export * from "./gen/stentor/v1/client_pb.js";
+export * from "./gen/stentor/v1/event_pb.js";
+export type { Transport } from "./link/link.js";
+export { type ClientOptions, type Identity, identityOf, type Status } from "./options.js";
+export { relate } from "./relations.js";
+export { inThread, isThreadOnly } from "./threads.js";
+export { Timeline, type TimelineOptions } from "./timeline.js";
+export { isMessage } from "./wire/record.js";
