@@ -58,7 +58,7 @@ test("a long thread hides neither the main list nor a mention, and links lead in
   connect,
   newBrowser,
 }) => {
-  await group(cluster, "deep", "cy", "di");
+  await group(cluster, "deep", "cy", "di", "fay");
   const di = await connect("di");
   const { seq: old } = await di.send("deep", "long ago");
   await cluster.send("di", "deep", numbered("line", 200));
@@ -71,6 +71,7 @@ test("a long thread hides neither the main list nor a mention, and links lead in
   await di.send("deep", `${link(old)} ${link(sent[99]?.seq)} ${link(sent[999]?.seq)} ${link(gone)}`);
 
   const cy = await visit("cy");
+  await cy.button("Go to the newest message").click();
   await expect(cy.message("topic")).toContainText("2,001 replies");
   await expect(cy.room("deep")).not.toContainText("unread");
   await cy.button("You were mentioned in a thread").click();
@@ -98,6 +99,9 @@ test("a long thread hides neither the main list nor a mention, and links lead in
   await expect(replies(phone).locator(".linked .text")).toHaveText("reply 500");
   await expect(replies(phone).locator(".linked")).toBeInViewport();
   await screenshot(phone.page, "link-phone");
+  const unread = await visit("fay", { more: `open=deep&seq=${root}` });
+  await expect(unread.message("topic")).toBeInViewport();
+  await expect(unread.message("topic")).toBeFocused();
   const stranger = await visit("ed", { more: `open=deep&seq=${old}` });
   await expect(stranger.page.getByRole("alert")).toContainText("that you are not in");
   await cluster.run("conversation", "add", "deep", "ed", "--user=cy");
@@ -133,7 +137,7 @@ test("forwarding, who reacted and voted, saving, and deleting for oneself", asyn
   await flo.button("Close").click();
   await flo.act("When?", "More reactions");
   await flo.page.getByLabel("Find an emoji").fill("unicorn");
-  await flo.page.keyboard.press("Enter");
+  await dialog.getByRole("button", { name: "unicorn" }).first().click();
   await expect(flo.button("🦄 1")).toBeVisible();
   await flo.message("fleeting").getByRole("button", { name: "Message actions" }).click();
   await expect(flo.button("Copy link")).toBeVisible();

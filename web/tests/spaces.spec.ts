@@ -71,6 +71,14 @@ test("permissions, muting, banning, clearing and deleting", async ({ cluster, vi
   await expect(lou.room("kai")).toContainText("again");
 });
 
+test("a reader of a channel with concealed subscribers sees why they cannot write", async ({ cluster, visit }) => {
+  const create = "conversation create --kind=channel --id=news --conceal-subscribers --participant=pip --user=quo";
+  await cluster.run(...create.split(" "));
+  const pip = await visit("pip", { locale: "zh-CN", colorScheme: "dark" });
+  await expect(pip.page.getByText("发言需要")).toBeVisible();
+  await expect(pip.page.getByRole("alert")).toHaveCount(0);
+});
+
 test("a space is made, filters the list, and is browsed and joined", async ({ cluster, visit, connect }) => {
   for (const id of ["design", "board", "hobby"]) await group(cluster, id, "nel");
   const nel = await visit("nel");

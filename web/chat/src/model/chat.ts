@@ -162,7 +162,8 @@ export class Chat {
 
   #watched(): { users: string[]; conversations: string[] } {
     const partners = this.rooms.value.flatMap((room) => room.partner ?? []).slice(0, WATCHED);
-    const open = this.current.value?.shown.value;
+    // The presence of concealed participants is refused.
+    const open = this.current.value?.participants.value.length ? this.current.value.shown.value : undefined;
     return { users: partners.sort(), conversations: open && open.participants <= WATCHED ? [open.conversation] : [] };
   }
 

@@ -37,6 +37,8 @@ export async function showMessage(chat: Chat, wanted: Target): Promise<void> {
   latest = wanted;
   try {
     const { events, outsider } = await chat.client.history({ conversation, seqs: [seq], linearizable: true });
+    // The view starts from the user's read position.
+    if (!outsider) await chat.stores.inbox.load(conversation);
     if (latest !== wanted) return;
     if (outsider) {
       publicTarget.value = wanted;

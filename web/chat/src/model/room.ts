@@ -14,6 +14,7 @@ import {
   partnerOf,
   Relation,
   Role,
+  type StentorError,
   type Timeline,
 } from "@stentor/client";
 import { note } from "./account.js";
@@ -153,9 +154,14 @@ export class Room {
   readonly refresh: () => Promise<void> = coalesce(
     async () => {
       const conversation = this.id;
+      // A channel can conceal its participants.
+      const concealed = (error: StentorError): { participants: Participant[] } => {
+        if (error.reason !== "PERMISSION_DENIED") throw error;
+        return { participants: [] };
+      };
       const [shown, { participants }] = await Promise.all([
         this.client.show({ conversation }),
-        this.client.listParticipants({ conversation, limit: PARTICIPANTS }),
+        this.client.listParticipants({ conversation, limit: PARTICIPANTS }).catch(concealed),
       ]);
       this.shown.value = shown;
       this.participants.value = participants;
