@@ -179,11 +179,8 @@ test("forwarding, who reacted and voted, saving, and deleting for oneself", asyn
   expect(await stored(cluster, "hu", "source")).toContain("fleeting");
 });
 
-test("scheduled and vanishing messages", async ({ cluster, visit, connect }) => {
-  await group(cluster, "later", "ira", "jay");
-  await group(cluster, "brief", "jay", "ira");
-  const ira = await connect("ira");
-  const jay = await visit("jay", { more: "open=brief", timezoneId: "Asia/Kathmandu" });
+/** Sets the timer of the open conversation, and sends a message under it. */
+async function sendUnderTimer(jay: Tab): Promise<void> {
   await jay.button("Details").click();
   await jay.page.getByText("Vanishing messages", { exact: true }).click();
   await jay.page.getByLabel("Vanish after").selectOption("5 seconds");
@@ -193,6 +190,14 @@ test("scheduled and vanishing messages", async ({ cluster, visit, connect }) => 
   await jay.say("once read");
   await expect(jay.message("once read").getByRole("img", { name: "Vanishes" })).toBeVisible();
   await screenshot(jay.page, "vanishing");
+}
+
+test("scheduled and vanishing messages", async ({ cluster, visit, connect }) => {
+  await group(cluster, "later", "ira", "jay");
+  await group(cluster, "brief", "jay", "ira");
+  const ira = await connect("ira");
+  const jay = await visit("jay", { more: "open=brief", timezoneId: "Asia/Kathmandu" });
+  await sendUnderTimer(jay);
   ira.read("brief", (await ira.show({ conversation: "brief", linearizable: true })).head);
 
   await jay.room("later").click();
@@ -226,6 +231,16 @@ test("scheduled and vanishing messages", async ({ cluster, visit, connect }) => 
   await jay.button("Cancel sending").click();
   await expect(jay.page.getByText("No messages are scheduled.")).toBeVisible();
   await expect(jay.texts).toHaveText(["lasting", "first"]);
+  const { id: file } = await uploadFile(other, "later", new File(["minutes"], "minutes.txt"));
+  const root = BigInt((await jay.message("lasting").getAttribute("data-seq")) ?? 0);
+  const message = { ...inThread(root, { files: [file] }), conversation: "later", clientId: "" };
+  await other.schedule({ message, atMs: BigInt(Date.now() + 3_600_000) });
+  await jay.page.reload();
+  await jay.button("1 scheduled message").click();
+  await jay.button("Send now").click();
+  await jay.button("1 reply").click();
+  await expect(replies(jay).locator("[data-seq]", { hasText: "minutes.txt" })).toBeVisible();
+  await expect(jay.list).not.toContainText("minutes.txt");
 
   await other.schedule({ message: { conversation: "later", text: "too late" }, atMs: BigInt(Date.now() + 4_000) });
   await ira.restrict({ conversation: "later", user: "jay", restriction: Restriction.MUTE });

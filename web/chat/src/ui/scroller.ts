@@ -81,7 +81,7 @@ export class Scroller {
     this.#open(box);
     this.#reveal(box);
     this.#loadAhead(box);
-    const hasSkipped = this.#isSkipping && !this.isMoving;
+    const hasSkipped = this.#isSkipping && !this.isMoving && this.timeline.isLoaded && !this.#loads;
     if (hasSkipped) this.#isSkipping = false;
     this.onMove(hasSkipped ? "skipped" : "carried");
   }

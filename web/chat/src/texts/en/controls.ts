@@ -73,7 +73,8 @@ export const controls = {
   threads: "Threads",
   noThreads: "The recent messages have no threads.",
   earlierMessage: "An earlier message",
-  newReplies: (count: number, unread: number): string => `${counted(count, "reply", "replies")}, ${unread} new`,
+  newReplies: (count: number, unread: number): string =>
+    `${counted(count, "reply", "replies")}, ${unread.toLocaleString()} new`,
   lastReply: (time: string): string => `Last reply ${time}`,
   unreadThreads: (count: number): string => `New replies in ${counted(count, "thread")}`,
   mentionedInThread: "You were mentioned in a thread",
@@ -92,7 +93,6 @@ export const controls = {
   mondayMorning: "Monday morning",
   timeHasPassed: "Choose a time in the future.",
   writeFirst: "Write the message first.",
-  onlyTextLater: "Only text can be sent later. Remove the files first.",
   scheduledFor: (time: string): string => `Scheduled for ${time}`,
   scheduledMessages: "Scheduled messages",
   scheduled: (count: number): string => counted(count, "scheduled message"),

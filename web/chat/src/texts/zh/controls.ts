@@ -90,7 +90,6 @@ export const controls: Catalogue["controls"] = {
   mondayMorning: "周一早上",
   timeHasPassed: "请选择未来的时间。",
   writeFirst: "请先输入消息。",
-  onlyTextLater: "只有文本可以定时发送，请先移除文件。",
   scheduledFor: (time) => `将于 ${time} 发送`,
   scheduledMessages: "定时消息",
   scheduled: (count) => `${count} 条定时消息`,

@@ -25,6 +25,7 @@ export function ScheduledList({ pane: { room, scheduled } }: { pane: Pane }): VN
             {[message.atMs && moment(message.atMs), message.replyTo && t.controls.isReply].filter(Boolean).join(" · ")}
           </small>
           <Body room={room} event={preview(message, chat.user)} />
+          {message.files.length > 0 && <small class="quiet">{t.core.files(message.files.length)}</small>}
           {message.refusal && <p class="problem">{t.controls.notSent(why(message))}</p>}
           <div class="chips">
             <button type="button" onClick={() => scheduled.sendNow(message).catch(failed)}>
