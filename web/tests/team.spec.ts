@@ -96,7 +96,7 @@ test("two people sign in, find each other, exchange a photo and a voice message,
   await logIn(ann.page, "ann");
   await expect(ann.page).toHaveTitle("Ann Okafor · Stentor");
   expect(ann.page.url()).toBe(`${site.base}chat/`);
-  const bob = await arrive(site, await newBrowser({ viewport: PHONE, colorScheme: "dark", hasTouch: true }), "bob");
+  const bob = await arrive(site, await newBrowser({ viewport: PHONE, colorScheme: "dark" }), "bob");
 
   await writeTo(bob, "okaf", "Ann Okafor", "Hello Ann, is this thing on?");
   await writeTo(ann, "Bob L", "Bob Lindqvist", "Loud and clear.");
