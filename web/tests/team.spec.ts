@@ -37,10 +37,16 @@ async function open(browser: BrowserContext, url: string): Promise<Tab> {
   return new Tab(page);
 }
 
-async function arrive(site: Site, browser: BrowserContext, login: string, fragment = ""): Promise<Tab> {
+async function arrive(
+  site: Site,
+  browser: BrowserContext,
+  login: string,
+  fragment = "",
+  name = site.provider.names[login] ?? login,
+): Promise<Tab> {
   const tab = await open(browser, `${site.base}chat/${fragment}`);
   await logIn(tab.page, login);
-  await expect(tab.page).toHaveTitle(new RegExp(`${site.provider.names[login] ?? login} · Stentor`));
+  await expect(tab.page).toHaveTitle(new RegExp(`${name} · Stentor`));
   return tab;
 }
 
@@ -74,12 +80,18 @@ async function leave(site: Site, { page }: Tab, login: string): Promise<void> {
 async function liveThroughRenewal(site: Site, ann: Tab, bob: Tab): Promise<void> {
   const [second, { token }] = [await open(ann.page.context(), `${site.base}chat/`), await grantOf(ann.page)];
   await ann.box.fill("Typed before the renewal");
+  const shown = await ann.connection.evaluateHandle((bar) => {
+    const texts: string[] = [];
+    new MutationObserver(() => texts.push(bar.textContent)).observe(bar, { childList: true });
+    return texts;
+  });
   site.provider.tokenSeconds = 600;
   await expect.poll(() => site.reason("Users/ListDevices", token), { timeout: 60_000 }).toBe("TOKEN_EXPIRED");
   await expect(ann.box).toHaveValue("Typed before the renewal");
   await ann.box.press("Enter");
   await expect(bob.message("Typed before the renewal")).toBeVisible();
   await expect(second.room("Bob Lindqvist")).toContainText("Typed before the renewal");
+  expect(await shown.jsonValue(), "the renewal is silent").toEqual([]);
   expect(site.provider.spent.length).toBeGreaterThan(0);
   expect(site.provider.refusals, "a refresh token was used twice").toBe(0);
 }
@@ -154,7 +166,7 @@ test("a message waits while the provider is away, and after its session has ende
     .toBe("ok");
   await dan.page.locator(".rooms button").first().click();
   site.provider.isDown = true;
-  await expect(dan.connection).toContainText("provider cannot be reached");
+  await expect(dan.connection).toContainText("sign-in could not be renewed");
   await dan.say("written meanwhile");
   await dan.box.fill("still typing");
   const form = String(new URLSearchParams({ client_id: "chat", token: (await grantOf(dan.page)).refreshToken }));
@@ -169,6 +181,28 @@ test("a message waits while the provider is away, and after its session has ende
   await logIn(dan.page, "dan");
   await expect(dan.list.locator("article[data-seq]", { hasText: "written meanwhile" })).toBeVisible();
   await expect(dan.box).toHaveValue("still typing");
+});
+
+test("reserved fields stay, and an invitation works on a machine whose clock is wrong", async ({
+  site,
+  newBrowser,
+}) => {
+  site.provider.tokenSeconds = 600;
+  const { token } = await grantOf((await arrive(site, await newBrowser(), "boss")).page);
+  const [conversation, details] = ["lounge", { title: "Lounge" }];
+  await site.reason("Conversations/Create", token, { conversation, details, kind: "CONVERSATION_KIND_GROUP" });
+  const link = await site.call<{ token: string }>("Conversations/CreateLink", token, { conversation });
+  await site.call("Admin/SetAppConfig", token, { config: { policy: { backendWrittenFields: ["@name"] } } });
+
+  const browser = await newBrowser();
+  await browser.clock.setSystemTime(Date.now() + 3 * 3_600_000);
+  const fay = await arrive(site, browser, "fay", `#join=${link.token}`, "id-fay");
+  await expect(fay.page.getByRole("dialog")).toContainText("Join");
+  const profile = async (): Promise<string> =>
+    JSON.stringify(await site.call("Users/GetProfiles", token, { users: ["id-fay"] }));
+  await expect.poll(profile).toContain('"username":"fay"');
+  expect(await profile()).not.toContain('"name"');
+  await site.call("Admin/SetAppConfig", token, { config: { policy: {} } });
 });
 
 test("the console lets in only an admin, at the view of the link, and signs out", async ({ site, newBrowser }) => {

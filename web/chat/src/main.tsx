@@ -75,7 +75,7 @@ function ended(session: Session, { reason, message }: Refusal): void {
   const better = keptToken();
   if (better && better !== session.token) begin(better);
   else if (session.renewal && reason === "TOKEN_EXPIRED") ask(t.account.sessionEnded);
-  else ask(session.renewal ? t.account.clusterRefuses(message) : sentence(message));
+  else ask(session.renewal ? t.account.clusterRefuses(message) : sentence({ reason, message }));
 }
 
 /** The token that the address or the browser has. */

@@ -116,11 +116,20 @@ export class Site {
     return { status: response.statusCode, text: await text(response) };
   }
 
+  /** The response to a call, or its error. */
+  async call<Response>(method: string, token: string, message = {}): Promise<Response> {
+    const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
+    return JSON.parse((await this.fetch(`stentor.v1.${method}`, headers, JSON.stringify(message))).text);
+  }
+
   /** The reason of a call's refusal, or "ok". */
   async reason(method: string, token: string, message = {}): Promise<string> {
-    const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
-    const { status, text } = await this.fetch(`stentor.v1.${method}`, headers, JSON.stringify(message));
-    return status === 200 ? "ok" : JSON.parse(text).details[0].debug.reason;
+    const response = await this.call<{ code?: string; details: { debug: { reason: string } }[] }>(
+      method,
+      token,
+      message,
+    );
+    return response.code ? (response.details[0]?.debug.reason ?? response.code) : "ok";
   }
 
   async down(): Promise<void> {

@@ -113,12 +113,6 @@ export class Chat {
     return this.stores.search("").subscribe(() => {});
   }
 
-  async signOut(): Promise<void> {
-    // A store that cannot be used has nothing of the user.
-    await this.client.signOut().catch(() => {});
-    this.isSignedOut.value = true;
-  }
-
   readonly report = (error: unknown): void => {
     this.problem.value = sentence(error);
   };

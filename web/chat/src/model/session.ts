@@ -16,8 +16,7 @@ import { applyClaims, type Claimed, claimed } from "./claims.js";
 const MAX_BACKLOG = 100;
 /** What was under way at a sign-out has written its last by then. */
 const LATE_WRITES_MS = 1_500;
-/** The gateway's words for a token that it no longer accepts. */
-const REFUSED_TOKEN = /token.*(expired|revoked|removed)/;
+const OF_OLD_TOKENS = ["TOKEN_EXPIRED", "TOKEN_REVOKED"];
 
 export interface Session {
   client: Client;
@@ -60,7 +59,7 @@ export function openSession(token: string): Session {
   const session = { client, user: account.verifiedUser() ?? user, token, renewal };
   current = session;
   client.on("status", (status) => {
-    if (status.state === "offline" && REFUSED_TOKEN.test(status.cause)) renewal?.refused();
+    if (status.state === "offline" && OF_OLD_TOKENS.includes(status.reason ?? "")) renewal?.refused();
     if (status.state === "closed") renewal?.stop();
   });
   client.ready.then(

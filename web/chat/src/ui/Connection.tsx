@@ -2,9 +2,13 @@
 
 import type { Status } from "@stentor/client";
 import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
+
+/** A connection ends with its token, and continues with a renewed one. That is no news unless it takes longer. */
+const RENEWAL_MS = 5_000;
 
 function explain(reason: string, message: string): string {
   return (Object.hasOwn(t.list.failures, reason) && t.list.failures[reason]) || sentence({ reason, message });
@@ -36,7 +40,12 @@ function Retrying({
   status: Exclude<Status, { state: "online" | "closed" }>;
 }): VNode | null {
   const [{ reason, cause = "" }, wasOnline] = [status, chat.isListed.value];
-  if (!reason && !wasOnline) return null;
+  const [isLate, setLate] = useState(false);
+  useEffect(() => {
+    const timer = setTimeout(setLate, RENEWAL_MS, true);
+    return () => clearTimeout(timer);
+  }, []);
+  if ((!reason && !wasOnline) || (reason === "TOKEN_EXPIRED" && !isLate)) return null;
   return (
     <p>
       {wasOnline ? t.list.reconnecting : t.list.cannotConnect}
