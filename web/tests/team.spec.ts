@@ -79,7 +79,7 @@ async function leave(site: Site, { page }: Tab, login: string): Promise<void> {
 /** Waits until Ann's tokens have been renewed and the first has expired, while she has something typed. */
 async function liveThroughRenewal(site: Site, ann: Tab, bob: Tab): Promise<void> {
   const [second, { token }] = [await open(ann.page.context(), `${site.base}chat/`), await grantOf(ann.page)];
-  await ann.box.fill("Typed before the renewal");
+  await ann.box.fill("I have something to show you.");
   const shown = await ann.connection.evaluateHandle((bar) => {
     const texts: string[] = [];
     new MutationObserver(() => texts.push(bar.textContent)).observe(bar, { childList: true });
@@ -87,13 +87,59 @@ async function liveThroughRenewal(site: Site, ann: Tab, bob: Tab): Promise<void>
   });
   site.provider.tokenSeconds = 600;
   await expect.poll(() => site.reason("Users/ListDevices", token), { timeout: 60_000 }).toBe("TOKEN_EXPIRED");
-  await expect(ann.box).toHaveValue("Typed before the renewal");
+  await expect(ann.box).toHaveValue("I have something to show you.");
   await ann.box.press("Enter");
-  await expect(bob.message("Typed before the renewal")).toBeVisible();
-  await expect(second.room("Bob Lindqvist")).toContainText("Typed before the renewal");
+  await expect(bob.message("I have something to show you.")).toBeVisible();
+  await expect(second.room("Bob Lindqvist")).toContainText("I have something to show you.");
   expect(await shown.jsonValue(), "the renewal is silent").toEqual([]);
   expect(site.provider.spent.length).toBeGreaterThan(0);
   expect(site.provider.refusals, "a refresh token was used twice").toBe(0);
+}
+
+/** A JPEG of hills at dusk. */
+async function photo(page: Page): Promise<Buffer> {
+  const url = await page.evaluate(() => {
+    const canvas = Object.assign(document.createElement("canvas"), { width: 1600, height: 1000 });
+    const pen = canvas.getContext("2d") as CanvasRenderingContext2D;
+    const sky = pen.createLinearGradient(0, 0, 0, 800);
+    for (const [at, colour] of ["#35508f", "#d9829b", "#ffcf8b"].entries()) sky.addColorStop(at / 2, colour);
+    pen.fillStyle = sky;
+    pen.fillRect(0, 0, 1600, 1000);
+    pen.fillStyle = "#fff3d0";
+    pen.fill(new Path2D("M1050 470a110 110 0 1 0 1 0"));
+    for (const [at, colour] of ["#6b5b8e", "#43406e", "#232647"].entries()) {
+      const y = 600 + 130 * at;
+      pen.fillStyle = colour;
+      pen.fill(new Path2D(`M0 ${y}Q${300 + 250 * at} ${y - 220} 900 ${y + 40}T1600 ${y}V1000H0`));
+    }
+    return canvas.toDataURL("image/jpeg");
+  });
+  return Buffer.from(url.split(",")[1] ?? "", "base64");
+}
+
+/** Returns the address at which the recipient sees it. */
+async function sendPhoto(from: Tab, to: Tab): Promise<string> {
+  const choosing = from.page.waitForEvent("filechooser");
+  await from.button("Attach").click();
+  await from.button("Photos or files").click();
+  await (await choosing).setFiles({ name: "dusk.jpg", mimeType: "image/jpeg", buffer: await photo(from.page) });
+  await expect(from.page.getByRole("region", { name: "Attachments" })).toBeVisible();
+  await from.say("The view from the new office");
+  const picture = to.message("new office").locator("img[src*=grant]");
+  await expect.poll(() => picture.evaluate((image: HTMLImageElement) => image.naturalWidth)).toBeGreaterThan(100);
+  return picture.evaluate((image: HTMLImageElement) => image.src);
+}
+
+async function sendVoice(from: Tab, to: Tab): Promise<void> {
+  await from.button("Record a voice message").click();
+  await expect(from.page.getByRole("timer")).toHaveText(/0:0[2-9]/);
+  await from.button("Send the recording").click();
+  const voice = to.list.getByRole("group", { name: "Voice message" });
+  await voice.getByRole("button", { name: "Play" }).click();
+  const audio = voice.locator("audio");
+  await expect
+    .poll(() => audio.evaluate((it: HTMLAudioElement) => it.played.length && it.played.end(0)))
+    .toBeGreaterThan(1);
 }
 
 test("two people sign in, find each other, exchange a photo and a voice message, and sign out", async ({
@@ -114,10 +160,18 @@ test("two people sign in, find each other, exchange a photo and a voice message,
   await writeTo(ann, "Bob L", "Bob Lindqvist", "Loud and clear.");
   await expect(ann.texts).toHaveText(["Hello Ann, is this thing on?", "Loud and clear."]);
   await liveThroughRenewal(site, ann, bob);
+  const address = await sendPhoto(ann, bob);
+  await sendVoice(bob, ann);
+  await expectAccessible(ann.page);
+  await screenshot(ann.page, "team-wide");
+  await screenshot(bob.page, "team-phone");
+  expect((await site.fetch(address)).status).toBe(200);
 
   await leave(site, ann, "ann");
   await expect(ann.page.context().pages()[1]?.getByRole("button", SIGN_IN) ?? ann.box).toBeVisible();
+  await bob.button("All conversations").click();
   await leave(site, bob, "bob");
+  expect((await site.fetch(address)).text).toContain("TOKEN_REVOKED");
   await screenshot(bob.page, "sign-in-phone");
   // The provider's session has ended too.
   await bob.page.getByRole("button", SIGN_IN).click();

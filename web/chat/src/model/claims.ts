@@ -43,7 +43,7 @@ export async function applyClaims(client: Client, claims: Claimed): Promise<void
   const { profiles } = await client.getProfiles({});
   for (const profile of changes(profiles[0]?.profile, claims)) {
     await client.updateProfile({ profile }).catch((error) => {
-      const isFinal = error instanceof StentorError && ["PERMISSION_DENIED", "BAD_PROFILE"].includes(error.reason);
+      const isFinal = error instanceof StentorError && ["ADMIN_ONLY", "BAD_PROFILE"].includes(error.reason);
       if (!isFinal) throw error;
     });
   }
