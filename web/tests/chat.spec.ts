@@ -88,7 +88,7 @@ test("replies, threads, reactions, edits, pins, polls and deletion, live and fro
     await expect(tab.message("where?").locator(".quote")).toContainText("tea at five");
     await expect(tab.button("Pinned: tea at five")).toBeVisible();
     await expect(tab.message("Which?")).toContainText(/green 1 vote.*black 1 vote.*Ended · 2 voters/);
-    await expect(tab.room("tea")).toContainText("This message was deleted");
+    await expect(tab.room("tea")).toContainText("Poll: Which?");
     await tab.page.reload();
   }
   await expect(cleo.message("Which?").getByRole("img", { name: "Read" })).toBeVisible();
@@ -246,7 +246,8 @@ test("a quote leads far back, and what is read there stays in place", async ({ c
   await cluster.send("quin", "long", ["the beginning", ...numbered("line", 600)]);
   await cluster.run("message", "reply", "long", "3", "as I said", "--user=quin");
   const pia = await visit("pia");
-  await expect(pia.button("Go to the first of 602 new messages")).toBeVisible();
+  await expect(pia.message("the beginning")).toBeInViewport();
+  await pia.button("Go to the newest message").click();
   await expect(pia.room("long")).not.toContainText("unread");
   await pia.message("as I said").getByRole("button", { name: "the beginning" }).click();
   await expect(pia.message("the beginning")).toBeFocused();

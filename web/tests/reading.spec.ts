@@ -206,11 +206,15 @@ test("the client's status has the reason of a failure", async ({ cluster }) => {
     const init = { method: "POST", headers, body: JSON.stringify(body) };
     expect((await fetch(`${cluster.url()}/stentor.v1.Admin/${call}`, init)).ok).toBe(true);
   };
-  const first = new Client({ url: cluster.url(), token: await cluster.token("sid", "first") });
+  const token = await cluster.token("sid", "first");
   await admin("SetAppConfig", { config: { policy: { userRates: { connections: 1 } } } });
-  await expect.poll(() => first.ready.then(() => reasonOf({}))).toBe("TOO_MANY_CONNECTIONS");
+  // A connection counts only if it was opened under the limit.
+  const besideAnother = async (): Promise<string | undefined> => {
+    const first = new Client({ url: cluster.url(), token });
+    return first.ready.then(() => reasonOf({})).finally(() => first.close());
+  };
+  await expect.poll(besideAnother).toBe("TOO_MANY_CONNECTIONS");
   await admin("SetAppConfig", { config: { policy: {} } });
-  await first.close();
   await admin("SuspendUser", { user: "sid" });
   await expect.poll(() => reasonOf({})).toBe("USER_SUSPENDED");
 });

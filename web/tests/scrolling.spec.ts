@@ -42,8 +42,10 @@ test("many long conversations scroll", async ({ cluster, visit }) => {
   const reader = await visit("reader", { script });
   // Browsers report tasks of 50 ms and more, so 0 stands for less than that.
   const longest = (): Promise<number> => reader.page.evaluate("Math.max(0, ...tasks.splice(0))");
-  await expect(reader.texts.last()).toBeInViewport();
+  await expect(reader.texts.first()).toBeInViewport();
   figure("longest task while the page starts", await longest(), Infinity);
+  await reader.button("Go to the newest message").click();
+  await expect(reader.texts.last()).toHaveText(lines.at(-1) as string);
 
   for (const way of [
     [-400, 1],
@@ -58,6 +60,8 @@ test("many long conversations scroll", async ({ cluster, visit }) => {
   for (const id of ids.toReversed().slice(1)) {
     await expect(reader.room(id)).toContainText(FIGURES ? "999+ unread" : `${MESSAGES} unread`);
     await reader.room(id).click();
+    await expect(reader.texts.first()).toHaveText(lines[0] as string);
+    await reader.button("Go to the newest message").click();
     await expect(reader.page.locator(".text").last()).toHaveText(lines.at(-1) as string);
     if (FIGURES) expect((await reader.list.evaluate(scroll, [-400, MESSAGES - 200])).faults).toEqual([]);
   }

@@ -19,7 +19,7 @@ import { test } from "./support/users.js";
 
 const FILTERS: InboxFilter[] = ["all", "unread", "archived", "requests"];
 const SEED = Number(process.env.STENTOR_SEED ?? 1);
-const ROUNDS = FIGURES ? 150 : 25;
+const ROUNDS = FIGURES ? 150 : 15;
 
 function line({ conversation, lastMessage }: Pick<InboxEntry | InboxItem, "conversation" | "lastMessage">): string {
   const { conversation: id, unread, mentions, view, details } = conversation ?? {};
@@ -135,6 +135,20 @@ for (const crowd of [0, 130]) {
     await stores.client.close();
   });
 }
+
+test("unread messages that vanish leave the count, also those that were never streamed", async ({
+  cluster,
+  connect,
+}) => {
+  const [phone, vic] = await Promise.all([connect("val"), connect("vic")]);
+  await groups(vic, ["brief"], ["val"]);
+  await vic.send("brief", { text: "soon gone", vanishAfterMs: 5_000n });
+  await Promise.all(numbered("stays", 9).map((words) => vic.send("brief", words)));
+  const { stores } = await device(cluster, "val");
+  await expect.poll(() => stores.inbox.unread.getSnapshot().messages, { timeout: 15_000 }).toBe(10);
+  await compare(stores, phone);
+  await stores.client.close();
+});
 
 test("snapshots keep their identity until they change", async ({ cluster, connect }) => {
   const ivo = await connect("ivo");

@@ -30,6 +30,7 @@ use super::{
     filtered,
     paging::sub,
     reader::{NotRead, bad_id, conversation_of, participant_of},
+    scheduled::numbers,
 };
 
 fn check_ids<'a>(mut ids: impl ExactSizeIterator<Item = &'a String>) -> Result<(), NotRead> {
@@ -195,8 +196,11 @@ impl Query for InboxEntryRequest {
     type Access = Member;
 
     async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
-        // A cursor at the head skips the count, and with it the mentions.
         let (head, read) = (caller.view.head().0, self.read.max(caller.view.sent_seq().0));
+        // Before the count, so that a message that vanishes meanwhile is not counted without its time.
+        let has_timers = self.with_last_message && read < head && caller.view.has_timers();
+        let vanishes_ms = if has_timers { next_vanishing_ms(cx, &caller, Seq(read)).await? } else { 0 };
+        // A cursor at the head skips the count, and with it the mentions.
         let mut known = self.unread.filter(|&unread| head == self.head && (unread == 0 || !caller.view.has_mentions()));
         let mut shown = listed(cx, &self.conversation, if known.is_some() { head } else { read }).await?;
         // Clients add the events after `head` to the count, so it must cover all events up to there.
@@ -208,6 +212,28 @@ impl Query for InboxEntryRequest {
             true => Some(filtered::last_message(cx, &self.conversation, conversation.last_message_seq).await?),
             false => None,
         };
-        Ok(InboxEntryResponse { conversation: Some(conversation), last_message })
+        Ok(InboxEntryResponse { conversation: Some(conversation), last_message, vanishes_ms })
     }
+}
+
+/// When the next message after `read` that the caller sees vanishes, or 0. If the first timers have none, and there are
+/// more, it is the last time at which these remove a message that the caller sees.
+async fn next_vanishing_ms(cx: Context<'_>, caller: &Member, read: Seq) -> Result<u64, NotRead> {
+    let of = caller.entity.key(Kind::Due, &[]);
+    let timers = cx.hosted.reader.scan(of.as_bytes(), None, limits::INBOX_TIMERS).await?;
+    let (has_more, mut last_ms) = (timers.len() == limits::INBOX_TIMERS, 0);
+    for (key, row) in timers {
+        let (Some((at_ms, _)), Row::Due(row)) = (numbers(&key), row) else { return Err(Reason::Internal.into()) };
+        let is_visible_after = |after: Seq| {
+            let mut visible = caller.view.visible(after);
+            visible.any(|(from, to)| row.vanish.iter().any(|part| part.from <= to.0 && from.0 <= part.to))
+        };
+        if is_visible_after(read) {
+            return Ok(at_ms);
+        }
+        if has_more && is_visible_after(Seq(0)) {
+            last_ms = at_ms;
+        }
+    }
+    Ok(last_ms)
 }

@@ -132,7 +132,7 @@ impl Listing<'_> {
 }
 
 /// The time and the number in a timer's key.
-fn numbers(key: &RowKey) -> Option<(u64, u64)> {
+pub(super) fn numbers(key: &RowKey) -> Option<(u64, u64)> {
     let sub = key.name().sub;
     Some((u64::from_be_bytes(*sub.first_chunk()?), u64::from_be_bytes(*sub.last_chunk()?)))
 }

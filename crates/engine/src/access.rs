@@ -135,6 +135,11 @@ impl View {
         self.conversation.related
     }
 
+    /// Whether the conversation may have scheduled or vanishing messages.
+    pub fn has_timers(&self) -> bool {
+        self.conversation.due
+    }
+
     /// Whether some message mentions somebody.
     pub fn has_mentions(&self) -> bool {
         self.conversation.mentions

@@ -209,6 +209,8 @@ pub const INBOX_PAGE: u32 = 50;
 pub const INBOX_LIST_ROWS: usize = 4_096;
 /// Conversations whose events are read to complete an unread total; each further one adds a lower bound.
 pub const INBOX_RECOUNTS: usize = 50;
+/// The timers of a conversation in which an inbox entry looks for the next unread message that vanishes.
+pub const INBOX_TIMERS: usize = 128;
 
 // Between brokers.
 

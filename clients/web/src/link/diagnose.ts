@@ -50,9 +50,9 @@ async function probe(url: string): Promise<keyof typeof CAUSES> {
     return isAllowed ? "NO_WEBSOCKET" : "ORIGIN_REFUSED";
   }
   if (located) return located.status === 403 && isPlain ? "TLS_REQUIRED" : "PROXY_ERROR";
-  // Any origin may read this file.
-  if ((await ask("/stentor.js", { method: "HEAD" }))?.ok) return "ORIGIN_REFUSED";
-  if (await ask("/stentor.js", { method: "HEAD", mode: "no-cors" })) return "PROXY_ERROR";
+  // Any origin may read this file. The query keeps caches on the way from answering.
+  if ((await ask("/stentor.js?probe", { method: "HEAD" }))?.ok) return "ORIGIN_REFUSED";
+  if (await ask("/stentor.js?probe", { method: "HEAD", mode: "no-cors" })) return "PROXY_ERROR";
   if (!navigator.onLine) return "OFFLINE";
   const isLoopback = /^(localhost|127\.|\[::1])/.test(new URL(url).hostname);
   return isPlain && !isLoopback && location.protocol === "https:" ? "TLS_REQUIRED" : "UNREACHABLE";

@@ -28,7 +28,15 @@ export interface Unread {
 const FIRST_PAGE = 50;
 /** After a reconnect, a list is read again up to this length. */
 const MAX_RELOADED = 500;
-const DELAY_MS = { entries: 150, total: 1_000, catchUp: 3_000, retry: 5_000, check: 60_000, longest: 2 ** 31 - 1 };
+const DELAY_MS = {
+  entries: 150,
+  vanishing: 700,
+  total: 1_000,
+  catchUp: 3_000,
+  retry: 5_000,
+  check: 60_000,
+  longest: 2 ** 31 - 1,
+};
 const GONE = ["NOT_A_PARTICIPANT", "UNKNOWN_CONVERSATION"];
 
 type Job = "entries" | "total" | "reload" | "check" | "due";
@@ -48,6 +56,8 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
   readonly #reads = new Map<string, bigint>();
   /** Conversations whose count is an estimate until the server has their read cursor. */
   readonly #estimated = new Set<string>();
+  /** When an entry is read again because a message vanishes, which no event tells of; by the cluster's clock. */
+  readonly #vanishing = new Map<string, number>();
   readonly #stale = new Set<string>();
   readonly #changed = new Set<string>();
   readonly #timers = new Map<Job, ReturnType<typeof setTimeout>>();
@@ -144,10 +154,18 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
 
   #event(id: string, event: Event): void {
     const [item, user] = [this.#items.get(id), this.client.identity?.user ?? ""];
+    if (item && event.seq > item.conversation.head) this.#expectVanishing(id, event.vanishesMs);
     if (item) this.#update(items.afterEvent(item, event, user));
     // A change to an earlier event brings no conversation into a list.
     else if (event.aboutSeq && !isMessage(event)) this.#recountSoon();
     else this.#discover(id);
+  }
+
+  #expectVanishing(id: string, atMs = 0n): void {
+    if (!atMs) return;
+    // The server removes the message a moment after its time.
+    const dueMs = Math.max(Number(atMs), Date.now() + this.#clockOffsetMs) + DELAY_MS.vanishing;
+    this.#vanishing.set(id, Math.min(dueMs, this.#vanishing.get(id) ?? Infinity));
   }
 
   #skipped(id: string, head: bigint): void {
@@ -288,6 +306,8 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
         before.set(item.id, this.#items.get(item.id));
         this.#estimated.delete(item.id);
         this.#unseen.delete(item.id);
+        this.#vanishing.delete(item.id);
+        for (const atMs of [entry.vanishesMs, entry.lastMessage?.vanishesMs]) this.#expectVanishing(item.id, atMs);
         this.#put(item.id, this.#withReads(item));
       }
       for (const apply of meanwhile) apply();
@@ -375,6 +395,15 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
       const current = items.afterTime(item, nowMs);
       if (current !== item) this.#update([current, false]);
       dueMs = Math.min(dueMs, items.dueMs(current));
+    }
+    for (const [id, atMs] of this.#vanishing) {
+      if (atMs > nowMs) {
+        dueMs = Math.min(dueMs, atMs);
+        continue;
+      }
+      this.#vanishing.delete(id);
+      this.#markStale(id);
+      this.#recountSoon();
     }
     this.#willPublish = false;
     this.#cancel("due");

@@ -234,7 +234,12 @@ impl Handlers {
             event::of_page(claims.app.as_str(), &listed.id, &described.last_message.unwrap_or_default())?.pop();
         let max_body_bytes = self.cluster.max_body_bytes() as u32;
         let conversation = described.conversation.map(|shown| Conversation { view, max_body_bytes, ..shown });
-        Ok(InboxEntry { conversation, last_message, activity_ms: listed.activity.time_ms })
+        Ok(InboxEntry {
+            conversation,
+            last_message,
+            activity_ms: listed.activity.time_ms,
+            vanishes_ms: described.vanishes_ms,
+        })
     }
 
     /// Adds up the counts, after recounting a bounded number of those that are lower bounds.

@@ -186,6 +186,13 @@ async fn filters_and_named_conversations(nodes: &Nodes) {
     let named = fay.inbox(json!({ "conversations": ["f2", "f3", "f3", "f4", "absent"] })).await;
     assert_eq!((summary(&named).as_str(), &named["unread"]), ("f3:hi:1 f2:hi:0", &Value::Null));
     assert_eq!(named["entries"][0]["conversation"]["view"]["archived"], true);
+    assert_eq!(named["entries"][0]["vanishesMs"], Value::Null);
+    let seq = gil.at("f1", "Messages/Send", json!({ "text": "brief", "vanishAfterMs": 600_000 })).await["seq"].take();
+    let entry = async || fay.inbox(json!({ "conversations": ["f1"] })).await["entries"][0].take();
+    let unread = entry().await;
+    assert!(number(&unread["vanishesMs"]) > 0 && unread["vanishesMs"] == unread["lastMessage"]["vanishesMs"]);
+    fay.call("Users/MoveCursors", &json!({ "read": [{ "conversation": "f1", "seq": seq }] })).await.unwrap();
+    assert_eq!(entry().await["vanishesMs"], Value::Null);
     for (request, reason) in [
         (json!({ "conversations": ["f1"], "unread": true }), "MALFORMED"),
         (json!({ "conversations": vec!["f1"; 101] }), "MALFORMED"),

@@ -10,7 +10,7 @@ import { Menu } from "./Menu.js";
 import { Happening, Message, Outgoing } from "./Message.js";
 import { Parcels } from "./media/Tray.js";
 import { type Pane, useTimeline } from "./pane.js";
-import { IconButton, moveFocus } from "./parts.js";
+import { Icon, IconButton, moveFocus } from "./parts.js";
 import { Reading } from "./reading.js";
 import "../styles/reading.css";
 
@@ -135,8 +135,13 @@ function Missed({ pane: { room }, reading }: { pane: Pane; reading: Reading }): 
   if (!reading.hasGap.value || !count) return null;
   return (
     <div class="missed">
-      <button type="button" class="plain accent" onClick={() => reading.toFirstUnread()}>
-        {t.list.firstNew(count)}
+      <button
+        type="button"
+        class="plain accent"
+        aria-label={t.list.firstNew(count)}
+        onClick={() => reading.toFirstUnread()}
+      >
+        <Icon name="down" /> {t.list.newCount(count)}
       </button>
       <button type="button" class="plain" onClick={() => reading.markAllRead()}>
         {t.list.markRead}

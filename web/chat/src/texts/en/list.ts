@@ -28,7 +28,8 @@ export const list = {
   newMessage: "New message",
   newMessages: "New messages",
   firstNew: (count: number): string =>
-    count === 1 ? "Go to the new message" : `Go to the first of ${count} new messages`,
+    count === 1 ? "Go to the 1 new message" : `Go to the first of ${count} new messages`,
+  newCount: (count: number): string => (count === 1 ? "1 new message" : `${count} new messages`),
   markRead: "Mark as read",
   toEnd: "Go to the newest message",
   connection: "Connection",

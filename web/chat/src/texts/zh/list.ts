@@ -30,6 +30,7 @@ export const list: Catalogue["list"] = {
   newMessage: "新消息",
   newMessages: "新消息",
   firstNew: (count) => `跳到 ${count} 条新消息中的第一条`,
+  newCount: (count) => `${count} 条新消息`,
   markRead: "标为已读",
   toEnd: "跳到最新消息",
   connection: "连接",
