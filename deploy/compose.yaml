@@ -55,11 +55,13 @@ services:
     volumes:
       - ./compose/gateway.toml:/gateway.toml:ro
       - gateway-tls:/pki:ro
+      - files:/var/lib/stentor
     ports: ["${STENTOR_PUBLISH:-7443}:7443/udp", "${STENTOR_PUBLISH:-7443}:7443/tcp"]
     depends_on: [broker]
 
 volumes:
   data:
+  files:
   pki:
   broker-tls:
   gateway-tls:

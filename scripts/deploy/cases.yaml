@@ -86,8 +86,47 @@ good:
     backup: { enabled: true, url: /backup/chat, claim: backups, drill: { enabled: false } }
   backups into a volume, by URL:
     backup: { enabled: true, url: "file:///backup", claim: backups }
+  files in a volume:
+    files: { enabled: true, persistence: { storageClass: nfs, annotations: { a: b } } }
+    backup: { enabled: true, url: s3://bucket/chat }
+  files in the volume of one gateway: &single
+    files: { enabled: true, persistence: { accessMode: ReadWriteOnce, claim: mine } }
+    gateway: { replicas: 1 }
+    backup: { enabled: true, url: /backup, claim: backups }
+  files in a bucket, with a scanner: &bucket
+    files: { enabled: true, url: s3://files/chat, credentialsSecret: files }
+    gateway:
+      hostnames: [chat.example]
+      settings: { files: { max_bytes: 10000000000, keep_deleted: 30d, scanner: { url: "http://scanner:8080/scan" } } }
+    ingress: { enabled: true }
+    backup: { enabled: true, url: s3://bucket/chat, credentialsSecret: s3 }
 
 upgrades:
+  files in a bucket reach gateways, the ingress and backups:
+    values: *bucket
+    cluster: []
+    has:
+      - 'files.store = "s3://files/chat"'
+      - 'envFrom: [{ secretRef: { name: files } }]'
+      - 'proxy-body-size: "0"'
+      - 'proxy-request-buffering: "off"'
+      - '{"name":"STENTOR_FILES","value":"s3://files/chat"}'
+      - '[{"secretRef":{"name":"s3"}},{"prefix":"STENTOR_FILES_","secretRef":{"name":"files"}}]'
+    lacks: [stentor-files]
+  a ReadWriteOnce volume has one gateway at a time, and backups run beside it:
+    values: *single
+    cluster: []
+    has: ["{ maxSurge: 0, maxUnavailable: 1 }", "claimName: mine", '"podAffinity"']
+    lacks: [helm.sh/resource-policy]
+  the volume of files outlives the release:
+    values: { files: { enabled: true, backup: false }, backup: { enabled: true, url: s3://a/b } }
+    cluster: []
+    has: ["helm.sh/resource-policy: keep", "accessModes: [ReadWriteMany]"]
+    lacks: [STENTOR_FILES]
+  gateways with a role of the cloud still read their zone:
+    values: { files: { enabled: true, url: gs://a/b, serviceAccount: cloud }, zone: { fromNode: true } }
+    cluster: []
+    has: ["serviceAccountName: cloud", "kind: ServiceAccount, name: cloud"]
   a cluster that grows from one broker keeps its founder:
     values: { broker: { replicas: 3 } }
     cluster: &one
@@ -230,6 +269,10 @@ wrong:
   - { values: { image: { tag: 0.2.0 }, apps: [{ name: a, issuer: "https://a.example" }] }, says: "need an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, gateway: { settings: { trusted_proxies: [10.0.0.1] } } }, says: "need an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, gateway: { settings: { pages: { oidc: { issuer: "https://a", client_id: b } } } } }, says: "needs an image of 0.3.0" }
+  - { values: { image: { tag: 0.2.0 }, files: { enabled: true } }, says: "need an image of 0.3.0" }
+  - { values: { files: { enabled: true, persistence: { accessMode: ReadWriteOnce } } }, says: "needs gateway.replicas=1" }
+  - { values: { files: { enabled: true, url: /tmp/files } }, says: "does not match pattern" }
+  - { values: { files: { enabled: true }, gateway: { settings: { files: { store: /a } } } }, says: "files.enabled sets the store" }
   - { values: { certificates: { source: secrets } }, says: "minLength" }
   - { values: { certificates: { renewBeforeDays: 14 } }, says: "minimum" }
   - { values: { gateway: { replicas: 12, autoscaling: { enabled: true } } }, says: "gateway.autoscaling.maxReplicas is 10" }

@@ -261,7 +261,8 @@ def reused_value_faults(tool: str) -> Iterator[str]:
     with tempfile.TemporaryDirectory() as folder:
         chart = shutil.copytree(CHART, Path(folder, "stentor"))
         shutil.copy(HERE / "released-values.yaml", chart / "values.yaml")
-        for told in render(tool, [{"values": {}}, {"values": {"backup": {"enabled": True, "url": "s3://a/b"}}}], chart):
+        backup = {"backup": {"enabled": True, "url": "s3://a/b"}}
+        for told in render(tool, [{"values": it} for it in ({}, backup, backup | {"files": {"enabled": True}})], chart):
             yield from [told["error"]] if told["error"] else pod_faults(objects(told["files"]))
 
 

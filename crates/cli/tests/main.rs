@@ -24,6 +24,7 @@ mod face;
 mod figure_history;
 mod figure_idle;
 mod file_http;
+mod file_tools;
 mod folders;
 mod for_app;
 mod handover;

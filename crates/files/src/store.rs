@@ -48,12 +48,20 @@ impl Store {
     /// # Errors
     /// [`StoreError::Invalid`].
     pub fn open(at: &str) -> Result<Self, StoreError> {
+        Self::open_with(at, std::env::vars())
+    }
+
+    /// Like [`Self::open`], with these variables instead of the environment.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn open_with(at: &str, variables: impl Iterator<Item = (String, String)>) -> Result<Self, StoreError> {
         let backoff = BackoffConfig {
             init_backoff: Duration::from_millis(50),
             max_backoff: Duration::from_millis(500),
             base: 3.0,
         };
-        Location::open(at, std::env::vars(), RetryConfig { backoff, max_retries: 2, retry_timeout: TIMEOUT })
+        Location::open(at, variables, RetryConfig { backoff, max_retries: 2, retry_timeout: TIMEOUT })
             .map(Self::from)
     }
 

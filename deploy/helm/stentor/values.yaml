@@ -131,6 +131,20 @@ gateway:
   podAnnotations: {}
   podLabels: {}
 
+# Files in messages. Their limits, the scanner and the sweeper are in gateway.settings.files.
+files:
+  enabled: false
+  url: "" # s3://bucket/prefix, gs://… or az://…; empty: the volume of `persistence`
+  credentialsSecret: "" # its keys become variables, as in `backup`
+  serviceAccount: "" # one with a role of the cloud instead, for the gateways
+  persistence:
+    claim: "" # an existing PersistentVolumeClaim; without it the chart makes one, which stays after `helm uninstall`
+    accessMode: ReadWriteMany # ReadWriteOnce needs gateway.replicas: 1
+    size: 50Gi
+    storageClass: "" # the cluster's default
+    annotations: {}
+  backup: true # backups copy the files
+
 # The API, WebSocket and web pages behind an ingress controller, for gateway.hostnames. It carries no QUIC.
 ingress:
   enabled: false

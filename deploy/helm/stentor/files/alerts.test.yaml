@@ -18,6 +18,9 @@ tests:
       - {series: 'process_start_time_seconds{namespace="chat",job="broker",instance="b1"}', values: "1000x300 9000x420"}
       - {series: 'process_open_fds{namespace="chat",job="gateway",instance="g1"}', values: "500x720"}
       - {series: 'process_max_fds{namespace="chat",job="gateway",instance="g1"}', values: "20000x720"}
+      # One request to the file store fails, and one pass of the sweeper.
+      - {series: 'stentor_gateway_file_store_errors_total{namespace="chat",job="gateway",instance="g1"}', values: "0x100 1x619"}
+      - {series: 'stentor_gateway_file_sweep_failing{namespace="chat",job="gateway",instance="g1"}', values: "0x100 1x20 0x598"}
       # Elections are over before they count.
       - {series: 'stentor_broker_shards_without_quorum{namespace="chat",job="broker",instance="b1"}', values: "0x100 5 0x619"}
       - {series: 'stentor_gateway_shards_without_quorum{namespace="chat",job="gateway",instance="g1"}', values: "0x720"}
@@ -279,6 +282,27 @@ tests:
       - {series: 'stentor_build_info{namespace="chat",job="gateway",instance="g1"}', values: "1x80"}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorFilesNearLimit"}', value: 1}]}
+
+  - name: the file store is away
+    interval: 30s
+    input_series:
+      - {series: 'stentor_gateway_file_store_errors_total{namespace="chat",job="gateway",instance="g1"}', values: "0+2x80"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorFileStoreFailing"}', value: 1}]}
+
+  - name: a stored file is damaged
+    interval: 30s
+    input_series:
+      - {series: 'stentor_gateway_damaged_file_reads_total{namespace="chat",job="gateway",instance="g1"}', values: "0x10 1x70"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorStoredFilesDamaged"}', value: 1}]}
+
+  - name: the sweeper fails
+    interval: 30s
+    input_series:
+      - {series: 'stentor_gateway_file_sweep_failing{namespace="chat",job="gateway",instance="g1"}', values: "1x900"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 430m, exp_samples: [{labels: '{alertname="StentorFileSweepFailing"}', value: 1}]}
 
   - name: messages do not arrive
     interval: 30s

@@ -116,6 +116,37 @@ groups:
           description: "The CronJob {{ $labels.cronjob }} has run and has not succeeded since."
           runbook_url: docs/operations/runbook.md#stentorbackupfailing
 
+  - name: stentor-files
+    rules:
+      - alert: StentorFileStoreFailing
+        expr: sum by (namespace) (rate(stentor_gateway_file_store_errors_total[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Uploads and downloads fail
+          description: Requests to the file store have been failing for 10 minutes.
+          runbook_url: docs/operations/runbook.md#stentorfilestorefailing
+
+      - alert: StentorStoredFilesDamaged
+        expr: sum by (namespace) (increase(stentor_gateway_damaged_file_reads_total[1h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Stored files are missing or damaged
+          description: A download within the last hour found a file missing or altered in the store.
+          runbook_url: docs/operations/runbook.md#stentorstoredfilesdamaged
+
+      - alert: StentorFileSweepFailing
+        expr: max by (namespace) (stentor_gateway_file_sweep_failing) > 0
+        for: 7h
+        labels:
+          severity: warning
+        annotations:
+          summary: Deleted files stay in the store
+          description: The sweeper has not completed a pass for 7 hours.
+          runbook_url: docs/operations/runbook.md#stentorfilesweepfailing
+
   - name: stentor-disk
     rules:
       - alert: StentorDiskFilling

@@ -129,6 +129,9 @@ quic_listen = "[::]:7443"
 http_listen = "[::]:7490"
 {{- include "stentor.zoneKeys" . }}
 {{- include "stentor.toml" (dict "prefix" "" "values" .Values.gateway.settings) }}
+{{- with (include "stentor.files" . | fromJson).store }}
+files.store = {{ toJson . }}
+{{- end }}
 
 [tls]
 ca = "/etc/stentor/tls/ca.crt"

@@ -29,6 +29,25 @@
 {{- range $verb := list "create" "drill" }}
 {{- if or (eq $verb "create") $backup.drill.enabled }}
 {{- $name := ternary (printf "%s-backup" $full) (printf "%s-drill" $full) (eq $verb "create") }}
+{{- $pod := dict "env" $env "envFrom" $envFrom "mounts" $mounts "volumes" $volumes }}
+{{- /* A restore's Job is made from this one, and writes to the store. */}}
+{{- $files := include "stentor.files" $ | fromJson }}
+{{- if and $files.backup (eq $verb "create") }}
+{{- $_ := set $pod "env" (append $env (dict "name" "STENTOR_FILES" "value" $files.store)) }}
+{{- with $files.secret }}
+{{- $_ := set $pod "envFrom" (append $envFrom (dict "prefix" "STENTOR_FILES_" "secretRef" (dict "name" .))) }}
+{{- end }}
+{{- with $files.claim }}
+{{- $_ := set $pod "mounts" (append $mounts (dict "name" "files" "mountPath" (dir $files.store))) }}
+{{- $_ := set $pod "volumes" (append $volumes (dict "name" "files" "persistentVolumeClaim" (dict "claimName" .))) }}
+{{- end }}
+{{- if $files.isSingle }}
+{{- /* Not required: a restore runs without gateways. */}}
+{{- $gateway := set (include "stentor.selector" $ | fromYaml) "app.kubernetes.io/component" "gateway" }}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $gateway) }}
+{{- $_ := set $pod "affinity" (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)))) }}
+{{- end }}
+{{- end }}
 {{- $scratch := dict "name" "scratch" "emptyDir" (dict "sizeLimit" (ternary "1Gi" $backup.drill.scratch (eq $verb "create"))) }}
 ---
 apiVersion: batch/v1
@@ -53,7 +72,7 @@ spec:
           {{- end }}
           {{- $args := list "admin" "backup" $verb $backup.url }}
           {{- if eq $verb "create" }}{{ $args = concat $args (list "--keep" ($backup.keep | int | toString)) }}{{ end }}
-          {{- include "stentor.client" (dict "root" $ "values" $backup "env" $env "name" $verb "args" $args "alone" (eq $verb "drill") "resources" $backup.resources "envFrom" $envFrom "mounts" $mounts "volumes" (append $volumes $scratch)) | nindent 10 }}
+          {{- include "stentor.client" (dict "root" $ "values" $backup "env" $pod.env "affinity" $pod.affinity "name" $verb "args" $args "alone" (eq $verb "drill") "resources" $backup.resources "envFrom" $pod.envFrom "mounts" $pod.mounts "volumes" (append $pod.volumes $scratch)) | nindent 10 }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -10,6 +10,7 @@
 {{- $config := include "stentor.gatewayConfig" . }}
 {{- $common := dict "root" . "component" "gateway" "name" $name }}
 {{- $values := .Values.gateway }}
+{{- $files := include "stentor.files" . | fromJson }}
 {{- /* Without gateways there is nothing to scale. */}}
 {{- $scales := and $values.autoscaling.enabled (gt (int $values.replicas) 0) }}
 {{- if and $scales (gt (int $values.replicas) (int $values.autoscaling.maxReplicas)) }}
@@ -42,8 +43,8 @@ spec:
   replicas: {{ dig "spec" "replicas" 0 $live | max $values.replicas | min $max }}
   {{- end }}
   strategy:
-    # A port of a node has room for one pod.
-    rollingUpdate: {{ ternary "{ maxSurge: 0, maxUnavailable: 1 }" "{ maxSurge: 1, maxUnavailable: 0 }" (not (empty $values.hostPort)) }}
+    # A port of a node has room for one pod, and a ReadWriteOnce volume for one node.
+    rollingUpdate: {{ ternary "{ maxSurge: 0, maxUnavailable: 1 }" "{ maxSurge: 1, maxUnavailable: 0 }" (not (empty (or $values.hostPort $files.isSingle))) }}
   selector:
     matchLabels:
       {{- include "stentor.selector" . | nindent 6 }}
@@ -53,7 +54,9 @@ spec:
       {{- include "stentor.podMetadata" (dict "root" . "component" "gateway" "values" $values "config" $config) | nindent 6 }}
     spec:
       automountServiceAccountToken: false
-      {{- if .Values.zone.fromNode }}
+      {{- if $files.account }}
+      serviceAccountName: {{ $files.account }}
+      {{- else if .Values.zone.fromNode }}
       serviceAccountName: {{ include "stentor.fullname" . }}-zone
       {{- end }}
       {{- /* Devices get 1.25 times drain_ms to leave. */}}
@@ -84,6 +87,9 @@ spec:
             - { name: STENTOR__ADDRESS, value: {{ $values.address | quote }} }
             {{- end }}
             {{- include "stentor.env" . | nindent 12 }}
+          {{- with $files.secret }}
+          envFrom: [{ secretRef: { name: {{ . }} } }]
+          {{- end }}
           ports:
             - { name: quic, containerPort: 7443, protocol: UDP{{ with $values.hostPort }}, hostPort: {{ int . }}{{ end }} }
             - { name: https, containerPort: 7443{{ with $values.hostPort }}, hostPort: {{ int . }}{{ end }} }
@@ -105,6 +111,9 @@ spec:
             {{- if .Values.zone.fromNode }}
             - { name: run, mountPath: /run/stentor, readOnly: true }
             {{- end }}
+            {{- if $files.claim }}
+            - { name: files, mountPath: {{ dir $files.store }} }
+            {{- end }}
             {{- include "stentor.extraVolumeMounts" $pod | nindent 12 }}
       volumes:
         - name: config
@@ -117,6 +126,10 @@ spec:
         {{- end }}
         {{- if .Values.zone.fromNode }}
         {{- include "stentor.initVolumes" . | nindent 8 }}
+        {{- end }}
+        {{- with $files.claim }}
+        - name: files
+          persistentVolumeClaim: { claimName: {{ . }} }
         {{- end }}
         {{- include "stentor.extraVolumes" $pod | nindent 8 }}
 ---

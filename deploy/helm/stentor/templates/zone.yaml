@@ -26,4 +26,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $glo
 subjects:
   - { kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }} }
   - { kind: ServiceAccount, name: {{ include "stentor.fullname" . }}-broker, namespace: {{ .Release.Namespace }} }
+  {{- with (include "stentor.files" . | fromJson).account }}
+  - { kind: ServiceAccount, name: {{ . }}, namespace: {{ $.Release.Namespace }} }
+  {{- end }}
 {{- end }}

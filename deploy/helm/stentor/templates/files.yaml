@@ -1,0 +1,26 @@
+{{- $files := include "stentor.files" . | fromJson }}
+{{- $settings := dig "files" dict (.Values.gateway.settings | default dict) }}
+{{- if and (or $files $settings) (not (include "stentor.hasCommands" .)) }}
+{{- fail "files need an image of 0.3.0 or later: an older gateway would not start" }}
+{{- end }}
+{{- if and $files (hasKey $settings "store") }}
+{{- fail "files.enabled sets the store: remove gateway.settings.files.store, and use files.url" }}
+{{- end }}
+{{- if and $files.isSingle (or (gt (int .Values.gateway.replicas) 1) .Values.gateway.autoscaling.enabled) }}
+{{- fail "all gateways share the files: a ReadWriteOnce volume needs gateway.replicas=1 without autoscaling; use ReadWriteMany or files.url" }}
+{{- end }}
+{{- $volume := (.Values.files | default dict).persistence | default dict }}
+{{- if and $files.claim (not $volume.claim) }}
+{{- $kept := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false" }}
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  {{- include "stentor.metadata" (dict "root" . "component" "files" "name" $files.claim "annotations" (merge dict ($volume.annotations | default dict) $kept)) | nindent 2 }}
+spec:
+  accessModes: [{{ $volume.accessMode | default "ReadWriteMany" }}]
+  {{- with $volume.storageClass }}
+  storageClassName: {{ quote . }}
+  {{- end }}
+  resources:
+    requests: { storage: {{ $volume.size | default "50Gi" | toJson }} }
+{{- end }}
