@@ -31,15 +31,21 @@ impl StoreArgs {
         };
         let Some(at) = self.files.clone().or_else(of_folder).filter(|_| !self.without_files) else { return Ok(None) };
         tls::install_provider();
-        Ok(Some(Store::open_with(&at, variables(std::env::vars().collect()).into_iter()).map_err(Failure::misuse)?.with_timeout(TIMEOUT)))
+        Ok(Some(
+            Store::open_with(&at, variables(std::env::vars().collect()).into_iter())
+                .map_err(Failure::misuse)?
+                .with_timeout(TIMEOUT),
+        ))
     }
 }
 
 /// The variables with the prefix `STENTOR_FILES_`, without it, or else all. A backup place can then have other credentials.
 fn variables(all: Vec<(String, String)>) -> Vec<(String, String)> {
-    let own = all.iter().filter_map(|(name, value)| Some((name.strip_prefix("STENTOR_FILES_")?.to_owned(), value.clone())));
+    let own =
+        all.iter().filter_map(|(name, value)| Some((name.strip_prefix("STENTOR_FILES_")?.to_owned(), value.clone())));
     // Kubernetes gives a Service's address such names too.
-    let own: Vec<_> = own.filter(|(name, _)| ["AWS_", "AZURE_", "GOOGLE_"].iter().any(|it| name.starts_with(it))).collect();
+    let own: Vec<_> =
+        own.filter(|(name, _)| ["AWS_", "AZURE_", "GOOGLE_"].iter().any(|it| name.starts_with(it))).collect();
     if own.is_empty() { all } else { own }
 }
 

@@ -83,7 +83,8 @@ fn files_of(cluster: &Cluster, conversation: &str, seq: &str) -> Value {
 
 /// The first file of a message as bob gets it, or the reason of the refusal.
 fn download(dir: &Path, conversation: &str, seq: &str) -> Result<Vec<u8>, Value> {
-    let args = ["file", "get", conversation, seq, "--index", "1", "-o", "-", "--user", "bob", "--json", "--dir", text(dir)];
+    let args =
+        ["file", "get", conversation, seq, "--index", "1", "-o", "-", "--user", "bob", "--json", "--dir", text(dir)];
     let mut output = stentor(&args).output().unwrap();
     let content = std::mem::take(&mut output.stdout);
     if output.status.success() { Ok(content) } else { Err(Ended::new(output).error()["reason"].clone()) }
@@ -94,7 +95,8 @@ fn files_are_sent_shown_and_fetched_on_the_command_line() {
     let (cluster, desk) = (Cluster::start(), Desk::new());
     let (tea, content, picture) = (cluster.group(&["bob"]), bytes(5_000_000, 1), picture());
     let (report, empty) = (desk.write("报告.pdf", &content), desk.write("empty", ""));
-    let three = ["send", &tea, "look", "--file", &report, "--file", text(&picture), "--file", &empty, "--client-id", "k"];
+    let three =
+        ["send", &tea, "look", "--file", &report, "--file", text(&picture), "--file", &empty, "--client-id", "k"];
     let first = run(&cluster, &three).well();
     assert_eq!(first.stderr, "", "no progress bar without a terminal");
     let (again, seq) = (run(&cluster, &three).well().rows().remove(0), first.rows()[0]["seq"].to_string());
@@ -104,8 +106,12 @@ fn files_are_sent_shown_and_fetched_on_the_command_line() {
 
     let files = files_of(&cluster, &tea, &seq);
     let told = |at: usize| json!([files[at]["name"], files[at]["kind"], files[at]["content_type"]]);
-    assert_eq!([told(0), told(1)], [json!(["报告.pdf", "file", "application/pdf"]), json!(["chat-phone.png", "picture", "image/png"])]);
-    let shown = cluster.run(&["tail", &tea, "--after-seq", "0", "--kind", "message", "--count", "1"], b"").well().stdout;
+    assert_eq!(
+        [told(0), told(1)],
+        [json!(["报告.pdf", "file", "application/pdf"]), json!(["chat-phone.png", "picture", "image/png"])]
+    );
+    let shown =
+        cluster.run(&["tail", &tea, "--after-seq", "0", "--kind", "message", "--count", "1"], b"").well().stdout;
     assert!(shown.contains("look [file: 报告.pdf, 5.0 MB] [picture: chat-phone.png, "), "{shown}");
     assert_eq!(run(&cluster, &["file", "list", &tea]).well().rows().len(), 3);
     assert_eq!(run(&cluster, &["file", "list", &tea, "--kind", "picture"]).well().rows().len(), 1);
@@ -116,7 +122,9 @@ fn files_are_sent_shown_and_fetched_on_the_command_line() {
     desk.write("to/empty", "mine");
     get(&["--output", &desk.path("to")]).well();
     assert_eq!(desk.names("to"), ["chat-phone.png", "empty", "empty (1)", "报告.pdf"]);
-    assert!(fs::read(desk.path("to/报告.pdf")).unwrap() == content && fs::read(desk.path("to/empty")).unwrap() == b"mine");
+    assert!(
+        fs::read(desk.path("to/报告.pdf")).unwrap() == content && fs::read(desk.path("to/empty")).unwrap() == b"mine"
+    );
     assert!(download(cluster.dir.path(), &tea, &seq).unwrap() == content);
 
     let milk = cluster.group(&["bob"]);

@@ -61,8 +61,7 @@ impl Store {
             max_backoff: Duration::from_millis(500),
             base: 3.0,
         };
-        Location::open(at, variables, RetryConfig { backoff, max_retries: 2, retry_timeout: TIMEOUT })
-            .map(Self::from)
+        Location::open(at, variables, RetryConfig { backoff, max_retries: 2, retry_timeout: TIMEOUT }).map(Self::from)
     }
 
     /// The same store with another timeout for each request than 10 s.

@@ -35,7 +35,8 @@ fn a_restored_cluster_serves_its_files() {
     assert!((1..1_000_000).contains(&copied), "only the new files are copied: {copied}");
     assert_eq!(create(&before, &place, &[])["file_bytes"], 0);
     assert_eq!(on_place("verify", &place, &[]).well().rows()[0]["files"], 4);
-    let has_id = |path: &std::path::PathBuf| fs::read(path).unwrap().windows(tea.len()).any(|bytes| bytes == tea.as_bytes());
+    let has_id =
+        |path: &std::path::PathBuf| fs::read(path).unwrap().windows(tea.len()).any(|bytes| bytes == tea.as_bytes());
     assert!(!files_in(Path::new(&desk.path("backups/file-copies"))).iter().any(has_id), "copies name no conversation");
     let ids = [&large_seq, &photo_seq, &small_seq].map(|seq| files_of(&before, &tea, seq)[0]["id"].clone());
     backups_without_bytes_say_so(&before, &desk);
@@ -45,9 +46,12 @@ fn a_restored_cluster_serves_its_files() {
     let dir = after.dir.path();
     let restored = run(&after, &["admin", "restore", &place]).well().rows().remove(0);
     assert_eq!((&restored["ok"], &restored["files"], &restored["missing_files"]), (&json!(true), &json!(4), &json!(0)));
-    for (conversation, seq, content) in
-        [(&tea, &large_seq, &large), (&tea, &photo_seq, &photo), (&tea, &small_seq, &small), (&milk, &forwarded, &photo)]
-    {
+    for (conversation, seq, content) in [
+        (&tea, &large_seq, &large),
+        (&tea, &photo_seq, &photo),
+        (&tea, &small_seq, &small),
+        (&milk, &forwarded, &photo),
+    ] {
         assert!(download(dir, conversation, seq).as_ref() == Ok(content), "{conversation} {seq}");
     }
     assert!(piece_of(&dir.join("files"), &ids[1]).unwrap().with_file_name("thumbnail").exists());
@@ -71,7 +75,8 @@ fn backups_without_bytes_say_so(cluster: &Cluster, desk: &Desk) {
     let wrong = run(cluster, &["admin", "backup", "create", &place, "--files", empty.trim_end_matches("/nothing")]);
     assert!(wrong.code == 1 && wrong.stderr.contains("the file store has none of them"), "{}", wrong.stderr);
     let file: Value = serde_json::from_slice(&fs::read(cluster.dir.path().join("cluster.json")).unwrap()).unwrap();
-    let remote = run(cluster, &["admin", "backup", "create", &place, "--server", file["nodes"][0]["api"].as_str().unwrap()]);
+    let remote =
+        run(cluster, &["admin", "backup", "create", &place, "--server", file["nodes"][0]["api"].as_str().unwrap()]);
     for ended in [remote.well(), on_place("verify", &place, &[]).well()] {
         assert!(ended.stderr.contains("the bytes of 4 files are not in this backup"), "{}", ended.stderr);
     }

@@ -46,7 +46,10 @@ fn files_follow_their_messages_through_export_and_import() {
     let lacking = run(&other, &["admin", "import", &moved]);
     assert!(lacking.code == 1 && lacking.stdout.contains("--allow-incomplete"), "{}", lacking.stdout);
     assert_eq!(import(&other, &moved, &["--allow-incomplete", "--dry-run"])["warnings"][0]["reason"], "ATTACHMENT");
-    assert_eq!([import(&other, &export, &[])["files"].clone(), import(&other, &export, &[])["unchanged"].clone()], [2, 1]);
+    assert_eq!(
+        [import(&other, &export, &[])["files"].clone(), import(&other, &export, &[])["unchanged"].clone()],
+        [2, 1]
+    );
     let dir = other.dir.path();
     assert!(download(dir, &tea, &large_seq).unwrap() == large && download(dir, &tea, &photo_seq).unwrap() == photo);
     let mut imported = files_of(&other, &tea, &photo_seq);
@@ -64,7 +67,10 @@ fn exports_have_nothing_else(cluster: &Cluster, desk: &Desk, tea: &str, lost: &V
     let export = desk.path("second.jsonl");
     fs::remove_file(piece_of(&cluster.dir.path().join("files"), lost).unwrap()).unwrap();
     let partial = run(cluster, &["admin", "export", &export, "--user", "bob"]);
-    assert_eq!((partial.code, &partial.rows()[0]["files"], &partial.rows()[0]["missing_files"]), (1, &json!(1), &json!(1)));
+    assert_eq!(
+        (partial.code, &partial.rows()[0]["files"], &partial.rows()[0]["missing_files"]),
+        (1, &json!(1), &json!(1))
+    );
     assert!(partial.stderr.contains(lost.as_str().unwrap()), "{}", partial.stderr);
     run(cluster, &["conversation", "add", tea, "late"]).well();
     run(cluster, &["admin", "export", &export, "--user", "late"]).well();
@@ -77,9 +83,7 @@ fn exports_have_nothing_else(cluster: &Cluster, desk: &Desk, tea: &str, lost: &V
 fn media_of_other_products(cluster: &Cluster, desk: &Desk, photo: &[u8]) {
     desk.write("telegram/photos/1.png", photo);
     desk.write("telegram/secret.pdf", "secret");
-    let message = |id: u32, path: &str| {
-        json!({ "id": id, "date_unixtime": "1700000000", "from": "bob", "from_id": "user1", "text": "", "photo": path })
-    };
+    let message = |id: u32, path: &str| json!({ "id": id, "date_unixtime": "1700000000", "from": "bob", "from_id": "user1", "text": "", "photo": path });
     let messages = [message(1, "photos/1.png"), message(2, "photos/../secret.pdf"), message(3, "secret.pdf")];
     let chat = json!({ "name": "club", "type": "private_group", "id": 1, "messages": messages });
     assert_eq!(import(cluster, &desk.write("telegram/result.json", chat.to_string()), &[])["files"], 1);
@@ -90,6 +94,9 @@ fn media_of_other_products(cluster: &Cluster, desk: &Desk, photo: &[u8]) {
     let lines = "25/12/2023, 21:14 - bob: IMG-20231225-WA0001.png (file attached)\nour tree\n\
                  25/12/2023, 21:15 - bob: secret.pdf (file attached)\n";
     assert_eq!(import(cluster, &desk.write("whatsapp/family.txt", lines), &[])["files"], 1);
-    assert_eq!(run(cluster, &["history", "family", "--seqs", "2", "--user", "bob"]).well().rows()[0]["body"], "our tree");
+    assert_eq!(
+        run(cluster, &["history", "family", "--seqs", "2", "--user", "bob"]).well().rows()[0]["body"],
+        "our tree"
+    );
     assert!(download(cluster.dir.path(), "family", "2").unwrap() == photo);
 }
