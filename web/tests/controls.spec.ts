@@ -50,6 +50,14 @@ test("thread replies stay out of the main list, and are found there", async ({ c
   await expect(ana.button("4 replies")).toBeVisible();
   await ana.button("Threads").click();
   await expect(ana.page.getByRole("region", { name: "Threads" })).toContainText("one more");
+
+  // A newcomer does not see the thread's first message.
+  await cluster.run("conversation", "add", "plans", "cal", "--user=ana");
+  await bo.send("plans", inThread(root, { text: "welcome" }));
+  const cal = await visit("cal");
+  await cal.button("New replies in 1 thread").click();
+  await expect(replies(cal).locator(".text")).toHaveText(["welcome"]);
+  await expect(cal.room("plans")).not.toContainText("unread");
 });
 
 test("a long thread hides neither the main list nor a mention, and links lead into it", async ({
@@ -207,6 +215,7 @@ test("scheduled and vanishing messages", async ({ cluster, visit, connect }) => 
   await jay.button("Apply").click();
   await expect(jay.page.getByText("The next message vanishes 5 seconds after it is sent.")).toBeVisible();
   await jay.say("fleeting");
+  await jay.act("fleeting", "Reply");
   await jay.say("lasting");
   await expect(jay.texts).toHaveText(["fleeting", "lasting"]);
   for (const words of ["first", "second"]) {
@@ -230,7 +239,8 @@ test("scheduled and vanishing messages", async ({ cluster, visit, connect }) => 
   await expect(jay.button("1 scheduled message")).toBeVisible();
   await jay.button("Cancel sending").click();
   await expect(jay.page.getByText("No messages are scheduled.")).toBeVisible();
-  await expect(jay.texts).toHaveText(["lasting", "first"]);
+  await expect(jay.list).not.toContainText("fleeting");
+  await expect(jay.texts).toHaveText(["This message was deleted", "lasting", "first"]);
   const { id: file } = await uploadFile(other, "later", new File(["minutes"], "minutes.txt"));
   const root = BigInt((await jay.message("lasting").getAttribute("data-seq")) ?? 0);
   const message = { ...inThread(root, { files: [file] }), conversation: "later", clientId: "" };
@@ -238,7 +248,7 @@ test("scheduled and vanishing messages", async ({ cluster, visit, connect }) => 
   await jay.page.reload();
   await jay.button("1 scheduled message").click();
   await jay.button("Send now").click();
-  await jay.button("1 reply").click();
+  await jay.message("lasting").getByRole("button", { name: "1 reply" }).click();
   await expect(replies(jay).locator("[data-seq]", { hasText: "minutes.txt" })).toBeVisible();
   await expect(jay.list).not.toContainText("minutes.txt");
 

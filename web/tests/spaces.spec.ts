@@ -160,7 +160,7 @@ test("posts are published, seen, answered and deleted", async ({ visit, connect 
   await expect(pam.page.getByRole("region", { name: "Seen by" })).toContainText("rex");
   await pam.button("Next").click();
   await expect(pam.page.getByRole("region", { name: "Seen by" })).toContainText("Nobody");
-  await rex.button("Next").click();
+  await rex.page.keyboard.press("ArrowRight");
   await expect(rex.page.locator(".post img").first()).toBeVisible();
   await expect(pam.page.getByRole("region", { name: "Seen by" })).toContainText("rex");
   await screenshot(pam.page, "post");

@@ -3,7 +3,7 @@
 import { useSignal } from "@preact/signals";
 import { type Author, type Post, text } from "@stentor/client";
 import type { VNode } from "preact";
-import { useCallback, useEffect, useRef } from "preact/hooks";
+import { useCallback, useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import type { Chat } from "../../model/chat.js";
 import { postsOf } from "../../model/posts.js";
 import "../../styles/posts.css";
@@ -75,10 +75,13 @@ function Viewer({ chat, order, first, onClose }: ViewerProps): VNode | null {
     if (!post) onClose();
     else if (!post.isSeen && !document.hidden) store.markSeen(post);
   });
+  // The dialog would focus the reply, which takes the arrow keys and opens a phone's keyboard.
+  const next = useRef<HTMLButtonElement>(null);
+  useLayoutEffect(() => next.current?.focus(), []);
   if (!post) return null;
   const go = (step: number): void => {
-    const next = all[place.current + step];
-    if (next) current.value = keyOf(next);
+    const other = all[place.current + step];
+    if (other) current.value = keyOf(other);
     else if (step > 0) onClose();
   };
   const onKey = ({ key, target }: KeyboardEvent): void => {
@@ -90,19 +93,7 @@ function Viewer({ chat, order, first, onClose }: ViewerProps): VNode | null {
   return (
     <div class="post-viewer" role="none" onKeyDown={onKey}>
       <Dialog title={chat.people.label(event.sender)} onClose={onClose}>
-        <div class="steps" aria-hidden="true">
-          {own.map((other, step) => (
-            <span key={keyOf(other)} class={step <= own.indexOf(post) ? "done" : ""} />
-          ))}
-        </div>
-        {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a long post scrolls, also by keys */}
-        <div key={keyOf(post)} class={`post ${hue(event.sender)} ${event.files.length ? "" : "words"}`} tabIndex={0}>
-          {event.files.length ? (
-            <Body room={chat.room(post.conversation)} event={event} />
-          ) : (
-            <p dir="auto">{text(event)}</p>
-          )}
-        </div>
+        <Slide chat={chat} post={post} own={own} />
         <div class="post-moves">
           <button type="button" aria-disabled={!place.current} onClick={() => go(-1)}>
             {words.previous}
@@ -110,7 +101,7 @@ function Viewer({ chat, order, first, onClose }: ViewerProps): VNode | null {
           <small class="quiet" aria-live="polite">
             {words.place(own.indexOf(post) + 1, own.length, brief(event.timeMs))}
           </small>
-          <button type="button" onClick={() => go(1)}>
+          <button ref={next} type="button" onClick={() => go(1)}>
             {words.next}
           </button>
         </div>
@@ -121,6 +112,28 @@ function Viewer({ chat, order, first, onClose }: ViewerProps): VNode | null {
         )}
       </Dialog>
     </div>
+  );
+}
+
+/** A post, and its place among those of its author. */
+function Slide({ chat, post, own }: { chat: Chat; post: Post; own: Post[] }): VNode {
+  const { event } = post;
+  return (
+    <>
+      <div class="steps" aria-hidden="true">
+        {own.map((other, step) => (
+          <span key={keyOf(other)} class={step <= own.indexOf(post) ? "done" : ""} />
+        ))}
+      </div>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a long post scrolls, also by keys */}
+      <div key={keyOf(post)} class={`post ${hue(event.sender)} ${event.files.length ? "" : "words"}`} tabIndex={0}>
+        {event.files.length ? (
+          <Body room={chat.room(post.conversation)} event={event} />
+        ) : (
+          <p dir="auto">{text(event)}</p>
+        )}
+      </div>
+    </>
   );
 }
 
