@@ -29,7 +29,8 @@ test.afterAll(() => cluster.down());
 
 test.beforeEach(async ({ page: fresh, context }) => {
   [page, faults] = [fresh, await watch(context)];
-  await page.goto(cluster.file.console);
+  // Signing out revokes it.
+  await enter(await cluster.run("token", "--admin", "--for=1h"));
   await expect(health()).toHaveText("Healthy");
 });
 

@@ -150,7 +150,6 @@ test("two people sign in, find each other, exchange a photo and a voice message,
   const ann = await open(await newBrowser(), site.base.slice(0, -1));
   await expect(ann.page.getByRole("button", SIGN_IN)).toBeVisible();
   await expectAccessible(ann.page);
-  await screenshot(ann.page, "sign-in-wide");
   await logIn(ann.page, "ann");
   await expect(ann.page).toHaveTitle("Ann Okafor · Stentor");
   expect(ann.page.url()).toBe(`${site.base}chat/`);
@@ -264,7 +263,6 @@ test("the console lets in only an admin, at the view of the link, and signs out"
   const { page } = await open(await newBrowser(), `${site.base}console#/shards`);
   await logIn(page, "eve");
   await expect(page.getByRole("alert")).toContainText("admin claim");
-  await screenshot(page, "console-sign-in");
   await logIn(page, "boss");
   await expect(page.getByText("Grace Boss")).toBeVisible();
   expect(page.url()).toBe(`${site.base}console/#/shards`);
