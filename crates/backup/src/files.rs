@@ -171,6 +171,8 @@ pub async fn restore_files(
     store: &Store,
     only: Option<&Wanted>,
 ) -> Result<FilesCopied, BackupError> {
+    // The gateways, which create it otherwise, start after the restore.
+    store.create_folder().await.map_err(failed)?;
     let shard = only.map(|only| manifest.shard_of(Slot::of(&only.app, &only.conversation).0));
     let pieces = manifest.pieces.iter().filter(|piece| shard.is_none_or(|shard| shard == Some(piece.shard)));
     let is_wanted = |entry: &Entry| {

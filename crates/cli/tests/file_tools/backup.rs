@@ -59,9 +59,10 @@ fn a_restored_cluster_serves_its_files() {
     let copy = ["admin", "restore", &place, "--conversation", &tea, "--copy-to", "copy", "--upto-seq", &photo_seq];
     assert_eq!(run(&after, &copy).well().rows()[0]["files"], 2);
     assert!(download(dir, "copy", &large_seq).unwrap() == large);
-    // The store loses a file while the cluster lives.
+    // The store loses a file while the cluster lives, and then its whole folder.
     fs::remove_file(piece_of(&dir.join("files"), &ids[2]).unwrap()).unwrap();
     assert_eq!(download(dir, &tea, &small_seq), Err(json!("DAMAGED")));
+    fs::remove_dir_all(dir.join("files")).unwrap();
     run(&after, &["admin", "restore", &place, "--files-only"]).well();
     assert_eq!(download(dir, &tea, &small_seq), Ok(small));
 
