@@ -88,7 +88,7 @@ async function create(
   const { name = (content as Partial<File>).name ?? "", kind, width, height, durationMs, waveform } = options;
   const metadata = {
     conversation,
-    filename: shortened(name),
+    filename: shortened(name.replace(/\p{Cc}/gu, " ")),
     filetype: content.type.split(";")[0],
     kind: kind === FileKind.UNSPECIFIED ? "file" : kind && FileKind[kind].toLowerCase(),
     width,
