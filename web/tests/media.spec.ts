@@ -2,7 +2,19 @@
 
 import { expect, type Locator } from "@playwright/test";
 import { group, type Tab, test } from "./support/chat.js";
-import { attach, blinking, downloaded, drawn, loaded, pick, plain, SECRET, transfer, turned, wave } from "./support/media.js";
+import {
+  attach,
+  blinking,
+  downloaded,
+  drawn,
+  loaded,
+  pick,
+  plain,
+  SECRET,
+  transfer,
+  turned,
+  wave,
+} from "./support/media.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
 
 /** Keeps every stream that the page gets. */
@@ -16,7 +28,9 @@ const WATCH_STREAMS = `window.streams = [];
   };`;
 
 const liveTracks = (tab: Tab): Promise<number> =>
-  tab.page.evaluate("streams.flatMap((stream) => stream.getTracks()).filter((track) => track.readyState === 'live').length");
+  tab.page.evaluate(
+    "streams.flatMap((stream) => stream.getTracks()).filter((track) => track.readyState === 'live').length",
+  );
 const tray = (tab: Tab): Locator => tab.page.getByRole("region", { name: "Attachments" });
 const timeOf = (player: Locator): Promise<number> => player.evaluate((media: HTMLMediaElement) => media.currentTime);
 
@@ -32,17 +46,25 @@ test("a photo arrives upright, without its position, and in a reserved space", a
   await expect(tile.locator("img.blurred")).toBeVisible();
   const before = await bob.message("From the top").boundingBox();
   release();
-  expect(await (await loaded(tile)).evaluate((image: HTMLImageElement) => image.naturalHeight / image.naturalWidth)).toBeCloseTo(1.5, 1);
+  expect(
+    await (await loaded(tile)).evaluate((image: HTMLImageElement) => image.naturalHeight / image.naturalWidth),
+  ).toBeCloseTo(1.5, 1);
   expect(await bob.message("From the top").boundingBox()).toEqual(before);
   await tile.click();
-  expect((await downloaded(bob.page, bob.page.getByRole("link", { name: "Download tower.jpg" }))).bytes.includes(SECRET)).toBe(false);
+  expect(
+    (await downloaded(bob.page, bob.page.getByRole("link", { name: "Download tower.jpg" }))).bytes.includes(SECRET),
+  ).toBe(false);
   await bob.page.keyboard.press("Escape");
   await expect(tile).toBeFocused();
 
   await pick(ann, { ...photo, name: "original.jpg" });
   await ann.page.getByLabel("Send as file").check();
   await ann.button("Send").click();
-  expect((await downloaded(bob.page, bob.page.getByRole("link", { name: "Download original.jpg" }))).bytes.equals(photo.buffer)).toBe(true);
+  expect(
+    (await downloaded(bob.page, bob.page.getByRole("link", { name: "Download original.jpg" }))).bytes.equals(
+      photo.buffer,
+    ),
+  ).toBe(true);
 
   await ann.act("From the top", "Edit");
   await ann.say("From the very top");
@@ -52,7 +74,7 @@ test("a photo arrives upright, without its position, and in a reserved space", a
   await expect(tile).toBeHidden();
 });
 
-test("an album opens in the viewer and in the details, also after its addresses have failed", async ({ visit }) => {
+test("an album opens in the viewer and in the details, and a failed picture is loaded again", async ({ visit }) => {
   const ann = await visit("dorothea", { more: "with=edward" });
   const photos = await Promise.all([1, 2, 3].map((at) => drawn(ann.page, `hill-${at}.png`, 1600, 1000, 40 * at - 40)));
   await pick(ann, ...photos, plain("Route and timetable.pdf", "%PDF-1.4", "application/pdf"));
@@ -89,8 +111,7 @@ test("an album opens in the viewer and in the details, also after its addresses 
 
   await ann.page.route("**/files/**", (route) => route.abort());
   await ann.page.reload();
-  await expect(ann.button("Photo: hill-1.png")).toHaveText("Could not be loaded.");
-  await ann.button("Photo: hill-1.png").click();
+  await ann.button("Photo: hill-1.png Could not be loaded.").click();
   await expect(viewer.getByRole("alert")).toBeVisible();
   await ann.page.unroute("**/files/**");
   await viewer.getByRole("button", { name: "Try again" }).click();
@@ -129,14 +150,19 @@ test("damaged pictures, HTML, SVG and hostile names are plain files", async ({ v
   await screenshot(ann.page, "media-names");
 });
 
-test("a message waits for its files while the user is elsewhere, and is never lost silently", async ({ cluster, visit }) => {
+test("a message waits for its files while the user is elsewhere, and is never lost silently", async ({
+  cluster,
+  visit,
+}) => {
   await Promise.all([group(cluster, "reports", "ursula"), group(cluster, "lunch", "ursula")]);
   const ann = await visit("ursula", { more: "open=reports" });
   let answer: (goesOn: boolean) => void = () => {};
   let answered = Promise.resolve(true);
   const hold = (): unknown => (answered = new Promise((resolve) => (answer = resolve)));
   await ann.page.route("**/files", async (route) =>
-    (await answered) ? route.continue() : route.fulfill({ status: 429, headers: { "stentor-reason": "STORAGE_QUOTA" } }),
+    (await answered)
+      ? route.continue()
+      : route.fulfill({ status: 429, headers: { "stentor-reason": "STORAGE_QUOTA" } }),
   );
   hold();
   expect(await transfer(ann.box, "paste", "cells.txt", ["text/plain", "text/html"])).toBe(false);
@@ -188,7 +214,11 @@ test("a message waits for its files while the user is elsewhere, and is never lo
 
 test("voice and video are recorded and played, and the devices are always released", async ({ cluster, visit }) => {
   await Promise.all([group(cluster, "studio", "vera", "walt"), group(cluster, "hallway", "vera")]);
-  const ann = await visit("vera", { more: "open=studio", permissions: ["microphone", "camera"], script: WATCH_STREAMS });
+  const ann = await visit("vera", {
+    more: "open=studio",
+    permissions: ["microphone", "camera"],
+    script: WATCH_STREAMS,
+  });
   const bob = await visit("walt", { more: "open=studio", viewport: PHONE, colorScheme: "dark" });
   await bob.button("Record a voice message").click();
   await expect(bob.page.getByRole("alert")).toContainText("The microphone is blocked");
@@ -213,7 +243,9 @@ test("voice and video are recorded and played, and the devices are always releas
   await ann.button("Send the recording").click();
   const voice = bob.page.getByRole("group", { name: "Voice message" });
   await expect(voice).toContainText(/0:0[2-9]|0:[1-5]\d/);
-  expect(await voice.locator(".bars > span").evaluateAll((bars) => new Set(bars.map((bar) => bar.clientHeight)).size)).toBeGreaterThan(1);
+  expect(
+    await voice.locator(".bars > span").evaluateAll((bars) => new Set(bars.map((bar) => bar.clientHeight)).size),
+  ).toBeGreaterThan(1);
 
   await pick(ann, wave("interview.wav", 60));
   await ann.button("Send").click();
@@ -239,7 +271,9 @@ test("voice and video are recorded and played, and the devices are always releas
   await screenshot(bob.page, "media-phone");
   await poster.click();
   const video = bob.list.locator("video");
-  await expect.poll(() => video.evaluate(({ duration, played }: HTMLVideoElement) => duration < 60 && played.length > 0)).toBe(true);
+  await expect
+    .poll(() => video.evaluate(({ duration, played }: HTMLVideoElement) => duration < 60 && played.length > 0))
+    .toBe(true);
 });
 
 test("stickers and GIFs are kept on the server, outside the list", async ({ cluster, visit }) => {
@@ -249,7 +283,10 @@ test("stickers and GIFs are kept on the server, outside the list", async ({ clus
   await ann.button("Sticker: Thanks!").click();
   await loaded(bob.list.getByRole("img", { name: "Sticker: Thanks!" }));
   await ann.button("Stickers and GIFs").click();
-  const [chooser] = await Promise.all([ann.page.waitForEvent("filechooser"), ann.button("Add a sticker or GIF").click()]);
+  const [chooser] = await Promise.all([
+    ann.page.waitForEvent("filechooser"),
+    ann.button("Add a sticker or GIF").click(),
+  ]);
   await chooser.setFiles([blinking("blink.gif"), await drawn(ann.page, "hills.png", 600, 600)]);
   await loaded(ann.button("Sticker: hills"));
   await expectAccessible(ann.page);
@@ -267,11 +304,13 @@ test("stickers and GIFs are kept on the server, outside the list", async ({ clus
   await bob.button("Stickers and GIFs").click();
   await bob.button("Edit").click();
   await expect(bob.page.locator(".rooms button")).toHaveCount(1);
-  await expect(bob.page.getByRole("button", { name: /Archived/ })).toHaveCount(0);
   await bob.button("Remove blink.gif").click();
   await expect(bob.page.getByRole("dialog").getByRole("button", { name: "GIF: blink.gif" })).toBeHidden();
-  await cluster.run("message", "sticker", "fun", "cats/7", "--emoji=🐱", "--user=gus");
+  await cluster.run("message", "sticker", "fun", "cats/7", "🐱", "--user=gus");
   await expect(ann.texts.last()).toHaveText("🐱");
+  await bob.page.keyboard.press("Escape");
+  await bob.button("Archived").click();
+  await expect(bob.page.locator(".rooms button")).toHaveCount(0);
 });
 
 test("locations are typed or live, and ask no other host", async ({ visit }) => {
@@ -287,7 +326,10 @@ test("locations are typed or live, and ask no other host", async ({ visit }) => 
   await ann.page.getByLabel("Latitude, longitude").fill("48.8584, 2.2945");
   await ann.page.getByLabel("Name (optional)").fill("Eiffel Tower");
   await ann.button("Send a location").click();
-  await expect(bob.page.getByRole("link", { name: "Eiffel Tower" })).toHaveAttribute("href", /mlat=48.8584&mlon=2.2945/);
+  await expect(bob.page.getByRole("link", { name: "Eiffel Tower" })).toHaveAttribute(
+    "href",
+    /mlat=48.8584&mlon=2.2945/,
+  );
 
   await ann.page.clock.install();
   await attach(ann, "Location");

@@ -38,6 +38,8 @@ async function expectRunsInNode(cluster: Cluster, folder: string, user: string):
   writeFileSync(join(folder, "bot.mjs"), documented("In Node", "js"));
   const env = { GATEWAY: new URL(cluster.url()).host, CA: cluster.file.ca, TOKEN: await cluster.token(user) };
   expect(await run(folder, ["node", "bot.mjs"], env)).toBe(`${user}: hello from Node\n`);
+  writeFileSync(join(folder, "files.mjs"), documented("Sending files", "js"));
+  expect(await run(folder, ["node", "files.mjs"], env)).toBe("ca.pem -----BEGIN CERTIFICATE-----\n");
 }
 
 test("the repository's root describes the same package as clients/web", () => {

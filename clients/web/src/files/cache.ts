@@ -54,7 +54,10 @@ export class FileCache {
       client.on("status", ({ state }) => {
         if (state === "closed") this.close();
         for (const entry of state === "online" ? this.#entries.values() : []) {
-          if (entry.value.state === "failed") entry.dueMs = 0;
+          const { value } = entry;
+          // An address ends with its token, and a new connection may have a new one.
+          const expires = value.state === "ready" && value.file.urlExpiresMs < Date.now() + RENEW_BEFORE_MS;
+          if (value.state === "failed" || expires) entry.dueMs = 0;
           this.#schedule(entry);
         }
       }),

@@ -18,8 +18,10 @@ export interface TransferOptions {
 
 /** A request that moves no byte for so long is retried. */
 const STALL_MS = 20_000;
-/** The same once its body is sent: the response to the last byte waits for the scanner. */
-const RESPONSE_MS = 90_000;
+/** The same once its body is written, which may still be in the network's buffers. */
+const RESPONSE_MS = 60_000;
+/** The response to the last byte waits for the scanner, which has 5 minutes by default. */
+const SCAN_MS = 330_000;
 const OF_TOKENS = ["TOKEN_EXPIRED", "TOKEN_REVOKED"];
 
 /** The path of a file below a gateway's base URL. */
@@ -28,6 +30,8 @@ export function pathOf(conversation: string, id: string): string {
 }
 
 export class Transfer {
+  /** All bytes are written, so the gateway may be inspecting the file. */
+  awaitsScan = false;
   #token: string | undefined;
   #gateway: string | undefined;
   #failures = 0;
@@ -87,7 +91,11 @@ export class Transfer {
     const stop = new AbortController();
     const abort = (): void => stop.abort();
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const unlisten = this.client.on("status", ({ state }) => state === "closed" && abort());
+    // The session notices a changed network or a dead gateway long before this request would.
+    const wasOnline = this.client.status.state === "online";
+    const unlisten = this.client.on("status", ({ state }) => {
+      if (state === "closed" || (state === "offline" && wasOnline && this.awaitsScan)) abort();
+    });
     const expect = (ms: number): void => {
       clearTimeout(timer);
       timer = setTimeout(abort, ms);
@@ -96,7 +104,7 @@ export class Transfer {
     try {
       this.#token ??= await token();
       this.#throwIfEnded();
-      expect(method === "HEAD" && this.#failures > 2 ? RESPONSE_MS : STALL_MS);
+      expect(this.awaitsScan ? SCAN_MS : STALL_MS);
       return await http({
         method,
         url: `${this.#gateway}/${path}`,
@@ -104,8 +112,8 @@ export class Transfer {
         body,
         signal: stop.signal,
         onProgress: (bytes) => {
-          expect(bytes === body?.size ? RESPONSE_MS : STALL_MS);
           onProgress?.(bytes);
+          expect(this.awaitsScan ? SCAN_MS : bytes === body?.size ? RESPONSE_MS : STALL_MS);
         },
       });
     } catch (error) {

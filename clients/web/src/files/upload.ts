@@ -5,6 +5,7 @@ import { base64Encode } from "@bufbuild/protobuf/wire";
 import { describe, failure, refusal, StentorError } from "../error.js";
 import { type File as FileInfo, Files } from "../gen/stentor/v1/api_pb.js";
 import { FileKind } from "../gen/stentor/v1/event_pb.js";
+import { randomId } from "../numbers.js";
 import type { HttpResponse } from "./http.js";
 import { type FileClient, pathOf, Transfer, type TransferOptions } from "./transfer.js";
 
@@ -41,11 +42,12 @@ export async function uploadFile(
   options: UploadOptions = {},
 ): Promise<FileInfo> {
   const transfer = new Transfer(client, options);
-  const id = options.resume ?? (await transfer.retry(() => create(transfer, conversation, content, options)));
+  const id = options.resume ?? (await create(transfer, conversation, content, options));
   const path = pathOf(conversation, id);
   try {
     options.onCreated?.(id);
     await sendBytes(transfer, path, content, options);
+    transfer.awaitsScan = false;
     if (options.thumbnail) await sendThumbnail(transfer, path, options.thumbnail);
     const file = await transfer.retry(async () => {
       const [file] = (await client.call(Files.method.get, { conversation, ids: [id] })).files;
@@ -88,6 +90,7 @@ async function create(
   const { name = (content as Partial<File>).name ?? "", kind, width, height, durationMs, waveform } = options;
   const metadata = {
     conversation,
+    client_id: randomId(),
     filename: shortened(name.replace(/\p{Cc}/gu, " ")),
     filetype: content.type.split(";")[0],
     kind: kind === FileKind.UNSPECIFIED ? "file" : kind && FileKind[kind].toLowerCase(),
@@ -100,7 +103,8 @@ async function create(
     .filter(([, value]) => value)
     .map(([key, value]) => `${key} ${base64Encode(new TextEncoder().encode(String(value)))}`);
   const headers = { "upload-length": String(content.size), "upload-metadata": pairs.join(",") };
-  const id = /\.(\w+)$/.exec((await transfer.request("POST", "files", { headers })).header("location") ?? "")?.[1];
+  const created = await transfer.retry(() => transfer.request("POST", "files", { headers }));
+  const id = /\.(\w+)$/.exec(created.header("location") ?? "")?.[1];
   if (!id) throw failure("DAMAGED", "the response has no Location of an upload");
   return id;
 }
@@ -117,7 +121,10 @@ async function sendBytes(transfer: Transfer, path: string, content: Blob, option
   let [stored, requestBytes] = [0, REQUEST_BYTES];
   /** Whether the server may have more than `stored`. HEAD also completes an empty file. */
   let isInDoubt = !!options.resume || !content.size;
-  const report = (bytes: number): void => options.onProgress?.(bytes, content.size);
+  const report = (bytes: number): void => {
+    transfer.awaitsScan = bytes === content.size;
+    options.onProgress?.(bytes, content.size);
+  };
   const adopt = ({ header }: HttpResponse): boolean => {
     const [offset, before] = [Number(header("upload-offset")), stored];
     if (!(offset <= content.size) || Number(header("upload-length") ?? content.size) !== content.size)

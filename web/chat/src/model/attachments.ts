@@ -43,6 +43,7 @@ export class Attached {
   readonly file = signal<FileInfo | undefined>(undefined);
   readonly #stop = new AbortController();
   #id: string | undefined;
+  #isRetryable = false;
 
   constructor(
     private readonly room: Room,
@@ -58,11 +59,17 @@ export class Attached {
     void LANES[this.source.size > SMALL_BYTES ? "large" : "small"](() =>
       this.#upload().catch((error) => {
         // The server has removed the upload, or never will take it.
+        this.#isRetryable = !!error.retryable;
         if (!error.retryable) this.#id = undefined;
         this.isRetrying.value = false;
         if (!this.#stop.signal.aborted) this.problem.value = uploadProblem(error);
       }),
     );
+  }
+
+  /** Continues an upload that has given up while there was no connection. */
+  reconnected(): void {
+    if (this.problem.peek() && this.#isRetryable) this.start();
   }
 
   cancel(): void {
@@ -203,6 +210,9 @@ export class Media {
       if (lost.length) chat.report(t.media.interrupted(lost.reduce((sum, noted) => sum + noted[3], 0)));
     });
     effect(() => this.#advance());
+    chat.client.on("status", ({ state }) => {
+      if (state === "online") for (const item of this.parcels.peek().flatMap(({ items }) => items)) item.reconnected();
+    });
   }
 
   tray(room: Room, thread = 0n): Tray {

@@ -112,7 +112,9 @@ export function Dialog({ title, onClose, anchor, children }: DialogProps): VNode
     if (anchor) place(dialog, anchor.getBoundingClientRect());
     else dialog.querySelector<HTMLElement>("input[type=text], input:not([type])")?.focus();
     // The backdrop is the only part of the dialog itself that can be hit.
-    dialog.onclick = ({ target }) => anchor && target === dialog && dialog.close();
+    dialog.onclick = ({ target }) => {
+      if (anchor && target === dialog) dialog.close();
+    };
     return () => dialog.close();
   }, [anchor]);
   return (

@@ -60,6 +60,7 @@ export const media = {
     TOO_MANY_UPLOADS: "You have too many unsent files in this conversation.",
     UNKNOWN_FILE: "This file is no longer available.",
     UNREADABLE: "The file was changed or removed. Attach it again.",
+    NO_FILE_STORE: "This server does not store files.",
     NOT_BUILT: "This server does not store files.",
     UNAVAILABLE: "The upload failed: the server cannot be reached or cannot store files now.",
     TIMEOUT: "The upload failed: the server does not respond.",

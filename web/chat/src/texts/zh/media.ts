@@ -61,6 +61,7 @@ export const media: Catalogue["media"] = {
     TOO_MANY_UPLOADS: "你在此会话中未发送的文件过多。",
     UNKNOWN_FILE: "此文件已不可用。",
     UNREADABLE: "文件已被修改或删除，请重新添加。",
+    NO_FILE_STORE: "此服务器不支持文件。",
     NOT_BUILT: "此服务器不支持文件。",
     UNAVAILABLE: "上传失败：服务器无法连接或暂时无法存储文件。",
     TIMEOUT: "上传失败：服务器无响应。",

@@ -99,7 +99,8 @@ function Tile({ room, shape, state, isInline, onOpen }: Props & { isInline: bool
     requestAnimationFrame(() => around?.querySelector("video")?.focus({ preventScroll: true }));
   };
   return (
-    <button type="button" class="tile" aria-label={labelOf(file)} onClick={playsHere ? play : onOpen}>
+    <button type="button" class="tile" onClick={playsHere ? play : onOpen}>
+      <span class="unseen">{labelOf(file)}</span>
       <Picture place={room} file={file} />
       {playsHere && (
         <span class="disc">

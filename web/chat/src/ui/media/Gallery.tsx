@@ -71,13 +71,8 @@ function Listed({ room, tab }: { room: Room; tab: Tab }): VNode {
           if (tab === "plain") return <FileRow key={file.id} file={file} />;
           if (tab === "sound") return <SoundFile key={file.id} place={room} file={file} />;
           return (
-            <button
-              key={file.id}
-              type="button"
-              class="tile"
-              aria-label={labelOf(file)}
-              onClick={() => (viewed.value = file.id)}
-            >
+            <button key={file.id} type="button" class="tile" onClick={() => (viewed.value = file.id)}>
+              <span class="unseen">{labelOf(file)}</span>
               <Picture place={room} file={file} />
             </button>
           );

@@ -3,7 +3,7 @@
 import { signal, useSignal } from "@preact/signals";
 import { type FileInfo, FileKind } from "@stentor/client";
 import type { VNode } from "preact";
-import { useMemo } from "preact/hooks";
+import { useEffect, useMemo, useRef } from "preact/hooks";
 import { thumbHashToDataURL } from "thumbhash";
 import { isGif } from "../../model/stickers.js";
 import { playTime } from "../../text/files.js";
@@ -13,6 +13,8 @@ import { type Place, useSource } from "./source.js";
 
 /** A larger animation plays only in the viewer. */
 const INLINE_BYTES = 10 << 20;
+/** A page with many pictures can exceed the user's rate of calls. */
+const RETRY_MS = [2_000, 10_000, 30_000];
 const REDUCED = matchMedia("(prefers-reduced-motion: reduce)");
 const isStill = signal(REDUCED.matches);
 REDUCED.addEventListener("change", () => (isStill.value = REDUCED.matches));
@@ -40,8 +42,13 @@ export function Picture({ place, file }: Props): VNode {
 }
 
 function Loaded({ place, file, whole }: Props & { whole: boolean }): VNode {
-  const { address, hasFailed, onError } = useSource(place, file, whole ? "url" : "thumbnailUrl");
-  const isLoaded = useSignal(false);
+  const { address, hasFailed, onError, retry } = useSource(place, file, whole ? "url" : "thumbnailUrl");
+  const [isLoaded, retries] = [useSignal(false), useRef(0)];
+  useEffect(() => {
+    const waitMs = hasFailed ? RETRY_MS[retries.current++] : undefined;
+    const timer = waitMs && setTimeout(retry, waitMs * (1 + Math.random()));
+    return () => clearTimeout(timer);
+  }, [hasFailed]);
   const blurred = useMemo(() => (file.thumbhash.length >= 5 ? thumbHashToDataURL(file.thumbhash) : ""), [file.id]);
   return (
     <>

@@ -122,12 +122,8 @@ function Own({ pane, onClose }: { pane: Pane; onClose: () => void }): VNode {
           const remove = (): unknown => update(() => stickers.remove(sticker));
           return (
             <li key={file.id}>
-              <button
-                type="button"
-                class="tile sticker"
-                aria-label={labelOf(file)}
-                onClick={() => [onClose(), sendCopy(pane, sticker)]}
-              >
+              <button type="button" class="tile sticker" onClick={() => [onClose(), sendCopy(pane, sticker)]}>
+                <span class="unseen">{labelOf(file)}</span>
                 <Picture place={{ chat, id: sticker.conversation }} file={file} />
               </button>
               {isEditing.value && (
