@@ -123,6 +123,13 @@ test("names and pictures change live, and equal names get a hint", async ({ clus
   await cluster.run("admin", "erase-user", "sol");
   await expect(tia.page.getByRole("dialog")).not.toContainText("Novak");
   await expect(senders.first()).toHaveText("Rae Novak");
+
+  const li = await visit("li", { viewport: PHONE, locale: "zh-CN", colorScheme: "dark" });
+  await li.button("新建会话").click();
+  await li.button("群组").click();
+  await picker(li).fill("novak");
+  await expect(options(li)).toHaveText([/Rae Novak/]);
+  await screenshot(li.page, "people-phone");
 });
 
 test("contacts, message requests and invitations are answered", async ({ cluster, visit }) => {
