@@ -70,7 +70,7 @@ impl Scene {
     }
 
     fn send(&self, by: &Http, file: Known, mut send: Value) -> Known {
-        (send["files"], send["clientId"]) = (json!([file.id()]), json!(file.id()));
+        (send["files"], send["clientId"]) = (json!([file.id()]), json!(&file.id()[..8]));
         let seq = Self::call(by, file.conversation, "Messages/Send", send)["seq"].clone();
         let got = Self::call(&self.user("bob"), file.conversation, "Files/Get", json!({ "ids": [file.id()] }));
         Known { seq, url: got["files"][0]["url"].as_str().unwrap().to_owned(), ..file }

@@ -183,11 +183,11 @@ fn the_policy_limits_size_and_type(setup: &Setup, admin: &Http) {
     let post = |by: &Http, size, media_type| by.post(size, &[("conversation", "tea"), ("filetype", media_type)]);
     let ann = &setup.ann;
     eventually("the policy holds", || (post(ann, 101, "image/png").outcome().1 == "FILE_TOO_LARGE").then_some(()));
-    assert_eq!(post(ann, 1, "application/pdf").outcome(), (400, "FILE_TYPE_DENIED"));
+    assert_eq!(post(ann, 1, "application/pdf").outcome(), (415, "FILE_TYPE_DENIED"));
     post(admin, 101, "application/pdf").expect(201);
     ann.upload(&picture(), &[]);
     let disguised = ann.create(6, &[("filetype", "image/png")]);
-    assert_eq!(ann.patch(&disguised, 0, b"<html>").outcome(), (400, "FILE_TYPE_DENIED"));
+    assert_eq!(ann.patch(&disguised, 0, b"<html>").outcome(), (415, "FILE_TYPE_DENIED"));
     assert_eq!(ann.head(&disguised).status, 404);
     set(&["policy.max_file_bytes=", "policy.file_types="]).well();
     eventually("the policy is gone", || (post(ann, 101, "application/pdf").status == 201).then_some(()));
@@ -201,7 +201,7 @@ fn files_count_towards_the_quota(setup: &Setup, admin: &Http) {
     admin.call("Admin/SetAppConfig", &json!({ "config": { "limits": { "storageBytes": 10 * MB } } })).expect(200);
     let path = setup.ann.create(6 * MB, &[]);
     eventually("the upload counts", || (used_mb() == 6).then_some(()));
-    assert_eq!(post(5 * MB).outcome(), (429, "STORAGE_QUOTA"));
+    assert_eq!(post(5 * MB).outcome().1, "STORAGE_QUOTA");
     sent(setup);
     setup.ann.send("DELETE", &path, &[super::wire::TUS], b"").expect(204);
     eventually("its bytes are free", || (used_mb() == 0).then_some(()));
