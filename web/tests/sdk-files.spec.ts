@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { expect } from "@playwright/test";
 import { nodeHttp } from "../../clients/web/src/files/node.js";
-import { Client, downloadFile, type Http, MemoryStore, uploadFile } from "../../clients/web/src/node.js";
+import { Client, downloadFile, type Http, MemoryStore, Users, uploadFile } from "../../clients/web/src/node.js";
 import { group } from "./support/chat.js";
 import { test } from "./support/users.js";
 
@@ -30,18 +30,14 @@ test("an upload survives a revoked token and the death of the only gateway that 
   const failing: Http = async (request) => {
     const offset = request.headers["upload-offset"];
     if (offset === String(1 << 20) && !offsets.includes(offset)) {
-      const headers = { authorization: `Bearer ${old}`, "content-type": "application/json" };
-      const call = async (method: string): Promise<number> =>
-        (await fetch(`${cluster.url("gateway-2")}/stentor.v1.${method}`, { method: "POST", headers, body: "{}" }))
-          .status;
-      expect(await call("Users/SignOut")).toBe(200);
-      await expect.poll(() => call("Conversations/List")).toBe(401);
+      await client.call(Users.method.signOut, { token: old });
+      await expect.poll(async () => (await http({ ...request, method: "HEAD", body: undefined })).status).toBe(401);
     }
     if (offset === String(2 << 20) && !offsets.includes(offset)) await cluster.run("cluster", "kill", "gateway-2");
     if (offset) offsets.push(offset);
     return http(request);
   };
-  const client = new Client({
+  const client: Client = new Client({
     url: cluster.url("gateway-2"),
     token: () => tokens.pop() ?? fresh,
     http: behindProxy(failing),
@@ -49,7 +45,7 @@ test("an upload survives a revoked token and the death of the only gateway that 
   try {
     await client.ready;
     tokens.push(old);
-    const file = await uploadFile(client, "archive", new Blob([bytes]), { name: "noise" });
+    const file = await uploadFile(client, "archive", new Blob([bytes]), { name: "noise", retryMs: 20_000 });
     expect(offsets.map((offset) => Number(offset) >> 20)).toEqual([0, 1, 1, 2, 2]);
     await expectStored(client, "archive", file.id);
   } finally {

@@ -8,6 +8,7 @@ import {
   EventKind,
   type FileInfo,
   FileKind,
+  HiddenReason,
   Role,
   uploadFile,
 } from "@stentor/client";
@@ -102,7 +103,10 @@ export class Stickers {
       for (const { conversation } of page.conversations.filter(isStickerShelf)) {
         // Somebody else can create such a group, add the user and leave.
         const [first] = (await this.client.history({ conversation, seqs: [1n] })).events;
-        if (first?.hidden || (first?.kind === EventKind.CREATED && first.sender === this.user))
+        if (
+          first?.hidden?.reason === HiddenReason.RETENTION ||
+          (first?.kind === EventKind.CREATED && first.sender === this.user)
+        )
           this.#shelves.add(conversation);
       }
       after = page.next;

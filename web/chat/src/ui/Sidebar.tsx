@@ -7,6 +7,7 @@ import { useEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
 import { useStore } from "../model/mirror.js";
 import type { Room } from "../model/room.js";
+import { isStickerShelf } from "../model/stickers.js";
 import { brief } from "../text/time.js";
 import { sentence, stateName, summary, typingLine } from "../text/words.js";
 import { t } from "../texts/index.js";
@@ -55,7 +56,9 @@ export function Sidebar({ chat }: { chat: Chat }): VNode {
 
 /** The rooms of the search, or else of the filter and the chosen space. */
 function roomsOf(chat: Chat, { items }: InboxSnapshot, isSearch: boolean): Room[] {
-  const rooms = items.filter(({ conversation }) => !isPostsChannel(conversation)).map(({ id }) => chat.room(id));
+  const rooms = items
+    .filter(({ conversation }) => !isPostsChannel(conversation) && !isStickerShelf(conversation))
+    .map(({ id }) => chat.room(id));
   return isSearch ? rooms : rooms.filter(isInChosenSpace(chat));
 }
 
