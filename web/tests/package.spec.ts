@@ -49,6 +49,8 @@ test("the repository's root describes the same package as clients/web", () => {
 });
 
 test("the SDK installs from a git URL, with its types", async ({ cluster }) => {
+  // npm installs the development dependencies first.
+  test.setTimeout(600_000);
   const repository = join(cluster.dir, "stentor.git");
   const git = ["git", `--git-dir=${repository}`, `--work-tree=${ROOT}`, "-c", "user.name=a", "-c", "user.email=a@b"];
   await run(ROOT, ["git", "init", "--quiet", "--bare", repository]);
