@@ -19,7 +19,7 @@ interface Case {
 }
 
 /** No device makes these calls on its connection. */
-const OF_HTTP = /^Admin\/|^Gateways\/|\/(MoveCursors|ListDevices|RemoveDevice|Signal)$/;
+const OF_HTTP = /^Admin\/|^Gateways\/|\/(MoveCursors|ListDevices|RemoveDevice|Signal|SignOut|CreateSignInCode)$/;
 
 /** Wrappers whose names differ from those of their methods. */
 const WRAPPERS: Record<string, string> = {

@@ -1,5 +1,6 @@
 //! Reads the encrypted token of a one-time sign-in code. The command that follows decides who gets it.
 
+use stentor_api::Handlers;
 use stentor_engine::{rows::Row, user::sign_in_code::codes_key};
 use stentor_proto::{
     internal::SignInCode,
@@ -22,6 +23,8 @@ impl Query for RedeemSignInCodeRequest {
         let is_free = |it: &SignInCode| it.redeemer.is_empty() || to_text(&it.redeemer) == self.client_id;
         let found =
             row.codes.iter().find(|it| to_text(&it.hash) == self.code && it.expires_ms > cx.now.0 && is_free(it));
-        Ok(RedeemSignInCodeResponse { token: to_text(&found.ok_or(Reason::UnknownCode)?.sealed_token) })
+        let found = found.ok_or(Reason::UnknownCode)?;
+        let mark = if found.redeemer.is_empty() { "" } else { Handlers::REDEEMED };
+        Ok(RedeemSignInCodeResponse { token: format!("{mark}{}", to_text(&found.sealed_token)) })
     }
 }

@@ -82,6 +82,17 @@ async fn bad_requests_are_refused(cluster: &Processes, token: &str) {
     }
 }
 
+/// Signs out with the chat's and the console's link in `cluster.json`. Its tokens for programs stay valid.
+async fn programs_outlast_the_links(cluster: &Processes, file: &Value) {
+    let user = &file["users"][0];
+    for (link, of_programs) in [(&user["chat"], &user["token"]), (&file["console"], &file["admin_token"])] {
+        let token = link.as_str().unwrap().split(['=', '&']).nth(1).unwrap();
+        way(cluster, "gateway-1", token).call("Users/SignOut", &json!({ "token": token })).await.unwrap();
+        is_refused_everywhere(cluster, token).await;
+        way(cluster, "gateway-1", of_programs.as_str().unwrap()).call("Users/ListDevices", &json!({})).await.unwrap();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_code_works_once_and_a_sign_out_holds_everywhere_and_after_a_restore() {
     let cluster = Processes::up(2, 2);
@@ -103,6 +114,7 @@ async fn a_code_works_once_and_a_sign_out_holds_everywhere_and_after_a_restore()
     let file: Value = serde_json::from_slice(&std::fs::read(cluster.dir.join("cluster.json")).unwrap()).unwrap();
     let kept = file["users"][0]["chat"].as_str().unwrap().split(['=', '&']).nth(1).unwrap();
     way(&cluster, "gateway-1", kept).call("Users/SignOut", &request).await.expect("the link in cluster.json works");
+    programs_outlast_the_links(&cluster, &file).await;
 
     let backups = cluster.dir.join("backups").display().to_string();
     cluster.run(&["admin", "backup", "create", &backups], b"").well();
@@ -110,5 +122,6 @@ async fn a_code_works_once_and_a_sign_out_holds_everywhere_and_after_a_restore()
     restored.run(&["admin", "restore", &backups], b"").well();
     let state = way(&restored, "gateway-1", &restored.admin_token()).call("Admin/GetBackupState", &json!({})).await;
     let revocations = &state.unwrap()["apps"][0]["revocations"];
-    assert!(revocations[0]["user"].as_str().unwrap().starts_with("/out:") && revocations[1].is_null(), "{revocations}");
+    let is_sign_out = |at: usize| revocations[at]["user"].as_str().unwrap().starts_with("/out:");
+    assert!((0..3).all(is_sign_out) && revocations[3].is_null(), "{revocations}");
 }

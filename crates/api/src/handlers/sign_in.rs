@@ -25,6 +25,9 @@ const DEFAULT_LIFETIME_S: u32 = 600;
 static REDEMPTIONS: Semaphore = Semaphore::const_new(32);
 
 impl Handlers {
+    /// Precedes the encrypted token in a broker's response if the asking redeemer has already used the code.
+    pub const REDEEMED: &'static str = "redeemed:";
+
     /// Revokes a token of the caller.
     pub(crate) async fn sign_out(&self, claims: &Claims, request: SignOutRequest) -> Result<SignOutResponse, Refusal> {
         self.check_level(LEVEL_5)?;
@@ -54,7 +57,7 @@ impl Handlers {
         Ok(CreateSignInCodeResponse { code })
     }
 
-    /// Uses a code up, and returns its token. A guessed code costs a read, and no entry of the log.
+    /// Uses a code up, and returns its token. A guess or a repeat costs a read, and no entry of the log.
     pub(crate) async fn redeem_sign_in_code(
         &self,
         RedeemSignInCodeRequest { code, client_id }: RedeemSignInCodeRequest,
@@ -67,9 +70,12 @@ impl Handlers {
             code: sign_in_code::to_text(&used.hash),
             client_id: sign_in_code::to_text(&used.redeemer),
         };
-        let sealed = self.query::<RedeemSignInCode>(&owner, owner.user.as_str(), &asked).await?.token;
-        let token = sign_in_code::open(&code, &sealed).ok_or(Reason::Damaged)?;
-        self.propose_to_user(&owner, &codes::redeem(&owner.app, &owner.user, used)).await?.into_result()?;
+        let found = self.query::<RedeemSignInCode>(&owner, owner.user.as_str(), &asked).await?.token;
+        let repeated = found.strip_prefix(Self::REDEEMED);
+        let token = sign_in_code::open(&code, repeated.unwrap_or(found.as_str())).ok_or(Reason::Damaged)?;
+        if repeated.is_none() {
+            self.propose_to_user(&owner, &codes::redeem(&owner.app, &owner.user, used)).await?.into_result()?;
+        }
         Ok(RedeemSignInCodeResponse { token })
     }
 

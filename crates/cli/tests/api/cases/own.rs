@@ -27,6 +27,12 @@ pub(super) fn of_a_user() -> Vec<Case> {
                 { "user": "ann", "profile": { "name": "Ann by $c", "fields": { "by": "$c" } } },
             ] })),
         ),
+        ("Users/SignOut", json!({ "token": "a.b.c" }), Refused("MALFORMED")),
+        ("Users/CreateSignInCode", json!({ "token": "a.b.c" }), Refused("MALFORMED")),
+        ("Users/CreateSignInCode", json!({ "token": "a.b.c", "lifetimeS": 86_401 }), Refused("BAD_TIME")),
+        ("Gateways/RedeemSignInCode", json!({ "code": "?" }), Refused("UNKNOWN_CODE")),
+        // Well-formed, for the user `ann` of an app `nope` that does not exist.
+        ("Gateways/RedeemSignInCode", json!({ "code": "AAAAAAAAAAAAAAAAAAAAAG5vcGUvYW5u" }), Refused("UNKNOWN_CODE")),
         ("Users/UpdateProfile", json!({ "profile": {} }), Refused("BAD_PROFILE")),
         ("Users/SetView", set(json!({ "archived": true, "favourite": 3, "draft": "dear $c" })), Fields(json!({}))),
         (
