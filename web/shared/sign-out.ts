@@ -58,7 +58,8 @@ async function revoke({ token, clientId }: Debt): Promise<boolean | string> {
     return true;
   } catch (error) {
     if (error instanceof ProviderError) return error.fault !== "unreachable" && error.message;
-    if (!(error instanceof CallError) || error.retryable) return false;
+    // A token that has expired must not stay in the browser for ever.
+    if (!(error instanceof CallError) || error.retryable) return !clientId && !unexpired([token]).length;
     return HARMLESS.includes(error.reason) || error.message;
   }
 }
@@ -67,7 +68,8 @@ async function revoke({ token, clientId }: Debt): Promise<boolean | string> {
 export async function settle(): Promise<void> {
   clearTimeout(timer);
   const owed = [...debts()];
-  if (!owed.length && progress.peek()?.state !== "waiting") return;
+  // Removing the data of an ended session owes no token, and must finish too.
+  if (!owed.length && !["working", "waiting"].includes(progress.peek()?.state ?? "")) return;
   const results = await Promise.all(
     owed.map(async ([key, debt]) => {
       const result = await revoke(debt);

@@ -85,3 +85,21 @@ test("signing out without a connection says so, and is finished later", async ({
   await expect.poll(() => statusOf(cluster, token)).toBe(401);
   expect(await kept(next)).not.toMatch(/eyJ|offa/);
 });
+
+test("the data of an ended session can be removed after a reload", async ({ cluster, newBrowser }) => {
+  const [page, token] = [await (await newBrowser()).newPage(), await cluster.token("endy")];
+  await page.goto(`${cluster.url()}/chat/#token=${token}`);
+  expect(await new Tab(page).route()).toContain("gateway-1");
+  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+  await fetch(`${cluster.url()}/stentor.v1.Users/SignOut`, {
+    method: "POST",
+    headers,
+    body: JSON.stringify({ token }),
+  });
+  const remove = page.getByRole("button", { name: "Remove my data from this browser" });
+  await expect(remove).toBeVisible();
+  await page.reload();
+  await remove.click();
+  await expect(page.getByRole("status")).toHaveText("You are signed out.");
+  await expect.poll(() => kept(page)).not.toMatch(/eyJ|endy/);
+});

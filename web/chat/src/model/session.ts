@@ -6,7 +6,7 @@ import { Client, RefusalSchema, StentorError } from "@stentor/client";
 import { GATEWAY, sleep, storageKey } from "../../../shared/gateway.js";
 import { type Grant, ProviderError } from "../../../shared/oidc.js";
 import { Renewal } from "../../../shared/renewal.js";
-import { endSession, owe, progress, settle } from "../../../shared/sign-out.js";
+import { endSession, owe, settle } from "../../../shared/sign-out.js";
 import { readJson, write } from "../../../shared/storage.js";
 import { t } from "../texts/index.js";
 import * as account from "./account.js";
@@ -145,5 +145,4 @@ tabs.onmessage = async ({ data: name }) => {
   owe(current ? [current.token] : []);
   await leave(name);
   await settle();
-  if (progress.peek()?.state === "working") progress.value = { state: "done" };
 };
