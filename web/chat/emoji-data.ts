@@ -61,6 +61,6 @@ function allEmoji(): Emoji[] {
 
 export const emojiData: Plugin = {
   name: "emoji-data",
-  resolveId: (id) => (id === ID ? "\0emoji" : undefined),
-  load: (id) => (id === "\0emoji" ? `export default ${JSON.stringify(allEmoji())}` : undefined),
+  resolveId: (id) => (id === ID ? "\0virtual/emoji" : undefined),
+  load: (id) => (id === "\0virtual/emoji" ? `export default ${JSON.stringify(allEmoji())}` : undefined),
 };
