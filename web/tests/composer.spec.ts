@@ -1,8 +1,10 @@
 // The composer: marks, mentions, emoji and drafts.
 
 import { expect } from "@playwright/test";
-import { group, stored, Tab, test } from "./support/chat.js";
+import { Restriction } from "../../clients/web/src/node.js";
+import { group, stored, Tab } from "./support/chat.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
+import { test } from "./support/users.js";
 
 test("what was typed is sent unchanged, or its formatting is shown first", async ({ cluster, visit }) => {
   await group(cluster, "marks", "mia", "ned");
@@ -102,4 +104,49 @@ test("a long draft outlives its tab, and all tabs show the same one", async ({ c
   await third.box.press("Enter");
   await expect(second.box).toHaveValue("");
   await expect.poll(() => stored(cluster, "quin", "essay")).toEqual([long.trimEnd()]);
+});
+
+test("unsent text outlives its tab, the right to write and a removal", async ({ cluster, visit, connect }) => {
+  await group(cluster, "kept", "una", "val");
+  const [una, conversation, user] = [await connect("una"), "kept", "val"];
+  const val = await visit("val", { more: "open=kept" });
+  await una.setPermissions({ conversation, permissions: { slowModeS: 3_600 } });
+  await val.say("first");
+  await val.say("too soon");
+  await expect(val.message("too soon")).toContainText("Not sent.");
+  const other = new Tab(await val.page.context().newPage());
+  await other.page.goto(`${cluster.url()}/chat/#open=kept`);
+  await expect(other.message("too soon")).toContainText("Not sent.");
+  await other.button("Discard").click();
+  await expect(val.message("too soon")).toHaveCount(0);
+  await other.say("refused in both");
+  await expect(val.message("refused in both")).toContainText("Not sent.");
+  await other.page.close();
+
+  await val.box.fill("half a thought");
+  await una.restrict({ conversation, user, restriction: Restriction.MUTE });
+  const unsent = val.page.getByRole("region", { name: "Unsent text" });
+  await expect(unsent).toContainText("half a thought");
+  await screenshot(val.page, "composer-read-only");
+  await una.removeParticipant({ conversation, user });
+  await expect(unsent).toHaveCount(2);
+  await val.page.reload();
+  await expect(unsent).toHaveCount(2);
+  await screenshot(val.page, "composer-removed");
+  await unsent.filter({ hasText: "refused in both" }).getByRole("button", { name: "Discard" }).click();
+  await expect(unsent).toContainText("half a thought");
+});
+
+test("the list shows a scheduled message that failed elsewhere", async ({ cluster, visit, connect }) => {
+  for (const id of ["due", "open"]) await group(cluster, id, "wyn", "xia");
+  const [wyn, device, conversation] = [await connect("wyn"), await connect("xia"), "due"];
+  const xia = await visit("xia", { more: "open=open" });
+  await expect(xia.box).toBeVisible();
+  await device.schedule({ message: { conversation, text: "later" }, atMs: BigInt(Date.now() + 5_000) });
+  await wyn.restrict({ conversation, user: "xia", restriction: Restriction.MUTE });
+  await xia.room("due").click();
+  await expect(xia.page.getByRole("button", { name: /^1 scheduled message/ })).toBeVisible();
+  await xia.room("open").click();
+  await xia.page.reload();
+  await expect(xia.room("due")).toContainText("1 scheduled message could not be sent", { timeout: 20_000 });
 });

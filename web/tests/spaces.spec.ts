@@ -1,7 +1,7 @@
 // The controls of conversations: permissions, restrictions, clearing, spaces, and posts.
 
 import { expect } from "@playwright/test";
-import { type Client, ConversationKind, Posts, Role, text } from "../../clients/web/src/node.js";
+import { type Client, ConversationKind, isPostsChannel, Posts, Role, text } from "../../clients/web/src/node.js";
 import { group, stored } from "./support/chat.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
 import { test } from "./support/users.js";
@@ -240,4 +240,23 @@ test("the audience of posts is the contacts, under any policy", async ({ cluster
   } finally {
     await setPolicy({});
   }
+});
+
+test("posts are found without a list of all conversations", async ({ connect }) => {
+  const [yan, zoe] = [await connect("yan"), await connect("zoe")];
+  await befriend(yan, zoe);
+  await new Posts(yan).publish("hello");
+  const [list, asked] = [zoe.list.bind(zoe), new Set<boolean | undefined>()];
+  Object.assign(zoe, {
+    list: (request: { archived?: boolean }) => asked.add(request.archived) && list(request),
+  });
+  // The first store finds the channel in the inbox, and archives it for the second.
+  for (const _ of ["inbox", "archive"]) {
+    await expect.poll(async () => (await list({})).conversations.some(isPostsChannel)).toBe(true);
+    const posts = new Posts(zoe);
+    await expect.poll(() => seenBy(posts)).toEqual(["yan: hello"]);
+    await expect.poll(async () => (await list({ archived: true })).conversations.length).toBe(1);
+    posts.close();
+  }
+  expect([...asked]).toEqual([true]);
 });

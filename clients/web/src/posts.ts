@@ -15,6 +15,7 @@ import {
   Role,
 } from "./gen/stentor/v1/event_pb.js";
 import { max } from "./numbers.js";
+import { PAGE, readEntries, readPage } from "./stores/inbox-source.js";
 import { isMessage } from "./wire/record.js";
 
 const PICTURE = "stentor:posts";
@@ -24,6 +25,8 @@ const DAY_MS = 24 * 60 * 60 * 1_000;
 const MAX_POSTS = 100;
 const CREATE_PARTICIPANTS = 2_000;
 const RETRY_MS = 5_000;
+/** Conversations that may be channels of posts are collected for so long, and read together. */
+const COLLECT_MS = 500;
 
 type Fields = Exclude<Message, string>;
 
@@ -73,6 +76,9 @@ export class Posts {
   readonly #channels = new Map<string, Channel>();
   /** Conversations that are known to be no channels of posts. */
   readonly #others = new Set<string>();
+  /** Conversations that may be new channels of posts. */
+  readonly #candidates = new Set<string>();
+  #hasSearched = false;
   readonly #listeners = new Set<() => void>();
   readonly #waiting = new Set<string>();
   readonly #stops: (() => void)[];
@@ -83,17 +89,20 @@ export class Posts {
     let wasOnline = client.status.state === "online";
     this.#stops = [
       client.on("status", ({ state }) => {
-        if (state === "online" && !wasOnline) this.refresh();
+        if (state === "online" && !wasOnline) this.#background("connection", () => this.#catchUp());
         if (state === "closed") this.close();
         wasOnline = state === "online";
       }),
       client.on("event", (event, conversation) => {
         if (event.kind === EventKind.CREATED || event.details) this.#others.delete(conversation);
         const matters = isMessage(event) || event.aboutSeq > 0n || event.relation === Relation.CLEARED;
-        if (matters || !this.#channels.has(conversation)) this.#check(conversation, event.seq);
+        if (this.#channels.has(conversation) ? matters : isPost(event)) this.#check(conversation, event.seq);
+        else if (event.kind === EventKind.CREATED || event.subject === this.#user) this.#consider(conversation);
       }),
       client.on("contacts", () => this.#background("contacts", () => this.#followContacts())),
-      client.on("skipped", (conversation, head) => this.#check(conversation, head)),
+      client.on("skipped", (conversation, head) =>
+        this.#channels.has(conversation) ? this.#check(conversation, head) : this.#consider(conversation),
+      ),
       client.on("ended", (conversation) => this.#channels.delete(conversation) && this.#changed()),
       client.on("read", (conversation, seq) => this.#readUpto(conversation, seq)),
       client.on("receipts", ({ conversation, positions }) => {
@@ -112,9 +121,9 @@ export class Posts {
     return () => void this.#listeners.delete(listener);
   };
 
-  /** Reads all posts again. The store does so with each connection. */
+  /** Searches for channels of posts, and reads all posts again. The store does so at its first connection. */
   refresh(): void {
-    this.#background("all", () => this.#loadAll());
+    this.#background("all", () => this.#search());
   }
 
   /**
@@ -208,14 +217,59 @@ export class Posts {
     });
   }
 
-  async #loadAll(): Promise<void> {
+  #consider(conversation: string): void {
+    if (this.#others.has(conversation) || this.#channels.has(conversation) || conversation.startsWith("direct/"))
+      return;
+    if (!this.#candidates.size)
+      setTimeout(() => this.#background("candidates", () => this.#readCandidates()), COLLECT_MS);
+    this.#candidates.add(conversation);
+  }
+
+  async #readCandidates(): Promise<void> {
+    while (this.#candidates.size) {
+      const ids = [...this.#candidates].slice(0, PAGE);
+      const found = await this.#entries(ids);
+      if (found.some(isPostsChannel)) await this.#loadAmong(found);
+      else for (const { conversation } of found) this.#others.add(conversation);
+      for (const id of ids) this.#candidates.delete(id);
+    }
+  }
+
+  /** After the first connection, the stream reports new channels. */
+  async #catchUp(): Promise<void> {
+    if (this.#hasSearched) await this.#loadAmong(await this.#entries([...this.#channels.keys()]));
+    else await this.#search();
+    await this.#readCandidates();
+  }
+
+  /** A channel is archived once a client of the user has seen it. Until then it is in the inbox, at the time of joining. */
+  async #search(): Promise<void> {
+    // In this order, one that another device archives meanwhile is not missed.
+    const { entries } = await readPage(this.client, { limit: PAGE });
+    await this.#loadAmong([...entries.flatMap(({ conversation }) => conversation ?? []), ...(await this.#list(true))]);
+    this.#hasSearched = true;
+  }
+
+  async #entries(ids: string[]): Promise<Conversation[]> {
+    const found: Conversation[] = [];
+    for (let at = 0; at < ids.length; at += PAGE)
+      for (const { conversation } of await readEntries(this.client, ids.slice(at, at + PAGE)))
+        if (conversation) found.push(conversation);
+    return found;
+  }
+
+  async #list(archived?: boolean): Promise<Conversation[]> {
     const listed: Conversation[] = [];
     let after = "";
     do {
-      const page = await this.client.list({ after });
+      const page = await this.client.list({ after, archived });
       listed.push(...page.conversations);
       after = page.next;
     } while (after);
+    return listed;
+  }
+
+  async #loadAmong(listed: Conversation[]): Promise<void> {
     for (const conversation of listed) await this.#adopt(conversation);
     await this.#followContacts();
     for (const { conversation, newestMs, head } of listed)
@@ -299,7 +353,7 @@ export class Posts {
   async #ownChannel(): Promise<string> {
     const own = (): string | undefined =>
       [...this.#channels.keys()].sort().find((conversation) => this.#channels.get(conversation)?.isOwn);
-    if (!own()) await this.#loadAll();
+    if (!own()) await this.#loadAmong(await this.#list());
     const known = own();
     if (known) return known;
     await this.#loadContacts();

@@ -14,9 +14,12 @@ import {
 } from "@stentor/client";
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { watchNotes } from "./lasting.js";
 import { mirror } from "./mirror.js";
+import { REFUSED } from "./outcomes.js";
 import { People } from "./people.js";
 import { Room } from "./room.js";
+import { SCHEDULED } from "./scheduled.js";
 import { Social } from "./social.js";
 import { isStickerShelf } from "./stickers.js";
 
@@ -24,6 +27,7 @@ import { isStickerShelf } from "./stickers.js";
 const KEPT_OPEN = 12;
 /** Of partners in direct conversations, and of participants of the open one: all tabs together may watch 500. */
 const WATCHED = 100;
+const GONE = ["NOT_A_PARTICIPANT", "UNKNOWN_CONVERSATION"];
 
 export class Chat {
   readonly stores: Stores;
@@ -37,6 +41,10 @@ export class Chat {
   readonly isSignedOut = signal(false);
   /** What has gone wrong last. */
   readonly problem = signal("");
+  /** Conversations that the user has lost while something was unsent there. */
+  readonly lost = signal<Room[]>([]);
+  /** Conversations with refused or scheduled messages. They stay loaded, so that the list shows a failure. */
+  readonly #unfinished = new Set<Room>();
   readonly #rooms = new Map<string, Room>();
   readonly #list: ReadonlySignal<InboxSnapshot>;
   /** Those that the inbox has loaded. */
@@ -71,6 +79,7 @@ export class Chat {
     // The list's filter offers all spaces, however old their last message is.
     this.stores.inbox.list("spaces").subscribe(() => {});
     this.#listen();
+    this.#followUnfinished();
     const watched = computed(() => JSON.stringify(this.#watched()));
     effect(() => client.watchPresence(JSON.parse(watched.value)));
     addEventListener("popstate", () =>
@@ -139,8 +148,9 @@ export class Chat {
     for (const old of this.#opened.splice(KEPT_OPEN)) old.release();
   }
 
-  #drop(room: Room | undefined): void {
+  #drop(room: Room | undefined, why: Pick<StentorError, "reason" | "message">): void {
     if (!room) return;
+    room.refuseDrafts(why);
     if (this.current.value === room || room.outcomes.refused.length) this.#tellRemoval(room);
     if (this.current.value === room) this.open(undefined);
     this.#opened = this.#opened.filter((other) => other !== room);
@@ -148,10 +158,41 @@ export class Chat {
     room.release();
   }
 
-  /** With what the user has written there in vain, which has no other place now. */
   #tellRemoval(room: Room): void {
-    const unsent = room.outcomes.refused.map(({ send }) => t.list.notSent(send.text));
-    this.problem.value = [t.list.removed(room.title), ...unsent].join(" ");
+    this.problem.value = t.list.removed(room.title);
+    this.#offerUnsent(room);
+  }
+
+  #offerUnsent(room: Room): void {
+    if (room.outcomes.refused.length && !this.lost.value.includes(room)) this.lost.value = [...this.lost.value, room];
+  }
+
+  /** Restores what other tabs and earlier visits have noted. */
+  #followUnfinished(): void {
+    const { client, stores } = this;
+    const hold = (room: Room): void => {
+      if (this.#unfinished.has(room)) return;
+      this.#unfinished.add(room);
+      stores.inbox.of(room.id).subscribe(() => {});
+      if (!room.outcomes.refused.length) return;
+      client.show({ conversation: room.id }).then(
+        ({ role }) => role || this.#offerUnsent(room),
+        (error) => GONE.includes(error.reason) && this.#offerUnsent(room),
+      );
+    };
+    const stops = [
+      watchNotes(REFUSED, ([conversation = "", clientId = ""]) => {
+        this.room(conversation).outcomes.restore(clientId);
+        hold(this.room(conversation));
+      }),
+      watchNotes(SCHEDULED, ([conversation = ""]) => {
+        void this.room(conversation).scheduled.load();
+        hold(this.room(conversation));
+      }),
+    ];
+    client.on("status", ({ state }) => {
+      if (state === "closed") for (const stop of stops) stop();
+    });
   }
 
   #watched(): { users: string[]; conversations: string[] } {
@@ -176,23 +217,24 @@ export class Chat {
       if (status.state === "closed" && status.refusal.reason === "SIGNED_OUT") this.isSignedOut.value = true;
       if (!isNew) return;
       void this.current.value?.refresh();
-      for (const room of this.#rooms.values()) void room.draft.reconnected();
+      for (const room of this.#rooms.values()) {
+        void room.draft.reconnected();
+        if (this.#unfinished.has(room) || room.scheduled.all.value.length) void room.scheduled.load();
+      }
     });
     client.on("event", (event, conversation) => this.#rooms.get(conversation)?.onEvent(event));
     client.on("skipped", (conversation) => this.current.value?.id === conversation && this.current.value.refresh());
     client.on("ended", (conversation, why) => {
-      if (["NOT_A_PARTICIPANT", "UNKNOWN_CONVERSATION"].includes(why.reason)) this.#drop(this.#rooms.get(conversation));
+      if (GONE.includes(why.reason)) this.#drop(this.#rooms.get(conversation), why);
     });
     client.on("view", ({ conversation, view }) => this.#rooms.get(conversation)?.draft.told(view?.draft ?? ""));
-    client.on("answered", ({ conversation }, answer) => {
-      if (answer instanceof StentorError && answer.reason === "NOT_A_PARTICIPANT")
-        this.#tellRemoval(this.room(conversation));
+    client.on("answered", (send, answer) => {
+      if (!(answer instanceof StentorError) || this.isSignedOut.value) return;
+      const room = this.room(send.conversation);
+      room.outcomes.keep(send, answer);
+      if (GONE.includes(answer.reason ?? "")) this.#tellRemoval(room);
     });
-    client.on("pending", () => {
-      this.pending.value = client.pending;
-      // Its room keeps a refusal over a reload.
-      for (const { conversation } of this.pending.value) this.room(conversation);
-    });
+    client.on("pending", () => (this.pending.value = client.pending));
     client.on("error", ({ reason }) => reason === "STORAGE" && this.report(t.list.noStorage));
   }
 }

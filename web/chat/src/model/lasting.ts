@@ -1,6 +1,6 @@
 // Texts of the user that outlive their tab, until sign-out. The page warns before it closes with one that is not stored.
 
-import { read, using } from "../../../shared/storage.js";
+import { keysFrom, read, using } from "../../../shared/storage.js";
 import { accountKey, type Note } from "./account.js";
 
 export interface LastingNote extends Note {
@@ -32,6 +32,23 @@ export function lastingNote(...names: string[]): LastingNote {
     },
     watch: (listener) => listeners.set(key, listener),
   };
+}
+
+function namesAfter(kind: string, key: string): string[] | undefined {
+  const start = `${accountKey(kind).slice(0, -1)},`;
+  return key.startsWith(start) ? JSON.parse(`[${key.slice(start.length)}`) : undefined;
+}
+
+/** Reports the further names of each note whose first name is `kind`: now, and when another tab writes or removes one. */
+export function watchNotes(kind: string, listener: (names: string[]) => void): () => void {
+  const report = (key: string): void => {
+    const names = namesAfter(kind, key);
+    if (names) listener(names);
+  };
+  const onStorage = ({ key }: StorageEvent): void => report(key ?? "");
+  for (const key of keysFrom("localStorage", "")) report(key);
+  addEventListener("storage", onStorage);
+  return () => removeEventListener("storage", onStorage);
 }
 
 addEventListener("storage", ({ key, newValue }) => listeners.get(key ?? "")?.(newValue ?? undefined));

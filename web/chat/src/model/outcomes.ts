@@ -1,48 +1,74 @@
-// A conversation's sends that are not events, from the SDK's store. Refused ones outlive a reload, until the user sends them
-// again or discards them.
+// A conversation's sends that are not events, from the SDK's store. Refused ones stay in all tabs, until the user sends them
+// again, discards them or signs out. Each has a note of its own, so that tabs never overwrite each other's.
 
-import { fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
 import type { ReadonlySignal } from "@preact/signals";
-import { type Outgoing, type OutgoingStore, type Send, SendSchema } from "@stentor/client";
-import type { Note } from "./account.js";
+import { type Message, type Outgoing, type OutgoingStore, type Send, SendSchema } from "@stentor/client";
+import { lastingNote } from "./lasting.js";
 import { mirror } from "./mirror.js";
 
 export type Outcome = Outgoing;
+type Refusal = NonNullable<Outcome["refusal"]>;
+
+/** The first name of the notes. The conversation and the client id follow. */
+export const REFUSED = "refused";
 
 export class Outcomes {
   readonly all: ReadonlySignal<readonly Outcome[]>;
 
   constructor(
     private readonly store: OutgoingStore,
-    conversation: string,
-    note: Note,
+    private readonly conversation: string,
   ) {
-    for (const kept of decode(note.read() ?? "[]")) store.add(kept);
-    const sends = store.of(conversation);
-    this.all = mirror(sends);
-    sends.subscribe(() => note.write(encode(sends.getSnapshot().filter(({ refusal }) => refusal))));
+    this.all = mirror(store.of(conversation));
   }
 
   get refused(): Outcome[] {
     return this.all.value.filter(({ refusal }) => refusal);
   }
 
+  /** Stores a refusal that the SDK's store has. Another tab's note of it may have come first. */
+  keep(send: Send, { reason, message, maybeDone }: Refusal): void {
+    for (const copy of this.#copies(send.clientId)) if (copy !== send) this.store.dismiss(copy);
+    const noted = { refusal: { reason, message, maybeDone }, send: base64Encode(toBinary(SendSchema, send)) };
+    lastingNote(REFUSED, this.conversation, send.clientId).write(JSON.stringify(noted));
+  }
+
+  /** Keeps a message that never became a pending send. */
+  add(message: Message, refusal: Refusal): void {
+    const fields = typeof message === "string" ? { text: message } : message;
+    const send = create(SendSchema, { ...fields, conversation: this.conversation });
+    send.clientId ||= crypto.randomUUID();
+    send.sentAtMs ||= BigInt(Date.now());
+    this.store.add({ send, refusal });
+    this.keep(send, refusal);
+  }
+
+  /** Follows a note that this tab has not written. */
+  restore(clientId: string): void {
+    const noted = decode(lastingNote(REFUSED, this.conversation, clientId).read());
+    const copies = this.#copies(clientId);
+    if (!noted) for (const copy of copies) this.store.dismiss(copy);
+    else if (!copies.length) this.store.add(noted);
+  }
+
   dismiss(send: Send): void {
     this.store.dismiss(send);
+    lastingNote(REFUSED, this.conversation, send.clientId).write(undefined);
+  }
+
+  #copies(clientId: string): Send[] {
+    const all = this.store.of(this.conversation).getSnapshot();
+    return all.filter(({ send, refusal }) => refusal && send.clientId === clientId).map(({ send }) => send);
   }
 }
 
-function encode(refused: Outcome[]): string | undefined {
-  const all = refused.map(({ send, refusal }) => ({ refusal, send: base64Encode(toBinary(SendSchema, send)) }));
-  return all.length ? JSON.stringify(all) : undefined;
-}
-
-function decode(noted: string): Outcome[] {
+function decode(noted: string | undefined): Outcome | undefined {
   try {
-    const all: { send: string; refusal: Outcome["refusal"] }[] = JSON.parse(noted);
-    return all.map(({ send, refusal }) => ({ refusal, send: fromBinary(SendSchema, base64Decode(send)) }));
+    const { send, refusal }: { send: string; refusal: Refusal } = JSON.parse(noted ?? "");
+    return { refusal, send: fromBinary(SendSchema, base64Decode(send)) };
   } catch {
-    return [];
+    return undefined;
   }
 }

@@ -6,6 +6,7 @@ import {
   type Conversation,
   type Event,
   type InboxItem,
+  inThread,
   isMessage,
   type Message,
   type Participant,
@@ -17,13 +18,14 @@ import {
   type StentorError,
   type Timeline,
 } from "@stentor/client";
-import { note } from "./account.js";
 import type { Chat } from "./chat.js";
 import { coalesce } from "./coalesce.js";
+import { trimmed } from "./compose.js";
 import { Draft } from "./draft.js";
 import { lastingNote } from "./lasting.js";
 import { follow, mirror } from "./mirror.js";
 import { Outcomes } from "./outcomes.js";
+import { Scheduled } from "./scheduled.js";
 import { isOutOfList } from "./threads.js";
 
 export { mentions } from "@stentor/client";
@@ -62,6 +64,7 @@ export class Room {
   readonly typing: ReadonlySignal<readonly string[]>;
   readonly outcomes: Outcomes;
   readonly draft: Draft;
+  readonly scheduled: Scheduled = new Scheduled(this);
   /** The other user of a direct conversation. */
   readonly partner: string | undefined;
   readonly #writings = new Map<bigint, Writing>();
@@ -76,7 +79,7 @@ export class Room {
     this.partner = partnerOf(id, chat.user);
     this.item = signal(undefined);
     this.typing = mirror(typing.of(id));
-    this.outcomes = new Outcomes(outgoing, id, note("refused", id));
+    this.outcomes = new Outcomes(outgoing, id);
     this.draft = new Draft((draft) => chat.client.setView({ conversation: id, draft }), lastingNote("draft", id));
     this.onItem(inbox.get(id));
   }
@@ -141,10 +144,30 @@ export class Room {
   }
 
   send(message: Message): void {
-    this.client.send(this.id, message).catch((error) => {
+    const { client, chat, outcomes } = this;
+    const before = client.pending.length;
+    const sent = client.send(this.id, message);
+    const isPending = client.pending.length > before;
+    sent.catch((error) => {
       // A refusal stands at its message.
-      if (!this.outcomes.refused.some(({ refusal }) => refusal?.message === error.message)) this.chat.report(error);
+      if (!isPending && !chat.isSignedOut.value)
+        outcomes.add(message, { reason: error.reason, message: error.message, maybeDone: false });
+      else if (!outcomes.refused.some(({ refusal }) => refusal?.message === error.message)) chat.report(error);
     });
+  }
+
+  /** Turns the drafts into refused messages, as the user is no longer in the conversation. */
+  refuseDrafts({ reason, message }: Pick<StentorError, "reason" | "message">): void {
+    this.writing();
+    for (const [replyTo, { draft }] of this.#writings) {
+      const text = trimmed(draft.text.value);
+      if (!text) continue;
+      // All tabs make the same id, and so keep one copy.
+      const clientId = `draft-${replyTo}-${text.length}`;
+      const fields = replyTo ? inThread(replyTo, { text }) : { text };
+      this.outcomes.add({ ...fields, clientId }, { reason, message, maybeDone: false });
+      draft.write("");
+    }
   }
 
   markRead(seq: bigint): void {

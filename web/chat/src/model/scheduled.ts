@@ -4,10 +4,14 @@ import { create } from "@bufbuild/protobuf";
 import { type Signal, signal } from "@preact/signals";
 import { type Event, EventSchema, inThread, isThreadOnly, type Message, type ScheduledMessage } from "@stentor/client";
 import { coalesce } from "./coalesce.js";
+import { lastingNote } from "./lasting.js";
 import type { Room } from "./room.js";
 
 /** After its time a message is sent or has failed, unless slow mode delays it. */
-const CHECK_MS = { least: 2_000, most: 60_000 };
+const CHECK_MS = { least: 2_000, most: 60_000, mostInBackground: 3_600_000 };
+
+/** The first name of the notes that mark conversations with scheduled messages. No call lists those. */
+export const SCHEDULED = "scheduled";
 
 export class Scheduled {
   /** The earliest first. */
@@ -17,7 +21,11 @@ export class Scheduled {
 
   constructor(private readonly room: Room) {}
 
-  /** Keeps the list up to date. Returns what ends it. */
+  get failed(): number {
+    return this.all.value.filter(({ refusal }) => refusal).length;
+  }
+
+  /** Keeps the list up to date. Returns what ends it. Afterwards it is still read when a message is due. */
   watch(): () => void {
     const { client, id, chat } = this.room;
     const load = (): void => void this.load();
@@ -32,7 +40,6 @@ export class Scheduled {
       for (const stop of stops) stop();
       removeEventListener("focus", load);
       this.#isWatched = false;
-      clearTimeout(this.#timer);
     };
   }
 
@@ -48,12 +55,25 @@ export class Scheduled {
       this.all.value = all.sort((a, b) => Number(a.atMs - b.atMs));
       clearTimeout(this.#timer);
       const next = all.find(({ refusal }) => !refusal);
-      if (!next || !this.#isWatched) return;
-      const waitMs = Math.max(Number(next.atMs) - Date.now(), 0) + CHECK_MS.least;
-      this.#timer = setTimeout(this.load, Math.min(waitMs, CHECK_MS.most));
+      this.#mark(all.length > 0);
+      if (!next) return;
+      const aheadMs = Number(next.atMs) - Date.now();
+      // In the background, an overdue message is checked ever more rarely.
+      const waitMs = (this.#isWatched ? Math.max(aheadMs, 0) : Math.abs(aheadMs)) + CHECK_MS.least;
+      this.#timer = setTimeout(
+        this.load,
+        Math.min(waitMs, this.#isWatched ? CHECK_MS.most : CHECK_MS.mostInBackground),
+      );
     },
-    (error) => this.room.chat.reportUnlessPassing(error),
+    (error) => {
+      if (["NOT_A_PARTICIPANT", "UNKNOWN_CONVERSATION"].includes(Object(error).reason)) this.#mark(false);
+      else this.room.chat.reportUnlessPassing(error);
+    },
   );
+
+  #mark(hasAny: boolean): void {
+    if (!this.room.chat.isSignedOut.value) lastingNote(SCHEDULED, this.room.id).write(hasAny ? "1" : undefined);
+  }
 
   async add(message: Exclude<Message, string>, atMs: number): Promise<void> {
     const { client, id: conversation } = this.room;

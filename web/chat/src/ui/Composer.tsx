@@ -9,6 +9,7 @@ import { compose, trimmed } from "../model/compose.js";
 import type { Draft } from "../model/draft.js";
 import { markUnsaved } from "../model/lasting.js";
 import { SendOptions, useWriteBar } from "./controls/Sending.js";
+import { Unsent } from "./controls/Unsent.js";
 import { AttachButton, QuickButtons } from "./media/Attach.js";
 import { Recorder } from "./media/Recorder.js";
 import { DropZone, TrayView, trayOf } from "./media/Tray.js";
@@ -31,12 +32,7 @@ export function Composer({ pane }: { pane: Pane }): VNode {
   // An edit is kept in memory only.
   useEffect(() => markUnsaved(pane.task, task?.kind === "edit"), [pane.task, task]);
   const bar = useWriteBar(room);
-  if (bar)
-    return (
-      <p class="composer note">
-        {t.composer.readOnly} <small>{bar}</small>
-      </p>
-    );
+  if (bar) return <ReadOnly pane={pane} draft={draft} why={bar} />;
   const later = (): Exclude<Message, string> => {
     const message = compose(room, draft, task);
     const files = trayOf(pane).ids();
@@ -74,6 +70,22 @@ export function Composer({ pane }: { pane: Pane }): VNode {
         </Entry>
       </div>
       {isAsking.value && <PollDialog pane={pane} onClose={() => (isAsking.value = false)} />}
+    </div>
+  );
+}
+
+/** The draft stays on the screen, and returns to the text box when the user may write again. */
+function ReadOnly({ pane: { task }, draft, why }: { pane: Pane; draft: Draft; why: string }): VNode {
+  const discard = (): void => {
+    draft.write("");
+    task.value = undefined;
+  };
+  return (
+    <div class="composer note">
+      {draft.text.value && <Unsent text={draft.text.value} onDiscard={discard} />}
+      <p>
+        {t.composer.readOnly} <small>{why}</small>
+      </p>
     </div>
   );
 }

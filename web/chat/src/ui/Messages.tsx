@@ -126,6 +126,9 @@ function outgoing({ room, timeline, thread }: Pane): VNode[] {
   return notAmong(room.outcomes.all.value, timeline.events, room.chat.user)
     .filter(({ send }) => !thread || send.replyTo === thread)
     .filter(({ send, refusal }) => thread || refusal || !isThreadOnly(send))
+    .sort((a, b) =>
+      a.refusal && b.refusal ? Number(a.send.sentAtMs - b.send.sentAtMs) : Number(!a.refusal) - Number(!b.refusal),
+    )
     .map(({ send, refusal }) => <Outgoing key={send.clientId} room={room} send={send} refusal={refusal} />);
 }
 

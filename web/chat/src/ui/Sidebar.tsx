@@ -191,6 +191,7 @@ function Preview({ room, isOpen }: { room: Room; isOpen: boolean }): VNode {
   const { user, people } = room.chat;
   const [typing, last] = [typingLine(room.typing.value, people.name), room.last.value];
   if (room.outcomes.refused.length) return <span class="problem">{t.list.unsent}</span>;
+  if (room.scheduled.failed) return <span class="problem">{t.controls.scheduledFailed(room.scheduled.failed)}</span>;
   if (typing) return <span class="accent">{typing}</span>;
   const draft = !isOpen && room.draft.text.value;
   const who = last?.sender === user ? t.core.you : last && !room.partner && people.label(last.sender);

@@ -6,7 +6,7 @@ import { useLayoutEffect, useReducer } from "preact/hooks";
 import { editDraft } from "../model/compose.js";
 import type { Target } from "../model/links.js";
 import type { Room, Writing } from "../model/room.js";
-import { Scheduled } from "../model/scheduled.js";
+import type { Scheduled } from "../model/scheduled.js";
 import type { Arrival } from "../model/threads.js";
 import { Scroller } from "./scroller.js";
 
@@ -56,7 +56,7 @@ export class Pane {
     this.task = writing.task;
     this.vanishing = timers.get(writing) ?? signal(undefined);
     timers.set(writing, this.vanishing);
-    this.scheduled = main?.scheduled ?? new Scheduled(room);
+    this.scheduled = room.scheduled;
     this.arrival = main?.arrival ?? signal({ read: room.unread.read.peek(), mentions: [], threads: new Map() });
   }
 

@@ -6,6 +6,8 @@ export const composer = {
   send: "Send",
   newPoll: "New poll",
   readOnly: "You can read here, but not write.",
+  unsent: "Unsent text",
+  unsentIn: (title: string): string => `This was not sent to ${title}. It stays in this browser until you discard it.`,
   replyingTo: "Replying to",
   editing: "Editing",
   saving: "Saving…",

@@ -19,7 +19,6 @@ export const list = {
   draft: "Draft: ",
   dismiss: "Dismiss",
   removed: (title: string): string => `You are no longer in ${title}.`,
-  notSent: (text: string): string => `Not sent: “${text}”`,
   noStorage: "This browser stores nothing: messages that are not sent yet end with the tab.",
   messages: "Messages",
   replies: "Replies",

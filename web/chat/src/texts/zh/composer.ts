@@ -8,6 +8,8 @@ export const composer: Catalogue["composer"] = {
   send: "发送",
   newPoll: "发起投票",
   readOnly: "你可以在这里阅读，但不能发言。",
+  unsent: "未发送的内容",
+  unsentIn: (title) => `以下内容未能发送到“${title}”。在你丢弃之前，它会保留在此浏览器中。`,
   replyingTo: "回复",
   editing: "正在编辑",
   saving: "正在保存…",

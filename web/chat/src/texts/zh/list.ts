@@ -21,7 +21,6 @@ export const list: Catalogue["list"] = {
   draft: "草稿：",
   dismiss: "关闭提示",
   removed: (title) => `你已不在“${title}”中。`,
-  notSent: (text) => `未发送：“${text}”`,
   noStorage: "此浏览器无法保存数据：关闭标签页后，尚未发送的消息将丢失。",
   messages: "消息",
   replies: "回复",

@@ -8,6 +8,7 @@ import { t } from "../../texts/index.js";
 import { Dialog, Form } from "../parts.js";
 import { chosenSpace } from "../spaces/Spaces.js";
 import { notice } from "./common.js";
+import { LostMessages } from "./Unsent.js";
 
 export function Overlays({ chat }: { chat: Chat }): VNode {
   useLayoutEffect(() => {
@@ -33,6 +34,7 @@ export function Overlays({ chat }: { chat: Chat }): VNode {
       <div class="notice" aria-live="polite">
         {notice.value && <p>{notice}</p>}
       </div>
+      <LostMessages chat={chat} />
       {wanted && (
         <Dialog title={t.controls.link.publicTitle} onClose={close}>
           <Form action={t.spaces.join} onSubmit={join}>
