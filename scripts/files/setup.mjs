@@ -65,6 +65,8 @@ export class Setup {
     await this.stentor("conversation", "create", "--kind", "group", "--id", "tea", ...participants);
     for (const user of ["ann", ...users]) this.#tokens.set(user, await this.stentor("token", "--user", user, "--device", "check"));
     await this.#startNginx();
+    // SeaweedFS creates its volumes at the first write.
+    await until("the store takes uploads", async () => (await this.create(0)).status === 201);
   }
 
   async stop() {
@@ -168,9 +170,8 @@ export class Setup {
     );
     const endpoint = `http://127.0.0.1:${ports[0]}`;
     const signed = ["-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", Object.values(KEYS).join(":")];
-    const put = (path, ...body) => run("curl", [...signed, ...body, "-X", "PUT", `${endpoint}/${path}`]).then(() => true, () => false);
+    const put = (path) => run("curl", [...signed, "-X", "PUT", `${endpoint}/${path}`]).then(() => true, () => false);
     await until("SeaweedFS has a bucket", () => put("files"));
-    await until("SeaweedFS has a volume", () => put("files/first", "--data-binary", "x".repeat(10_000)));
     Object.assign(this.#env, {
       AWS_ENDPOINT_URL: endpoint,
       AWS_REGION: "us-east-1",
