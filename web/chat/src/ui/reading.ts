@@ -79,7 +79,9 @@ export class Reading {
       room.unread.count.peek() > 0 && this.#read < (room.listed.peek()?.lastMessageSeq || timeline.upto);
     // A message that arrives in sight is drawn and read a moment after it was counted.
     const isMissed = hasUnread && (!seen || this.hasGap.peek() || !scroller.atEnd.peek());
-    if (isMissed && !this.#hadUnread) this.newAfter.value = this.#read;
+    // Taking the divider away could shift what a reader further up is looking at.
+    const mayMove = this.newAfter.peek() === undefined || scroller.atEnd.peek();
+    if (isMissed && !this.#hadUnread && mayMove) this.newAfter.value = this.#read;
     this.#hadUnread = isMissed;
   }
 
