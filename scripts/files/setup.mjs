@@ -71,7 +71,7 @@ export class Setup {
 
   async stop() {
     await this.stentor("cluster", "down").catch(() => {});
-    for (const child of this.#children.filter((it) => it.exitCode === null && it.kill("SIGKILL"))) await once(child, "exit");
+    await Promise.all(this.#children.filter((child) => child.kill("SIGKILL")).map((child) => once(child, "exit")));
     rmSync(this.folder, { recursive: true, force: true });
   }
 
