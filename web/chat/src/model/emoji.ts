@@ -1,8 +1,9 @@
 // The emoji that the picker offers: their search, skin tones and the user's recent ones.
 
+import { read, write } from "../../../shared/storage.js";
 import type { Emoji } from "../../emoji-data.js";
 import { fold } from "../text/mentions.js";
-import { lastingNote } from "./lasting.js";
+import { accountKey } from "./account.js";
 
 const MAX_RECENT = 16;
 
@@ -27,18 +28,18 @@ export function searchEmoji(all: Emoji[], query: string): Emoji[] {
 
 /** The user's skin tone from 1 to 5; 0: none. */
 export function skinTone(): number {
-  return Number(lastingNote("skin tone").read()) || 0;
+  return Number(read("localStorage", accountKey("skin tone"))) || 0;
 }
 
 export function setSkinTone(tone: number): void {
-  lastingNote("skin tone").write(tone ? String(tone) : undefined);
+  write("localStorage", accountKey("skin tone"), tone ? String(tone) : undefined);
 }
 
 export function recentEmoji(): string[] {
-  return lastingNote("recent emoji").read()?.split(" ") ?? [];
+  return read("localStorage", accountKey("recent emoji"))?.split(" ") ?? [];
 }
 
 export function noteEmoji(emoji: string): void {
   const recent = [emoji, ...recentEmoji().filter((other) => other !== emoji)];
-  lastingNote("recent emoji").write(recent.slice(0, MAX_RECENT).join(" "));
+  write("localStorage", accountKey("recent emoji"), recent.slice(0, MAX_RECENT).join(" "));
 }

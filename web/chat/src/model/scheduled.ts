@@ -3,8 +3,9 @@
 import { create } from "@bufbuild/protobuf";
 import { type Signal, signal } from "@preact/signals";
 import { type Event, EventSchema, inThread, isThreadOnly, type Message, type ScheduledMessage } from "@stentor/client";
+import { write } from "../../../shared/storage.js";
+import { accountKey } from "./account.js";
 import { coalesce } from "./coalesce.js";
-import { lastingNote } from "./lasting.js";
 import type { Room } from "./room.js";
 
 /** After its time a message is sent or has failed, unless slow mode delays it. */
@@ -72,7 +73,8 @@ export class Scheduled {
   );
 
   #mark(hasAny: boolean): void {
-    if (!this.room.chat.isSignedOut.value) lastingNote(SCHEDULED, this.room.id).write(hasAny ? "1" : undefined);
+    if (!this.room.chat.isSignedOut.value)
+      write("localStorage", accountKey(SCHEDULED, this.room.id), hasAny ? "1" : undefined);
   }
 
   async add(message: Exclude<Message, string>, atMs: number): Promise<void> {
