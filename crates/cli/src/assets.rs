@@ -12,9 +12,12 @@ macro_rules! built {
 /// Every file of `web/dist`.
 pub(crate) static ASSETS: &[File] = &[
     File { is_for_anybody: true, ..built!("/stentor.js") },
+    File { is_for_anybody: true, ..built!("/stentor-files.js") },
+    File { is_for_anybody: true, ..built!("/stentor-stores.js") },
     built!("/chat/index.html"),
     built!("/chat/chat.js"),
     built!("/chat/chat.css"),
+    built!("/chat/emoji.js"),
     built!("/chat/icon.svg"),
     built!("/chat/worker.js"),
     built!("/console/index.html"),
@@ -39,6 +42,6 @@ mod tests {
         }
         assert_eq!(built, ASSETS.iter().map(|file| file.path.to_owned()).collect());
         let shared: Vec<_> = ASSETS.iter().filter(|file| file.is_for_anybody).map(|file| file.path).collect();
-        assert_eq!(shared, ["/stentor.js"]);
+        assert_eq!(shared, ["/stentor.js", "/stentor-files.js", "/stentor-stores.js"]);
     }
 }

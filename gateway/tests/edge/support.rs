@@ -198,7 +198,7 @@ pub(crate) fn assets() -> Vec<File> {
         let built = std::fs::read_dir(format!("{}/../web/dist{folder}", env!("CARGO_MANIFEST_DIR"))).unwrap();
         for file in built.map(Result::unwrap).filter(|file| file.path().is_file()) {
             let path: &str = format!("{folder}{}", file.file_name().display()).leak();
-            assets.push(File { path, bytes: b"", is_for_anybody: path == "/stentor.js" });
+            assets.push(File { path, bytes: b"", is_for_anybody: path.starts_with("/stentor") });
         }
     }
     assets
