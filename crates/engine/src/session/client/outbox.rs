@@ -452,7 +452,7 @@ impl<S> Outbox<S> {
 /// What has more than a `SendItem` can say goes alone.
 fn goes_in_runs(send: &v1::Send) -> bool {
     let plain = send.client_id.is_empty() && send.first_try_ms == 0;
-    let bare = send.entities.is_empty() && !send.vanish_from_read;
+    let bare = send.entities.is_empty() && !send.vanish_from_read && send.files.is_empty();
     let bare = bare && send.fields.is_empty() && !send.silent && !send.system;
     plain && bare && send.expect_version.is_none() && send.expect_epoch.is_none()
 }
@@ -476,7 +476,20 @@ fn tells_the_outcome(reason: Option<Reason>) -> bool {
                 | FirstTryInFuture
                 | WrongVersion
                 | UnknownEvent
+                | UnknownFile
+                | FileIncomplete
                 | WrongEpoch
         )
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_send_with_files_goes_alone() {
+        assert!(goes_in_runs(&v1::Send::default()));
+        assert!(!goes_in_runs(&v1::Send { files: vec!["1".into()], ..v1::Send::default() }));
+    }
 }
