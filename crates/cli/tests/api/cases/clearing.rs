@@ -9,7 +9,7 @@ use super::{
 };
 
 pub(super) fn groups() -> Vec<Vec<Case>> {
-    vec![deleting(), clearing(), filtering(), refused_filters(), inbox()]
+    vec![deleting(), clearing(), filtering(), refused_filters()]
 }
 
 fn send(topic: &str, call: &'static str, number: u64) -> Case {
@@ -120,9 +120,14 @@ fn refused_filters() -> Vec<Case> {
     requests.map(|request| within("filtered", "Messages/History", request, Refused("MALFORMED"))).into()
 }
 
-/// All ways share one user, so `api/inbox.rs` checks the order and the counts.
-fn inbox() -> Vec<Case> {
+/// It runs alone, after the cases of cursors and presence. All ways share one user, and a page is shorter if another way
+/// deletes one of its conversations meanwhile, or has just sent a message that fills a frame. `api/inbox.rs` checks the
+/// order and the counts.
+pub(super) fn inbox() -> Vec<Case> {
+    let short = |topic| within(topic, "bob:Messages/Send", json!({ "text": "short" }), Fields(json!({})));
     vec![
+        short("cursors"),
+        short("presence"),
         (
             "Conversations/Inbox",
             json!({ "limit": 2 }),

@@ -115,7 +115,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
 /// What concerns ann herself, and not only her conversations: one way after the other.
 fn of_ann() -> Vec<Vec<Case>> {
     let own = vec![own::of_a_user(), contacts::of_a_user(), people::of_a_user(), basics::of_presence()];
-    [own, cursors::groups(), presence::groups()].concat()
+    [own, cursors::groups(), presence::groups(), vec![clearing::inbox()]].concat()
 }
 
 /// Puts the way's own conversation in.
