@@ -610,6 +610,17 @@ fn a_send_with_a_key_or_a_condition_goes_alone() {
     assert_eq!(sent, [5, 5, 5]);
 }
 
+/// A `SendItem` has no field for them.
+#[test]
+fn a_send_with_files_goes_alone() {
+    let (mut device, _) = sending(0, &["probe"]);
+    give(&mut device, 0, sent(1, 1)).unwrap();
+    device.send(0, &id("c"), text("a"), "a").unwrap();
+    device.send(0, &id("c"), v1::Send { files: vec!["0".repeat(32)], ..text("b") }, "b").unwrap();
+    let sent: Vec<_> = frames(&mut device, 0).iter().map(ClientFrame::kind).collect();
+    assert_eq!(sent, [5, 5]);
+}
+
 /// The numbers of what was answered are behind the gap: no run may reach across it.
 #[test]
 fn a_run_stops_at_a_gap_in_the_numbers() {
