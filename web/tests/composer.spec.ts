@@ -14,6 +14,9 @@ test("what was typed is sent unchanged, or its formatting is shown first", async
   await mia.act("literal", "Edit");
   await mia.box.press("End");
   await mia.page.keyboard.type("!");
+  const asked = mia.page.waitForEvent("dialog").then((question) => question.dismiss());
+  await mia.act("literal", "Reply");
+  await asked;
   await mia.box.press("Enter");
   await expect(mia.message("**literal** text!")).toContainText("edited");
 

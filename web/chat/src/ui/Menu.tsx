@@ -52,7 +52,7 @@ export function Menu({ pane }: { pane: Pane }): VNode | null {
 }
 
 function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }): VNode {
-  const { room, task, side, thread } = pane;
+  const { room, side, thread } = pane;
   const [{ seq }, words, canWrite] = [event, t.controls, !useWriteBar(room)];
   const [conversation, isSaved] = [room.id, !!room.view.value?.saved.includes(seq)];
   const canEdit = event.sender === room.chat.user && canWrite && forwardedFrom(event) === undefined;
@@ -81,7 +81,7 @@ function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }):
   return (
     <Dialog title={words.actions} anchor={anchor} onClose={onClose}>
       <div role="toolbar" aria-orientation="vertical" onKeyDown={(key) => moveFocus(key, "button")}>
-        {canWrite && !thread && item(words.reply, () => (task.value = { kind: "reply", event }))}
+        {canWrite && !thread && item(words.reply, () => pane.reply(event))}
         {!thread && item(words.openThread, () => (side.value = event.replies ? seq : event.aboutSeq || seq))}
         {canForward(event) && next(words.forward, "forward")}
         {text(event) && item(words.copyText, () => copy(text(event)))}

@@ -8,6 +8,7 @@ import type { Target } from "../model/links.js";
 import type { Room, Writing } from "../model/room.js";
 import type { Scheduled } from "../model/scheduled.js";
 import type { Arrival } from "../model/threads.js";
+import { t } from "../texts/index.js";
 import { Scroller } from "./scroller.js";
 
 /** What is open beside the conversation: one of its lists, or the thread of this event. */
@@ -62,8 +63,19 @@ export class Pane {
 
   edit(event: Event): void {
     // The changed text would stand under its author's name.
-    if (forwardedFrom(event) !== undefined) return;
+    if (forwardedFrom(event) !== undefined || !this.#mayDropEdit()) return;
     this.task.value = { kind: "edit", event, draft: editDraft(this.room, event) };
+  }
+
+  reply(event: Event): void {
+    if (this.#mayDropEdit()) this.task.value = { kind: "reply", event };
+  }
+
+  /** Asks before changes that are not saved give way to another task. */
+  #mayDropEdit(): boolean {
+    const task = this.task.value;
+    const isChanged = task?.kind === "edit" && task.draft.text.value !== editDraft(this.room, task.event).text.value;
+    return !isChanged || confirm(t.composer.discardEdit);
   }
 
   /** A message with what the user has chosen for it here: its thread and its timer. */

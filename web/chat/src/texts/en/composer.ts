@@ -11,6 +11,7 @@ export const composer = {
   replyingTo: "Replying to",
   editing: "Editing",
   saving: "Saving…",
+  discardEdit: "Discard your changes to the message that you are editing?",
   preview: "Preview",
   asTyped: "Keep as typed",
   tooLong: (bytes: number, most: number): string =>

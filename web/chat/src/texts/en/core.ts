@@ -66,6 +66,9 @@ export const core = {
     muted: (who: string, whom: string): string => `${who} muted ${whom}`,
     unmuted: (who: string, whom: string): string => `${who} unmuted ${whom}`,
   },
-  /** By reason. The server's own messages are English and more exact. */
-  refusals: {} as Record<string, string>,
+  /** By reason. For all others, the server's own message is shown. */
+  refusals: {
+    SLOW_MODE: "Slow mode is on. Wait before you send again",
+    MUTED: "You are muted in this conversation",
+  } as Record<string, string>,
 };

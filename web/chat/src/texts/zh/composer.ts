@@ -13,6 +13,7 @@ export const composer: Catalogue["composer"] = {
   replyingTo: "回复",
   editing: "正在编辑",
   saving: "正在保存…",
+  discardEdit: "要放弃对正在编辑的消息所做的修改吗？",
   preview: "预览",
   asTyped: "保留原文",
   tooLong: (bytes, most) => `这条消息有 ${bytes.toLocaleString()} 字节，上限为 ${most.toLocaleString()} 字节。`,
