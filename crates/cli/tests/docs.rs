@@ -240,9 +240,16 @@ fn events(text: &str) -> Vec<Result<String, String>> {
 #[test]
 fn the_table_of_events_is_that_of_the_code() {
     let mut sources = Vec::new();
-    for folder in
-        ["broker", "gateway", "raft-store", "crates/api", "crates/gossip", "crates/telemetry", "crates/transport"]
-    {
+    for folder in [
+        "broker",
+        "gateway",
+        "raft-store",
+        "crates/api",
+        "crates/gossip",
+        "crates/telemetry",
+        "crates/transport",
+        "crates/worker",
+    ] {
         files(&root().join(folder).join("src"), "rs", &mut sources);
     }
     sources.extend(

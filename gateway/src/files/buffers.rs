@@ -19,7 +19,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
+    sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     time::timeout,
 };
 
@@ -67,7 +67,22 @@ pub(super) struct Pool {
 /// Memory that returns to its pool when this is dropped.
 #[derive(Debug)]
 pub(super) struct Lease {
-    _permits: [OwnedSemaphorePermit; 2],
+    /// Of the user's share and of the pool.
+    permits: [OwnedSemaphorePermit; 2],
+}
+
+impl Lease {
+    /// A guard that counts against the pool for at most `time`, and against the user's share until it is dropped. Bytes
+    /// cannot be taken back from a connection, and an HTTP/2 client can pause a response for good, as video players do.
+    pub(super) fn pooled_for(self, time: Duration) -> impl Send + 'static {
+        let [own, pooled] = self.permits;
+        let (held, dropped) = oneshot::channel::<()>();
+        tokio::spawn(async move {
+            let _ = timeout(time, dropped).await;
+            drop(pooled);
+        });
+        (own, held)
+    }
 }
 
 impl Pool {
@@ -87,13 +102,13 @@ impl Pool {
         let own = own.ok_or_else(|| Reason::Overloaded.with("the user has too many transfers at this gateway"))?;
         let pooled = timeout(patience, self.free.clone().acquire_many_owned(units)).await.ok().and_then(Result::ok);
         let pooled = pooled.ok_or_else(|| Reason::Overloaded.with("this gateway has too many transfers"))?;
-        Ok(Lease { _permits: [own, pooled] })
+        Ok(Lease { permits: [own, pooled] })
     }
 
     /// Takes memory if it is free now.
     pub(super) fn try_lease(&self, user: &User, bytes: usize) -> Option<Lease> {
         let own = self.share(user).try_acquire_many_owned(units(bytes)).ok()?;
-        Some(Lease { _permits: [own, self.free.clone().try_acquire_many_owned(units(bytes)).ok()?] })
+        Some(Lease { permits: [own, self.free.clone().try_acquire_many_owned(units(bytes)).ok()?] })
     }
 
     fn share(&self, user: &User) -> Arc<Semaphore> {
@@ -149,6 +164,17 @@ mod tests {
         assert_eq!(pool.usage(), (4 * UNIT, 4 * UNIT));
         drop(part);
         assert!(pool.try_lease(&user(1), 2 * UNIT).is_some());
+    }
+
+    #[tokio::test]
+    async fn a_paused_download_leaves_the_pool_but_not_its_share() {
+        let (pool, long) = (Pool::new(UNIT, UNIT), Duration::from_secs(60));
+        let paused = pool.try_lease(&user(1), UNIT).unwrap().pooled_for(Duration::from_millis(1));
+        drop(pool.lease(&user(2), UNIT, long).await.unwrap().pooled_for(10 * long));
+        drop(pool.lease(&user(3), UNIT, long).await.unwrap());
+        assert!(pool.try_lease(&user(1), UNIT).is_none());
+        drop(paused);
+        assert!(pool.try_lease(&user(1), UNIT).is_some());
     }
 
     #[test]

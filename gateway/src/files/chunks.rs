@@ -23,8 +23,15 @@ use super::{
 
 /// How long a download waits for a buffer.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+/// How long unsent bytes count against the pool `downloads`. It is below [`PATIENCE`], so paused downloads stop no others.
+pub(super) const POOLED: Duration = Duration::from_secs(10);
 const MAX_CHUNK_BYTES: usize = 512 * 1024;
 const READ_AHEAD: usize = 4;
+/// Each read from a bucket is a request, so a long and fast download makes larger ones while memory is plentiful.
+const LARGE_READ_BYTES: usize = 2 * 1024 * 1024;
+const LARGE_READ_AHEAD: usize = 3;
+/// What a download has sent before its reads become large.
+const LARGE_AFTER_BYTES: u64 = 4 * 1024 * 1024;
 /// Frames that one download holds at most when no spare memory is free.
 const BASE_FRAMES: usize = 2;
 /// A reader that asks for the next chunk within this time is fast.
@@ -40,7 +47,10 @@ type Demand = oneshot::Sender<Chunk>;
 pub(super) fn read(files: Arc<Files>, user: User, reader: Reader, range: Range<u64>) -> BoxStream<'static, Chunk> {
     let (demands, demanded) = mpsc::channel(1);
     let (base, remaining) = (Arc::new(Semaphore::new(BASE_FRAMES)), range.end - range.start);
-    let producer = Producer { files, user, reader, range, ahead: VecDeque::new(), chunk_bytes: MAX_CHUNK_BYTES, base };
+    let large_from = if files.store.local_folder().is_some() { u64::MAX } else { range.start + LARGE_AFTER_BYTES };
+    let (ahead, large) = (VecDeque::new(), Bytes::new());
+    let producer =
+        Producer { files, user, reader, range, large, ahead, chunk_bytes: MAX_CHUNK_BYTES, large_from, base };
     tokio::spawn(producer.run(demanded));
     let chunks = stream::try_unfold((demands, remaining), |(demands, remaining)| async move {
         if remaining == 0 {
@@ -63,9 +73,13 @@ struct Producer {
     reader: Reader,
     /// What has not been handed out.
     range: Range<u64>,
-    /// The reads that follow `range.start`, each with its end.
+    /// The rest of a large read, from `range.start`.
+    large: Bytes,
+    /// The reads that follow it, each with its end.
     ahead: VecDeque<(u64, JoinHandle<Chunk>)>,
     chunk_bytes: usize,
+    /// The offset from which reads can be large.
+    large_from: u64,
     base: Arc<Semaphore>,
 }
 
@@ -76,6 +90,7 @@ impl Producer {
             let demand = match timeout(PAUSE, demands.recv()).await {
                 Ok(demand) => demand,
                 Err(_) => {
+                    self.large = Bytes::new();
                     self.ahead.clear();
                     self.chunk_bytes = FRAME_BYTES;
                     demands.recv().await
@@ -86,28 +101,50 @@ impl Producer {
                 chunk = self.next(began.elapsed() < FAST) => chunk,
                 () = demand.closed() => return,
             };
+            self.range.start += chunk.as_ref().map_or(0, |bytes| bytes.len() as u64);
             let _ = demand.send(chunk);
         }
     }
 
     async fn next(&mut self, is_fast: bool) -> Chunk {
-        self.read_ahead(if is_fast { READ_AHEAD } else { 1 });
+        if self.large.is_empty() {
+            let bytes = self.next_read(is_fast).await?;
+            if bytes.len() <= MAX_CHUNK_BYTES {
+                return Ok(bytes);
+            }
+            self.large = bytes;
+        }
+        // The connection gets a copy, because a slice would keep the whole read in memory during a pause.
+        let length = self.large.len().min(MAX_CHUNK_BYTES);
+        Ok(match self.files.buffers.spare.try_lease(&self.user, length) {
+            Some(lease) => guarded(Bytes::copy_from_slice(&self.large.split_to(length)), lease),
+            None => self.large.split_to(length),
+        })
+    }
+
+    async fn next_read(&mut self, is_fast: bool) -> Chunk {
+        let (used, limit) = self.files.buffers.spare.usage();
+        if is_fast && self.range.start >= self.large_from && used <= limit / 2 {
+            self.read_ahead(LARGE_READ_AHEAD, LARGE_READ_BYTES);
+            self.read_ahead(1, self.chunk_bytes);
+        } else {
+            self.read_ahead(if is_fast { READ_AHEAD } else { 1 }, self.chunk_bytes);
+        }
         if is_fast {
             self.chunk_bytes = (2 * self.chunk_bytes).min(MAX_CHUNK_BYTES);
         }
-        let (end, read) = match self.ahead.pop_front() {
+        let (_, read) = match self.ahead.pop_front() {
             Some(read) => read,
             None => self.read_frame().await?,
         };
-        self.range.start = end;
         read.await.map_err(|_| Reason::Internal.refusal())?
     }
 
     /// Starts reads with spare memory until `count` are under way.
-    fn read_ahead(&mut self, count: usize) {
+    fn read_ahead(&mut self, count: usize, max_bytes: usize) {
         while self.ahead.len() < count {
             let start = self.ahead.back().map_or(self.range.start, |(end, _)| *end);
-            let Some(span) = self.reader.span(start..self.range.end, self.chunk_bytes) else { return };
+            let Some(span) = self.reader.span(start..self.range.end, max_bytes) else { return };
             let Some(lease) = self.files.buffers.spare.try_lease(&self.user, span.buffer_bytes()) else { return };
             let read = self.start(span, lease);
             self.ahead.push_back(read);
@@ -119,7 +156,7 @@ impl Producer {
         let span = self.reader.span(self.range.clone(), FRAME_BYTES).ok_or(Reason::Internal)?;
         let turn = self.base.clone().acquire_owned().await.map_err(|_| Reason::Internal.refusal())?;
         let lease = self.files.buffers.downloads.lease(&self.user, span.buffer_bytes(), PATIENCE).await?;
-        Ok(self.start(span, (turn, lease)))
+        Ok(self.start(span, (turn, lease.pooled_for(POOLED))))
     }
 
     fn start(&self, span: Span, guard: impl Send + 'static) -> (u64, JoinHandle<Chunk>) {

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use super::{
     Record,
     buffers::{User, guarded},
-    chunks::{self, PATIENCE},
+    chunks::{self, PATIENCE, POOLED},
     headers::{self, Headers},
     route::{self, Context, Response, Target, empty, refused_as},
 };
@@ -129,7 +129,7 @@ async fn thumbnail(context: &Context, user: &User, record: &Record, is_inline: b
     let mut response = empty(StatusCode::OK);
     if context.head.method == Method::GET {
         files.metrics.downloaded_bytes.inc_by(length as u64);
-        *response.body_mut() = guarded(bytes, lease).into();
+        *response.body_mut() = guarded(bytes, lease.pooled_for(POOLED)).into();
     }
     let name = content_type.replace("image/", "thumbnail.");
     Ok(response
