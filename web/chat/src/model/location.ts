@@ -45,7 +45,9 @@ export async function shareLive(room: Room, message: Exclude<Message, string>, f
   // A refusal is shown at the message.
   const sent = await client.send(room.id, message).catch(() => undefined);
   if (!sent) return;
-  let [shown, newest] = [first, first];
+  /** Unknown after a move has failed, so that it is repeated. */
+  let shown: Place | undefined = first;
+  let newest = first;
   const watch = navigator.geolocation.watchPosition(
     (position) => (newest = { ...first, ...positionOf(position) }),
     () => {},
@@ -54,9 +56,10 @@ export async function shareLive(room: Room, message: Exclude<Message, string>, f
   const timer = setInterval(() => {
     if (Date.now() >= (first.live_until_ms ?? 0) || client.status.state === "closed") return end();
     const isUpToDate = client.status.state === "online" && client.status.upToDate;
-    if (!isUpToDate || (newest.latitude === shown.latitude && newest.longitude === shown.longitude)) return;
+    if (!isUpToDate || (newest.latitude === shown?.latitude && newest.longitude === shown.longitude)) return;
     shown = newest;
     edit(room, { seq: sent.seq, fields: message.fields ?? {} }, shown).catch((error) => {
+      shown = undefined;
       if (error.retryable) return;
       end();
       chat.report(t.media.sharingEnded(room.title));

@@ -136,7 +136,9 @@ export function Dialog({ title, onClose, anchor, children }: DialogProps): VNode
 function place(dialog: HTMLElement, at: DOMRect): void {
   const within = (wanted: number, room: number): string => `${Math.max(8, Math.min(wanted, room - 8))}px`;
   dialog.style.setProperty("--left", within(at.left, innerWidth - dialog.offsetWidth));
-  dialog.style.setProperty("--top", within(at.bottom, innerHeight - dialog.offsetHeight));
+  const [lowest, above] = [innerHeight - dialog.offsetHeight, at.top - dialog.offsetHeight - 8];
+  // Without room below its button it opens above, so that a picker does not cover the composer.
+  dialog.style.setProperty("--top", within(at.bottom > lowest - 8 && above >= 8 ? above : at.bottom, lowest));
 }
 
 export type Fields = (name: string) => string;

@@ -13,7 +13,7 @@ import { type Place, useSource } from "./source.js";
 
 /** A larger animation plays only in the viewer. */
 const INLINE_BYTES = 10 << 20;
-/** A page with many pictures can exceed the user's rate of calls. */
+/** A picture fails while the page's gateway is down, or above the user's rate of calls. The last delay repeats. */
 const RETRY_MS = [2_000, 10_000, 30_000];
 const REDUCED = matchMedia("(prefers-reduced-motion: reduce)");
 const isStill = signal(REDUCED.matches);
@@ -45,7 +45,7 @@ function Loaded({ place, file, whole }: Props & { whole: boolean }): VNode {
   const { address, hasFailed, onError, retry } = useSource(place, file, whole ? "url" : "thumbnailUrl");
   const [isLoaded, retries] = [useSignal(false), useRef(0)];
   useEffect(() => {
-    const waitMs = hasFailed ? RETRY_MS[retries.current++] : undefined;
+    const waitMs = hasFailed ? RETRY_MS[Math.min(retries.current++, RETRY_MS.length - 1)] : undefined;
     const timer = waitMs && setTimeout(retry, waitMs * (1 + Math.random()));
     return () => clearTimeout(timer);
   }, [hasFailed]);
