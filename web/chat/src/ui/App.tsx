@@ -73,7 +73,7 @@ function Announcer({ chat }: { chat: Chat }): VNode {
     () =>
       chat.client.on("message", (event, conversation) => {
         if (conversation !== chat.current.value?.id || event.sender === chat.user) return;
-        const { name } = chat.people;
+        const { label: name } = chat.people;
         const line = { key: `${conversation} ${event.seq}`, words: `${name(event.sender)}: ${summary(event, name)}` };
         lines.value = [...lines.value.slice(-4), line];
         setTimeout(() => (lines.value = lines.value.filter((other) => other !== line)), 5_000);

@@ -53,7 +53,7 @@ export function Body({ room, event }: { room: Room; event: Event }): VNode {
 function Said({ room, event }: { room: Room; event: Event }): VNode {
   const { chat } = room;
   if (event.content.case === "text") return <Text room={room} event={event} />;
-  const [content, words] = [contentOf(event), summary(event, chat.people.name)];
+  const [content, words] = [contentOf(event), summary(event, chat.people.label)];
   switch (content?.type) {
     case "poll":
       return <Poll room={room} event={event} content={content} />;

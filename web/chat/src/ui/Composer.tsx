@@ -52,7 +52,7 @@ export function Composer({ pane }: { pane: Pane }): VNode {
             <strong class="accent">
               {task.kind === "reply" ? t.composer.replyingTo : task.isSaving ? t.composer.saving : t.composer.editing}
             </strong>{" "}
-            <bdi>{about && summary(about, room.chat.people.name)}</bdi>
+            <bdi>{about && summary(about, room.chat.people.label)}</bdi>
           </span>
           <IconButton icon="close" label={t.core.cancel} onClick={() => (pane.task.value = undefined)} />
         </div>

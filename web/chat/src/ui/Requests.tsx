@@ -40,7 +40,7 @@ function Request({ chat, entry: { id, partner, lastMessage } }: { chat: Chat; en
         onClick={() => chat.open(id)}
       >
         <Identity chat={chat} user={partner ?? ""}>
-          <bdi>{lastMessage ? summary(lastMessage, chat.people.name) : t.people.wantsToWrite}</bdi>
+          <bdi>{lastMessage ? summary(lastMessage, chat.people.label) : t.people.wantsToWrite}</bdi>
         </Identity>
       </button>
     </li>

@@ -152,7 +152,7 @@ function Pinned({ pane }: { pane: Pane }): VNode | null {
   return (
     <div class="strip">
       <button type="button" class="plain" onClick={() => showQuoted(pane, seq)}>
-        <Icon name="pin" label={t.controls.pinnedPrefix} /> <bdi>{event && summary(event, room.chat.people.name)}</bdi>
+        <Icon name="pin" label={t.controls.pinnedPrefix} /> <bdi>{event && summary(event, room.chat.people.label)}</bdi>
       </button>
       <button type="button" class="plain accent" onClick={() => (side.value = "pins")}>
         {t.controls.pins(pinned.length)}

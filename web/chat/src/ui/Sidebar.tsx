@@ -9,7 +9,7 @@ import { useStore } from "../model/mirror.js";
 import type { Room } from "../model/room.js";
 import { isStickerShelf } from "../model/stickers.js";
 import { brief } from "../text/time.js";
-import { sentence, stateName, summary, typingLine } from "../text/words.js";
+import { sentence, stateLabel, stateName, summary, typingLine } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { ContactsButton } from "./Contacts.js";
 import { More } from "./controls/More.js";
@@ -145,7 +145,7 @@ function End({ chat, shown: { isLoaded, hasMore, error }, isEmpty, isSearch }: E
 
 function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: boolean }): VNode {
   const { chat, unread } = room;
-  const state = room.partner ? stateName(chat.people.presence(room.partner)) : "";
+  const presence = room.partner ? chat.people.presence(room.partner) : undefined;
   const count = unread.count.value;
   return (
     <li>
@@ -156,13 +156,13 @@ function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: 
         tabIndex={isFirst || isOpen ? 0 : -1}
         onClick={() => chat.open(room.id)}
       >
-        <Avatar id={room.partner ?? room.id} name={room.title} state={state} />
+        <Avatar id={room.partner ?? room.id} name={room.title} state={stateName(presence)} />
         <span class="lines">
           <span class="line">
             <strong>
               <bdi>{room.title}</bdi>
             </strong>
-            <span class="unseen">{state}</span>
+            <span class="unseen">{stateLabel(presence)}</span>
             {!!room.view.value?.favourite && <Icon name="star" label={t.list.favourite} />}
             {room.isMuted && <Icon name="muted" label={t.list.muted} />}
             <small class="quiet">{brief(room.timeMs.value)}</small>
@@ -189,7 +189,7 @@ function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: 
 
 function Preview({ room, isOpen }: { room: Room; isOpen: boolean }): VNode {
   const { user, people } = room.chat;
-  const [typing, last] = [typingLine(room.typing.value, people.name), room.last.value];
+  const [typing, last] = [typingLine(room.typing.value, people.label), room.last.value];
   if (room.outcomes.refused.length) return <span class="problem">{t.list.unsent}</span>;
   if (room.scheduled.failed) return <span class="problem">{t.controls.scheduledFailed(room.scheduled.failed)}</span>;
   if (typing) return <span class="accent">{typing}</span>;
@@ -206,7 +206,7 @@ function Preview({ room, isOpen }: { room: Room; isOpen: boolean }): VNode {
           </span>
         )
       )}
-      <bdi>{draft || (last && summary(last, people.name))}</bdi>
+      <bdi>{draft || (last && summary(last, people.label))}</bdi>
     </span>
   );
 }
