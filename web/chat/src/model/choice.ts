@@ -87,6 +87,16 @@ export class Choice {
     if (query === this.query) this.matches.value = { ...matches, users: [...(before?.users ?? []), ...matches.users] };
   }
 
+  /** For Enter before the results are shown. Nobody is chosen unseen for an empty field, or among equal names. */
+  async firstMatch(): Promise<string | undefined> {
+    if (!this.query) return undefined;
+    await this.search();
+    const [first, ...others] = this.isCurrent && this.query ? this.options : [];
+    if (!first || first === this.query) return first;
+    const { name } = this.chat.people;
+    return others.some((other) => skeleton(name(other)) === skeleton(name(first))) ? undefined : first;
+  }
+
   /** The chosen users, and those whom the typed text names exactly, as in "bob, Carol Day". Throws if it names nobody. */
   async resolve(): Promise<string[]> {
     const parts = this.text.value

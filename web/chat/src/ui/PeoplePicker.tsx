@@ -56,7 +56,7 @@ export function PeoplePicker({ choice, label, onPick, isOpen }: PickerProps): VN
     event.preventDefault();
     if (step) cursor.value = Math.max(0, Math.min(cursor.value + step, options.length - (users.length ? 1 : 0)));
     else if (choice.isCurrent && choice.query === query) options[active] && pick(options[active]);
-    else await choice.search().then(() => choice.isCurrent && choice.options[0] && pick(choice.options[0]));
+    else await choice.firstMatch().then((user) => user && pick(user));
   };
   return (
     <div class={`picker ${isOpen ? "tall" : ""}`}>
