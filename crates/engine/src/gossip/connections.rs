@@ -23,7 +23,9 @@ impl Gossip {
     /// Up to `most` users of an app who are connected to other nodes, ascending; and whether there may be more.
     pub fn connected_users(&self, app: &str, most: usize) -> (Vec<String>, bool) {
         let prefix = user_key(app, "");
-        let mut all = self.copies.values().filter(|copy| copy.down.is_none()).flat_map(|copy| copy.entries());
+        let records = self.copies.values().filter(|copy| copy.down.is_none()).flat_map(|copy| copy.entries());
+        // Notices of profile changes are no users, and the rings of three nodes would use up the scan.
+        let mut all = records.filter(|(key, _)| !key.starts_with('/'));
         let here = all.by_ref().take(LOOKED_AT).filter(|(_, entry)| entry.is_here());
         let users: BTreeSet<&str> = here.filter_map(|(key, _)| key.strip_prefix(&prefix)).collect();
         let more = users.len() > most || all.next().is_some();

@@ -278,3 +278,15 @@ fn notices_reach_watchers_after_a_loss_and_take_bounded_room() {
     net.run(CONVERGES_MS);
     assert_eq!(net.node(1).users(), 4_096 + 2);
 }
+
+#[test]
+fn notices_do_not_count_in_the_scan_for_connected_users() {
+    let mut net = cluster(4, 7);
+    let now_ms = net.now_ms;
+    for node in 1..4 {
+        (0..4_096).for_each(|_| net.node(node).announce(now_ms, "/topic"));
+    }
+    net.run(CONVERGES_MS);
+    assert_eq!(net.node(0).users(), 3 * 4_096);
+    assert_eq!(net.node(0).connected_users("app", 1), (Vec::new(), false));
+}
