@@ -40,20 +40,21 @@ type Responding<'a> = BoxFuture<'a, Result<response::Result, Refusal>>;
 /// Serves one method. An encoded request (`Call::Rpc`) gets an encoded response.
 pub(crate) type Handler = for<'a> fn(&'a Handlers, &'a Claims, Call, Via) -> Responding<'a>;
 
+macro_rules! table {
+    ($path:ident, |$h:ident, $claims:ident, $request:ident, $via:ident| $($method:ty => $handle:expr,)*) => {
+        match $path {
+            $(<$method>::PATH => |$h, $claims, call, $via| {
+                let _ = ($h, $claims, $via);
+                serve::<$method, _>(call, move |$request| $handle)
+            },)*
+            _ => return query_handler($path),
+        }
+    };
+}
+
 /// The handler of a method.
 pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
-    macro_rules! table {
-        (|$h:ident, $claims:ident, $request:ident, $via:ident| $($method:ty => $handle:expr,)*) => {
-            match path {
-                $(<$method>::PATH => |$h, $claims, call, $via| {
-                    let _ = ($claims, $via);
-                    serve::<$method, _>(call, move |$request| $handle)
-                },)*
-                _ => return query_handler(path),
-            }
-        };
-    }
-    let handler: Handler = table! { |h, claims, request, via|
+    let handler: Handler = table! { path, |h, claims, request, via|
         conversations::Create => h.create(claims, request),
         conversations::AddParticipant => h.change(claims, request, Change::Add),
         conversations::RemoveParticipant => h.change(claims, request, Change::Remove),
