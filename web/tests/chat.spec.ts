@@ -181,7 +181,9 @@ test("the keyboard is enough", async ({ cluster, visit }) => {
   await press("Control+k", "c", "h", "Enter");
   await expect(jo.texts).toHaveText(["e4", "e5"]);
   await expect(jo.box).toBeFocused();
-  await press("Shift+Tab", "Shift+Tab", "ArrowUp", "ArrowUp", "Enter", "Enter");
+  await press("Shift+Tab", "Shift+Tab");
+  await expect(jo.button("Attach")).toBeFocused();
+  await press("Shift+Tab", "ArrowUp", "ArrowUp", "Enter", "Enter");
   await expect(jo.box).toBeFocused();
   await press("@", "k");
   await expectAccessible(jo.page);

@@ -34,10 +34,6 @@ export function sentence(error: unknown): string {
   return words.charAt(0).toUpperCase() + words.slice(1) + (/[.!?…。！？”]$/.test(words) ? "" : t.core.fullStop);
 }
 
-export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${count.toLocaleString()} ${count === 1 ? one : many}`;
-}
-
 export function roleName(role: Role): string {
   const { participant, reader, writer, admin, owner } = t.core.roles;
   return [participant, reader, writer, admin, owner][role] ?? participant;
