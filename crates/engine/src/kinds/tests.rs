@@ -12,7 +12,7 @@ use stentor_proto::{
         UnopenedRow, UserConversationRow, UserRow, forget::Step,
     },
     reason::Reason,
-    v1::{ConversationKind, Role},
+    v1::{Attachment, ConversationKind, Role},
 };
 
 use super::*;
@@ -72,9 +72,7 @@ fn sample(kind: Kind) -> Option<Row> {
             file: Some(stentor_proto::v1::File { id: FILE.into(), sender: USER.into(), seq: OLD, ..Default::default() }),
             expires_ms: 1, ..Default::default()
         }.into(),
-        Kind::Attached => internal::AttachedRow {
-            files: vec![stentor_proto::v1::Attachment { id: FILE.into(), ..Default::default() }], deleted: false
-        }.into(),
+        Kind::Attached => internal::AttachedRow { files: vec![Attachment { id: FILE.into(), ..Default::default() }], deleted: false }.into(),
         Kind::FileTimer => internal::FileTimerRow { id: FILE.into() }.into(),
         Kind::Uploads => internal::UploadsRow { count: 1 }.into(),
         Kind::Purge => internal::PurgeRow { seq: OLD }.into(),
