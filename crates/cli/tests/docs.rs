@@ -240,17 +240,11 @@ fn events(text: &str) -> Vec<Result<String, String>> {
 #[test]
 fn the_table_of_events_is_that_of_the_code() {
     let mut sources = Vec::new();
-    for folder in [
-        "broker",
-        "gateway",
-        "raft-store",
-        "crates/api",
-        "crates/gossip",
-        "crates/telemetry",
-        "crates/transport",
-        "crates/worker",
-    ] {
+    for folder in ["broker", "gateway", "raft-store"] {
         files(&root().join(folder).join("src"), "rs", &mut sources);
+    }
+    for name in ["api", "files", "gossip", "telemetry", "transport", "worker"] {
+        files(&root().join("crates").join(name).join("src"), "rs", &mut sources);
     }
     sources.extend(
         ["cli-user/src/canary.rs", "cli/src/logs.rs", "cli/src/node.rs"].map(|file| root().join("crates").join(file)),

@@ -44,7 +44,7 @@ impl Scanner {
             Ok((200 | 204, _)) => return Ok(()),
             Ok((status @ (406 | 413 | 422), verdict)) => {
                 let verdict = String::from_utf8_lossy(&verdict);
-                tracing::info!(event = "file_rejected", file = %file.id, status, ?verdict, "the scanner rejected a file");
+                tracing::warn!(event = "file_rejected", file = %file.id, status, ?verdict, "the scanner rejected a file");
                 return Err(Reason::FileRejected.refusal());
             }
             Ok((status, _)) => format!("the scanner responded with status {status}"),

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration, time::SystemTime};
 
 use stentor_api::Handlers;
+use stentor_engine::health::NEWS;
 use stentor_proto::{ids::AppId, v1::Refusal};
 use stentor_worker::sweep::{Rows, SweepError, Sweeper, Swept};
 use tokio::time::{Instant, sleep};
@@ -70,7 +71,9 @@ fn report(metrics: &Metrics, swept: &Swept, is_failing: bool) {
 fn log(outcome: &Result<(), SweepError>, &Swept { files, unused, skipped, removed, .. }: &Swept) {
     match outcome {
         Ok(()) if removed + skipped == 0 => {}
-        Ok(()) => tracing::info!(event = "files_swept", files, unused, skipped, removed, "swept the file store"),
+        Ok(()) => {
+            tracing::info!(target: NEWS, event = "files_swept", files, unused, skipped, removed, "swept the file store");
+        }
         Err(SweepError::Foreign(owner)) => tracing::warn!(
             event = "file_store_foreign",
             owner = owner.as_str(),
