@@ -7,6 +7,7 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
+use stentor_proto::reason::Reason;
 use stentor_transport::exchange::{Request, Response};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeek, AsyncSeekExt};
 
@@ -100,6 +101,7 @@ impl Transfers {
     }
 
     /// Creates an upload of `size` bytes and returns its id. Store the id to resume the upload after a restart.
+    /// A repeat with the same [`Upload::client_id`] returns the first id, also if that file has been sent or removed since.
     pub async fn create_upload(
         &self,
         conversation: &ConversationId,
@@ -111,7 +113,7 @@ impl Transfers {
             tus(&[("upload-length", size.to_string()), ("upload-metadata", upload.metadata(conversation, key))]);
         let mut attempts = self.attempts();
         let response = loop {
-            match exchange(&mut attempts, ("POST", "/files"), headers.clone(), COMPLETION_TIMEOUT).await {
+            match creation(&mut attempts, headers.clone()).await {
                 Ok(response) => break response,
                 Err(setback) => attempts.recover(setback).await?,
             }
@@ -174,6 +176,17 @@ impl Transfers {
             }
         }
     }
+}
+
+/// `POST /files`. The refusal of a repeat whose file is gone counts as a success, since it has the first `Location`.
+async fn creation(attempts: &mut Attempts<'_>, headers: Vec<(&str, String)>) -> Result<Response, Setback> {
+    let request = attempts.request(("POST", "/files"), headers, false).await?;
+    let response = within(COMPLETION_TIMEOUT, request.response()).await?;
+    let is_gone = response.header("stentor-reason") == Some(Reason::UnknownFile.code());
+    if is_gone && response.header("location").is_some() {
+        return Ok(response);
+    }
+    attempts.accept(response).await
 }
 
 /// A request without a body.

@@ -131,6 +131,9 @@ fn files_are_sent_shown_and_fetched_on_the_command_line() {
     let forwarded = run(&cluster, &["file", "forward", &tea, &seq, &milk]).well().rows()[0]["seq"].to_string();
     run(&cluster, &["message", "delete", &tea, &seq]).well();
     assert_eq!(download(cluster.dir.path(), &tea, &seq), Err(json!("UNKNOWN_FILE")));
+    desk.write("empty", "");
+    let again = run(&cluster, &three).well().rows().remove(0);
+    assert_eq!((again["seq"].to_string(), &again["repeat"]), (seq.clone(), &json!(true)), "after the deletion");
     assert!(download(cluster.dir.path(), &milk, &forwarded).unwrap() == content);
 
     damage_leaves_no_partial_file(&cluster, &desk, &report);

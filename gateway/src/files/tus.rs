@@ -81,16 +81,23 @@ pub(super) async fn create(context: &Context, body: RequestBody) -> Result<Respo
     files.check_size("Upload-Length", size)?;
     check_length(context, size)?;
     let asked = metadata::parse(context.header("upload-metadata").unwrap_or_default(), size)?;
-    let row = handlers.create_file(&claims, &asked.conversation, asked.file, &asked.client_id).await?;
+    let id = handlers.register_file(&claims, &asked.conversation, asked.file, &asked.client_id).await?;
+    // It is relative to the request's path, so that it works under a proxy's path prefix.
+    let path = grant::path(&asked.conversation, &id);
+    let location = if head.uri.path().ends_with('/') { path.trim_start_matches("files/") } else { path.as_str() };
+    let row = match handlers.registered_file(&claims, &asked.conversation, &id).await {
+        // The file of a repeat is gone. Its id lets the client repeat the send too, which returns the first result.
+        Err(refusal) if is(&refusal, Reason::UnknownFile) => {
+            return Ok(upload_refusal(&refusal, &Method::POST).with("location", location));
+        }
+        row => row?,
+    };
     let record = Record::new(&claims, &asked.conversation, &row)?;
     let begun = Box::pin(begin(context, &claims, &record, has_content(context).then_some(body))).await;
     if begun.is_err() && asked.client_id.is_empty() {
         // Nobody will learn this upload's address. The store may be away, so any bytes are left to the sweeper.
         let _ = handlers.remove_upload(&claims, &asked.conversation, &record.file.id).await;
     }
-    // It is relative to the request's path, so that it works under a proxy's path prefix.
-    let path = grant::path(&asked.conversation, &record.file.id);
-    let location = if head.uri.path().ends_with('/') { path.trim_start_matches("files/") } else { path.as_str() };
     Ok(progress(StatusCode::CREATED, &record, begun?).with("location", location))
 }
 

@@ -52,6 +52,18 @@ impl Handlers {
         file: File,
         client_id: &str,
     ) -> Result<FileRow, Refusal> {
+        let id = self.register_file(claims, conversation, file, client_id).await?;
+        self.registered_file(claims, conversation, &id).await
+    }
+
+    /// The first step of [`Self::create_file`]. It returns the id, for a repeat also that of a file that is gone by now.
+    pub async fn register_file(
+        &self,
+        claims: &Claims,
+        conversation: &str,
+        file: File,
+        client_id: &str,
+    ) -> Result<String, Refusal> {
         let (target, host) = (conversation_id(conversation)?, self.cluster.host());
         self.check_level(LEVEL_5)?;
         let drawn = files::id_of(Salt { high: host.random(), low: host.random() });
@@ -65,12 +77,17 @@ impl Handlers {
             key: Bytes::copy_from_slice(&host.random::<[u8; KEY_BYTES]>()),
             client_key: Some(client_key(host, client_id, 0)),
         };
-        let id = match self.propose(&claims.app, &target, &command::create_file(&claims.app, &target, create)).await? {
-            Outcome::LinkRepeated { salt, .. } => files::id_of(salt),
-            _ => drawn,
-        };
-        match self.own_upload(claims, conversation, &id).await {
-            Err(refusal) if !refusal.retryable => self.open_file(claims, conversation, &id).await,
+        let outcome = self.propose(&claims.app, &target, &command::create_file(&claims.app, &target, create)).await?;
+        match outcome {
+            Outcome::LinkRepeated { salt, .. } => Ok(files::id_of(salt)),
+            _ => Ok(drawn),
+        }
+    }
+
+    /// The second step of [`Self::create_file`]: the row of that id, sent or not.
+    pub async fn registered_file(&self, claims: &Claims, conversation: &str, id: &str) -> Result<FileRow, Refusal> {
+        match self.own_upload(claims, conversation, id).await {
+            Err(refusal) if !refusal.retryable => self.open_file(claims, conversation, id).await,
             row => row,
         }
     }
