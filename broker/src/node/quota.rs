@@ -42,12 +42,14 @@ pub(crate) fn quota_bytes(view: &MetaView, app: &AppId) -> u64 {
 pub(crate) fn refuses(node: &Node, command: &Command) -> bool {
     let name = str::from_utf8(&command.app).unwrap_or_default();
     let used = node.app_bytes.reported.read().get(name).map_or(0, |app| app.total);
-    // An upload must fit as a whole, and leave room for its message.
     let upload = if let Some(Op::CreateFile(create)) = &command.op { create.file.as_deref() } else { None };
     let used = used.saturating_add(upload.map_or(0, |file| file.size));
     if used == 0 || !adds_data(command) {
         return false;
     }
     let (Some(view), Ok(app)) = (node.meta.view(), AppId::new(&command.app)) else { return false };
-    view.restoring == 0 && (1..=used).contains(&quota_bytes(&view, &app))
+    let quota = quota_bytes(&view, &app);
+    // An upload must fit as a whole and leave the last tenth free, so that files cannot stop everybody's messages.
+    let limit = if upload.is_some() { quota - quota / 10 } else { quota };
+    view.restoring == 0 && (1..=used).contains(&limit)
 }

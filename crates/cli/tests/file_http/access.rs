@@ -202,6 +202,7 @@ fn files_count_towards_the_quota(setup: &Setup, admin: &Http) {
     let path = setup.ann.create(6 * MB, &[]);
     eventually("the upload counts", || (used_mb() == 6).then_some(()));
     assert_eq!(post(5 * MB).outcome().1, "STORAGE_QUOTA");
+    assert_eq!(post(7 * MB / 2).outcome().1, "STORAGE_QUOTA", "the last tenth is for messages");
     sent(setup);
     setup.ann.send("DELETE", &path, &[super::wire::TUS], b"").expect(204);
     eventually("its bytes are free", || (used_mb() == 0).then_some(()));
