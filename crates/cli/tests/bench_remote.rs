@@ -15,6 +15,8 @@ use crate::support::{
 };
 
 const SHARDS: u32 = 2;
+/// The events and rows of a new cluster: the sign-in codes of the three links that `cluster up` prints.
+const UNUSED: (u64, u64) = (0, 3);
 
 struct Remote {
     cluster: Brokers,
@@ -184,7 +186,7 @@ fn a_run_that_is_stopped_fails_or_is_killed_is_cleaned_up() {
     assert_eq!(refusal("bench-press"), "WRONG_APP");
     let is_clean = || {
         eventually("the app is gone", || (remote.apps().len() == 2).then_some(()));
-        assert_eq!(remote.stored(), (0, 0));
+        assert_eq!(remote.stored(), UNUSED);
     };
 
     let run = remote.endless("");

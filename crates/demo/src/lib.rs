@@ -145,7 +145,7 @@ async fn execute(
         (plan.conversations.len(), plan.users.len(), plan.devices.len(), plan.skipped);
     let (mut played, last) = play::play(cluster, plan, output).await?;
     let report = Report::new(files, users, devices, skipped, &mut played, began.elapsed());
-    match guests::name(cluster, output).await {
+    match guests::prepare(cluster, output).await {
         // A folder of an earlier release may have no profiles yet, and a guest may have been erased.
         Ok(()) | Err(Failure::Refused(_)) => Ok((report, last)),
         Err(failure) => Err(failure),

@@ -79,20 +79,29 @@ export interface Visit extends BrowserContextOptions {
 }
 
 interface Fixtures {
+  /** Each file has its own, so that the ids of two files never collide. */
+  cluster: Cluster;
   /** A browser of its own. Uncaught errors and violations of the content security policy fail the test. */
   newBrowser(options?: BrowserContextOptions): Promise<BrowserContext>;
   visit(user: string, how?: Visit): Promise<Tab>;
 }
 
-export const test = base.extend<Fixtures, { cluster: Cluster }>({
-  cluster: [
+export const test = base.extend<Fixtures, { running: { file?: string; cluster?: Cluster } }>({
+  running: [
     async ({ browserName: _ }, use) => {
-      const cluster = await Cluster.up({ gateways: 2 });
-      await use(cluster);
-      await cluster.down();
+      const running: { cluster?: Cluster } = {};
+      await use(running);
+      await running.cluster?.down();
     },
     { scope: "worker", timeout: 120_000 },
   ],
+  cluster: async ({ running }, use, { file }) => {
+    if (!running.cluster || running.file !== file) {
+      await running.cluster?.down();
+      [running.file, running.cluster] = [file, await Cluster.up({ gateways: 2 })];
+    }
+    await use(running.cluster);
+  },
   newBrowser: async ({ browser }, use) => {
     const made = new Map<BrowserContext, string[]>();
     await use(async (options) => {

@@ -4,7 +4,7 @@ import { type Event, isMessage, isThreadOnly, notAmong, Relation } from "@stento
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { day, isSameDay } from "../text/time.js";
-import { sentence } from "../text/words.js";
+import { sentence, summary } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Menu } from "./Menu.js";
 import { Happening, Message, Outgoing } from "./Message.js";
@@ -110,6 +110,9 @@ function rows(pane: Pane, newAfter: bigint | undefined): VNode[] {
           ]
         : []),
     ];
+    // Adjacent hidden ranges can have the same words.
+    const after = events[at + 1];
+    if (event.hidden && after?.hidden && summary(event, String) === summary(after, String)) return marks;
     if (!isMessage(event)) return [...marks, <Happening key={key} room={room} event={event} />];
     const continues =
       !marks.length &&

@@ -16,7 +16,10 @@ use crate::{
     },
 };
 
-const ALLOWED: [&str; 5] = [
+const ALLOWED: [&str; 8] = [
+    "Files/Get",
+    "Files/List",
+    "Gateways/RedeemSignInCode",
     "Conversations/Show",
     "Conversations/ListPublic",
     "Messages/History",
