@@ -192,7 +192,8 @@ async fn a_pass_measures_the_disk_before_it_writes() {
     assert!(store.scrub(POLICY, NOW_MS).await.unwrap().is_zero(), "the batch has begun");
     assert_eq!(store.disk_space().map(|disk| disk.free), Some(100 << 20));
 
-    // Another program takes everything.
+    // Another program takes everything, while an entry waits for its flush.
+    replica.command(next + 1, &about(1, Relation::ReactionAdded, "x")).await;
     disk.set_space(0, 200 << 20);
     assert!(!store.scrub(POLICY, NOW_MS).await.unwrap().is_zero(), "the compaction waits");
     assert!(store.scrub_stats().backlog_age_ms.is_some());
