@@ -294,11 +294,14 @@ fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
     assert!(!acknowledged.is_empty());
     // Another program takes nearly all of the rest.
     disk.leave(2 << 20);
-    eventually("a broker reports its full disk", || {
-        (cluster.metrics("broker-1")["stentor_store_disk_spare_bytes"] < 0.0).then_some(())
-    });
     // The brokers were low before, so only this shows that they have noticed.
     eventually("a broker releases a part of its reserve", || (disk.free() > 4 << 20).then_some(()));
+    // They share the disk, so what one releases can be enough for another.
+    eventually("a broker reports its full disk", || {
+        let spare =
+            ["broker-1", "broker-2", "broker-3"].map(|name| cluster.metrics(name)["stentor_store_disk_spare_bytes"]);
+        spare.iter().any(|bytes| *bytes < 0.0).then_some(())
+    });
     look_after(&cluster, &group, doomed["seq"].as_u64().unwrap());
     for node in cluster.nodes() {
         let log = disk.0.join(format!("logs/{}.log", node["name"].as_str().unwrap()));
