@@ -224,6 +224,18 @@ impl SmallDisk {
         mounted.is_ok_and(|status| status.success()).then(|| Self(at.to_owned()))
     }
 
+    /// Moves a stopped broker's data to a disk of its own. Each broker plans with all free space of its disk, so brokers that
+    /// share one can take what another has counted on.
+    fn for_broker(&self, name: &str) -> Self {
+        let (at, old) = (self.0.join(name), self.0.join("moving"));
+        fs::rename(&at, &old).unwrap();
+        fs::create_dir(&at).unwrap();
+        let own = Self::new(&at, "2g").unwrap();
+        assert!(Command::new("cp").arg("-aT").arg(&old).arg(&at).status().unwrap().success());
+        fs::remove_dir_all(old).unwrap();
+        own
+    }
+
     /// So many bytes more can be written.
     fn leave(&self, bytes: u64) {
         let now = rustix::fs::statvfs(&self.0).unwrap();
@@ -272,7 +284,10 @@ fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
     let group = cluster.run(&["conversation", "create", "--json"], b"").well().rows().remove(0);
     let group = group["conversation"].as_str().unwrap().to_owned();
     cluster.run(&["cluster", "down"], b"").well();
-    for name in ["broker-1", "broker-2", "broker-3"] {
+    let brokers = ["broker-1", "broker-2", "broker-3"];
+    let disks = brokers.map(|name| disk.for_broker(name));
+    let leave = |bytes| disks.iter().for_each(|own| own.leave(bytes));
+    for name in brokers {
         let config: toml::Table = fs::read_to_string(cluster.config(name)).unwrap().parse().unwrap();
         let cache = format!("cache_bytes = {}", config["store"]["cache_bytes"]);
         // The smallest logs.
@@ -281,7 +296,7 @@ fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
     }
     cluster.run(&["cluster", "up"], b"").well();
     let doomed = cluster.run(&["send", &group, "0 is deleted", "--json"], b"").well().rows().remove(0);
-    disk.leave(60 << 20);
+    leave(60 << 20);
     let line = |n: u32| format!("{n} {}\n", "x".repeat(50_000));
     let lines: String = (1..=2_000).map(line).collect();
     let sent = cluster.run(&["send", &group, "--stdin", "--json", "--timeout", "5"], lines.as_bytes());
@@ -293,14 +308,11 @@ fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
         .collect();
     assert!(!acknowledged.is_empty());
     // Another program takes nearly all of the rest.
-    disk.leave(2 << 20);
+    leave(2 << 20);
     // The brokers were low before, so only this shows that they have noticed.
-    eventually("a broker releases a part of its reserve", || (disk.free() > 4 << 20).then_some(()));
-    // They share the disk, so what one releases can be enough for another.
-    eventually("a broker reports its full disk", || {
-        let spare =
-            ["broker-1", "broker-2", "broker-3"].map(|name| cluster.metrics(name)["stentor_store_disk_spare_bytes"]);
-        spare.iter().any(|bytes| *bytes < 0.0).then_some(())
+    eventually("each broker releases reserve", || disks.iter().all(|own| own.free() > 4 << 20).then_some(()));
+    eventually("each broker reports its full disk", || {
+        brokers.iter().all(|name| cluster.metrics(name)["stentor_store_disk_spare_bytes"] < 0.0).then_some(())
     });
     look_after(&cluster, &group, doomed["seq"].as_u64().unwrap());
     for node in cluster.nodes() {
@@ -310,9 +322,10 @@ fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
     cluster.run(&["cluster", "down"], b"").well();
     // Just enough for the files of `cluster up` itself.
     disk.leave(64 << 10);
+    leave(64 << 10);
     cluster.run(&["cluster", "up"], b"").well();
     cluster.run(&["history", &group, "--limit", "1"], b"").well();
-    disk.resize("3g");
+    disks.iter().chain([&disk]).for_each(|own| own.resize("3g"));
     cluster.run(&["send", &group, "is accepted again", "--action"], b"").well();
     assert_eq!(cluster.run(&["admin", "verify", "--json"], b"").well().rows()[0]["ok"], true);
     let rows = cluster.run(&["history", &group, "--kind", "message", "--linearizable", "--json"], b"").well().rows();
@@ -321,6 +334,5 @@ fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
     let there: Vec<(u64, u64)> = kept.map(|row| (number(row), row["seq"].as_u64().unwrap())).collect();
     assert_eq!(there[..acknowledged.len()], acknowledged, "each acknowledged line, once, in order, under its seq");
     assert!(there.iter().enumerate().all(|(n, &(line, _))| line == n as u64 + 1), "{there:?}");
-    drop(cluster);
-    drop(disk);
+    drop((cluster, disks, disk));
 }
