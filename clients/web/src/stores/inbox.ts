@@ -308,6 +308,10 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
         this.#unseen.delete(item.id);
         this.#vanishing.delete(item.id);
         for (const atMs of [entry.vanishesMs, entry.lastMessage?.vanishesMs]) this.#expectVanishing(item.id, atMs);
+        // The entry does not tell whether somebody has read it already. If so, it is gone within this time.
+        const afterReadMs = entry.lastMessage?.vanishAfterReadMs;
+        if (afterReadMs)
+          this.#expectVanishing(item.id, BigInt(Math.round(Date.now() + this.#clockOffsetMs)) + afterReadMs);
         this.#put(item.id, this.#withReads(item));
       }
       for (const apply of meanwhile) apply();
