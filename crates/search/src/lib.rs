@@ -1,0 +1,3 @@
+//! The search index: embedded (tantivy) or remote (OpenSearch). It knows nothing about the cluster.
+
+#![forbid(unsafe_code)]
