@@ -15,6 +15,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/gateway.proto",
         "stentor/internal/v1/gossip.proto",
         "stentor/internal/v1/bench.proto",
+        "stentor/internal/v1/feed.proto",
+        "stentor/internal/v1/integrations.proto",
     ];
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("no OUT_DIR")?);
     let mut compiler = protox::Compiler::new(["proto"])?;
@@ -46,6 +48,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.LookupDone.result.social")
         .boxed(".stentor.internal.v1.LookupDone.result.show")
         .boxed(".stentor.internal.v1.PutAppConfig.config")
+        .boxed(".stentor.internal.v1.PutIntegrations.integrations")
         // The transport crate owns sockets; generated clients take any tower service.
         .build_transport(false)
         .build_client(cfg!(feature = "server"))

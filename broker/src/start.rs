@@ -89,6 +89,7 @@ pub async fn start(config: BrokerConfig) -> Result<Broker, StartError> {
 /// See [`StartError`].
 pub async fn start_in(environment: Environment, config: BrokerConfig) -> Result<Broker, StartError> {
     config.check()?;
+    config.outbound.check()?;
     let host = environment.host.clone();
     let listeners = Listeners {
         peer: listen(&host, "peer_listen", &config.peer_listen).await?,

@@ -8,13 +8,14 @@ use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{Heads, Lookup, Outcomes, Read, gateway_frame::Frame, lookup_done},
+    internal::{Heads, Integrations, Lookup, Outcomes, Read, gateway_frame::Frame, lookup_done},
     reason::Reason,
     v1::{AppConfig, ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
 use stentor_transport::{
     Host,
     for_app::ForApp,
+    outbound::Outbound,
     token::{Caller, Claims},
 };
 use tokio::time::Instant;
@@ -98,6 +99,18 @@ impl Cluster for Core {
 
     fn app_config(&self, app: &AppId) -> Arc<AppConfig> {
         self.keys().config(app)
+    }
+
+    fn apps(&self) -> Vec<AppId> {
+        self.keys().apps()
+    }
+
+    fn integrations(&self, app: &AppId) -> Arc<Integrations> {
+        self.keys().integrations(app)
+    }
+
+    fn outbound(&self) -> &Outbound {
+        &self.outbound
     }
 
     fn safeguards(&self) -> Safeguards {

@@ -20,6 +20,7 @@ use stentor_transport::{
     admission::{Admission, BadNetwork},
     config::{self, NodeConfig, Written, broker_number},
     origins::Origins,
+    outbound::OutboundConfig,
     tls::{PublicFiles, TlsFiles},
 };
 
@@ -76,6 +77,9 @@ pub struct GatewayConfig {
     /// Where it hears of other nodes; unless given, at the number of `http_listen` by UDP.
     #[serde(default, skip_serializing_if = "GossipConfig::is_default")]
     pub gossip: GossipConfig,
+    /// Which private addresses webhooks, hooks and push endpoints may have.
+    #[serde(default, skip_serializing_if = "OutboundConfig::is_default")]
+    pub outbound: OutboundConfig,
     /// Where traces of single messages go; unless given, there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traces: Option<TracesConfig>,

@@ -29,6 +29,7 @@ use stentor_proto::{
 use stentor_telemetry::Traces;
 use stentor_transport::{
     Address, Host,
+    outbound::Outbound,
     token::{BadToken, Caller, Keys, UnknownKeys},
 };
 use tokio::{sync::watch, time::Instant};
@@ -107,6 +108,7 @@ pub(crate) struct Core {
     pub(crate) traces: Option<Traces>,
     /// `None` without a file store.
     pub(crate) files: Option<Arc<Files>>,
+    pub(crate) outbound: Outbound,
     /// True from the moment on in which this gateway sends its devices away.
     pub(crate) draining: watch::Sender<bool>,
     /// The apps whose keys the brokers are to fetch.
@@ -134,6 +136,7 @@ impl Core {
         let keys = Keys::new(Vec::new(), config.development).for_audience(config.token_audience.clone());
         Self {
             rates: RateLimiter::new(config.limits.rates()),
+            outbound: Outbound::new(&config.outbound, config.development),
             config,
             host,
             metrics,

@@ -137,6 +137,7 @@ pub async fn start(config: GatewayConfig, assets: &[File]) -> Result<Gateway, St
 /// See [`StartError`].
 pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Result<Gateway, StartError> {
     config.check()?;
+    config.outbound.check()?;
     let brokers = Allowed { roles: &[Role::Broker], without: true };
     let keys = Credentials::load(&config.tls)?.with_public(config.public_tls.as_ref())?;
     let peer_tls = keys.peer_client(Some(brokers))?;

@@ -160,6 +160,10 @@ reasons! {
     DirectoryOff = 210, "DIRECTORY_OFF", false, "the app's policy does not allow searching for users";
     BadAvatar = 211, "BAD_AVATAR", false, "`image` is not a JPEG, PNG or WebP of at most 32 KiB and 1,024 pixels per side";
     UnknownAvatar = 212, "UNKNOWN_AVATAR", false, "the user or conversation has no stored picture";
+    FeedExpired = 230, "FEED_EXPIRED", false, "the consumer's position is older than the feed's retention, so entries were missed";
+    FeedTaken = 231, "FEED_TAKEN", true, "another consumer has taken over this part of the feed";
+    UnknownConsumer = 232, "UNKNOWN_CONSUMER", false, "the app has no such consumer group";
+    AddressDenied = 270, "ADDRESS_DENIED", false, "the URL is not https, or its host has a private address that `[outbound]` does not allow";
 }
 
 impl Reason {

@@ -17,6 +17,7 @@ use stentor_transport::{
     Address,
     config::{self, NodeConfig, Written, broker_number},
     for_app::OPERATOR_APP,
+    outbound::OutboundConfig,
     role::{Allowed, Role},
     tls::TlsFiles,
 };
@@ -90,6 +91,9 @@ pub struct BrokerConfig {
     /// Where it hears of other nodes; unless given, at `peer_listen` by UDP.
     #[serde(default, skip_serializing_if = "GossipConfig::is_default")]
     pub gossip: GossipConfig,
+    /// Which private addresses webhooks, hooks and push endpoints may have.
+    #[serde(default, skip_serializing_if = "OutboundConfig::is_default")]
+    pub outbound: OutboundConfig,
     /// Where traces of single messages go; unless given, there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traces: Option<TracesConfig>,

@@ -74,6 +74,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
     let (mut cluster, mut placement, mut brokers, mut apps) = (None, None, Vec::new(), Vec::new());
     let (mut revoked, mut retentions, mut configs) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
     let (mut all, mut removed, mut suspensions) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
+    let mut integrations = BTreeMap::new();
     for (key, row) in all_rows(reader).await? {
         match row {
             Row::Cluster(row) => cluster = Some(row),
@@ -91,6 +92,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
             }
             Row::App(row) => apps.extend(app_info(&key, row.keys)),
             Row::AppConfig(row) => drop(configs.insert(key.name().sub, row.config.unwrap_or_default())),
+            Row::Integrations(row) => drop(integrations.insert(key.name().sub, *row)),
             Row::Suspended(row) => drop(suspensions.insert(key.name().sub, row.suspensions)),
             Row::Revoked(row) => revoked.extend(row.revoked),
             Row::Retention(row) => drop(retentions.insert(key.name().sub, row.retention_ms)),
@@ -100,6 +102,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
     let (Some(cluster), Some(placement)) = (cluster, placement) else { return Ok(None) };
     for app in &mut apps {
         app.config = configs.get(app.app.as_bytes()).cloned();
+        app.integrations = integrations.get(app.app.as_bytes()).cloned();
         app.suspended = suspensions.get(app.app.as_bytes()).map(|all| suspended::pack(all)).unwrap_or_default();
     }
     let slots = SlotMap::from_row(&placement)?;
@@ -129,6 +132,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         revoked,
         retentions,
         configs,
+        integrations,
         suspensions,
     }))
 }

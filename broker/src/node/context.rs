@@ -42,6 +42,7 @@ pub(crate) struct Node {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) links: Arc<Links>,
     pub(crate) tls: Outgoing,
+    pub(crate) outbound: stentor_transport::outbound::Outbound,
     pub(crate) meta: Meta,
     /// The keys that this broker last read from the configured source of the operator's app.
     pub(crate) operator_keys: Mutex<Vec<SigningKey>>,
@@ -113,6 +114,7 @@ impl Node {
         Arc::new(Self {
             levels: Arc::new(Levels::new(environment.level)),
             broker: config.broker,
+            outbound: stentor_transport::outbound::Outbound::new(&config.outbound, config.development),
             config,
             host: environment.host.clone(),
             environment,

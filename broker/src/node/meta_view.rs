@@ -15,7 +15,8 @@ use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{
-        AppInfo, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, PlacementRow, PlacementView, Revoke, Revoked,
+        AppInfo, BrokerInfo, BrokerRow, BrokerState, Integrations, LeaderHint, Lineage, PlacementRow, PlacementView,
+        Revoke, Revoked,
     },
     reason::Reason,
     v1::{AppConfig, Refusal, Safeguards, Suspension},
@@ -81,6 +82,8 @@ pub(crate) struct MetaView {
     pub(crate) retentions: BTreeMap<Bytes, u64>,
     /// By app, including restored apps that have no keys.
     pub(crate) configs: BTreeMap<Bytes, AppConfig>,
+    /// By app, including restored apps that have no keys.
+    pub(crate) integrations: BTreeMap<Bytes, Integrations>,
     /// By app, each ordered by user. Some may have ended.
     pub(crate) suspensions: BTreeMap<Bytes, Vec<Suspension>>,
 }

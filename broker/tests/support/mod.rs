@@ -121,6 +121,7 @@ impl Cluster {
             zone: None,
             zone_file: None,
             gossip: Default::default(),
+            outbound: Default::default(),
             traces: None,
             bootstrap: Some(bootstrap.clone()),
             replicas: stentor_engine::limits::REPLICAS,

@@ -336,6 +336,8 @@ fn meta() -> Vec<Op> {
         op!(SetRestoreState { source: 1 }),
         op!(PutAppConfig { app: "a".into(), config: Some(Box::default()) }),
         op!(PutAppConfig { app: "b".into(), config: Some(Box::default()), restored: true }),
+        op!(PutIntegrations { app: "a".into(), integrations: Some(Box::default()) }),
+        op!(PutIntegrations { app: "b".into(), integrations: Some(Box::default()), restored: true }),
         op!(PutSafeguards { isolate_apps: Some(true) }),
         op!(Suspend { app: "a".into(), suspension: Some(stentor_proto::v1::Suspension { user: "bob".into(), since_ms: 1, until_ms: 0 }) }),
         op!(PutRetention { app: "a".into(), retention_ms: 5_000 }),

@@ -8,7 +8,7 @@ use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{Heads, Lookup, Read, lookup_done},
+    internal::{Heads, Integrations, Lookup, Read, lookup_done},
     reason::Reason,
     v1::{
         AppConfig, ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest,
@@ -17,6 +17,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     Host,
+    outbound::Outbound,
     token::{BadToken, Caller, Claims, grant::SignedGrant},
 };
 use tokio::{sync::watch, time::Instant};
@@ -67,6 +68,15 @@ pub trait Cluster: Send + Sync + 'static {
 
     /// The policy, token rules and limits of an app, as this node last heard them.
     fn app_config(&self, app: &AppId) -> Arc<AppConfig>;
+
+    /// All apps, as this node last heard of them.
+    fn apps(&self) -> Vec<AppId>;
+
+    /// The consumer groups, webhooks, push credentials and filters of an app, as this node last heard them.
+    fn integrations(&self, app: &AppId) -> Arc<Integrations>;
+
+    /// The client for the addresses in an app's integrations.
+    fn outbound(&self) -> &Outbound;
 
     /// The stricter rules that are on in this cluster.
     fn safeguards(&self) -> Safeguards;

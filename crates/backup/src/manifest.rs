@@ -104,6 +104,9 @@ pub struct App {
     /// Its suspended users.
     #[serde(default)]
     pub suspensions: Vec<Suspension>,
+    /// Its integrations, encoded. They include the secrets of webhooks and push providers.
+    #[serde(default)]
+    pub integrations: Hex,
 }
 
 /// A suspended user.

@@ -346,6 +346,8 @@ row_kinds! {
     0x49 SignedOut = Revoked,                                      5 Id        Stays     Never   Manifest Refused;
     /// An app's suspended users. Sub key: app.
     0x4a Suspended: Suspended(SuspendedRow),                       5 Id        Lifted    Never   Manifest Refused;
+    /// An app's consumer groups, webhooks, push credentials and filters. Sub key: app.
+    0x4b Integrations: Integrations(Integrations, Box),            5 Id        NoName    Never   Manifest Refused;
     /// How far a replica has applied its log.
     0x61 Applied: Applied(AppliedRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// Keys of erased data that a replica's files may still hold. Removed once they are rewritten.

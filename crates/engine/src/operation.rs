@@ -196,7 +196,7 @@ operations! {
     CreateFile CompleteFile RemoveUpload ExpireUpload ReleaseFiles
     DeleteConversation Clear Purge DeleteForMe
     ReadThread Forget ForgetUser PutRetention
-    PutAppConfig PutSafeguards Suspend
+    PutAppConfig PutIntegrations PutSafeguards Suspend
     PutSignInCode UseSignInCode
 }
 

@@ -97,6 +97,7 @@ impl Cluster {
             zone: None,
             zone_file: None,
             gossip: Default::default(),
+            outbound: Default::default(),
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),

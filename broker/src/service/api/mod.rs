@@ -6,6 +6,7 @@ mod apps;
 mod backup;
 mod erase;
 mod inspect;
+mod integrations;
 mod levels;
 mod list_users;
 mod meta;
@@ -28,13 +29,14 @@ use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{Heads, Lookup, Read, lookup_done},
+    internal::{Heads, Integrations, Lookup, Read, lookup_done},
     reason::Reason,
     v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
 use stentor_transport::{
     Host,
     for_app::ForApp,
+    outbound::Outbound,
     token::{Caller, Claims},
 };
 use tokio::time::Instant;
@@ -137,6 +139,18 @@ impl Cluster for Api {
 
     fn app_config(&self, app: &AppId) -> Arc<AppConfig> {
         self.node.meta.view().map(|view| view.keys.config(app)).unwrap_or_default()
+    }
+
+    fn apps(&self) -> Vec<AppId> {
+        self.node.meta.view().map(|view| view.keys.apps()).unwrap_or_default()
+    }
+
+    fn integrations(&self, app: &AppId) -> Arc<Integrations> {
+        self.node.meta.view().map(|view| view.keys.integrations(app)).unwrap_or_default()
+    }
+
+    fn outbound(&self) -> &Outbound {
+        &self.node.outbound
     }
 
     fn safeguards(&self) -> Safeguards {

@@ -55,6 +55,11 @@ fn growth<'a>(view: &MetaView, command: &'a Command, now_ms: u64) -> Option<(&'a
             };
             (&put.app[..], new.encoded_len(), replaced.encoded_len(), Reason::Malformed)
         }
+        Op::PutIntegrations(put) => {
+            let old = view.integrations.get(&put.app).map_or(0, Message::encoded_len);
+            // The version may take a byte more, which must not refuse a removal.
+            (&put.app[..], put.integrations.as_deref()?.encoded_len(), old + 1, Reason::Malformed)
+        }
         Op::Suspend(put) if !put.lift => {
             let (new, old) = (put.suspension.as_ref()?, view.suspensions.get(&put.app).into_iter().flatten());
             let ended = old.filter(|old| old.user == new.user || (1..=now_ms).contains(&old.until_ms));
@@ -75,7 +80,8 @@ fn used(view: &MetaView, is_chosen: impl Fn(&[u8]) -> bool) -> usize {
     let keys = view.apps.iter().filter(|it| is_chosen(it.app.as_bytes())).map(|it| it.app.len() + keys_bytes(&it.keys));
     let configs = view.configs.iter().filter(|(app, _)| is_chosen(&app[..])).map(|(_, config)| entry_bytes(config));
     let suspended = view.suspensions.iter().filter(|(app, _)| is_chosen(&app[..])).flat_map(|(_, all)| all);
-    keys.chain(configs).chain(suspended.map(suspension_bytes)).sum()
+    let integrations = view.integrations.iter().filter(|(app, _)| is_chosen(&app[..])).map(|(_, it)| entry_bytes(it));
+    keys.chain(configs).chain(integrations).chain(suspended.map(suspension_bytes)).sum()
 }
 
 fn entry_bytes<T: Message>(entry: &T) -> usize {

@@ -84,6 +84,7 @@ impl Cluster {
             zone: None,
             zone_file: None,
             gossip: Default::default(),
+            outbound: Default::default(),
             traces: None,
             bootstrap: (n < founders).then(|| Bootstrap {
                 cluster_id: "simulated".into(),
@@ -121,6 +122,7 @@ impl Cluster {
             zone: None,
             zone_file: None,
             gossip: Default::default(),
+            outbound: Default::default(),
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),

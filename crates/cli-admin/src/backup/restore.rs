@@ -168,7 +168,8 @@ impl Plan {
         let own = cluster.own_app.as_ref()?;
         let app = self.settings.iter_mut().find(|app| app.app == own.as_str())?;
         let (config, suspensions) = (std::mem::take(&mut app.config), std::mem::take(&mut app.suspensions));
-        let rules = App { app: app.app.clone(), config, suspensions, ..App::default() };
+        let integrations = std::mem::take(&mut app.integrations);
+        let rules = App { app: app.app.clone(), config, suspensions, integrations, ..App::default() };
         self.settings.retain(has_settings);
         Some(rules)
     }
@@ -234,10 +235,15 @@ fn settings_words(app: &App) -> String {
     let revocations = (!app.revocations.is_empty()).then(|| format!("{} revocations", app.revocations.len()));
     let retention = (app.retention_ms > 0).then(|| format!("a retention of {} seconds", app.retention_ms / 1_000));
     let config = (!app.config.0.is_empty()).then(|| "the configuration".to_owned());
+    let integrations = (!app.integrations.0.is_empty()).then(|| "webhooks and other integrations".to_owned());
     let suspensions = (!app.suspensions.is_empty()).then(|| format!("{} suspensions", app.suspensions.len()));
     format!(
         "{} of the app `{}`",
-        [keys, revocations, retention, config, suspensions].into_iter().flatten().collect::<Vec<_>>().join(" and "),
+        [keys, revocations, retention, config, suspensions, integrations]
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join(" and "),
         app.app
     )
 }

@@ -64,6 +64,9 @@ impl State {
                 .retain(|it| it.until_ms > now_ms && !known.revocations.iter().any(|known| covers(known, it)));
             app.retention_ms = if app.retention_ms == known.retention_ms { 0 } else { app.retention_ms };
             app.config = missing_sections(&app.config, known.config.as_ref());
+            if !known.integrations.is_empty() {
+                app.integrations = Hex::default();
+            }
             app.suspensions.retain(|it| {
                 (it.until_ms == 0 || it.until_ms > now_ms)
                     && known.suspensions.iter().all(|known| known.user != it.user)
@@ -138,13 +141,16 @@ fn signing_keys(app: &App) -> Vec<SigningKey> {
     app.keys.iter().cloned().map(key).collect()
 }
 
-/// The requests that restore an app's suspensions, and then its configuration.
+/// The requests that restore an app's suspensions and integrations, and then its configuration.
 fn rules(app: &App) -> Result<Vec<AppSettings>, Failure> {
     let named = AppSettings { app: app.app.clone(), ..AppSettings::default() };
     let sent = |Suspension { user, since_ms, until_ms }| v1::Suspension { user, since_ms, until_ms };
     let part =
         |some: &[Suspension]| AppSettings { suspensions: some.iter().cloned().map(sent).collect(), ..named.clone() };
     let mut all: Vec<_> = app.suspensions.chunks(REVOCATIONS).map(part).collect();
+    if !app.integrations.0.is_empty() {
+        all.push(AppSettings { integrations: app.integrations.0.clone().into(), ..named.clone() });
+    }
     if !app.config.0.is_empty() {
         let damaged = |error| Failure::failed(format_args!("the configuration of the app `{}`: {error}", app.app));
         all.push(AppSettings { config: Some(AppConfig::decode(&app.config.0[..]).map_err(damaged)?), ..named });
@@ -153,7 +159,7 @@ fn rules(app: &App) -> Result<Vec<AppSettings>, Failure> {
 }
 
 fn backed_up(settings: &AppSettings) -> App {
-    let AppSettings { app, keys, retention_ms, revocations, config, suspensions } = settings.clone();
+    let AppSettings { app, keys, retention_ms, revocations, config, suspensions, integrations } = settings.clone();
     // The private halves of development keys lie on developers' machines.
     let keys = keys.into_iter().filter(|key| !key.development);
     let keys = keys.map(|SigningKey { kid, algorithm, public_key_pem, .. }| AppKey { kid, algorithm, public_key_pem });
@@ -163,7 +169,8 @@ fn backed_up(settings: &AppSettings) -> App {
     let suspension = |v1::Suspension { user, since_ms, until_ms }| Suspension { user, since_ms, until_ms };
     let (config, suspensions) =
         (Hex(config.unwrap_or_default().encode_to_vec()), suspensions.into_iter().map(suspension).collect());
-    App { app, keys: keys.collect(), retention_ms, revocations: revocations.collect(), config, suspensions }
+    let (revocations, integrations) = (revocations.collect(), Hex(integrations.to_vec()));
+    App { app, keys: keys.collect(), retention_ms, revocations, config, suspensions, integrations }
 }
 
 impl Cluster {

@@ -54,6 +54,7 @@ impl World {
             zone: None,
             zone_file: None,
             gossip: Default::default(),
+            outbound: Default::default(),
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),

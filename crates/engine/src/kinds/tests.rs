@@ -99,6 +99,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Revoked | Kind::AppRevoked | Kind::SignedOut => RevokedRow { revoked: vec![Revoke { user, ..Default::default() }] }.into(),
         Kind::Retention => RetentionRow::default().into(),
         Kind::AppConfig => AppConfigRow::default().into(),
+        Kind::Integrations => internal::Integrations::default().into(),
         Kind::Suspended => internal::SuspendedRow {
             suspensions: vec![stentor_proto::v1::Suspension { user: USER.into(), ..Default::default() }]
         }.into(),

@@ -12,6 +12,7 @@ pub(crate) mod put_app_config;
 pub(crate) mod put_broker;
 pub(crate) mod put_cluster;
 pub(crate) mod put_gossip_key;
+pub(crate) mod put_integrations;
 pub(crate) mod put_placement;
 pub(crate) mod put_retention;
 pub(crate) mod put_safeguards;
@@ -53,6 +54,11 @@ pub fn retention_key(app: &str) -> RowKey {
 /// The row of an app's configuration.
 pub fn app_config_key(app: &str) -> RowKey {
     Entity::meta().key(Kind::AppConfig, &[app.as_bytes()])
+}
+
+/// The row of an app's integrations.
+pub fn integrations_key(app: &str) -> RowKey {
+    Entity::meta().key(Kind::Integrations, &[app.as_bytes()])
 }
 
 /// The row of an app's suspended users.

@@ -40,6 +40,7 @@ impl Operation for RemoveApp {
         txn.rows.remove(&app_revoked_key(app));
         if txn.ctx.level >= crate::rules::LEVEL_5 {
             txn.rows.remove(&super::signed_out_key(app));
+            txn.rows.remove(&super::integrations_key(app));
         }
         txn.rows.remove(&suspended_key(app));
         txn.rows.remove(&app_key(app));

@@ -12,7 +12,7 @@ use std::{
 use jsonwebtoken::{Algorithm, DecodingKey};
 use stentor_proto::{
     ids::{AppId, DeviceId, UserId},
-    internal::{AppInfo, Revoke, SigningKey},
+    internal::{AppInfo, Integrations, Revoke, SigningKey},
     v1::{AppConfig, Refusal, TokenRules},
 };
 
@@ -149,6 +149,9 @@ pub struct Keys {
     /// By app. An app without an entry has the defaults.
     configs: Arc<BTreeMap<String, Arc<AppConfig>>>,
     default_config: Arc<AppConfig>,
+    /// By app. An app without an entry has none.
+    integrations: Arc<BTreeMap<String, Arc<Integrations>>>,
+    no_integrations: Arc<Integrations>,
     rules: Arc<RulesByApp>,
     /// Devices come back with the token that they had, and to check it again was a tenth of what that costs a gateway.
     signed: Arc<Signed>,
@@ -190,7 +193,19 @@ impl Keys {
         }
         let configs = apps.iter().filter_map(|app| Some((app.app.clone(), Arc::new(app.config.clone()?)))).collect();
         let rules = Arc::new(RulesByApp::new(&apps));
-        Self { apps, keys: Arc::new(keys), configs: Arc::new(configs), rules, development, ..Self::default() }
+        let integrations = apps.iter().filter_map(|app| Some((app.app.clone(), Arc::new(app.integrations.clone()?))));
+        let (integrations, configs) = (Arc::new(integrations.collect()), Arc::new(configs));
+        Self { apps, keys: Arc::new(keys), configs, integrations, rules, development, ..Self::default() }
+    }
+
+    /// All apps.
+    pub fn apps(&self) -> Vec<AppId> {
+        self.apps.iter().filter_map(|app| AppId::new(&app.app).ok()).collect()
+    }
+
+    /// The integrations of an app.
+    pub fn integrations(&self, app: &AppId) -> Arc<Integrations> {
+        self.integrations.get(app.as_str()).unwrap_or(&self.no_integrations).clone()
     }
 
     /// The configuration of an app.
@@ -223,6 +238,7 @@ impl Keys {
                 apps,
                 keys: self.keys.clone(),
                 configs: self.configs.clone(),
+                integrations: self.integrations.clone(),
                 rules: self.rules.clone(),
                 signed: self.signed.clone(),
                 ..Self::default()

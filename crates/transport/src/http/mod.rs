@@ -15,6 +15,7 @@ cfg_if::cfg_if! {
         pub mod hook;
         pub mod grpc;
         pub mod origins;
+        pub mod outbound;
         pub mod plain;
         pub mod probe;
         pub mod probes;

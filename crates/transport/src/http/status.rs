@@ -133,6 +133,10 @@ fn code(reason: Reason) -> Code {
         | BadDetails | BadTime | BadEntity | BadProfile | BadFields | FileTypeDenied | FileRejected => {
             Code::InvalidArgument
         }
+        FeedExpired => Code::OutOfRange,
+        FeedTaken => Code::Aborted,
+        UnknownConsumer => Code::NotFound,
+        AddressDenied => Code::InvalidArgument,
         DirectoryOff => Code::PermissionDenied,
         BadAvatar => Code::InvalidArgument,
         UnknownAvatar => Code::NotFound,

@@ -7,9 +7,9 @@ use std::{collections::BTreeSet, time::Duration};
 use futures_util::future::try_join_all;
 use stentor_engine::{command, meta::is_in_force, rescue::floor, rules::LEVEL_5};
 use stentor_proto::{
-    Bytes,
+    Bytes, Message,
     ids::{AppId, META_SHARD},
-    internal::{Command, Lineage, Revoke, SigningKey},
+    internal::{Command, Integrations, Lineage, Revoke, SigningKey},
     reason::Reason,
     v1::{
         AppConfig, AppSettings, BackupLineage, FindConversationsRequest, GetBackupStateResponse, Refusal,
@@ -40,7 +40,9 @@ pub(crate) fn get(node: &Node) -> Result<GetBackupStateResponse, Refusal> {
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let mut names: BTreeSet<String> = view.apps.iter().map(|app| app.app.clone()).collect();
     names.extend(view.retentions.keys().chain(view.revoked.iter().map(|revoke| &revoke.app)).map(|app| text(app)));
-    names.extend(view.configs.keys().chain(view.suspensions.keys()).map(|app| text(app)));
+    names.extend(
+        view.configs.keys().chain(view.suspensions.keys()).chain(view.integrations.keys()).map(|app| text(app)),
+    );
     let lineage = view.lineage.map(|Lineage { id, series, inherited_ms }| BackupLineage { id, series, inherited_ms });
     let apps = names.into_iter().map(|app| settings(&view, app, node.wall_ms())).collect();
     Ok(GetBackupStateResponse { apps, lineage, restoring: view.restoring, safeguards: Some(view.safeguards) })
@@ -60,7 +62,8 @@ fn settings(view: &MetaView, app: String, now_ms: u64) -> AppSettings {
     let suspensions = view.suspensions.get(app.as_bytes()).into_iter().flatten();
     let suspensions = suspensions.filter(|it| is_in_force(it, now_ms)).cloned().collect();
     let config = view.configs.get(app.as_bytes()).cloned();
-    AppSettings { app, keys, retention_ms, revocations, config, suspensions }
+    let integrations = view.integrations.get(app.as_bytes()).map(Message::encode_to_vec).unwrap_or_default().into();
+    AppSettings { app, keys, retention_ms, revocations, config, suspensions, integrations }
 }
 
 /// Starts or ends a restore. A start is refused in a cluster that is in use, whose timers must not stop.
@@ -106,7 +109,7 @@ pub(crate) async fn restore_settings(
     let (node, app) = (&api.node, AppId::from_field("app", &settings.app)?);
     Reason::Malformed.at_most("revocations", settings.revocations.len(), MAX_REVOCATIONS, "entries")?;
     Reason::Malformed.at_most("suspensions", settings.suspensions.len(), MAX_REVOCATIONS, "entries")?;
-    if settings.config.is_some() || !settings.suspensions.is_empty() {
+    if settings.config.is_some() || !settings.suspensions.is_empty() || !settings.integrations.is_empty() {
         api.handlers().check_level(LEVEL_5)?;
     }
     let (is_operator, mut config) = (api.is_operator(metadata), settings.config.unwrap_or_default());
@@ -139,6 +142,12 @@ pub(crate) async fn restore_settings(
         commands.extend(settings.revocations.into_iter().map(|revocation| revoke(&app, revocation)));
         commands.extend(suspensions.into_iter().map(|it| command::restore_suspension(&app, it)));
         commands.extend(sections(config).map(|section| command::restore_app_config(&app, section)));
+        if !settings.integrations.is_empty() {
+            let integrations = Integrations::decode(settings.integrations);
+            let integrations =
+                integrations.map_err(|error| Reason::Malformed.with(format!("`integrations`: {error}")))?;
+            commands.push(command::restore_integrations(&app, integrations));
+        }
     }
     commands.iter().try_for_each(command::validate)?;
     try_join_all(commands.into_iter().map(|command| propose(node, command))).await?;

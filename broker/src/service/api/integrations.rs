@@ -1,0 +1,40 @@
+//! Reads and changes an app's integrations: webhooks, push credentials, filters. Both run on the leader of the meta shard.
+
+use stentor_engine::{command, meta::integrations_key, rows::Row, rules::LEVEL_5};
+use stentor_proto::{ids::AppId, internal::Integrations, reason::Reason, v1::Refusal};
+
+use super::{Api, meta};
+
+/// How often a change is tried while others change the same app.
+const ATTEMPTS: usize = 16;
+
+/// The stored integrations, by a linearizable read.
+pub(super) async fn get(api: &Api, app: &AppId) -> Result<Integrations, Refusal> {
+    api.handlers().check_level(LEVEL_5)?;
+    match meta::read(&api.node, integrations_key(app.as_str())).await? {
+        Some(Row::Integrations(row)) => Ok(*row),
+        _ => Ok(Integrations::default()),
+    }
+}
+
+/// Applies `edit` to the stored integrations. After a concurrent change it runs again, so it must be idempotent.
+pub(super) async fn change<T>(
+    api: &Api,
+    app: &AppId,
+    mut edit: impl FnMut(&mut Integrations) -> Result<T, Refusal>,
+) -> Result<T, Refusal> {
+    for _ in 0..ATTEMPTS {
+        let old = get(api, app).await?;
+        let mut new = old.clone();
+        let result = edit(&mut new)?;
+        if new == old {
+            return Ok(result);
+        }
+        new.version = old.version.saturating_add(1);
+        match meta::write(&api.node, command::put_integrations(app, new)).await {
+            Err(refusal) if refusal.reason == Reason::WrongVersion.code() => {}
+            written => return written.map(|()| result),
+        }
+    }
+    Err(Reason::Overloaded.with("other calls keep changing the app's integrations"))
+}
