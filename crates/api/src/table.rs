@@ -41,20 +41,20 @@ type Responding<'a> = BoxFuture<'a, Result<response::Result, Refusal>>;
 pub(crate) type Handler = for<'a> fn(&'a Handlers, &'a Claims, Call, Via) -> Responding<'a>;
 
 macro_rules! table {
-    ($path:ident, |$h:ident, $claims:ident, $request:ident, $via:ident| $($method:ty => $handle:expr,)*) => {
+    ($path:ident or $rest:ident, |$h:ident, $claims:ident, $request:ident, $via:ident| $($method:ty => $handle:expr,)*) => {
         match $path {
             $(<$method>::PATH => |$h, $claims, call, $via| {
                 let _ = ($h, $claims, $via);
                 serve::<$method, _>(call, move |$request| $handle)
             },)*
-            _ => return query_handler($path),
+            _ => return $rest($path),
         }
     };
 }
 
 /// The handler of a method.
 pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
-    let handler: Handler = table! { path, |h, claims, request, via|
+    let handler: Handler = table! { path or integration_handler, |h, claims, request, via|
         conversations::Create => h.create(claims, request),
         conversations::AddParticipant => h.change(claims, request, Change::Add),
         conversations::RemoveParticipant => h.change(claims, request, Change::Remove),
@@ -115,13 +115,20 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         users::RemoveContact => h.remove_contact(claims, request),
         users::ListContacts => h.list_contacts(claims, request),
         users::ListInvitations => h.list_invitations(claims, request),
-        files::Get => h.get_files((claims, Audience::Public), request),
-        files::Copy => h.cluster.copy_file(h, claims, request),
-        files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
         presence::Get => h.presence(claims, request),
         presence::Set => h.set_presence(claims, request),
         gateways::Locate => ready(Ok(h.locate(&request))),
         gateways::RedeemSignInCode => h.redeem_sign_in_code(request),
+    };
+    Ok(handler)
+}
+
+/// The handlers of files, the feed, push, search and moderation.
+fn integration_handler(path: &str) -> Result<Handler, Refusal> {
+    let handler: Handler = table! { path or query_handler, |h, claims, request, via|
+        files::Get => h.get_files((claims, Audience::Public), request),
+        files::Copy => h.cluster.copy_file(h, claims, request),
+        files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
     };
     Ok(handler)
 }

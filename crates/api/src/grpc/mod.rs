@@ -41,12 +41,16 @@ use crate::{
 };
 
 /// The services that [`Api`] serves. Brokers implement `Admin` themselves, and gateways pass it on.
-pub(crate) const SERVICES: [&str; 6] = [
+pub(crate) const SERVICES: [&str; 10] = [
     "stentor.v1.Conversations",
     "stentor.v1.Messages",
     "stentor.v1.Users",
     "stentor.v1.Presence",
     "stentor.v1.Files",
+    "stentor.v1.Feed",
+    "stentor.v1.Push",
+    "stentor.v1.Search",
+    "stentor.v1.Moderation",
     "stentor.v1.Gateways",
 ];
 

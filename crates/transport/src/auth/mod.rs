@@ -14,3 +14,4 @@ pub mod suspended;
 pub mod token;
 pub mod token_rules;
 mod unknown_keys;
+pub mod webhook;
