@@ -267,6 +267,7 @@ fn user() -> Vec<Op> {
         op!(SetStatus { text: "away".into() }),
         op!(SetView { conversation: "c".into(), archived: Some(true), draft: Some("x".into()) }),
         op!(SetView { conversation: "c".into(), hidden_seq: Some(3), cleared_seq: 1, deleted_seq: 3 }),
+        op!(SetView { conversation: "c".into(), push_level: Some(2) }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Ann".into()) })) }),
         op!(Block { user: "bob".into() }),
         op!(BlockTold { user: "bob".into(), seq: 4 }),

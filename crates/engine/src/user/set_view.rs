@@ -55,6 +55,7 @@ pub fn shown(row: &ViewRow, draft: String, now_ms: u64) -> ConversationView {
         hidden_seq,
         cleared_seq,
         deleted,
+        push_level: row.push_level,
     }
 }
 
@@ -63,7 +64,8 @@ impl Operation for SetView {
     const SINCE: ApplyLevel = LEVEL_4;
 
     fn since(&self) -> ApplyLevel {
-        if self.hidden_seq.is_some() || self.cleared_seq > 0 || self.deleted_seq > 0 { LEVEL_5 } else { LEVEL_4 }
+        let marks = self.hidden_seq.is_some() || self.cleared_seq > 0 || self.deleted_seq > 0;
+        if marks || self.push_level.is_some() { LEVEL_5 } else { LEVEL_4 }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -129,6 +131,7 @@ fn changed(before: &ViewRow, set: &SetView) -> ViewRow {
             .into_iter()
             .filter(|&seq| seq > set.cleared_seq && seq != set.unsave && seq != set.deleted_seq)
             .collect(),
+        push_level: set.push_level.unwrap_or(before.push_level),
         request: before.request,
         declined: before.declined,
         hidden_seq: set.hidden_seq.unwrap_or(before.hidden_seq),
