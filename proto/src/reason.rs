@@ -163,6 +163,9 @@ reasons! {
     FeedExpired = 230, "FEED_EXPIRED", false, "the consumer's position is older than the feed's retention, so entries were missed";
     FeedTaken = 231, "FEED_TAKEN", true, "another consumer has taken over this part of the feed";
     UnknownConsumer = 232, "UNKNOWN_CONSUMER", false, "the app has no such consumer group";
+    NoSearchIndex = 253, "NO_SEARCH_INDEX", false, "the cluster has no search index: no gateway or worker has a `[search]` section";
+    SearchOff = 254, "SEARCH_OFF", false, "the app has switched search off";
+    SearchUnavailable = 255, "SEARCH_UNAVAILABLE", true, "the node with the search index, or OpenSearch, cannot be reached";
     AddressDenied = 270, "ADDRESS_DENIED", false, "the URL is not https, or its host has a private address that `[outbound]` does not allow";
 }
 

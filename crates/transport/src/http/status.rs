@@ -115,7 +115,7 @@ fn code(reason: Reason) -> Code {
     use Reason::*;
     match reason {
         Internal => Code::Internal,
-        Unavailable | Draining | UnknownKey => Code::Unavailable,
+        Unavailable | Draining | UnknownKey | SearchUnavailable => Code::Unavailable,
         OutcomeUnknown => Code::DeadlineExceeded,
         Overloaded | RateLimited | TooManyParticipants | TooManyConversations | TooManyDevices | TooManyStays
         | TooManySubscriptions | TooManyOpenSends | TooManyRevocations | BodyTooLarge | FrameTooLarge | SlowMode
@@ -137,12 +137,12 @@ fn code(reason: Reason) -> Code {
         FeedTaken => Code::Aborted,
         UnknownConsumer => Code::NotFound,
         AddressDenied => Code::InvalidArgument,
-        DirectoryOff => Code::PermissionDenied,
+        DirectoryOff | SearchOff => Code::PermissionDenied,
         BadAvatar => Code::InvalidArgument,
         UnknownAvatar => Code::NotFound,
         CursorBeyondHead | BehindRetention => Code::OutOfRange,
         OutOfOrder | SendNoTaken | DeletionUnderWay | WrongOffset => Code::Aborted,
-        NotBuilt | NoFileStore => Code::Unimplemented,
+        NotBuilt | NoFileStore | NoSearchIndex => Code::Unimplemented,
         Damaged => Code::DataLoss,
         _ => Code::FailedPrecondition,
     }
