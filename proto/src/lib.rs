@@ -9,6 +9,8 @@ mod content;
 pub mod directory_queries;
 mod erasure;
 #[cfg(feature = "server")]
+pub mod feed;
+#[cfg(feature = "server")]
 pub mod file_queries;
 pub mod frame;
 pub mod ids;

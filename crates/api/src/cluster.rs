@@ -106,6 +106,11 @@ pub trait Cluster: Send + Sync + 'static {
     /// Something of a user's shard, or one conversation's description.
     async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal>;
 
+    /// Waits until the head of an app's feed in a shard may differ from `after`.
+    async fn feed_moved(&self, _app: &AppId, _shard: ShardId, _after: u64) {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+
     /// Serves `Files/Copy`, which needs the file store.
     async fn copy_file(&self, _: &Handlers, _: &Claims, _: CopyFileRequest) -> Result<File, Refusal> {
         Err(Reason::NoFileStore.with("only gateways serve `Files/Copy`"))

@@ -8,6 +8,7 @@ mod conversations;
 mod creation;
 mod deletion;
 mod directory;
+mod feed;
 mod files;
 mod guard;
 mod inbox;
