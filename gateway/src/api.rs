@@ -97,6 +97,10 @@ impl Cluster for Core {
         Core::level(self)
     }
 
+    fn instance(&self) -> u64 {
+        self.instance_number()
+    }
+
     fn app_config(&self, app: &AppId) -> Arc<AppConfig> {
         self.keys().config(app)
     }

@@ -24,6 +24,8 @@ use stentor_transport::{
     tls::{PublicFiles, TlsFiles},
 };
 
+pub use stentor_worker::RuntimeConfig;
+
 pub use crate::files::FilesConfig;
 
 /// Everything that a gateway needs to start.
@@ -71,6 +73,9 @@ pub struct GatewayConfig {
     /// The file store and its limits.
     #[serde(default, skip_serializing_if = "FilesConfig::is_default")]
     pub files: FilesConfig,
+    /// The built-in consumers of the feed.
+    #[serde(default, skip_serializing_if = "RuntimeConfig::is_default")]
+    pub worker: RuntimeConfig,
     /// Bounds that an operator may move.
     #[serde(default)]
     pub limits: GatewayLimits,
@@ -203,6 +208,7 @@ impl NodeConfig for GatewayConfig {
         let mut found: Vec<String> = origins.into_iter().chain(proxies).collect();
         found.extend(self.pages.oidc.iter().flat_map(|oidc| oidc.problems(self.development)));
         found.extend(self.files.contradictions());
+        found.extend(self.worker.contradictions());
         let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));
         unless(!self.brokers.is_empty(), "`brokers` is empty");
         let mut numbers: Vec<u32> = self.brokers.iter().map(|b| b.broker.0).collect();

@@ -28,6 +28,7 @@ mod session;
 mod sessions;
 mod shard;
 mod sign_out;
+mod workers;
 
 use std::{future::pending, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -187,6 +188,7 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     tasks.spawn(stentor_api::tell_receipts(core.clone()));
     tasks.spawn(health::run(core.clone()));
     tasks.spawn(files::sweep::run(core.clone()));
+    workers::start(&core, &mut tasks)?;
     let accepting = tasks.spawn(accept(core.clone(), listener.clone(), Arc::new((origins, admission)))).id();
     tasks.spawn(announce(core.clone(), probes.clone(), health));
     let serving = serve_probes(http, probes.clone(), pending());
@@ -272,7 +274,7 @@ impl Gateway {
         let _ = timeout(longest, until(|| self.core.metrics.connections.get() == 0)).await;
         self.listener.close("DRAINING");
         self.callers.stopped().await;
-        let _ = timeout(LAST_ANSWERS, until(|| self.core.is_idle())).await;
+        let _ = timeout(LAST_ANSWERS, until(|| self.core.is_idle() && workers::have_stopped(&self.core))).await;
         let _ = timeout(LAST_PACKETS, self.listener.wait_idle()).await;
         self.tasks.get_mut().shutdown().await;
     }

@@ -160,6 +160,11 @@ impl Metrics {
         stentor_telemetry::describe(&mut self.registry.lock(), "gateway", name, Some(keys));
     }
 
+    /// Lets `add` register metrics whose names begin with `prefix`.
+    pub(crate) fn register<T>(&self, prefix: &str, add: impl FnOnce(&mut Registry) -> T) -> T {
+        add(self.registry.lock().sub_registry_with_prefix(prefix))
+    }
+
     /// Adds what a function says at each scrape.
     pub(crate) fn ask(&self, figures: impl Fn(&mut Figures<'_>) -> fmt::Result + Send + Sync + 'static) {
         self.registry.lock().register_collector(Box::new(AtScrape(figures)));

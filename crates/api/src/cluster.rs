@@ -66,6 +66,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// The rules that the cluster follows: a newer command is proposed to nobody.
     fn level(&self) -> ApplyLevel;
 
+    /// Tells this cluster from one that is restored from its backups. It is 0 below apply level 5 and during a restore.
+    fn instance(&self) -> u64;
+
     /// The policy, token rules and limits of an app, as this node last heard them.
     fn app_config(&self, app: &AppId) -> Arc<AppConfig>;
 

@@ -435,6 +435,7 @@ fn gateway_config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Res
         traces: None,
         origins: Vec::new(),
         trusted_proxies: Vec::new(),
+        worker: Default::default(),
         pages: Default::default(),
         files: file_store::config_of(dir, file),
         public_tls: None,

@@ -52,5 +52,6 @@ cfg_if::cfg_if! {
         pub mod upgrade;
         pub mod usage;
         pub mod user;
+        pub mod workers;
     }
 }

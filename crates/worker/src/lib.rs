@@ -1,18 +1,21 @@
-//! Work that runs beside the log, inside gateways: the inspection of uploaded files, and the removal of deleted ones.
-//! Brokers decode no pictures and call no
-//! scanner.
+//! Work that runs beside the log, inside gateways or `stentor worker`: the consumers of the feed, the inspection of uploaded
+//! files, and the removal of deleted ones. Brokers decode no pictures and call no scanner.
 
 #![forbid(unsafe_code)]
 
 mod config;
+mod consumer;
 mod inspect;
 mod media_type;
 mod picture;
+mod runtime;
 mod scanner;
 pub mod sweep;
 #[cfg(test)]
 mod tests;
 
 pub use config::{BadWorkerConfig, ScannerConfig, WorkerConfig};
+pub use consumer::{Consumer, Progress, ShardFeed};
 pub use inspect::{BY_CONTENT, Content, Inspected, Worker};
 pub use picture::{Preview, thumbnail_type};
+pub use runtime::{Runtime, RuntimeConfig};

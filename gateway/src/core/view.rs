@@ -43,6 +43,11 @@ impl Core {
         (view.instance != 0).then(|| format!("{}/{}", view.cluster_id, view.instance))
     }
 
+    /// See [`stentor_api::Cluster::instance`].
+    pub(crate) fn instance_number(&self) -> u64 {
+        self.view.load().instance
+    }
+
     /// Ready once there is a placement.
     pub(crate) async fn placement_known(&self) {
         // The sender lives as long as `self`.

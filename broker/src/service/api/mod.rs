@@ -137,6 +137,10 @@ impl Cluster for Api {
         self.node.levels.active()
     }
 
+    fn instance(&self) -> u64 {
+        self.node.meta.view().filter(|view| view.restoring == 0).map_or(0, |view| view.instance)
+    }
+
     fn app_config(&self, app: &AppId) -> Arc<AppConfig> {
         self.node.meta.view().map(|view| view.keys.config(app)).unwrap_or_default()
     }

@@ -58,6 +58,7 @@ impl World {
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),
+            worker: Default::default(),
             pages: Default::default(),
             files: Default::default(),
             limits: GatewayLimits { drain_ms: 0, ..GatewayLimits::default() },

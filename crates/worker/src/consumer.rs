@@ -1,0 +1,191 @@
+//! What a built-in consumer of the feed implements, and its access to one shard's feed.
+
+mod progress;
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
+use stentor_api::{Cluster, Handlers};
+use stentor_proto::{
+    ids::{AppId, ShardId},
+    internal::{FeedBatch, FeedItem, FeedNote, FeedRead, Integrations},
+    reason::Reason,
+    v1::Refusal,
+};
+use tokio::time::{Instant, sleep, sleep_until};
+
+pub use progress::Progress;
+
+/// The most bytes of entries that one read returns.
+const READ_BYTES: u32 = 512 * 1024;
+/// The shortest time between two reads at the head, so that a busy shard is read in batches.
+const LINGER: Duration = Duration::from_millis(25);
+/// The first and the longest wait before a read is repeated.
+const RETRY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+/// Notes per request.
+const NOTES_PAGE: u32 = 1_000;
+
+/// One kind of built-in consumer, such as webhooks.
+pub trait Consumer: Send + Sync + 'static {
+    /// The consumer names that this app needs now. The runtime asks about once a second, and opens missing ones. It closes
+    /// those of this kind that have been absent for a minute, so all nodes that list the consumer must answer alike.
+    fn names(&self, app: &AppId, integrations: &Integrations) -> Vec<String>;
+
+    /// False: shards are divided among the workers. True: this worker takes all shards, without a lease.
+    fn takes_all_shards(&self) -> bool {
+        false
+    }
+
+    /// Consumes one shard until the future is dropped. After it returns or panics, the runtime saves its progress, waits,
+    /// and calls it again.
+    fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>>;
+}
+
+/// One consumer's hold on one shard.
+pub(crate) struct Lease {
+    pub(crate) cluster: Arc<dyn Cluster>,
+    pub(crate) handlers: Handlers,
+    pub(crate) app: AppId,
+    pub(crate) shard: ShardId,
+    pub(crate) name: String,
+    /// 0 for a consumer that takes all shards.
+    pub(crate) holder: u64,
+}
+
+/// The feed of one app in one shard, as one consumer reads it.
+pub struct ShardFeed {
+    lease: Arc<Lease>,
+    progress: Progress,
+    position: u64,
+    with_content: bool,
+    /// When a read last reached the head; `None` if more entries may be waiting.
+    caught_up: Option<Instant>,
+}
+
+impl ShardFeed {
+    /// Starts at the saved position.
+    pub(crate) fn new(lease: Lease, saved: u64) -> Self {
+        let lease = Arc::new(lease);
+        let progress = Progress::new(lease.clone(), saved);
+        Self { lease, progress, position: saved, with_content: false, caught_up: None }
+    }
+
+    /// The app whose feed this is.
+    pub fn app(&self) -> &AppId {
+        &self.lease.app
+    }
+
+    /// The shard whose feed this is.
+    pub fn shard(&self) -> ShardId {
+        self.lease.shard
+    }
+
+    /// The consumer's name, as [`Consumer::names`] has returned it.
+    pub fn name(&self) -> &str {
+        &self.lease.name
+    }
+
+    /// The API's methods.
+    pub fn handlers(&self) -> &Handlers {
+        &self.lease.handlers
+    }
+
+    /// The cluster, as this node reaches it.
+    pub fn cluster(&self) -> &Arc<dyn Cluster> {
+        &self.lease.cluster
+    }
+
+    /// Whether events come with their body, entities and fields. It is off at first.
+    pub fn with_content(&mut self, on: bool) {
+        self.with_content = on;
+    }
+
+    /// Makes [`Self::next`] continue after `position`. It starts at the saved position.
+    pub fn seek(&mut self, position: u64) {
+        (self.position, self.caught_up) = (position, None);
+    }
+
+    /// The position after which [`Self::next`] continues.
+    pub fn position(&self) -> u64 {
+        self.position
+    }
+
+    /// The head, the first readable position and the saved position, without items.
+    pub async fn positions(&mut self) -> Result<FeedBatch, Refusal> {
+        self.read(None, 0).await
+    }
+
+    /// Waits for the next entries, and returns at least one. It is cancel-safe and retries transient errors. After
+    /// `FEED_EXPIRED`, [`Self::seek`] to the first readable position.
+    pub async fn next(&mut self, max_entries: u32) -> Result<Vec<FeedItem>, Refusal> {
+        loop {
+            if let Some(read_at) = self.caught_up {
+                self.lease.handlers.feed_moved(&self.lease.app, self.lease.shard, self.position).await;
+                sleep_until(read_at + LINGER).await;
+            }
+            let FeedBatch { mut items, next, head, .. } = self.read(Some(self.position), max_entries.max(1)).await?;
+            let before = self.position;
+            self.position = next.max(before);
+            self.caught_up = (self.position >= head || self.position == before).then(Instant::now);
+            match items.last_mut() {
+                // Entries that the leader has left out are done with the one before them.
+                Some(last) => last.position = self.position,
+                None => {
+                    self.progress.skip(before, self.position);
+                    continue;
+                }
+            }
+            return Ok(items);
+        }
+    }
+
+    /// Where the consumer reports what it has done.
+    pub fn progress(&self) -> Progress {
+        self.progress.clone()
+    }
+
+    /// All notes whose key begins with `prefix`, ordered by key, including changes that are not saved yet.
+    pub async fn notes(&self, prefix: &[u8]) -> Result<Vec<FeedNote>, Refusal> {
+        self.progress.flush().await?;
+        let Lease { handlers, app, shard, name, .. } = &*self.lease;
+        let mut notes: Vec<FeedNote> = Vec::new();
+        loop {
+            let after = notes.last().map(|note| note.key.clone()).unwrap_or_default();
+            let page = retried(|| handlers.list_notes(app, *shard, name, prefix, &after, NOTES_PAGE)).await?;
+            let is_last = page.len() < NOTES_PAGE as usize;
+            notes.extend(page);
+            if is_last {
+                return Ok(notes);
+            }
+        }
+    }
+
+    async fn read(&self, after: Option<u64>, max_entries: u32) -> Result<FeedBatch, Refusal> {
+        let Lease { handlers, app, shard, name, holder, .. } = &*self.lease;
+        let read = FeedRead {
+            consumer: name.clone(),
+            holder: *holder,
+            after,
+            max_entries,
+            max_bytes: READ_BYTES,
+            with_content: self.with_content,
+            ..FeedRead::default()
+        };
+        retried(|| handlers.read_feed(app, *shard, read.clone())).await
+    }
+}
+
+/// Repeats a request while its refusal is transient. A lost lease is final for its holder.
+pub(crate) async fn retried<T, F>(request: impl Fn() -> F) -> Result<T, Refusal>
+where
+    F: Future<Output = Result<T, Refusal>>,
+{
+    let mut wait = RETRY.0;
+    loop {
+        match Box::pin(request()).await {
+            Err(refusal) if refusal.retryable && refusal.reason != Reason::FeedTaken.code() => sleep(wait).await,
+            answer => return answer,
+        }
+        wait = (wait * 2).min(RETRY.1);
+    }
+}

@@ -1,0 +1,34 @@
+//! Lists and starts the built-in consumers of the feed, in a gateway and in `stentor worker` alike.
+
+use std::sync::Arc;
+
+use prometheus_client::registry::Registry;
+use stentor_worker::Runtime;
+use tokio::task::JoinSet;
+
+use crate::{StartError, core::Core};
+
+/// One line per kind of consumer: `runtime.add("kind", Arc::new(…))`. `core` is a `Cluster`, and `core.config` has the
+/// consumer's section. `registry` has the prefix `stentor_worker`. A task in `tasks` lives as long as the node, and its
+/// panic stops the node.
+fn list(core: &Arc<Core>, registry: &mut Registry, tasks: &mut JoinSet<()>) -> Result<Runtime, StartError> {
+    let mut runtime = Runtime::new(core.clone(), core.config.worker.clone(), registry);
+    let _ = (&mut runtime, tasks);
+    Ok(runtime)
+}
+
+/// Runs the consumers until the node drains.
+pub(crate) fn start(core: &Arc<Core>, tasks: &mut JoinSet<()>) -> Result<(), StartError> {
+    let runtime = core.metrics.register("stentor_worker", |registry| list(core, registry, tasks))?;
+    let mut draining = core.draining.subscribe();
+    tasks.spawn(runtime.run(async move {
+        // The sender lives as long as the runtime.
+        let _ = draining.wait_for(|draining| *draining).await;
+    }));
+    Ok(())
+}
+
+/// Whether the consumers of a draining node have saved their progress and left their shards to the others.
+pub(crate) fn have_stopped(core: &Core) -> bool {
+    core.gossip.nodes().first().is_none_or(|own| own.card.consumers.is_empty())
+}
