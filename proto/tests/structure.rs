@@ -31,7 +31,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("push", &["engine", "transport", "proto"]),
     ("search", &["engine", "transport", "proto"]),
     ("worker", &["files", "push", "search", "api", "engine", "transport", "telemetry", "proto"]),
-    ("broker", &["api", "gossip", "engine", "transport", "telemetry", "raft-store", "proto"]),
+    ("broker", &["push", "api", "gossip", "engine", "transport", "telemetry", "raft-store", "proto"]),
     ("gateway", &["files", "worker", "api", "gossip", "engine", "transport", "telemetry", "proto"]),
     ("client", &["engine", "transport", "proto"]),
     ("cli-core", &["client", "engine", "transport", "proto"]),

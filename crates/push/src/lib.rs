@@ -1,3 +1,22 @@
-//! The push providers: Web Push, APNs and FCM. It knows nothing about the cluster.
+//! The push providers: Web Push, APNs and FCM. [`Providers::send`] sends one notification to one token and classifies
+//! the result. It knows nothing about the cluster.
 
 #![forbid(unsafe_code)]
+
+mod apns;
+mod cache;
+pub mod credentials;
+mod fcm;
+mod notification;
+mod outcome;
+mod providers;
+mod target;
+mod web_push;
+
+pub use self::{
+    credentials::{generate_vapid_key, vapid_public_key},
+    notification::Notification,
+    outcome::Outcome,
+    providers::Providers,
+    target::Target,
+};

@@ -132,6 +132,9 @@ admin_table! { |api, node, admin, metadata, request|
     get_app_config(GetAppConfig) for AppAdmin via other_meta_leader => app_config::get(node, &admin.app).await,
     set_app_config(SetAppConfig) for AppAdmin via other_meta_leader =>
         app_config::set(api, &metadata, &admin.app, request.config.unwrap_or_default()).await,
+    get_push_providers(GetPushProviders) for AppAdmin via other_meta_leader => super::push_providers::get(api, &admin.app).await,
+    set_push_providers(SetPushProviders) for AppAdmin via other_meta_leader =>
+        super::push_providers::set(api, &admin.app, request).await,
     get_app_usage(GetAppUsage) for AppAdmin => {
         api.handlers().check_level(stentor_engine::rules::LEVEL_5).map_err(refused)?;
         crate::cluster::quota::usage(node, &admin.app).await

@@ -12,6 +12,7 @@ mod list_users;
 mod meta;
 mod operator;
 mod placement;
+mod push_providers;
 mod remove_app;
 mod revoke;
 mod safeguards;

@@ -186,6 +186,14 @@ impl Outbound {
         Self { own: self.users.clone(), users: self.users.clone() }
     }
 
+    /// A client with the same rules that shares no connection with this one.
+    #[must_use]
+    pub fn with_own_connections(&self) -> Self {
+        let (rules, ca) = (self.own.rules.clone(), self.own.ca.clone());
+        let own = Arc::new(Clients { rules, ca, https: OnceLock::new(), http: OnceLock::new() });
+        Self { own, users: self.users.clone() }
+    }
+
     /// Checks a URL before it is stored. A name that does not resolve now passes, since each request checks again.
     pub async fn check(&self, field: &str, url: &str) -> Result<(), Refusal> {
         let checked = async {
