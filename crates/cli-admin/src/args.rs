@@ -8,6 +8,7 @@ use stentor_cli_core::args::{ContextArgs, InArgs, retention};
 use crate::{
     app_config::ConfigVerb,
     backup::args::{BackupVerb, RestoreArgs},
+    push_providers::PushProvidersVerb,
     rescue::RescueArgs,
     safeguards::SafeguardsArgs,
     transfer::ImportArgs,
@@ -93,6 +94,9 @@ pub enum AdminVerb {
     /// Show or change the policy, token rules and limits of the app
     #[command(subcommand)]
     Config(ConfigVerb),
+    /// Show, set or remove the app's credentials for Web Push, APNs and FCM
+    #[command(subcommand)]
+    Push(PushProvidersVerb),
     /// Show or change the stricter rules of the whole cluster
     Safeguards(SafeguardsArgs),
     /// List the users of the app

@@ -13,6 +13,7 @@ mod hold;
 pub mod kubernetes;
 mod pages;
 mod placement;
+mod push_providers;
 mod rescue;
 mod retention;
 mod revoke;
@@ -85,6 +86,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Apps(args) => apps::list(&api(&args)?, output).await,
         AdminVerb::RemoveApp { context, removed } => apps::remove(&api(&context)?, removed, output).await,
         AdminVerb::Config(verb) => Box::pin(app_config::run(verb, for_app, output)).await,
+        AdminVerb::Push(verb) => Box::pin(push_providers::run(verb, for_app, output)).await,
         AdminVerb::Safeguards(args) => safeguards::run(args, output).await,
         AdminVerb::Users(args) => users::list(args, for_app, output).await,
         AdminVerb::Suspend(args) => users::suspend(args, for_app, output).await,

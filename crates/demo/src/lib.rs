@@ -23,6 +23,7 @@ use stentor_proto::{Bytes, ids::ConversationId};
 
 pub use plan::Plan;
 pub use report::Report;
+pub use text::unmarked;
 
 /// What is replayed when no path is given (sample/README.md has source and licence).
 const SAMPLE: [(&str, &[u8]); 3] = [

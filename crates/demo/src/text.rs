@@ -3,7 +3,7 @@
 use stentor_proto::Bytes;
 
 /// A file without its byte-order mark. One in UTF-16 becomes UTF-8; the bytes of any other stay as they are.
-pub(super) fn unmarked(file: Bytes) -> Bytes {
+pub fn unmarked(file: Bytes) -> Bytes {
     match &file[..] {
         [0xef, 0xbb, 0xbf, ..] => file.slice(3..),
         [0xff, 0xfe, text @ ..] => utf_8(text, u16::from_le_bytes),
