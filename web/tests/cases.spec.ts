@@ -23,6 +23,7 @@ const OF_HTTP = /^Admin\/|^Gateways\/|\/(MoveCursors|ListDevices|RemoveDevice|Si
 
 /** Wrappers whose names differ from those of their methods. */
 const WRAPPERS: Record<string, string> = {
+  "Search/Messages": "search",
   "Users/Search": "searchUsers",
   "Conversations/SetAvatar": "setConversationAvatar",
   "Conversations/GetAvatar": "getConversationAvatar",

@@ -20,6 +20,8 @@ export {
   Presence,
   type PublicConversation,
   type ReceivedInvitation,
+  Search,
+  type SearchHit,
   Users,
 } from "./gen/stentor/v1/api_pb.js";
 export * from "./gen/stentor/v1/client_pb.js";

@@ -5,7 +5,7 @@ import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } fro
 import { checked } from "./calls.js";
 import { messageOf } from "./content.js";
 import { Core } from "./core.js";
-import { Conversations, Files, Messages, Presence, Users } from "./gen/stentor/v1/api_pb.js";
+import { Conversations, Files, Messages, Presence, Search, Users } from "./gen/stentor/v1/api_pb.js";
 import * as pb from "./gen/stentor/v1/client_pb.js";
 import { ConversationKind } from "./gen/stentor/v1/event_pb.js";
 import { readPage } from "./wire/record.js";
@@ -104,6 +104,8 @@ export class Client extends Core {
   readonly getProfiles = this.#wrap(Users.method.getProfiles);
   /** The same, and their later changes arrive as `profiles` until the connection ends. */
   readonly watchProfiles = this.#wrap(Users.method.watchProfiles);
+  /** A page of the messages that match a text and filters, with highlights. */
+  readonly search = this.#wrap(Search.method.messages);
   /** A page of the directory: users by name or id. */
   readonly searchUsers = this.#wrap(Users.method.search);
   /** A page of public conversations, optionally by title. */

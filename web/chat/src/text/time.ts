@@ -21,7 +21,7 @@ function format(options: Intl.DateTimeFormatOptions): (ms: Ms) => string {
 export const clock: (ms: Ms) => string = format({ timeStyle: "short" });
 export const moment: (ms: Ms) => string = format({ dateStyle: "medium", timeStyle: "short" });
 const longDate = format({ dateStyle: "full" });
-const shortDate = format({ dateStyle: "short" });
+export const shortDate: (ms: Ms) => string = format({ dateStyle: "short" });
 const weekday = format({ weekday: "short" });
 
 export function isSameDay(a: Ms, b: Ms): boolean {

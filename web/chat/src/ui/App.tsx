@@ -12,6 +12,7 @@ import { JoinDialog } from "./dialogs.js";
 import { OpenCard } from "./Person.js";
 import { IconButton, rescueFocus } from "./parts.js";
 import { RoomView } from "./RoomView.js";
+import { isSearching, openSearch } from "./Search.js";
 import { Sidebar } from "./Sidebar.js";
 
 export function App({ chat, invitation }: { chat: Chat; invitation: string | null }): VNode {
@@ -46,10 +47,12 @@ function shortcut(chat: Chat, event: KeyboardEvent): void {
     const next = rooms[rooms.findIndex((room) => room.id === chat.current.value?.id) + step];
     if (next) chat.open(next.id);
   } else if (event.key === "k" && (event.ctrlKey || event.metaKey)) {
-    const search = document.getElementById("search");
+    isSearching.value = false;
     // On a narrow screen the conversation covers the list.
-    if (!search?.offsetWidth) chat.open(undefined);
-    queueMicrotask(() => search?.focus());
+    if (!document.querySelector<HTMLElement>(".sidebar")?.offsetWidth) chat.open(undefined);
+    queueMicrotask(() => document.getElementById("search")?.focus());
+  } else if (event.key.toLowerCase() === "f" && event.shiftKey && (event.ctrlKey || event.metaKey)) {
+    openSearch(chat);
   } else {
     return;
   }

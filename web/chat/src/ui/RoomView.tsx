@@ -6,6 +6,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { target } from "../model/links.js";
 import type { Room } from "../model/room.js";
+import { MessageSearch } from "../model/search.js";
 import { hasVanished } from "../model/threads.js";
 import { presenceLine, stateName, summary, typingLine } from "../text/words.js";
 import { t } from "../texts/index.js";
@@ -19,6 +20,7 @@ import { Messages } from "./Messages.js";
 import { isVisible, Pane, type Side, useTimeline } from "./pane.js";
 import { Avatar, Icon, IconButton } from "./parts.js";
 import { RequestBar } from "./Requests.js";
+import { Search } from "./Search.js";
 
 /** From this width on, a panel stands beside the conversation instead of covering it. */
 const BESIDE = "(min-width: 70rem)";
@@ -57,6 +59,11 @@ export function RoomView({ room }: { room: Room }): VNode {
       {side === "scheduled" && (
         <Panel pane={pane} title={t.controls.scheduledMessages}>
           <ScheduledList pane={pane} />
+        </Panel>
+      )}
+      {side === "search" && (
+        <Panel pane={pane} title={t.search.title}>
+          <Search search={MessageSearch.of(room.chat, room.id)} />
         </Panel>
       )}
       {side === "threads" && (
@@ -117,6 +124,7 @@ function Header({ pane: { room, side } }: { pane: Pane }): VNode {
         </h2>
         <small class={typing ? "accent" : "quiet"}>{typing || (room.partner ? presenceLine(presence) : size)}</small>
       </div>
+      <IconButton icon="search" label={t.search.inConversation} onClick={toggle("search")} />
       <IconButton icon="thread" label={t.controls.threads} onClick={toggle("threads")} />
       <IconButton icon="info" label={t.controls.details} onClick={toggle("details")} />
     </header>

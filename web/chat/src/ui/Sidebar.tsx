@@ -16,6 +16,7 @@ import { More } from "./controls/More.js";
 import { NewDialog } from "./dialogs.js";
 import { Avatar, Icon, IconButton, moveFocus } from "./parts.js";
 import { Requests } from "./Requests.js";
+import { isSearching, openSearch, SidebarSearch } from "./Search.js";
 import { Settings } from "./Settings.js";
 import { PostsRow } from "./spaces/Posts.js";
 import { isInChosenSpace, SpaceBar } from "./spaces/Spaces.js";
@@ -45,9 +46,15 @@ export function Sidebar({ chat }: { chat: Chat }): VNode {
         <ContactsButton chat={chat} />
         <IconButton icon="plus" label={t.list.newConversation} onClick={() => (dialog.value = "new")} />
       </div>
-      <PostsRow chat={chat} />
-      <SpaceBar chat={chat} />
-      <Rooms chat={chat} />
+      {isSearching.value ? (
+        <SidebarSearch chat={chat} />
+      ) : (
+        <>
+          <PostsRow chat={chat} />
+          <SpaceBar chat={chat} />
+          <Rooms chat={chat} />
+        </>
+      )}
       {dialog.value === "new" && <NewDialog chat={chat} onClose={close} />}
       {dialog.value === "settings" && <Settings chat={chat} onClose={close} />}
     </nav>
@@ -75,7 +82,10 @@ function Rooms({ chat }: { chat: Chat }): VNode {
   };
   return (
     <>
-      <Search chat={chat} search={search} />
+      <div class="find">
+        <Search chat={chat} search={search} />
+        <IconButton icon="search" label={t.search.messages} onClick={() => openSearch(chat, words)} />
+      </div>
       <div class="chips">
         {FILTERS.map((name) => (
           <button key={name} type="button" aria-pressed={filter.value === name} onClick={() => (filter.value = name)}>
@@ -84,6 +94,12 @@ function Rooms({ chat }: { chat: Chat }): VNode {
         ))}
       </div>
       <Requests chat={chat} />
+      {words && (
+        <button type="button" class="plain offer" onClick={() => openSearch(chat, words)}>
+          <Icon name="search" />
+          <span>{t.search.offer(words)}</span>
+        </button>
+      )}
       <ul
         class="rooms"
         onScroll={(event) => onScroll(event.currentTarget)}
@@ -106,8 +122,10 @@ function Search({ chat, search }: { chat: Chat; search: Signal<string> }): VNode
     // The list may not have been drawn since the last key.
     const found = chat.stores.search(search.value.trim());
     const stop = found.subscribe(() => {});
-    const [first] = roomsOf(chat, found.getSnapshot(), true);
+    const shown = found.getSnapshot();
+    const [first] = roomsOf(chat, shown, true);
     stop();
+    if (!first && !shown.hasMore && search.value.trim()) openSearch(chat, search.value.trim());
     if (!first) return;
     event.preventDefault();
     search.value = "";

@@ -12,7 +12,7 @@ import { t } from "../texts/index.js";
 import { Scroller } from "./scroller.js";
 
 /** What is open beside the conversation: one of its lists, or the thread of this event. */
-export type Side = "details" | "pins" | "scheduled" | "threads" | bigint | undefined;
+export type Side = "details" | "pins" | "scheduled" | "search" | "threads" | bigint | undefined;
 
 /** The dialog that follows a message's actions. */
 export type MenuStep = "delete" | "forward" | "reactors" | "emoji";

@@ -7,8 +7,9 @@ import { core } from "./core.js";
 import { list } from "./list.js";
 import { media } from "./media.js";
 import { people } from "./people.js";
+import { search } from "./search.js";
 import { spaces } from "./spaces.js";
 
-export const en = { account, composer, controls, core, list, media, people, spaces };
+export const en = { account, composer, controls, core, list, media, people, search, spaces };
 
 export type Catalogue = typeof en;

@@ -8,6 +8,7 @@ import { core } from "./core.js";
 import { list } from "./list.js";
 import { media } from "./media.js";
 import { people } from "./people.js";
+import { search } from "./search.js";
 import { spaces } from "./spaces.js";
 
-export const zh: Catalogue = { account, composer, controls, core, list, media, people, spaces };
+export const zh: Catalogue = { account, composer, controls, core, list, media, people, search, spaces };
