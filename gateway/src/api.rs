@@ -117,6 +117,10 @@ impl Cluster for Core {
         &self.outbound
     }
 
+    fn content_checks(&self, app: &AppId) -> Option<Arc<stentor_api::screening::Checks>> {
+        self.screener.checks(app, self.keys().integrations(app))
+    }
+
     fn safeguards(&self) -> Safeguards {
         Core::safeguards(self)
     }

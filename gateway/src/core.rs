@@ -12,7 +12,7 @@ use std::{
 use arc_swap::ArcSwap;
 use hashbrown::{HashMap, hash_map::Entry};
 use parking_lot::Mutex;
-use stentor_api::{RateLimiter, Receipts};
+use stentor_api::{RateLimiter, Receipts, screening::Screener};
 use stentor_engine::{
     command,
     gossip::{self, Device},
@@ -109,6 +109,7 @@ pub(crate) struct Core {
     /// `None` without a file store.
     pub(crate) files: Option<Arc<Files>>,
     pub(crate) outbound: Outbound,
+    pub(crate) screener: Screener,
     /// True from the moment on in which this gateway sends its devices away.
     pub(crate) draining: watch::Sender<bool>,
     /// The apps whose keys the brokers are to fetch.
@@ -134,9 +135,11 @@ impl Core {
         traces: Option<Traces>,
     ) -> Self {
         let keys = Keys::new(Vec::new(), config.development).for_audience(config.token_audience.clone());
+        let outbound = Outbound::new(&config.outbound, config.development);
         Self {
             rates: RateLimiter::new(config.limits.rates()),
-            outbound: Outbound::new(&config.outbound, config.development),
+            screener: Screener::new(host.clone(), outbound.clone(), config.limits.max_body_bytes, metrics.checks()),
+            outbound,
             config,
             host,
             metrics,

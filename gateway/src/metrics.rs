@@ -67,6 +67,12 @@ metrics! {
     send_seconds: Latency;
     /// Sends, calls and sessions that were refused because they came too fast
     rate_limited: Counter;
+    /// Requests that a word filter or the hook has refused
+    content_refusals: Counter;
+    /// Messages that a word filter or the hook has changed
+    content_rewrites: Counter;
+    /// Calls of a hook without a valid response in time
+    send_hook_failures: Counter;
     /// Calls that devices made
     calls: Counter;
     /// Times that a shard's leader was looked for elsewhere
@@ -136,6 +142,12 @@ impl DeviceFrames {
 }
 
 impl Metrics {
+    /// The counters of word filters and hooks.
+    pub(crate) fn checks(&self) -> stentor_api::screening::Counters {
+        let (refused, rewritten) = (self.content_refusals.clone(), self.content_rewrites.clone());
+        stentor_api::screening::Counters { refused, rewritten, hook_failures: self.send_hook_failures.clone() }
+    }
+
     /// A device sent this frame.
     pub(crate) fn device_frame(&self, frame: &ClientFrame) {
         let place = match frame {

@@ -166,6 +166,9 @@ reasons! {
     NoSearchIndex = 253, "NO_SEARCH_INDEX", false, "the cluster has no search index: no gateway or worker has a `[search]` section";
     SearchOff = 254, "SEARCH_OFF", false, "the app has switched search off";
     SearchUnavailable = 255, "SEARCH_UNAVAILABLE", true, "the node with the search index, or OpenSearch, cannot be reached";
+    WordBlocked = 265, "WORD_BLOCKED", false, "the text contains a word that the app does not allow";
+    HookRefused = 266, "HOOK_REFUSED", false, "the app's hook has refused the message";
+    HookFailed = 267, "HOOK_FAILED", false, "the app's hook could not check the message; send it again as a new message";
     AddressDenied = 270, "ADDRESS_DENIED", false, "the URL is not https, or its host has a private address that `[outbound]` does not allow";
 }
 

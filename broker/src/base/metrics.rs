@@ -20,6 +20,8 @@ pub(crate) struct Metrics {
     pub(crate) overloads: Counter,
     /// Commands that were refused with `DISK_FULL`.
     pub(crate) disk_full_refusals: Counter,
+    /// Of word filters and hooks.
+    pub(crate) checks: stentor_api::screening::Counters,
     /// Entries that were proposed.
     pub(crate) bundles: Counter,
     /// Commands of one entry.
@@ -104,6 +106,10 @@ impl Metrics {
         broker.register("proposals", "Commands proposed", self.proposals.clone());
         broker.register("overloads", "Commands refused for want of room", self.overloads.clone());
         broker.register("disk_full_refusals", "Commands refused with DISK_FULL", self.disk_full_refusals.clone());
+        let checks = self.checks.clone();
+        broker.register("content_refusals", "Requests that a word filter or the hook has refused", checks.refused);
+        broker.register("content_rewrites", "Messages that a word filter or the hook has changed", checks.rewritten);
+        broker.register("send_hook_failures", "Calls of a hook without a valid response in time", checks.hook_failures);
         broker.register("bundles", "Entries proposed", self.bundles.clone());
         broker.register(
             "bundle_commands",

@@ -43,6 +43,7 @@ pub(crate) struct Node {
     pub(crate) links: Arc<Links>,
     pub(crate) tls: Outgoing,
     pub(crate) outbound: stentor_transport::outbound::Outbound,
+    pub(crate) screener: stentor_api::screening::Screener,
     pub(crate) meta: Meta,
     /// The keys that this broker last read from the configured source of the operator's app.
     pub(crate) operator_keys: Mutex<Vec<SigningKey>>,
@@ -111,10 +112,18 @@ impl Node {
 
     pub(crate) fn new(parts: NodeParts) -> Arc<Self> {
         let NodeParts { config, environment, store, hook, clocks, metrics, links, tls, gossip, started } = parts;
+        let outbound = stentor_transport::outbound::Outbound::new(&config.outbound, config.development);
+        let (host, max_body_bytes) = (environment.host.clone(), stentor_engine::limits::DEFAULT_MAX_BODY_BYTES);
         Arc::new(Self {
             levels: Arc::new(Levels::new(environment.level)),
             broker: config.broker,
-            outbound: stentor_transport::outbound::Outbound::new(&config.outbound, config.development),
+            screener: stentor_api::screening::Screener::new(
+                host,
+                outbound.clone(),
+                max_body_bytes,
+                metrics.checks.clone(),
+            ),
+            outbound,
             config,
             host: environment.host.clone(),
             environment,

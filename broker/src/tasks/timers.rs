@@ -1,36 +1,48 @@
 //! Fires due timers: scheduled and vanishing messages. `apply` ignores a timer that has already fired.
 
 use futures_util::future::join_all;
-use stentor_engine::{command, key::RowKey, rows::Row, task::Task};
-use stentor_proto::ids::ConversationId;
+use stentor_api::screening::Checks;
+use stentor_engine::{command, rows::Row, task::Task};
+use stentor_proto::{
+    ids::ConversationId,
+    internal::{Due, DueRow},
+};
 
 use super::batch::Batch;
 
 pub(super) async fn run(batch: &Batch<'_>) -> Option<()> {
-    let conversation = ConversationId::new(batch.id).ok()?;
-    let suspended = of_suspended_authors(batch).await?;
-    let fire = |task: &Task| {
-        let no = u64::from_be_bytes(*task.key.as_bytes().last_chunk()?);
-        let due = if suspended.contains(&task.key) { command::due_while_suspended } else { command::due };
-        Some(batch.propose(due(&batch.app, &conversation, task.due_ms, no)))
+    let (conversation, view) = (ConversationId::new(batch.id).ok()?, batch.node.meta.view()?);
+    let checks = batch.node.screener.checks(&batch.app, view.keys.integrations(&batch.app));
+    let rows = match checks.is_some() || view.suspensions.contains_key(batch.app.as_str().as_bytes()) {
+        true => batch.hosted.reader.rows(batch.tasks.iter().map(|task| task.key.clone()).collect()).await.ok()?,
+        false => vec![None; batch.tasks.len()],
     };
-    let fired: Vec<_> = batch.tasks.iter().filter_map(fire).collect();
+    let mut fired = Vec::with_capacity(rows.len());
+    for (task, row) in batch.tasks.iter().zip(&rows) {
+        let message = if let Some(Row::Due(due)) = row { Some(&**due).filter(|due| due.item.is_some()) } else { None };
+        fired.push(fire(batch, &conversation, (task, message), checks.as_deref()));
+    }
     join_all(fired).await;
     Some(())
 }
 
-/// The tasks that would send a message of a suspended user.
-async fn of_suspended_authors(batch: &Batch<'_>) -> Option<Vec<RowKey>> {
-    let (view, app, now_ms) = (batch.node.meta.view()?, batch.app.as_str(), batch.node.wall_ms());
-    if !view.suspensions.contains_key(app.as_bytes()) {
-        return Some(Vec::new());
+/// `message` is the scheduled message of the timer, if it must be checked.
+async fn fire(
+    batch: &Batch<'_>,
+    conversation: &ConversationId,
+    (task, message): (&Task, Option<&DueRow>),
+    checks: Option<&Checks>,
+) -> Option<()> {
+    let no = u64::from_be_bytes(*task.key.as_bytes().last_chunk()?);
+    let mut due = Due { at_ms: task.due_ms, no, ..Due::default() };
+    if let Some(author) = message.and_then(|it| it.actor.as_ref()).and_then(|it| str::from_utf8(&it.user).ok()) {
+        due.suspended = batch.node.meta.view()?.suspension(batch.app.as_str(), author, batch.node.wall_ms()).is_some();
     }
-    let keys: Vec<RowKey> = batch.tasks.iter().map(|task| task.key.clone()).collect();
-    let rows = batch.hosted.reader.rows(keys.clone()).await.ok()?;
-    let is_suspended = |row: &Option<Row>| {
-        let Some(Row::Due(due)) = row else { return false };
-        let author = due.actor.as_ref().filter(|_| due.item.is_some()).and_then(|it| str::from_utf8(&it.user).ok());
-        author.is_some_and(|author| view.suspension(app, author, now_ms).is_some())
-    };
-    Some(keys.into_iter().zip(&rows).filter(|(_, row)| is_suspended(row)).map(|(key, _)| key).collect())
+    if let Some((checks, message)) = checks.zip(message).filter(|_| !due.suspended) {
+        match Box::pin(checks.screen_due(conversation.as_str(), message)).await {
+            Ok(rewritten) => due.rewritten = rewritten.map(Box::new),
+            Err(reason) => due.refused = reason as u32,
+        }
+    }
+    batch.propose(command::checked_due(&batch.app, conversation, due)).await.map(drop)
 }

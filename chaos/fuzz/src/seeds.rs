@@ -182,6 +182,7 @@ fn group() -> Vec<Op> {
         op!(Schedule { actor: ann(), item: Some(item()), at_ms: 4_500, no: 1 }),
         op!(Due { at_ms: 4_500, no: 1 }),
         op!(Due { at_ms: 4_500, no: 1, suspended: true }),
+        op!(Due { at_ms: 4_500, no: 1, refused: 265, rewritten: Some(Box::default()) }),
         op!(Relate { actor: ann(), seq: 3, relation: v1::Relation::ReactionAdded as i32, reaction: "+".into(), author: "bob".into() }),
         op!(ReadThread { actor: actor("bob"), seq: 3, upto_seq: 4 }),
         op!(Receive { positions: vec![message!(Position { user: "bob".into(), delivered: 4, read: 4 })] }),

@@ -81,6 +81,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// The client for the addresses in an app's integrations.
     fn outbound(&self) -> &Outbound;
 
+    /// The word filters and the hook of an app, if it has any.
+    fn content_checks(&self, app: &AppId) -> Option<Arc<crate::screening::Checks>>;
+
     /// The stricter rules that are on in this cluster.
     fn safeguards(&self) -> Safeguards;
 

@@ -17,6 +17,7 @@ mod poll;
 mod rates;
 mod receipts;
 mod routes;
+pub mod screening;
 pub mod search;
 mod table;
 

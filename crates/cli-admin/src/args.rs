@@ -97,6 +97,12 @@ pub enum AdminVerb {
     /// Show, set or remove the app's credentials for Web Push, APNs and FCM
     #[command(subcommand)]
     Push(PushProvidersVerb),
+    /// Block or mask words in users' messages
+    #[command(subcommand)]
+    Filter(crate::content_checks::FilterVerb),
+    /// Let a server of the app refuse or rewrite users' messages before they are stored
+    #[command(subcommand)]
+    Hook(crate::content_checks::HookVerb),
     /// Show or change the stricter rules of the whole cluster
     Safeguards(SafeguardsArgs),
     /// List the users of the app

@@ -5,6 +5,7 @@ mod app_config;
 mod apps;
 mod args;
 mod backup;
+mod content_checks;
 mod downloads;
 mod erase;
 mod explain;
@@ -87,6 +88,8 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::RemoveApp { context, removed } => apps::remove(&api(&context)?, removed, output).await,
         AdminVerb::Config(verb) => Box::pin(app_config::run(verb, for_app, output)).await,
         AdminVerb::Push(verb) => Box::pin(push_providers::run(verb, for_app, output)).await,
+        AdminVerb::Filter(verb) => Box::pin(content_checks::filter(verb, for_app, output)).await,
+        AdminVerb::Hook(verb) => Box::pin(content_checks::hook(verb, for_app, output)).await,
         AdminVerb::Safeguards(args) => safeguards::run(args, output).await,
         AdminVerb::Users(args) => users::list(args, for_app, output).await,
         AdminVerb::Suspend(args) => users::suspend(args, for_app, output).await,

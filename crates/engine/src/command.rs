@@ -25,7 +25,7 @@ pub use crate::{
         create::create,
         delete::delete_conversation,
         delete_for_me::delete_for_me,
-        due::{due, due_while_suspended},
+        due::{checked_due, due},
         expire::expire,
         files::{
             removal::release_files,

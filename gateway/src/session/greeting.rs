@@ -59,6 +59,7 @@ impl Session {
             out: Outgoing::default(),
             streams: Streams::default(),
             calls: Default::default(),
+            screening: Default::default(),
             rights: Default::default(),
             here: None,
             watched: Default::default(),

@@ -11,6 +11,7 @@ mod presence;
 mod profiles;
 mod rates;
 mod requests;
+mod screening;
 mod sends;
 mod sign_in;
 mod signals;
@@ -88,6 +89,7 @@ struct Session {
     out: Outgoing,
     streams: Streams,
     calls: Waiting,
+    screening: screening::Screening,
     rates: Rates,
     /// Set if the app limits devices per kind: reads whether this one was signed out.
     sign_in: Option<Box<Listing>>,
@@ -207,6 +209,7 @@ impl Session {
                 }
                 frame = reader.next(), if self.wants_frames() => self.frames(frame, reader),
                 () = self.inbox.changed() => {}
+                run = self.screening.next() => self.propose_screened(*run),
                 (id, answer) = self.calls.next() => self.respond(id, answer),
                 (asked, told) = self.watched.next(), if wants_presence => self.presence_told(asked, told),
                 users = self.profiles.next(), if wants_profiles => self.profiles_changed(&users),

@@ -4,6 +4,7 @@
 
 use std::ops::{Range, RangeInclusive};
 
+use stentor_api::Cluster;
 use stentor_engine::{command, conversation::extras, effect::Outcome, limits};
 use stentor_proto::{
     Bytes,
@@ -14,7 +15,7 @@ use stentor_proto::{
 };
 use tokio::time::Instant;
 
-use super::{Session, unexpected};
+use super::{Session, screening::Run, unexpected};
 use crate::inbox::{Purpose, Reply};
 
 /// What an item counts for in a device's bytes besides its body and its content type.
@@ -117,12 +118,27 @@ impl Session {
             session_no: self.server.session_no().0,
             items: items.into_iter().enumerate().map(check).collect(),
         };
+        let checks = if self.admin { None } else { self.core.content_checks(&self.who.app) };
+        let held = (checks.is_some() || !self.screening.is_empty()).then(|| run.clone());
         let command = command::send_run(&self.who.app, conversation, run, self.core.level());
         command::validate(&command)?;
         self.server.sends_started(shard, count, self.core.now_ms());
+        if let Some(run) = held {
+            let (conversation, since) = (conversation.clone(), Instant::now());
+            self.screening.push(checks, Run { shard, conversation, run, invalid, since });
+            return Ok(());
+        }
         let (conversation, since) = (conversation.to_string(), Instant::now());
         self.propose_to(shard, &command, Purpose::Sends { shard, conversation, send_no, count, invalid, since });
         Ok(())
+    }
+
+    /// Proposes a run that was valid before its checks, which leave it valid.
+    pub(super) fn propose_screened(&mut self, Run { shard, conversation, run, invalid, since }: Run) {
+        let (send_no, count) = (run.send_no, run.items.len());
+        let command = command::send_run(&self.who.app, &conversation, run, self.core.level());
+        let conversation = conversation.to_string();
+        self.propose_to(shard, &command, Purpose::Sends { shard, conversation, send_no, count, invalid, since });
     }
 
     /// Tells of those that are traced, if any are.

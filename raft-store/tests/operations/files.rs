@@ -164,7 +164,7 @@ impl Play {
         self.now_ms += ms;
         let now_ms = self.now_ms;
         for task in self.replicas.reader().due_tasks(TaskKind::Timer, None, now_ms, 1_000).await.unwrap() {
-            self.apply(Op::Due(Due { at_ms: task.due_ms, no: number(&task.key), suspended: false })).await.unwrap();
+            self.apply(Op::Due(Due { at_ms: task.due_ms, no: number(&task.key), ..Due::default() })).await.unwrap();
         }
         self.lose("vanished", |file| file.vanishes);
         self.run_tasks(now_ms).await;

@@ -13,12 +13,20 @@ import { ThemeChoice } from "./theme.js";
 import type { Identity } from "./token.js";
 import { Apps } from "./views/apps.js";
 import { Conversation, Conversations } from "./views/conversations.js";
+import { Filters } from "./views/filters.js";
 import { Message } from "./views/message.js";
 import { Overview } from "./views/overview.js";
 import { Shards } from "./views/shards.js";
 import { User, Users } from "./views/users.js";
 
-const SECTIONS = { "": "Overview", shards: "Shards", conversations: "Conversations", users: "Users", apps: "Apps" };
+const SECTIONS = {
+  "": "Overview",
+  shards: "Shards",
+  conversations: "Conversations",
+  users: "Users",
+  filters: "Filters",
+  apps: "Apps",
+};
 /** The sections that need the operator where apps are isolated. */
 const OF_CLUSTER = ["", "shards"];
 
@@ -31,6 +39,8 @@ function View({ path: [section, id = "", name] }: { path: string[] }): VNode {
       return id ? <Conversation conversation={id} /> : <Conversations />;
     case "users":
       return id ? <User user={id} /> : <Users />;
+    case "filters":
+      return <Filters />;
     case "apps":
       return <Apps />;
     default:

@@ -135,6 +135,11 @@ admin_table! { |api, node, admin, metadata, request|
     get_push_providers(GetPushProviders) for AppAdmin via other_meta_leader => super::push_providers::get(api, &admin.app).await,
     set_push_providers(SetPushProviders) for AppAdmin via other_meta_leader =>
         super::push_providers::set(api, &admin.app, request).await,
+    get_content_checks(GetContentChecks) for AppAdmin via other_meta_leader => super::content_checks::get(api, &admin.app).await,
+    put_word_filter(PutWordFilter) for AppAdmin via other_meta_leader =>
+        super::content_checks::put_filter(api, &admin.app, request).await,
+    set_send_hook(SetSendHook) for AppAdmin via other_meta_leader =>
+        super::content_checks::set_hook(api, &admin.app, request).await,
     get_app_usage(GetAppUsage) for AppAdmin => {
         api.handlers().check_level(stentor_engine::rules::LEVEL_5).map_err(refused)?;
         crate::cluster::quota::usage(node, &admin.app).await

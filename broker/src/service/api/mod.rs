@@ -4,6 +4,7 @@ mod admin;
 mod app_config;
 mod apps;
 mod backup;
+mod content_checks;
 mod erase;
 mod inspect;
 mod integrations;
@@ -156,6 +157,10 @@ impl Cluster for Api {
 
     fn outbound(&self) -> &Outbound {
         &self.node.outbound
+    }
+
+    fn content_checks(&self, app: &AppId) -> Option<Arc<stentor_api::screening::Checks>> {
+        self.node.screener.checks(app, self.integrations(app))
     }
 
     fn safeguards(&self) -> Safeguards {

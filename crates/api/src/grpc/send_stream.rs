@@ -108,7 +108,14 @@ async fn of_conversation(
             [(_, send)] => vec![handlers.send(claims, send.clone()).await],
             run => {
                 let outcomes = handlers.send_run(claims, &id, run.iter().map(|(_, send)| send.clone()).collect()).await;
-                of_run(&id, run, outcomes)
+                let refused = outcomes.as_ref().map(|(_, refused)| refused.clone()).unwrap_or_default();
+                let mut results = of_run(&id, run, outcomes.map(|(outcomes, _)| outcomes));
+                for (place, detailed) in refused {
+                    if let Some(Err(refusal)) = results.get_mut(place) {
+                        *refusal = explained(refusal.clone(), Some(detailed));
+                    }
+                }
+                results
             }
         };
         for ((place, send), result) in run.iter().zip(results) {

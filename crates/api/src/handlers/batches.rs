@@ -80,7 +80,7 @@ impl Handlers {
             let mut sends = Vec::with_capacity(round.len());
             let mut after = None;
             for pending in &round {
-                sends.push(self.send_after(&pending.claims, pending.send.clone(), after));
+                sends.push(self.send_after(&pending.claims, pending.send.clone(), (after, None)));
                 after = Some(pending.as_predecessor());
             }
             let outcomes = join_all(sends).await;

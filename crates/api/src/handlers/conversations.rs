@@ -29,6 +29,7 @@ impl Handlers {
     pub async fn create(&self, claims: &Claims, request: CreateRequest) -> Result<CreateResponse, Refusal> {
         let host = self.cluster.host();
         let conversation = id_for(host, claims, &request)?;
+        self.check_details(claims, request.details.as_ref())?;
         let setup = self.prepare_create(claims, &conversation, &request).await?;
         let admissions = self.admit_participants(claims, &conversation, &request).await?;
         let create = Create {
@@ -91,6 +92,7 @@ impl Handlers {
     /// Changes title, description, picture and fields.
     pub async fn update(&self, claims: &Claims, request: UpdateRequest) -> Result<UpdateResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
+        self.check_details(claims, request.details.as_ref())?;
         if let Some(space) = request.details.as_ref().map(|details| details.open_to()).filter(|id| !id.is_empty()) {
             // Whoever made a space of this id later could let himself in.
             self.describe(claims, ShowRequest { conversation: space.into(), linearizable: false }, None).await?;

@@ -66,6 +66,7 @@ impl Handlers {
     ) -> Result<String, Refusal> {
         let (target, host) = (conversation_id(conversation)?, self.cluster.host());
         self.check_level(LEVEL_5)?;
+        self.check_labels(claims, &[("filename", &file.name)])?;
         let drawn = files::id_of(Salt { high: host.random(), low: host.random() });
         let file = File { id: drawn.clone(), ..files::described(file) };
         files::check(&file)?;

@@ -22,11 +22,15 @@ use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
 use super::{Handlers, actor, client_key, conversation_id, explained};
+use crate::screening::Checks;
+
+/// Refusals of single sends, with their places in a run.
+type Refusals = Vec<(usize, Refusal)>;
 
 impl Handlers {
     /// Sends one message.
     pub async fn send(&self, claims: &Claims, send: Send) -> Result<Sent, Refusal> {
-        self.send_after(claims, send, None).await
+        self.send_after(claims, send, (None, self.checks(claims).as_deref())).await
     }
 
     /// Sends a message, which is refused with `OUT_OF_ORDER` unless its predecessor was accepted.
@@ -34,7 +38,7 @@ impl Handlers {
         &self,
         claims: &Claims,
         send: Send,
-        after: Option<Box<Predecessor>>,
+        (after, checks): (Option<Box<Predecessor>>, Option<&Checks>),
     ) -> Result<Sent, Refusal> {
         let (conversation, send_no, done_no) = (conversation_id(&send.conversation)?, send.send_no, send.done_no);
         // A number is a key already.
@@ -45,7 +49,8 @@ impl Handlers {
             checked => checked,
         };
         let item = RunItem { after, ..item };
-        let (made, began) = (self.run(claims, &conversation, (send_no, done_no), vec![item]), Instant::now());
+        let (made, mut refused) = self.run(claims, &conversation, (send_no, done_no), (vec![item], checks)).await;
+        let (invalid, began) = (invalid.or(refused.pop().map(|(_, refusal)| refusal)), Instant::now());
         match self.propose(&claims.app, &conversation, &made).await.map_err(|refusal| explained(refusal, invalid))? {
             Outcome::Accepted { seq, stamp, repeat, .. } => {
                 if !repeat {
@@ -58,14 +63,21 @@ impl Handlers {
         }
     }
 
-    /// Sends of one conversation with numbers in a row and no client ids; an outcome for each.
-    pub(crate) async fn send_run(&self, claims: &Claims, id: &str, sends: Vec<Send>) -> Result<Vec<Outcome>, Refusal> {
+    /// Sends of one conversation with numbers in a row and no client ids; an outcome for each, and the details of
+    /// those that checks have refused.
+    pub(crate) async fn send_run(
+        &self,
+        claims: &Claims,
+        id: &str,
+        sends: Vec<Send>,
+    ) -> Result<(Vec<Outcome>, Refusals), Refusal> {
         let conversation = conversation_id(id)?;
         let shard = self.shard_of(&claims.app, id)?;
-        let Some(first) = sends.first() else { return Ok(Vec::new()) };
+        let Some(first) = sends.first() else { return Ok(Default::default()) };
         let numbers = (first.send_no, sends.iter().map(|send| send.done_no).max().unwrap_or(0));
         let items = sends.into_iter().map(|send| self.item(send, None).0).collect();
-        let command = self.run(claims, &conversation, numbers, items);
+        let (command, refused) =
+            self.run(claims, &conversation, numbers, (items, self.checks(claims).as_deref())).await;
         command::validate(&command)?;
         let began = Instant::now();
         let outcomes = self.cluster.propose(shard, command::encode(&command)).await?;
@@ -74,7 +86,7 @@ impl Handlers {
                 self.cluster.sent(&claims.app, id, seq.0..=seq.0, began);
             }
         }
-        Ok(outcomes)
+        Ok((outcomes, refused))
     }
 
     /// What a send carries, and the refusal if it is invalid.
@@ -90,17 +102,21 @@ impl Handlers {
         extras::needed_role(self.cluster.app_config(&claims.app).policy.as_ref(), entities)
     }
 
-    fn run(
+    async fn run(
         &self,
         claims: &Claims,
         conversation: &ConversationId,
         (send_no, done_no): (u64, u64),
-        mut items: Vec<RunItem>,
-    ) -> Command {
+        (mut items, checks): (Vec<RunItem>, Option<&Checks>),
+    ) -> (Command, Refusals) {
         items.iter_mut().for_each(|item| item.needs_role = self.needed_role(claims, &item.entities));
         // A device of this API has no sessions; its numbers alone keep its order.
-        let run = SendRun { actor: Some(actor(claims)), send_no, done_no, session_no: 0, items };
-        command::send_run(&claims.app, conversation, run, self.cluster.level())
+        let mut run = SendRun { actor: Some(actor(claims)), send_no, done_no, session_no: 0, items };
+        let refused = match checks {
+            Some(checks) => Box::pin(checks.screen_run(conversation.as_str(), &mut run)).await,
+            None => Vec::new(),
+        };
+        (command::send_run(&claims.app, conversation, run, self.cluster.level()), refused)
     }
 
     /// A page of a conversation with at most so many bytes of events.

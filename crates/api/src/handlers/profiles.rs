@@ -51,6 +51,7 @@ impl Handlers {
         profile: Profile,
         image: Bytes,
     ) -> Result<(), Refusal> {
+        self.check_labels(claims, &[("profile.name", profile.name())])?;
         let claims = on_behalf(claims, user)?;
         self.check_new_users(&claims.app, &[claims.user.as_str()]).await?;
         let policy = self.cluster.app_config(&claims.app).policy.clone().unwrap_or_default();

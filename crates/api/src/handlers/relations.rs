@@ -4,7 +4,12 @@
 //! caller may see it, and copies its author and poll rules into the command. An edit can change a poll, so the
 //! command also names the version that was read.
 
-use stentor_engine::{command::BODY, conversation::relate, effect::Outcome, rules::LEVEL_5};
+use stentor_engine::{
+    command::{self, BODY},
+    conversation::relate,
+    effect::Outcome,
+    rules::LEVEL_5,
+};
 use stentor_proto::{
     Bytes,
     ids::key_crc,
@@ -39,6 +44,9 @@ pub(super) struct Earlier {
 impl Handlers {
     /// Adds a reaction, or takes it back.
     pub async fn react(&self, claims: &Claims, request: ReactRequest) -> Result<RelateResponse, Refusal> {
+        if !request.remove {
+            self.check_labels(claims, &[("reaction", &request.reaction)])?;
+        }
         let relation = if request.remove { Relation::ReactionRemoved } else { Relation::ReactionAdded };
         let relate =
             Relate { reaction: request.reaction.into(), user: request.user.into(), ..about(request.seq, relation) };
@@ -56,20 +64,29 @@ impl Handlers {
         let body = words.take_content().map_err(|reason| reason.with("`text` and `body` cannot be combined"))?;
         Reason::BodyTooLarge.at_most(BODY, body.len(), self.cluster.max_body_bytes(), "bytes")?;
         let (content_type, edited_seq) = (Bytes::from(request.content_type), self.version(earlier.edited_seq));
-        let is_same = poll::is_same((&earlier.content_type[..], &earlier.body[..]), (&content_type[..], &body[..]));
-        let relate = Relate {
+        let mut relate = Relate {
+            actor: Some(actor(claims)),
             author: earlier.author,
             has_files: earlier.has_files && body.is_empty(),
             content_type,
             body,
+            needs_role: self.needed_role(claims, &request.entities),
             entities: request.entities,
+            fields: request.fields,
             edited_seq,
-            keeps_poll: is_same && edited_seq.is_some(),
             ..about(request.seq, Relation::Edit)
         };
-        let relate =
-            Relate { fields: request.fields, needs_role: self.needed_role(claims, &relate.entities), ..relate };
-        self.relate(claims, &request.conversation, relate, &request.client_id).await
+        let mut refused = None;
+        if let Some(checks) = self.checks(claims) {
+            let conversation = conversation_id(&request.conversation)?;
+            command::validate(&relate::relate(&claims.app, &conversation, relate.clone()))?;
+            refused = Box::pin(checks.screen_edit(conversation.as_str(), &mut relate)).await;
+        }
+        let is_same =
+            poll::is_same((&earlier.content_type[..], &earlier.body[..]), (&relate.content_type[..], &relate.body[..]));
+        relate.keeps_poll = is_same && edited_seq.is_some();
+        let result = self.relate(claims, &request.conversation, relate, &request.client_id).await;
+        result.map_err(|refusal| explained(refusal, refused))
     }
 
     /// Takes a message's content away.

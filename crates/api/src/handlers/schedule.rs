@@ -37,7 +37,12 @@ impl Handlers {
         let no = XxHash3_64::oneshot_with_seed(user, &schedule.encode_to_vec()) % (MOST - 1) + 1;
         // Not part of the id: the policy can change before a repeat.
         schedule.item.iter_mut().for_each(|item| item.needs_role = self.needed_role(claims, &item.entities));
-        let result = self.change_schedule(claims, &conversation, Schedule { no, ..schedule }).await;
+        let (mut schedule, mut refused) = (Schedule { no, actor: Some(actor(claims)), ..schedule }, None);
+        if let Some(checks) = self.checks(claims) {
+            refused = Box::pin(checks.screen_schedule(conversation_id(&conversation)?.as_str(), &mut schedule)).await;
+        }
+        let result = self.change_schedule(claims, &conversation, schedule).await;
+        let result = result.map_err(|refusal| explained(refusal, refused));
         let expected = format!("a time after now ({}) and at most 366 days ahead", self.cluster.host().wall_ms());
         result.map_err(|refusal| explained(refusal, Some(Reason::BadTime.invalid("atMs", request.at_ms, expected))))?;
         Ok(ScheduleResponse { id: no })

@@ -1,5 +1,6 @@
 //! Tests the three levels of callers, the safeguards, and what an admin does to an app and its users.
 
+mod content_checks;
 mod isolation;
 mod outsiders;
 mod removal;

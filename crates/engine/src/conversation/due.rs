@@ -27,9 +27,9 @@ pub fn due(app: &AppId, conversation: &ConversationId, at_ms: u64, no: u64) -> C
     command::of(app, conversation.as_str(), Op::Due(Due { at_ms, no, ..Due::default() }))
 }
 
-/// The time of a scheduled message has come while its author is suspended. It stays, marked as refused.
-pub fn due_while_suspended(app: &AppId, conversation: &ConversationId, at_ms: u64, no: u64) -> Command {
-    command::of(app, conversation.as_str(), Op::Due(Due { at_ms, no, suspended: true }))
+/// The same with what the leader has found out about a scheduled message. A refused one stays, marked as such.
+pub fn checked_due(app: &AppId, conversation: &ConversationId, due: Due) -> Command {
+    command::of(app, conversation.as_str(), Op::Due(due))
 }
 
 impl Operation for Due {
@@ -37,7 +37,11 @@ impl Operation for Due {
     const SINCE: ApplyLevel = LEVEL_4;
 
     fn since(&self) -> ApplyLevel {
-        if self.suspended { LEVEL_5 } else { LEVEL_4 }
+        if self.suspended || self.refused != 0 || self.rewritten.is_some() { LEVEL_5 } else { LEVEL_4 }
+    }
+
+    fn is_intact(&self) -> bool {
+        self.rewritten.as_ref().is_none_or(|item| item.body_crc == send::crc_of(&item.body))
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {

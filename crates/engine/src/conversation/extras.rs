@@ -23,7 +23,7 @@ pub fn needed_role(policy: Option<&Policy>, entities: &[TextEntity]) -> i32 {
 /// Whether the item needs apply level 5.
 pub(crate) fn are_used(item: &RunItem) -> bool {
     let has_content = !item.fields.is_empty() || !item.files.is_empty();
-    has_content || item.silent || item.system || item.needs_role != 0 || item.after.is_some()
+    has_content || item.silent || item.system || item.needs_role != 0 || item.after.is_some() || item.screened.is_some()
 }
 
 /// Validates an item's files, fields and predecessor.

@@ -20,7 +20,10 @@ use super::{extras, guard::rights_of, load, prefetch_actor, send::content};
 use crate::{
     apply::Txn,
     command,
-    dedup::client_id::{self as keys, Known},
+    dedup::{
+        client_id::{self as keys, Known},
+        screened,
+    },
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
@@ -46,7 +49,8 @@ impl Operation for Schedule {
 
     fn since(&self) -> ApplyLevel {
         let names_author = !self.user.is_empty() || self.found.is_some();
-        if names_author || self.item.as_ref().is_some_and(extras::are_used) { LEVEL_5 } else { Self::SINCE }
+        let has_extras = self.screened.is_some() || self.item.as_ref().is_some_and(extras::are_used);
+        if names_author || has_extras { LEVEL_5 } else { Self::SINCE }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
@@ -62,7 +66,8 @@ impl Operation for Schedule {
     }
 
     fn check_content(&self, rules: &Rules) -> Result<(), Refusal> {
-        self.item.as_ref().map_or(Ok(()), |item| content(item, rules))
+        let refused = screened::final_reason(self.screened.as_ref().map_or(0, |screened| screened.refused))?;
+        self.item.as_ref().filter(|_| refused.is_none()).map_or(Ok(()), |item| content(item, rules))
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
@@ -83,6 +88,7 @@ impl Operation for Schedule {
             Known::Reused => return Err(Reason::ClientIdReused.into()),
             Known::Absent | Known::NoKey => {}
         }
+        screened::refusal(self.screened.as_deref()).map_or(Ok(()), Err)?;
         let rights = rights_of(txn, &entity, actor, &head)?;
         if txn.ctx.level >= LEVEL_5 {
             let call = ordered::Call { schedule: self, actor, entity, head, rights, client_key, hash };

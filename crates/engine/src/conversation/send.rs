@@ -121,6 +121,7 @@ pub fn item_of(mut send: v1::Send, client_key: Option<ClientKey>) -> RunItem {
         needs_role: 0,
         after: None,
         files: send.files,
+        screened: None,
     }
 }
 
@@ -226,8 +227,13 @@ impl Operation for SendRun {
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
         let actor = check_actor(self.actor.as_ref())?;
         if let ([item], 0, 0) = (&self.items[..], self.send_no, self.done_no) {
-            // A refusal is only worth forwarding for the number that it consumes.
-            return if item.refused == 0 { Ok(()) } else { Err(Reason::Malformed.into()) };
+            // A refusal is only worth forwarding for the number that it consumes, or for the first result of its key.
+            let is_useful = item.refused == 0 || item.screened.is_some();
+            return if is_useful {
+                Ok(check_refused(item.refused, &item.body)?)
+            } else {
+                Err(Reason::Malformed.into())
+            };
         }
         // A client id has one result.
         if self.items.len() > 1 && self.items.iter().any(|item| item.client_key.is_some()) {
@@ -402,6 +408,10 @@ fn key_of<R: Rows>(
     exists: bool,
 ) -> Result<Key, ApplyError> {
     let [item] = &run.items[..] else { return Ok(Key::None) };
+    if item.refused != 0 && item.screened.is_some() && exists && check_client_key(item.client_key.as_ref()).is_ok() {
+        let known = keys::find(txn, entity, actor, item.client_key.as_ref(), request::send(item))?.known;
+        return Ok(if let Known::First { seq, stamp } = known { Key::First(seq, stamp) } else { Key::None });
+    }
     if item.client_key.is_none() || !exists || item.refused != 0 || content(item, txn.rules()).is_err() {
         return Ok(Key::None);
     }
@@ -433,10 +443,12 @@ fn decide<'h>(
     (key, Beside { answers, files, .. }): (&Key, &Beside),
     rules: &Rules,
 ) -> Result<Decision<'h>, Denied> {
-    if item.refused != 0 {
-        return Err(Reason::from_number(item.refused).unwrap_or(Reason::Internal).into());
+    match item.refused {
+        0 => content(item, rules).map_err(Reason::from)?,
+        // A filter or the hook has refused the retry of an accepted send.
+        _ if matches!(key, Key::First(..)) => {}
+        refused => return Err(Reason::from_number(refused).unwrap_or(Reason::Internal).into()),
     }
-    content(item, rules).map_err(Reason::from)?;
     let head = head.ok_or(Reason::UnknownConversation)?;
     // Before permissions: the scope is the caller's own, and a retry after he was removed still has its first answer.
     match *key {

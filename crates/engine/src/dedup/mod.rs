@@ -3,4 +3,5 @@
 
 pub mod client_id;
 pub(crate) mod request;
+pub mod screened;
 pub mod send_no;

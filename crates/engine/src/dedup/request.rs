@@ -8,7 +8,9 @@ use bytes::Bytes;
 use stentor_proto::{
     Message,
     ids::ApplyLevel,
-    internal::{ChangeDetails, ChangeParticipant, Clear, Create, Relate, RunItem, Schedule, SetPermissions},
+    internal::{
+        ChangeDetails, ChangeParticipant, Clear, Create, Relate, RequestHashes, RunItem, Schedule, SetPermissions,
+    },
 };
 use twox_hash::XxHash3_64;
 
@@ -29,6 +31,18 @@ pub(crate) struct RequestHash {
 impl From<u64> for RequestHash {
     fn from(hash: u64) -> Self {
         Self { released: hash, whole: hash, ignored: 0 }
+    }
+}
+
+impl From<RequestHashes> for RequestHash {
+    fn from(RequestHashes { released, whole, ignored }: RequestHashes) -> Self {
+        Self { released, whole, ignored }
+    }
+}
+
+impl From<RequestHash> for RequestHashes {
+    fn from(RequestHash { released, whole, ignored }: RequestHash) -> Self {
+        Self { released, whole, ignored }
     }
 }
 
@@ -72,6 +86,9 @@ pub(super) fn numbered(released: u64, item: &RunItem, is_of_session: bool) -> Re
 }
 
 pub(crate) fn send(item: &RunItem) -> RequestHash {
+    if let Some(screened) = &item.screened {
+        return screened.by_key.unwrap_or_default().into();
+    }
     // The released hash has the body.
     let rest = RunItem {
         body: Bytes::new(),
@@ -96,6 +113,9 @@ pub(crate) fn change_participant(change: &ChangeParticipant) -> RequestHash {
 }
 
 pub(crate) fn relate(relate: &Relate) -> RequestHash {
+    if let Some(screened) = &relate.screened {
+        return screened.by_key.unwrap_or_default().into();
+    }
     let rest = Relate {
         actor: None,
         client_key: None,
@@ -122,6 +142,9 @@ pub(crate) fn set_permissions(set: &SetPermissions) -> RequestHash {
 }
 
 pub(crate) fn schedule(schedule: &Schedule) -> RequestHash {
+    if let Some(screened) = &schedule.screened {
+        return screened.by_key.unwrap_or_default().into();
+    }
     let item = schedule.item.clone().map(|item| RunItem { needs_role: 0, ..item });
     keys::hash_of_access(10, &Schedule { actor: None, client_key: None, item, found: None, ..schedule.clone() }).into()
 }

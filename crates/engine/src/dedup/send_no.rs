@@ -44,7 +44,10 @@ impl Claim {
     /// The send at this place of a run.
     pub(crate) fn of(run: &SendRun, place: usize, item: &RunItem) -> Self {
         let &SendRun { send_no, done_no, session_no, .. } = run;
-        let hash = request::numbered(extras::hash_item(hash(item), item), item, session_no > 0);
+        let hash = match &item.screened {
+            Some(screened) => screened.by_number.unwrap_or_default().into(),
+            None => request::numbered(extras::hash_item(hash(item), item), item, session_no > 0),
+        };
         Self { send_no: send_no + place as u64, done_no, session_no, hash }
     }
 }

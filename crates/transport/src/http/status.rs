@@ -136,6 +136,8 @@ fn code(reason: Reason) -> Code {
         FeedExpired => Code::OutOfRange,
         FeedTaken => Code::Aborted,
         UnknownConsumer => Code::NotFound,
+        WordBlocked | HookRefused => Code::PermissionDenied,
+        HookFailed => Code::FailedPrecondition,
         AddressDenied => Code::InvalidArgument,
         DirectoryOff | SearchOff => Code::PermissionDenied,
         BadAvatar => Code::InvalidArgument,

@@ -267,7 +267,7 @@ fn an_upload_expires_after_a_day_unless_a_scheduled_message_has_it() {
     assert_eq!(other.send("ann", item(&[3])), Ok(3), "a cancelled message frees its files");
     group.wait(9 * UNSENT_MS);
     assert_eq!(group.file(3), None);
-    group.apply(Op::Due(Due { at_ms: 9 * UNSENT_MS, no: 1, suspended: false })).unwrap();
+    group.apply(Op::Due(Due { at_ms: 9 * UNSENT_MS, no: 1, ..Due::default() })).unwrap();
     assert_eq!((group.header(3).files, group.counts()), (vec![attachment(&photo(2))], [1, 0, 0]));
 }
 

@@ -27,7 +27,10 @@ use crate::{
     access::{self, View},
     apply::{ApplyError, Txn},
     command,
-    dedup::client_id::{self as keys, Known},
+    dedup::{
+        client_id::{self as keys, Known},
+        screened,
+    },
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
@@ -95,7 +98,7 @@ impl Operation for Relate {
 
     fn since(&self) -> ApplyLevel {
         let has_version = self.edited_seq.is_some() || self.expect_edited_seq.is_some() || self.keeps_poll;
-        let has_extras = !self.fields.is_empty() || self.needs_role != 0 || self.has_files;
+        let has_extras = !self.fields.is_empty() || self.needs_role != 0 || self.has_files || self.screened.is_some();
         if has_version || has_extras || !self.user.is_empty() { LEVEL_5 } else { Self::SINCE }
     }
 
@@ -106,7 +109,11 @@ impl Operation for Relate {
             return Err(Reason::Malformed.into());
         }
         moderate::check(self)?;
-        kind(self.relation).ok_or(Reason::Malformed)?.check(self, rules)
+        let kind = kind(self.relation).ok_or(Reason::Malformed)?;
+        match screened::final_reason(self.screened.as_ref().map_or(0, |screened| screened.refused))? {
+            Some(_) => Ok(()),
+            None => kind.check(self, rules),
+        }
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
@@ -128,6 +135,7 @@ impl Operation for Relate {
             Known::Reused => return Err(Reason::ClientIdReused.into()),
             Known::Absent | Known::NoKey => {}
         }
+        screened::refusal(self.screened.as_deref()).map_or(Ok(()), Err)?;
         let view = view(txn, &entity, actor, &head)?;
         let rights = rights_of(txn, &entity, actor, &head)?;
         let unpins_hidden = moderate::may_unpin_hidden(txn, &entity, self, &rights)?;

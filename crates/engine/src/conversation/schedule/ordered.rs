@@ -138,14 +138,14 @@ impl Call<'_> {
 pub(in crate::conversation) fn fire<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,
-    &Due { at_ms, no, suspended }: &Due,
+    &Due { at_ms, no, suspended, refused, ref rewritten }: &Due,
     mut row: DueRow,
 ) -> Result<Outcome, ApplyError> {
     let actor = row.actor.clone().unwrap_or_default();
     let mut queue = Queue::read(txn, entity, command::text(&actor.user))?;
     let at = queue.adopt((at_ms, no), &mut row);
-    if suspended {
-        queue.fail(at, Reason::UserSuspended);
+    if let Some(reason) = suspended.then_some(Reason::UserSuspended).or(Reason::from_number(refused)) {
+        queue.fail(at, reason);
     }
     let entry = queue.entries[at];
     let earlier =
@@ -159,7 +159,9 @@ pub(in crate::conversation) fn fire<R: Rows>(
         Some(earlier_ms) if earlier_ms <= at_ms => return Ok(Outcome::Done),
         Some(earlier_ms) => Some(earlier_ms),
         None => {
-            let run = SendRun { actor: Some(actor), items: row.item.iter().cloned().collect(), ..SendRun::default() };
+            // The row keeps its text, since a message that must wait is checked again.
+            let items = rewritten.as_deref().or(row.item.as_ref()).into_iter().cloned().collect();
+            let run = SendRun { actor: Some(actor), items, ..SendRun::default() };
             match send::apply(txn, &run)?.pop() {
                 Some(Outcome::Barred { reason: Reason::SlowMode, until, .. }) => Some(until.0),
                 Some(Outcome::Refused { reason, .. } | Outcome::Barred { reason, .. }) => {

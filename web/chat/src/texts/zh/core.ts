@@ -127,6 +127,8 @@ export const core: Catalogue["core"] = {
     POLL_CHANGED: "投票已被修改，请重新选择",
     CANCELLED_BY_MODERATOR: "管理员取消了这条定时消息",
     TOO_MANY_DELETED: "仅对自己删除的消息已达上限",
+    WORD_BLOCKED: "内容含有不允许使用的词语",
+    HOOK_FAILED: "暂时无法检查这条消息，请重新发送",
     MENTION_DENIED: "你没有权限提及所有人",
     GUEST_READ_ONLY: "访客只能阅读公开会话",
     UNKNOWN_FILE: "该文件不存在，或你无权访问",

@@ -1,0 +1,126 @@
+//! The parts of a message that checks see and can replace, and what word filters do to them.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use serde_json::Value;
+use stentor_engine::{command::BODY, entities, fields};
+use stentor_proto::{
+    Bytes,
+    reason::Reason,
+    v1::{EntityKind, Refusal, TextEntity},
+};
+
+use super::words::{WordFilters, blocked};
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Content {
+    pub(super) content_type: Bytes,
+    pub(super) body: Bytes,
+    pub(super) entities: Vec<TextEntity>,
+    pub(super) fields: BTreeMap<String, String>,
+}
+
+/// How a body is read.
+#[derive(PartialEq, Eq)]
+pub(super) enum Format {
+    Text,
+    Json,
+    /// Such as ciphertext, in which words would match by chance.
+    Opaque,
+}
+
+impl Content {
+    pub(super) fn format(&self) -> Format {
+        let content_type = String::from_utf8_lossy(&self.content_type).to_ascii_lowercase();
+        match content_type.split(';').next().unwrap_or_default().trim() {
+            name if name.is_empty() || name.starts_with("text/") => Format::Text,
+            name if name.ends_with("/json") || name.ends_with("+json") => Format::Json,
+            _ => Format::Opaque,
+        }
+    }
+
+    /// Whether `apply` would take it.
+    pub(super) fn check(&self, max_body_bytes: usize) -> Result<(), Refusal> {
+        Reason::BodyTooLarge.at_most(BODY, self.body.len(), max_body_bytes, "bytes")?;
+        entities::check(&self.entities, &self.body)?;
+        fields::check(&self.fields, &self.entities)
+    }
+
+    /// The content with masked words; `None` if it has none.
+    pub(super) fn filtered(&self, filters: &WordFilters, max_body_bytes: usize) -> Result<Option<Self>, Refusal> {
+        if filters.is_empty() {
+            return Ok(None);
+        }
+        let mut new = self.clone();
+        let format = self.format();
+        let json = (format == Format::Json).then(|| serde_json::from_slice::<Value>(&self.body).ok()).flatten();
+        if let Some(mut json) = json {
+            if mask_json(filters, &mut json)? {
+                (new.body, new.entities) = (json.to_string().into(), Vec::new());
+            }
+        } else if format != Format::Opaque {
+            new.mask_text(filters)?;
+        }
+        for value in new.fields.values_mut() {
+            mask(filters, "fields", value)?;
+        }
+        let mut kept = Vec::with_capacity(new.entities.len());
+        for entity in new.entities {
+            // A mention's value is an id, which the sender has not chosen.
+            let is_clean = entity.kind() == EntityKind::Mention
+                || mask(filters, "entities", &mut entity.value.clone())?.is_empty();
+            kept.extend(is_clean.then_some(entity));
+        }
+        new.entities = kept;
+        if new == *self { Ok(None) } else { new.check(max_body_bytes.max(self.body.len())).map(|()| Some(new)) }
+    }
+
+    /// Clients also show a text with invalid bytes, so that is read as they do.
+    fn mask_text(&mut self, filters: &WordFilters) -> Result<(), Refusal> {
+        let original = String::from_utf8_lossy(&self.body).into_owned();
+        let mut text = original.clone();
+        let ranges = mask(filters, "text", &mut text)?;
+        if ranges.is_empty() {
+            return Ok(());
+        }
+        // Each masked character shrinks to one byte.
+        let moved = |at: u32| {
+            let before = ranges.iter().filter_map(|range| original.get(range.start..range.end.min(at as usize)));
+            at - before.map(|part| part.len() - part.chars().count()).sum::<usize>() as u32
+        };
+        for entity in &mut self.entities {
+            let (start, end) = (moved(entity.start), moved(entity.start.saturating_add(entity.length)));
+            (entity.start, entity.length) = (start, end.saturating_sub(start));
+        }
+        self.body = text.into();
+        Ok(())
+    }
+}
+
+/// Replaces each character of the masked words by `*`, and returns where they were.
+fn mask(filters: &WordFilters, field: &str, text: &mut String) -> Result<Vec<Range<usize>>, Refusal> {
+    let found = filters.find(text);
+    if found.is_blocked {
+        return Err(blocked(field));
+    }
+    if !found.masked.is_empty() {
+        let mut ranges = found.masked.iter().peekable();
+        let replace = |(at, c): (usize, char)| {
+            while ranges.next_if(|range| range.end <= at).is_some() {}
+            if ranges.peek().is_some_and(|range| range.contains(&at)) { '*' } else { c }
+        };
+        *text = text.char_indices().map(replace).collect();
+    }
+    Ok(found.masked)
+}
+
+/// Masks all string values, and returns whether any has changed. The parser has bounded the depth.
+fn mask_json(filters: &WordFilters, value: &mut Value) -> Result<bool, Refusal> {
+    let each = |changed: bool, value: &mut Value| mask_json(filters, value).map(|now| now || changed);
+    match value {
+        Value::String(text) => Ok(!mask(filters, "body", text)?.is_empty()),
+        Value::Array(values) => values.iter_mut().try_fold(false, each),
+        Value::Object(values) => values.values_mut().try_fold(false, each),
+        _ => Ok(false),
+    }
+}

@@ -1,0 +1,150 @@
+//! Content checks before a message is proposed: the app's word filters, then its hook (docs/moderation.md). They apply to
+//! sends, edits and scheduled messages of users, and cost one lookup for an app that has neither.
+
+mod content;
+mod fold;
+mod hook;
+mod requests;
+#[cfg(test)]
+mod tests;
+mod words;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
+use stentor_proto::{
+    ids::AppId,
+    internal::{Integrations, StoredSendHook},
+    reason::Reason,
+    v1::{HookFailure, Refusal},
+};
+use stentor_transport::{Host, outbound::Outbound};
+use tokio::sync::Semaphore;
+
+use self::{content::Content, hook::Subject, words::WordFilters};
+pub use self::{
+    hook::{DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS},
+    words::check_filter,
+};
+
+/// Calls of one app's hook that a node makes at a time. The wait for a turn counts towards the timeout.
+const HOOK_CALLS: usize = 512;
+/// Apps whose checks a node keeps. Removed apps stay until this is reached.
+const CACHED_APPS: usize = 4_096;
+/// A node logs the failures of an app's hook at most this often.
+const LOG_EVERY_MS: u64 = 10_000;
+
+/// The metrics of a node's checks.
+#[derive(Clone, Default)]
+pub struct Counters {
+    /// Requests that a filter or the hook has refused.
+    pub refused: Counter,
+    /// Requests that a filter or the hook has changed.
+    pub rewritten: Counter,
+    /// Calls of the hook without a valid response in time.
+    pub hook_failures: Counter,
+}
+
+/// A node's compiled checks, by app.
+pub struct Screener {
+    node: Node,
+    apps: Mutex<BTreeMap<AppId, Arc<Checks>>>,
+}
+
+#[derive(Clone)]
+struct Node {
+    host: Host,
+    outbound: Outbound,
+    max_body_bytes: usize,
+    counters: Counters,
+}
+
+/// The checks of one app.
+pub struct Checks {
+    node: Node,
+    app: AppId,
+    /// What they were compiled from.
+    source: Arc<Integrations>,
+    filters: WordFilters,
+    hook_calls: Semaphore,
+    logged_ms: Mutex<u64>,
+}
+
+impl Screener {
+    /// A rewritten body may have up to `max_body_bytes`.
+    pub fn new(host: Host, outbound: Outbound, max_body_bytes: usize, counters: Counters) -> Self {
+        Self { node: Node { host, outbound, max_body_bytes, counters }, apps: Mutex::default() }
+    }
+
+    /// The checks that an app's integrations ask for; `None` if there are none.
+    pub fn checks(&self, app: &AppId, integrations: Arc<Integrations>) -> Option<Arc<Checks>> {
+        if integrations.word_filters.is_empty() && integrations.send_hook.is_none() {
+            return None;
+        }
+        let known = self.apps.lock().get(app).cloned();
+        let filters = match known {
+            Some(known) if Arc::ptr_eq(&known.source, &integrations) => return Some(known),
+            Some(known) if known.source.word_filters == integrations.word_filters => known.filters.clone(),
+            _ => WordFilters::new(&integrations.word_filters),
+        };
+        let (node, hook_calls, logged_ms) = (self.node.clone(), Semaphore::new(HOOK_CALLS), Mutex::new(0));
+        let checks = Arc::new(Checks { node, app: app.clone(), source: integrations, filters, hook_calls, logged_ms });
+        let mut apps = self.apps.lock();
+        if apps.len() >= CACHED_APPS {
+            apps.clear();
+        }
+        apps.insert(app.clone(), checks.clone());
+        Some(checks)
+    }
+}
+
+impl Checks {
+    /// Refuses a name, title or reaction with a word of any filter. These are never masked.
+    pub(crate) fn check_label(&self, field: &str, text: &str) -> Result<(), Refusal> {
+        if self.filters.find(text).is_empty() {
+            return Ok(());
+        }
+        self.node.counters.refused.inc();
+        Err(words::blocked(field))
+    }
+
+    /// The content that takes the place of `original`; `None` if it passes as it is.
+    async fn run(&self, subject: &Subject<'_>, original: &Content) -> Result<Option<Content>, Refusal> {
+        let verdict = async {
+            let masked = original.filtered(&self.filters, self.node.max_body_bytes)?;
+            let Some(hook) = &self.source.send_hook else { return Ok(masked) };
+            Ok(self.ask(hook, subject, masked.as_ref().unwrap_or(original)).await?.or(masked))
+        };
+        let verdict: Result<Option<Content>, Refusal> = verdict.await;
+        match &verdict {
+            Ok(None) => {}
+            Ok(Some(_)) => drop(self.node.counters.rewritten.inc()),
+            Err(_) => drop(self.node.counters.refused.inc()),
+        }
+        verdict
+    }
+
+    /// The hook's decision, or the configured result if there is none.
+    async fn ask(
+        &self,
+        stored: &StoredSendHook,
+        subject: &Subject<'_>,
+        content: &Content,
+    ) -> Result<Option<Content>, Refusal> {
+        let problem = match hook::call(self, stored, subject, content).await {
+            Ok(decision) => return decision,
+            Err(problem) => problem,
+        };
+        self.node.counters.hook_failures.inc();
+        let (now_ms, mut logged_ms) = (self.node.host.wall_ms(), self.logged_ms.lock());
+        if now_ms.abs_diff(*logged_ms) >= LOG_EVERY_MS {
+            *logged_ms = now_ms;
+            tracing::warn!(event = "send_hook_failed", app = %self.app, problem, "the hook before a send has failed");
+        }
+        match stored.hook.as_ref().map(|hook| hook.on_failure()) {
+            Some(HookFailure::Allow) => Ok(None),
+            _ => Err(Reason::HookFailed.refusal()),
+        }
+    }
+}

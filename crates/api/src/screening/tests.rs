@@ -1,0 +1,108 @@
+//! What word filters match, what masking keeps, and which responses of a hook count.
+
+use stentor_proto::v1::{EntityKind, FilterAction, TextEntity, WordFilter};
+
+use super::{content::Content, hook::decision, words::WordFilters, *};
+
+fn filter(action: FilterAction, words: &[&str]) -> WordFilter {
+    WordFilter { name: "list".into(), action: action.into(), words: words.iter().map(|&word| word.into()).collect() }
+}
+
+fn text(body: &str) -> Content {
+    Content { body: body.to_owned().into(), ..Content::default() }
+}
+
+fn entity(kind: EntityKind, start: u32, length: u32, value: &str) -> TextEntity {
+    TextEntity { kind: kind.into(), start, length, value: value.into() }
+}
+
+#[test]
+fn words_match_in_any_disguise_but_not_within_other_words() {
+    let words = ["ass", "free money", "scam*", "*coin", "赌博", "시발", "Straße", "1488", "cop", "🖕", "दम"];
+    let filters = WordFilters::new(&[filter(FilterAction::Block, &words)]);
+    let blocked = "ASS|you ass!|ass1|_ass_|a\u{200d}s\u{ad}s|ａｓｓ|a\u{336}s\u{336}s\u{336}|áss|𝐚𝐬𝐬|\u{430}ss|你ass好|\
+        free \n\u{a0}money|scammers|shitcoin|网上赌博网站|赌\u{200b}博|야시발아|STRASSE|x1488|🖕🏽|दम";
+    for text in blocked.split('|') {
+        assert!(filters.find(text).is_blocked, "{text}");
+    }
+    for text in "classic|assume|a ss|freemoney|noscam|coins|赌气|시밟|114880|\u{441}\u{43e}\u{440}|दम्भ|".split('|')
+    {
+        assert!(filters.find(text).is_empty(), "{text}");
+    }
+}
+
+#[test]
+fn masking_keeps_entities_on_their_text_and_covers_links_fields_and_json() {
+    let filters = WordFilters::new(&[filter(FilterAction::Mask, &["darn", "赌博", "darn it"])]);
+    let masked = |content: &Content| content.filtered(&filters, 1_000).unwrap();
+    assert_eq!(masked(&text("darning")), None);
+    let entities = vec![
+        entity(EntityKind::Bold, 3, 6, ""),
+        entity(EntityKind::Mention, 10, 5, "darn"),
+        entity(EntityKind::Link, 0, 3, "https://darn.example"),
+    ];
+    let fields = [("note".to_owned(), "oh DARN".to_owned())].into();
+    let new = masked(&Content { entities, fields, ..text("赌博场 @anna da\u{301}rn it!") }).unwrap();
+    assert_eq!(new.body, "**场 @anna ********!");
+    assert_eq!(new.entities, [entity(EntityKind::Bold, 1, 4, ""), entity(EntityKind::Mention, 6, 5, "darn")]);
+    assert_eq!(new.fields["note"], "oh ****");
+
+    let typed = |content_type: &'static str, body: &str| Content { content_type: content_type.into(), ..text(body) };
+    let poll = masked(&typed("application/vnd.stentor.poll+json", r#"{"darn":["\u0064arn"]}"#)).unwrap();
+    assert_eq!(poll.body, r#"{"darn":["****"]}"#);
+    assert_eq!(masked(&typed("Application/JSON; x=y", "{darn")).unwrap().body, "{****");
+    assert_eq!(masked(&typed("application/octet-stream", "darn")), None);
+    let invalid = Content { body: b"\xffdarn"[..].into(), ..Content::default() };
+    assert_eq!(masked(&invalid).unwrap().body, "\u{fffd}****");
+}
+
+#[test]
+fn any_masked_text_stays_valid_and_has_no_word_left() {
+    let filters = WordFilters::new(&[filter(FilterAction::Mask, &["ab", "*ba*", "支", "a b", "ss", "가"])]);
+    let alphabet: Vec<char> = "aabb ß支가각\u{301}\u{200b}ﷺé\n1".chars().collect();
+    for seed in 0..3_000_u64 {
+        let draw = |n: u64| twox_hash::XxHash3_64::oneshot_with_seed(seed, &n.to_le_bytes()) as usize;
+        let body: String = (0..1 + seed % 12).map(|n| alphabet[draw(n) % alphabet.len()]).collect();
+        let start = body.char_indices().nth(draw(99) % body.chars().count()).unwrap().0;
+        let entities = vec![entity(EntityKind::Bold, start as u32, (body.len() - start) as u32, "")];
+        let Some(new) = Content { entities, ..text(&body) }.filtered(&filters, 1_000).unwrap() else { continue };
+        let new = str::from_utf8(&new.body).unwrap();
+        assert_eq!(new.chars().count(), body.chars().count(), "{seed}");
+        assert!(!new.contains(['支', '가']) && !new.contains("ba"), "{seed}: {new}");
+    }
+}
+
+#[test]
+fn a_filter_with_an_unusable_word_or_name_is_refused() {
+    assert_eq!(check_filter(&filter(FilterAction::Mask, &["a*", "b c"])), Ok(()));
+    for word in ["", " ", "**", "\u{200b}", &"x".repeat(129)] {
+        assert!(check_filter(&filter(FilterAction::Block, &["ok", word])).unwrap_err().message.contains("words[1]"));
+    }
+    assert!(check_filter(&WordFilter { name: "a b".into(), ..filter(FilterAction::Block, &[]) }).is_err());
+    assert!(check_filter(&WordFilter { action: 9, ..filter(FilterAction::Block, &[]) }).is_err());
+}
+
+#[test]
+fn only_a_clear_response_of_the_hook_is_a_decision() {
+    let original = Content { entities: vec![entity(EntityKind::Bold, 0, 5, "")], ..text("hello") };
+    let decide = |body: &str| decision(body.as_bytes(), &original, 10);
+    for body in ["", " \n", "\u{feff}{\"action\":\"allow\",\"more\":1}", r#"{"action":"rewrite","text":"hello"}"#] {
+        assert_eq!(decide(body), Ok(Ok(None)), "{body}");
+    }
+    let refusal = decide(r#"{"action":"refuse","message":"no \u001b[2Jlinks"}"#).unwrap().unwrap_err();
+    assert_eq!((&refusal.reason[..], &refusal.message[..]), ("HOOK_REFUSED", "no [2Jlinks"));
+    assert_eq!(decide(r#"{"action":"rewrite","text":"hi"}"#), Ok(Ok(Some(text("hi")))));
+    let tagged = decide(r#"{"action":"rewrite","fields":{"lang":"en"}}"#).unwrap().unwrap().unwrap();
+    assert_eq!((&tagged.entities, &tagged.fields["lang"][..]), (&original.entities, "en"));
+    for body in [
+        "OK",
+        "{}",
+        r#"{"action":"deny"}"#,
+        r#"{"action":"rewrite"}"#,
+        r#"{"action":"rewrite","text":""}"#,
+        r#"{"action":"rewrite","text":"longer than ten"}"#,
+        r#"{"action":"rewrite","entities":[{"kind":"ENTITY_KIND_BOLD","length":6}]}"#,
+    ] {
+        assert!(decide(body).is_err(), "{body}");
+    }
+}
