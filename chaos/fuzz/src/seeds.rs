@@ -232,6 +232,8 @@ fn files() -> Vec<Op> {
     let file = |no| Some(Box::new(message!(v1::File { id: id(no), name: "a.png".into(), size: 9, kind: 1, width: 4, height: 3 })));
     let create = |no| op!(CreateFile { actor: ann(), file: file(no), key: vec![7; 32].into() });
     let item = |no| message!(RunItem { files: vec![id(no)] });
+    let hashes = Some(RequestHashes { released: 1, whole: 2, ignored: 0 });
+    let screened = |refused| Some(Box::new(Screened { by_key: hashes, by_number: hashes, refused }));
     vec![
         op!(Create { actor: ann(), kind: v1::ConversationKind::Group as i32 }),
         create(1),
@@ -241,6 +243,10 @@ fn files() -> Vec<Op> {
         create(2),
         op!(CompleteFile { actor: ann(), file: file(2) }),
         op!(Schedule { actor: ann(), item: Some(item(2)), at_ms: 900_000, no: 7 }),
+        op!(SendRun { actor: ann(), items: vec![message!(RunItem { body: "**".into(), body_crc: 4111013633, screened: screened(0) })] }),
+        op!(SendRun { actor: ann(), items: vec![message!(RunItem { refused: 265, screened: screened(0) })] }),
+        op!(Relate { actor: ann(), seq: 2, relation: v1::Relation::Edit as i32, screened: screened(266) }),
+        op!(Schedule { actor: ann(), item: Some(RunItem::default()), at_ms: 900_000, no: 8, screened: screened(267) }),
         create(3),
         op!(RemoveUpload { actor: ann(), id: id(3) }),
         op!(ExpireUpload { at_ms: 1, no: 0 }),

@@ -1,4 +1,4 @@
-//! Content checks before a message is proposed: the app's word filters, then its hook (docs/moderation.md). They apply to
+//! Content checks before a message is proposed: the app's word filters, then its hook (docs/filters.md). They apply to
 //! sends, edits and scheduled messages of users, and cost one lookup for an app that has neither.
 
 mod content;

@@ -304,6 +304,13 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 430m, exp_samples: [{labels: '{alertname="StentorFileSweepFailing"}', value: 1}]}
 
+  - name: the hook before a send fails
+    interval: 30s
+    input_series:
+      - {series: 'stentor_gateway_send_hook_failures_total{namespace="chat",job="gateway",instance="g1"}', values: "0+30x80"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorSendHookFailing"}', value: 1}]}
+
   - name: messages do not arrive
     interval: 30s
     input_series:

@@ -137,6 +137,18 @@ groups:
           description: A download within the last hour found a file missing or altered in the store.
           runbook_url: docs/operations/runbook.md#stentorstoredfilesdamaged
 
+      - alert: StentorSendHookFailing
+        expr: >
+          sum by (namespace) (rate(stentor_gateway_send_hook_failures_total[5m])) > 0.1
+          or sum by (namespace) (rate(stentor_broker_send_hook_failures_total[5m])) > 0.1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: An app's hook before a send fails
+          description: Messages are refused, or sent unchecked.
+          runbook_url: docs/operations/runbook.md#stentorsendhookfailing
+
       - alert: StentorFileSweepFailing
         expr: max by (namespace) (stentor_gateway_file_sweep_failing) > 0
         for: 7h
