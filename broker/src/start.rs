@@ -191,6 +191,7 @@ fn begin(
     node.run(scrub::run(node.clone()));
     node.run(runner::poll(node.clone()));
     node.run(retention::run(node.clone()));
+    node.run(crate::tasks::feeds::run(node.clone()));
     node.run(upkeep::failures(node.clone()));
     node.run(gateway::beats(node.clone()));
     node.run(eviction::run(node.clone()));
@@ -285,6 +286,11 @@ impl Broker {
     /// Where it listens.
     pub fn addresses(&self) -> Addresses {
         self.addresses
+    }
+
+    /// The API's methods, for callers in this process. They must be dropped before the broker stops.
+    pub fn handlers(&self) -> stentor_api::Handlers {
+        Api::new(self.node.clone()).handlers()
     }
 
     /// How many data shards the cluster has; `None` as long as this broker has not heard.

@@ -172,6 +172,10 @@ impl Cluster for Core {
         }
     }
 
+    async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64) {
+        self.feed_hints.wait(app, shard, after, |wait| async move { self.register_feed_wait(&wait) }).await;
+    }
+
     async fn copy_file(&self, handlers: &Handlers, claims: &Claims, request: CopyFileRequest) -> Result<File, Refusal> {
         Files::of(self)?.copy(handlers, claims, request).await
     }

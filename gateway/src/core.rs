@@ -104,6 +104,8 @@ pub(crate) struct Core {
     pub(crate) gossip: Gossip,
     /// Of users whose cursors have moved here.
     pub(crate) receipts: Receipts,
+    /// The consumers that wait for a feed.
+    pub(crate) feed_hints: stentor_api::FeedHints,
     /// Where traced messages are told; none unless asked for.
     pub(crate) traces: Option<Traces>,
     /// `None` without a file store.
@@ -147,6 +149,7 @@ impl Core {
             places: Sessions::default(),
             gossip,
             receipts: Receipts::default(),
+            feed_hints: stentor_api::FeedHints::default(),
             traces,
             files: None,
             draining: watch::channel(false).0,
@@ -318,6 +321,7 @@ impl Core {
             F::Received(received) => Some(ShardId(received.shard)),
             F::Expired(expired) => Some(ShardId(expired.shard)),
             F::ReadMoved(moved) => Some(ShardId(moved.shard)),
+            F::FeedMoved(moved) => Some(ShardId(moved.shard)),
             F::Beat(beat) => Some(ShardId(beat.shard)),
             F::Proposed(done) => Some(shard_of(done.id)),
             F::Interest(state) => Some(shard_of(state.id)),
@@ -330,11 +334,13 @@ impl Core {
     /// A broker's stream began.
     pub(crate) fn link_up(&self, broker: BrokerId) {
         self.each(|shard, around| shard.link_up(broker, around));
+        self.feed_hints.renew();
     }
 
     /// A broker's stream ended.
     pub(crate) fn link_down(&self, broker: BrokerId) {
         self.each(|shard, around| shard.link_down(broker, around));
+        self.feed_hints.renew();
     }
 
     /// Takes which shards are lost, and why.
@@ -448,6 +454,7 @@ impl Core {
             traces: self.traces.as_ref(),
             sessions: &self.places,
             receipts: &self.receipts,
+            feed_hints: &self.feed_hints,
             placement: view.slots.version(),
             now_ms: self.now_ms(),
             frame_bytes: self.config.limits.max_frame_bytes,

@@ -48,7 +48,9 @@ impl FanoutFigure {
     pub fn live(&mut self, records: Vec<Bytes>) -> bool {
         let (app, conversation) = ("app".into(), "conversation".into());
         let (links, metrics, sessions) = (&self.links, &self.metrics, &self.sessions);
+        let feed_hints = &stentor_api::FeedHints::default();
         let around = Around {
+            feed_hints,
             links,
             metrics,
             traces: None,

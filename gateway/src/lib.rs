@@ -58,6 +58,7 @@ use tokio::{
 };
 
 pub use config::{BrokerAddress, ConfigError, GatewayConfig, GatewayLimits, RateLimit};
+pub use stentor_api::Handlers;
 
 use crate::{callers::Callers, core::Core, files::Files, metrics::Metrics, neighbours::Neighbours};
 
@@ -232,6 +233,11 @@ impl Gateway {
     /// Where it listens.
     pub fn addresses(&self) -> Addresses {
         self.addresses
+    }
+
+    /// The API's methods, for callers in this process. They get no answer after the gateway has stopped.
+    pub fn handlers(&self) -> Handlers {
+        Handlers::new(self.core.clone())
     }
 
     /// Waits until it can serve: the placement is known and a broker is attached.

@@ -78,6 +78,7 @@ pub(crate) struct Around<'a> {
     pub(crate) traces: Option<&'a Traces>,
     pub(crate) sessions: &'a Sessions,
     pub(crate) receipts: &'a Receipts,
+    pub(crate) feed_hints: &'a stentor_api::FeedHints,
     pub(crate) placement: PlacementVersion,
     pub(crate) now_ms: u64,
     /// Longest `Events` message.
@@ -181,6 +182,7 @@ impl Shard {
             Some(F::Received(received)) => self.received(received, around),
             Some(F::Expired(expired)) => self.expired(expired, around),
             Some(F::ReadMoved(moved)) => self.read_moved(moved, around),
+            Some(F::FeedMoved(moved)) => around.feed_hints.moved(moved),
             Some(F::Beat(beat)) => self.beat(from, &beat, around),
             Some(F::Head(hint)) => self.fanout.head(&hint, &around.sessions.read()),
             Some(F::Interest(state)) => self.interest_state(from, state, around),
@@ -420,6 +422,11 @@ fn set_id(frame: &mut Frame, id: u64) {
         Frame::Read(read) => read.id = id,
         Frame::Heads(heads) => heads.id = id,
         Frame::Lookup(lookup) => lookup.id = id,
-        Frame::Hello(_) | Frame::Propose(_) | Frame::Interest(_) | Frame::DropInterest(_) | Frame::Signal(_) => {}
+        Frame::Hello(_)
+        | Frame::Propose(_)
+        | Frame::Interest(_)
+        | Frame::DropInterest(_)
+        | Frame::Signal(_)
+        | Frame::FeedWait(_) => {}
     }
 }

@@ -163,6 +163,8 @@ reasons! {
     FeedExpired = 230, "FEED_EXPIRED", false, "the consumer's position is older than the feed's retention, so entries were missed";
     FeedTaken = 231, "FEED_TAKEN", true, "another consumer has taken over this part of the feed";
     UnknownConsumer = 232, "UNKNOWN_CONSUMER", false, "the app has no such consumer group";
+    TooManyConsumers = 233, "TOO_MANY_CONSUMERS", false, "the app's feed has 256 consumers";
+    TooManyNotes = 234, "TOO_MANY_NOTES", false, "a consumer of the feed has 10,000 stored retries or other notes in one shard";
     NoSearchIndex = 253, "NO_SEARCH_INDEX", false, "the cluster has no search index: no gateway or worker has a `[search]` section";
     SearchOff = 254, "SEARCH_OFF", false, "the app has switched search off";
     SearchUnavailable = 255, "SEARCH_UNAVAILABLE", true, "the node with the search index, or OpenSearch, cannot be reached";

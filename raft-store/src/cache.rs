@@ -63,8 +63,8 @@ fn scanned(key: &RowKey) -> bool {
 /// Whether a row that was written will be read soon. What a membership change or a creation leaves behind is read when the
 /// next one concerns the same, or when it expires: it would only drive out what every send reads.
 fn asked_for_again(key: &RowKey) -> bool {
-    use Kind::{Avatar, ClientKey, ClientOrder, Outbox, UserAvatar, UserConversation};
-    !matches!(key.kind(), Some(ClientKey | ClientOrder | Outbox | UserConversation | Avatar | UserAvatar))
+    use Kind::{Avatar, ClientKey, ClientOrder, FeedPage, Outbox, UserAvatar, UserConversation};
+    !matches!(key.kind(), Some(ClientKey | ClientOrder | Outbox | UserConversation | Avatar | UserAvatar | FeedPage))
 }
 
 impl Layer {
@@ -144,6 +144,7 @@ pub(crate) struct Cache {
     appended: i64,
     /// A working copy of `Progress::seqs` while an entry is applied.
     pub(crate) seqs: Seqs,
+    pub(crate) first_slot: u16,
     pub(crate) changed_users: ChangedUsers,
     /// A write that broke the contract of [`Rows`]: the replica must stop.
     broken: Option<String>,
@@ -162,6 +163,7 @@ impl Cache {
             generation: 0,
             appended: 0,
             seqs: Seqs::default(),
+            first_slot: 0,
             changed_users: ChangedUsers::default(),
             broken: None,
         }
@@ -337,7 +339,7 @@ impl Cache {
     /// Forgets everything: a snapshot takes its place.
     pub(crate) fn clear(&mut self) {
         let generation = self.generation + 1;
-        *self = Self { generation, ..Self::new(self.budget.clone()) };
+        *self = Self { generation, first_slot: self.first_slot, ..Self::new(self.budget.clone()) };
     }
 
     /// Takes over what is always in memory from a cache that was loaded beside this one.
@@ -418,6 +420,10 @@ impl Rows for Cache {
 
     fn raise_seq_floor(&mut self, floor: u64) {
         self.seqs.floor = self.seqs.floor.max(floor);
+    }
+
+    fn first_slot(&self) -> u16 {
+        self.first_slot
     }
 
     fn scrub(&mut self, entity: &Entity) {

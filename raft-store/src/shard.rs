@@ -90,6 +90,7 @@ impl ShardState {
     /// As the last checkpoint left it.
     pub(crate) fn load(shard: ShardId, slots: &Range<u16>, db: &Db, budget: Arc<AtomicUsize>) -> Result<Self, DbError> {
         let (mut cache, mut progress) = (Cache::new(budget), Progress::default());
+        cache.first_slot = slots.start;
         if let Some(row) = applied_row(db, shard)? {
             progress = Progress::from_row(&row).map_err(|e| DbError::Corrupt(format!("the applied row: {e}")))?;
             cache.tasks = task_index::open(db, shard, slots, &row)?;

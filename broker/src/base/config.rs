@@ -232,6 +232,8 @@ pub struct StoreTuning {
     pub erase_bytes_per_s: Option<NonZeroU64>,
     /// So often, in ms, leaders look for events that are older than their retention.
     pub expire_every_ms: u64,
+    /// How long the change feed keeps its entries, in ms.
+    pub feed_retention_ms: u64,
 }
 
 impl Default for StoreTuning {
@@ -249,6 +251,7 @@ impl Default for StoreTuning {
             erase_within: None,
             erase_bytes_per_s: None,
             expire_every_ms: 60 * 60 * 1_000,
+            feed_retention_ms: 7 * 24 * 60 * 60 * 1_000,
         }
     }
 }
@@ -368,6 +371,7 @@ impl NodeConfig for BrokerConfig {
             self.store.erase_within.is_none_or(|within| within.as_ms() / 2 >= self.store.checkpoint_interval_ms),
             "`erase_within` is at least twice `checkpoint_interval_ms`",
         );
+        unless(self.store.feed_retention_ms >= 1_000, "`feed_retention_ms` is at least 1000");
         found.extend(self.wrong_apps());
         found
     }

@@ -32,6 +32,9 @@ pub(crate) async fn follow_leadership(node: Arc<Node>, hosted: Arc<HostedShard>,
         }
         if known.send_if_modified(|known| std::mem::replace(known, now) != now) {
             idle.wake();
+            if before.ready || now.ready {
+                effects.feeds.leadership_changed();
+            }
             node.leaders.send_replace(());
         }
         let waits_for_apply = now.leads && !now.ready;

@@ -10,6 +10,7 @@ use std::{
 
 use futures_util::StreamExt;
 use parking_lot::Mutex;
+use stentor_api::FeedHints;
 use stentor_engine::limits;
 use stentor_proto::{
     Message,
@@ -41,6 +42,7 @@ pub(crate) enum NoAnswer {
 /// The calls to one peer.
 pub(crate) struct Forwarder {
     peer: BrokerId,
+    feed_hints: Arc<FeedHints>,
     next_id: AtomicU64,
     state: Mutex<ForwarderState>,
 }
@@ -53,8 +55,17 @@ struct ForwarderState {
 }
 
 impl Forwarder {
-    pub(crate) fn new(peer: BrokerId) -> Arc<Self> {
-        Arc::new(Self { peer, next_id: AtomicU64::new(1), state: Mutex::default() })
+    pub(crate) fn new(peer: BrokerId, feed_hints: Arc<FeedHints>) -> Arc<Self> {
+        Arc::new(Self { peer, feed_hints, next_id: AtomicU64::new(1), state: Mutex::default() })
+    }
+
+    /// Sends a frame that has no id. It is lost if the line is down or full.
+    pub(crate) fn send(&self, frame: Out) {
+        let (frame, queue) = (GatewayFrame { frame: Some(frame) }, self.state.lock().queue.clone());
+        if let Some(queue) = queue {
+            let bytes = frame.encoded_len();
+            let _ = queue.try_push(frame, bytes);
+        }
     }
 
     /// Sends the frame that `make` gives for an id, and waits for its answer.
@@ -86,6 +97,7 @@ impl Forwarder {
             In::Read(done) => done.id,
             In::Heads(done) => done.id,
             In::Lookup(done) => done.id,
+            In::FeedMoved(moved) => return self.feed_hints.moved(moved.clone()),
             In::Interest(_)
             | In::Live(_)
             | In::Beat(_)
@@ -106,6 +118,7 @@ impl Forwarder {
         let mut state = self.state.lock();
         if let Some(queue) = state.queue.take() {
             queue.close();
+            self.feed_hints.renew();
         }
         // Dropping the senders tells the callers.
         state.pending.clear();
@@ -147,6 +160,7 @@ async fn attached(forwarder: &Forwarder, dialler: &Dialler, name: &str, store: &
             batch.frames.into_iter().for_each(|frame| forwarder.received(frame));
         } else {
             forwarder.state.lock().queue = Some(queue.clone());
+            forwarder.feed_hints.renew();
         }
     };
     peer.talk(limits::PEER_MESSAGE_BYTES, outgoing, hear).await

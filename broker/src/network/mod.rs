@@ -61,6 +61,8 @@ pub(crate) struct Links {
     fences: ArcSwap<Fences>,
     /// Which shards are parked: no vote may be asked for there.
     pub(crate) parking: Arc<Parking>,
+    /// This broker's callers that wait for a feed.
+    pub(crate) feed_hints: Arc<stentor_api::FeedHints>,
     /// What all snapshots share.
     pub(crate) snapshots: Pace,
     /// The id of the next snapshot transfer.
@@ -78,6 +80,7 @@ impl Links {
             replaced: Arc::default(),
             fences: ArcSwap::default(),
             parking,
+            feed_hints: Arc::default(),
             snapshots,
             transfers: AtomicU64::new(1),
             snapshot_progress: Mutex::default(),

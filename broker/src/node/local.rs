@@ -49,6 +49,7 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     let hosted = node.replicas.get(shard).ok_or(Unfit::NotHere)?;
     let fits = match command::target_shard_slot(&decoded) {
         Some(slot) => hosted.slots.contains(&slot.0),
+        None if command::is_for_feed(&decoded) => shard != META_SHARD,
         None => shard == META_SHARD || matches!(decoded.op, Some(Op::RaiseSeqFloor(_))),
     };
     if !fits {
@@ -61,9 +62,19 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     if quota::refuses(node, &decoded) {
         return Err(Unfit::Refused(Reason::StorageQuota));
     }
+    check_leases(&hosted, &decoded).map_err(Unfit::Refused)?;
     let outcomes = command::outcomes(&decoded);
     let open = matches!(decoded.op, Some(Op::OpenSession(_))).then_some(decoded);
     Ok(Fit { hosted, outcomes, open })
+}
+
+/// Refuses the progress of a feed's consumer from a holder that has lost its lease. A follower redirects instead.
+fn check_leases(hosted: &HostedShard, command: &Command) -> Result<(), Reason> {
+    let Some(Op::ChangeFeed(change)) = &command.op else { return Ok(()) };
+    let (leadership, app) = (hosted.leadership(), String::from_utf8_lossy(&command.app));
+    let mut leases = hosted.effects.feeds.leases.lock();
+    let mut progress = change.progress.iter().filter(|_| leadership.leads);
+    progress.try_for_each(|it| leases.check(leadership.term, &app, &it.consumer, it.holder))
 }
 
 /// Answers a read, for a gateway's stream or for a call of this broker.

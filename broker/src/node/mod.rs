@@ -1,6 +1,7 @@
 //! The state that all parts of a broker share, and the routing of commands and reads to shard leaders.
 
 pub(crate) mod context;
+pub(crate) mod feed_waits;
 pub(crate) mod local;
 pub(crate) mod meta_view;
 pub(crate) mod move_state;

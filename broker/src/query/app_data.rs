@@ -7,7 +7,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{AppId, ConversationId, UserId},
-    internal::{AppData, AppRemovalPlace},
+    internal::{AppData, AppRemovalPlace, TrimFeed},
 };
 
 use super::{
@@ -45,6 +45,11 @@ impl Query for AppRemovalPlace {
                 Some((Class::User, id)) => {
                     data.users += u64::from(last);
                     command::forget_user(&app, &UserId::new(id).map_err(bad_id)?, names)
+                }
+                Some((Class::Feed, _)) => {
+                    let trim = TrimFeed { rows: names, remove: true, ..TrimFeed::default() };
+                    data.feed_command = command::encode(&command::trim_feed(&app, trim));
+                    continue;
                 }
                 _ => continue,
             };

@@ -14,6 +14,7 @@ mod devices;
 mod directory;
 pub(crate) mod dispatch;
 mod erased_messages;
+pub(crate) mod feed;
 mod files;
 pub(crate) mod filtered;
 mod hold;
@@ -78,6 +79,10 @@ public_queries! {
     conversations::ListLinks,
     conversations::ListParticipants,
     conversations::ListPublic,
+    stentor_proto::feed::Consumers,
+    stentor_proto::feed::Events,
+    stentor_proto::feed::Notes,
+    stentor_proto::feed::Read,
     file_queries::Find,
     directory_queries::Names,
     inbox_queries::Activity,

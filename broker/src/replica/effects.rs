@@ -22,6 +22,7 @@ use stentor_telemetry::{Conversation, Hop, Traces};
 use tokio::{sync::Notify, time::Instant};
 
 use super::{
+    feeds::ShardFeeds,
     interest::{ShardInterest, Watched},
     wakeups::Crowds,
 };
@@ -32,6 +33,7 @@ pub(crate) struct ShardEffects {
     /// The term that this replica leads in; 0 while it does not lead.
     leading: AtomicU64,
     pub(crate) interest: ShardInterest,
+    pub(crate) feeds: ShardFeeds,
     /// Wakes the shard's task runner.
     pub(crate) tasks: Notify,
     /// Since when the oldest task of each kind has waited, for metrics.
@@ -41,7 +43,13 @@ pub(crate) struct ShardEffects {
 impl ShardEffects {
     pub(crate) fn new(shard: ShardId, watched: Watched) -> Arc<Self> {
         let interest = ShardInterest::new(shard, watched);
-        Arc::new(Self { leading: AtomicU64::new(0), interest, tasks: Notify::new(), oldest_task_ms: Mutex::default() })
+        Arc::new(Self {
+            leading: AtomicU64::new(0),
+            interest,
+            feeds: ShardFeeds::new(shard),
+            tasks: Notify::new(),
+            oldest_task_ms: Mutex::default(),
+        })
     }
 
     /// From now on entries of this term are this leader's; 0: it leads no more.
@@ -56,6 +64,7 @@ impl ShardEffects {
 
     fn applied(&self, applied: &Applied, metrics: &Metrics) {
         self.interest.fan_out(&applied.effects, metrics);
+        self.feeds.applied(&applied.effects);
         if applied.effects.contains(&Effect::Tasks) {
             self.tasks.notify_one();
         }

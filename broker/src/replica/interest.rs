@@ -97,7 +97,7 @@ impl Equivalent<Key> for Topic<'_> {
 
 /// A gateway's stream, or another broker's.
 pub(crate) struct Attached {
-    id: u64,
+    pub(super) id: u64,
     /// Whose it is, for logs.
     pub(crate) name: String,
     /// Frames on their way out.

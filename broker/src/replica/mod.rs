@@ -2,6 +2,7 @@
 
 pub(crate) mod batcher;
 pub(crate) mod effects;
+pub(crate) mod feeds;
 pub(crate) mod idle;
 pub(crate) mod interest;
 pub(crate) mod leadership;

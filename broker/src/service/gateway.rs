@@ -14,8 +14,8 @@ use stentor_proto::{
     Message,
     ids::{AppId, ConversationId, ShardId, UserId},
     internal::{
-        AttachHello, BrokerBatch, BrokerFrame, DropInterest, FetchKeysRequest, FetchKeysResponse, GatewayBatch,
-        Interest, InterestState, PlacementView, Propose, Proposed, Registered, WatchPlacementRequest,
+        AttachHello, BrokerBatch, BrokerFrame, DropInterest, FeedWait, FetchKeysRequest, FetchKeysResponse,
+        GatewayBatch, Interest, InterestState, PlacementView, Propose, Proposed, Registered, WatchPlacementRequest,
         broker_frame::Frame as Out, broker_server::Broker, gateway_frame::Frame as In, interest_state, proposed,
     },
     line,
@@ -39,11 +39,12 @@ use crate::{
         meta_view::{self, Meta},
     },
     query::{
-        dispatch,
+        dispatch, feed,
         reader::{self, NotRead},
     },
     replica::{
         batcher::{NotProposed, Reply, not_leader},
+        feeds::Waiter,
         interest::{Attached, Generation, Topic},
         shard::HostedShard,
     },
@@ -158,6 +159,7 @@ async fn serve(node: Arc<Node>, line: Line) {
     stream.queue.close();
     for hosted in node.replicas.all().iter() {
         hosted.effects.interest.forget(&stream);
+        hosted.effects.feeds.forget(&stream);
     }
     tracing::debug!(caller = stream.name, "a stream ended");
     node.metrics.gateways.dec();
@@ -183,6 +185,7 @@ impl GatewayStream {
             In::Propose(propose) => self.propose(propose, work),
             In::Interest(interest) => self.register(interest, work),
             In::DropInterest(interest) => self.drop_interest(&interest),
+            In::FeedWait(wait) => self.wait_for_feed(&wait, work),
             In::Signal(signal) => {
                 if let Some(hosted) = self.node.replicas.get(ShardId(signal.shard)) {
                     hosted.effects.interest.signal(&self.stream, &signal);
@@ -265,6 +268,18 @@ impl GatewayStream {
         let topic = topic(&interest.app, &interest.conversation, &interest.user);
         let generation = hosted.effects.interest.add(&self.stream, topic).ok_or(Reason::Overloaded)?;
         Ok(Begun { hosted, term, generation })
+    }
+
+    /// Registers the wait first and compares the head afterwards, so that no entry passes without a hint.
+    fn wait_for_feed(&self, wait: &FeedWait, work: &mut FuturesUnordered<Work>) {
+        let (Some(hosted), Ok(app)) = (self.node.replicas.get(ShardId(wait.shard)), AppId::new(&wait.app)) else {
+            return;
+        };
+        hosted.effects.feeds.wait(&app, Waiter::Remote(self.stream.clone()));
+        if hosted.ready() {
+            let after = wait.after;
+            work.push(Box::pin(async move { feed::moved(&hosted, &app, after).await.map(Out::FeedMoved) }));
+        }
     }
 
     fn drop_interest(&self, interest: &DropInterest) {

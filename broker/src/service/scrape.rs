@@ -25,6 +25,7 @@ fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     disk(node, out)?;
     tasks(node, out)?;
     erasure(node, out)?;
+    super::feed_lag::figures(node, out)?;
     if let Some(view) = node.meta.view() {
         let help = "Shards of the cluster, the meta shard included.";
         out.gauge("stentor_broker_cluster_shards", help, view.placement.shards.len() as u64)?;

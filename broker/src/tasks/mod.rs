@@ -3,6 +3,7 @@
 mod batch;
 mod contacts;
 pub(crate) mod eviction;
+pub(crate) mod feeds;
 mod files;
 mod invitations;
 mod outbox;

@@ -134,7 +134,9 @@ pub fn commands() -> Vec<Command> {
         (v1::ConversationKind::Channel as i32, message!(CreateSetup { conceal_subscribers: true }));
     let direct_id = ConversationId::direct(&ann, &bob);
     let all = [
+        ("a", "", vec![op!(ChangeFeed { open: "push".into() })]),
         ("a", "c", group()),
+        ("a", "", feed()),
         ("a", direct_id.as_str(), direct),
         ("a", "i", invitations()),
         ("a", "direct/ann/cat", message_request()),
@@ -146,6 +148,7 @@ pub fn commands() -> Vec<Command> {
         ("a", "f", files()),
         ("a", "posts", vec![op!(Create { actor: actor("ann"), kind: channel, setup: Some(Box::new(concealed)) })]),
         ("a", "ann", user()),
+        ("a", "", vec![op!(TrimFeed { remove: true }), op!(ChangeFeed { open: "search".into() })]),
         ("", "", meta()),
         ("", "", vec![op!(RaiseSeqFloor { floor: 1 << 32 })]),
         ("a", "c", vec![op!(Hold { actor: actor("admin") })]),
@@ -200,6 +203,16 @@ fn group() -> Vec<Op> {
         forget(Step::Events(message!(ForgetEvents { contents: vec![3], senders: vec![3], subjects: vec![2] }))),
         forget(Step::Rows(ForgetRows { rows: vec![name(Kind::Participant, b"bob")] })),
         op!(Expire { first_seq: 4, rows: vec![name(Kind::Related, &3u64.to_be_bytes())] }),
+    ]
+}
+
+#[rustfmt::skip]
+fn feed() -> Vec<Op> {
+    let notes = vec![FeedNote { key: "k".into(), value: "v".into() }];
+    vec![
+        op!(ChangeFeed { progress: vec![FeedProgress { consumer: "push".into(), position: Some(2), rewind: true, notes, holder: 7 }] }),
+        op!(ChangeFeed { close: "push".into(), open: "kafka".into() }),
+        op!(TrimFeed { first: 3, rows: vec![name(Kind::FeedNote, b"\0\0\0\0\0\0\0\x01k")], purged: 1 }),
     ]
 }
 

@@ -113,9 +113,7 @@ pub trait Cluster: Send + Sync + 'static {
     async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal>;
 
     /// Waits until the head of an app's feed in a shard may differ from `after`.
-    async fn feed_moved(&self, _app: &AppId, _shard: ShardId, _after: u64) {
-        tokio::time::sleep(Duration::from_secs(1)).await;
-    }
+    async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64);
 
     /// Serves `Files/Copy`, which needs the file store.
     async fn copy_file(&self, _: &Handlers, _: &Claims, _: CopyFileRequest) -> Result<File, Refusal> {

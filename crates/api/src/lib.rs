@@ -9,6 +9,7 @@
 mod cluster;
 pub mod cost;
 mod event;
+mod feed_hints;
 mod grpc;
 mod handlers;
 mod image;
@@ -23,6 +24,7 @@ mod table;
 
 pub use cluster::{Cluster, Subscription, until_disowned};
 pub use event::{named, of_page};
+pub use feed_hints::FeedHints;
 pub use grpc::{Answers, bearer, caller, while_good};
 pub use handlers::{Handlers, PresenceChanges, ProfileWatch};
 pub use names::{check_new_user, clean_user};

@@ -8,7 +8,7 @@ use stentor_proto::{
     ids::{ApplyLevel, StampMs},
     internal::Command,
     reason::Reason,
-    v1::EventHeader,
+    v1::{EventHeader, FeedEntryKind},
 };
 use thiserror::Error;
 
@@ -111,9 +111,11 @@ pub fn apply_command(
     }
     match &command.op {
         Some(op) if operation::kind(op).1 <= ctx.level => {
-            let mut txn = Txn { rows, ctx, records, effects: &mut out.effects, command: &command };
+            let mut txn = Txn { rows, ctx, records, effects: &mut out.effects, command: &command, feed: None };
+            txn.begin_feed(operation::kind(op).0)?;
             crate::rescue::floor::skip_lost_seqs(op, &mut txn)?;
-            operation::apply(op, &mut txn, &mut out.outcomes)
+            operation::apply(op, &mut txn, &mut out.outcomes)?;
+            txn.end_feed()
         }
         // Nobody proposes it at that level, and a build that ends there would not know it.
         _ => {
@@ -142,6 +144,7 @@ pub(crate) struct Txn<'a, R> {
     pub(crate) ctx: &'a Context,
     pub(crate) command: &'a Command,
     pub(crate) effects: &'a mut Vec<Effect>,
+    pub(crate) feed: Option<crate::feed::write::Pending>,
     records: &'a mut BytesMut,
 }
 
@@ -161,8 +164,8 @@ impl<R: Rows> Txn<'_, R> {
         command::text(&self.command.target)
     }
 
-    /// Appends an event's record and emits its fan-out effect. Takes the body with its CRC32, and returns the record's
-    /// length in bytes.
+    /// Appends an event's record, adds it to the feed and emits its fan-out effect. Takes the body with its CRC32, and
+    /// returns the record's length in bytes.
     pub(crate) fn append(&mut self, entity: &Entity, header: &EventHeader, (body, crc): (&[u8], u32)) -> usize {
         let bytes = stentor_proto::record::PREFIX_BYTES + header.encoded_len() + body.len();
         if self.records.capacity() - self.records.len() < bytes {
@@ -173,6 +176,7 @@ impl<R: Rows> Txn<'_, R> {
         let record = self.records.split().freeze();
         let seq = header.seq.into();
         self.rows.append_event(entity, seq, &record);
+        self.record(FeedEntryKind::Event, header.seq, header.seq);
         let (app, conversation) = (self.command.app.clone(), self.command.target.clone());
         self.effects.push(Effect::FanOut { app, conversation, seq, record });
         bytes

@@ -44,6 +44,7 @@ pub use crate::{
         schedule::schedule,
         send::{BODY, check_numbers, checked_item, item_of, send, send_run, try_item},
     },
+    feed::{change::change_feed, trim::trim_feed},
     meta::{
         change_broker::{put_broker_state, put_zone},
         fence_brokers::fence_brokers,
@@ -129,9 +130,14 @@ pub fn encode(command: &Command) -> Bytes {
     command.encode_to_vec().into()
 }
 
-/// The slot of a command's target; `None` for the meta shard.
+/// Whether a command changes the feed of the shard to which it is proposed.
+pub fn is_for_feed(command: &Command) -> bool {
+    command.op.as_ref().is_some_and(|op| operation::kind(op).0 == Scope::Feed)
+}
+
+/// The slot of a command's target; `None` for the meta shard and for a feed.
 pub fn target_shard_slot(command: &Command) -> Option<Slot> {
-    if command.op.as_ref().is_some_and(|op| operation::kind(op).0 == Scope::Meta) {
+    if command.op.as_ref().is_some_and(|op| matches!(operation::kind(op).0, Scope::Meta | Scope::Feed)) {
         return None;
     }
     Some(Slot::of(std::str::from_utf8(&command.app).ok()?, std::str::from_utf8(&command.target).ok()?))

@@ -254,6 +254,13 @@ pub enum Effect {
         /// The first event that stays.
         first: Seq,
     },
+    /// An app's feed has changed.
+    Feed {
+        /// The app; it shares the entry's memory.
+        app: Bytes,
+        /// How.
+        change: crate::feed::Changed,
+    },
     /// A user is at or near a limit. `apply` cannot scan rows, so the leader should look for some to evict.
     Crowded {
         /// The tenant.

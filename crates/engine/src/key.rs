@@ -31,12 +31,15 @@ pub enum Class {
     User = 0x20,
     /// The meta shard's only entity.
     Meta = 0x30,
+    /// An app's feed in one shard.
+    Feed = 0x40,
 }
 
 impl Kind {
     /// Whose row it is; `None` for a replica's own rows.
     pub fn class(self) -> Option<Class> {
-        [Class::Conversation, Class::User, Class::Meta].get(usize::from(self as u8 - 1) / 0x20).copied()
+        let classes = [Some(Class::Conversation), Some(Class::User), Some(Class::Meta), None, Some(Class::Feed)];
+        classes.get(usize::from(self as u8 - 1) / 0x20).copied().flatten()
     }
 }
 
@@ -60,15 +63,25 @@ impl Entity {
         Self::new(META_AREA, "", Class::Meta, "")
     }
 
+    /// The rows of an app's feed in the shard that begins with this slot.
+    pub fn feed(first_slot: u16, app: &str) -> Self {
+        Self::new(first_slot, app, Class::Feed, "")
+    }
+
     fn new(slot: u16, app: &str, class: Class, id: &str) -> Self {
-        let mut key = Vec::with_capacity(6 + app.len() + id.len());
+        Self(Self::encode(slot, app, class, id, 0).into())
+    }
+
+    /// The key's bytes, with room for `more`.
+    fn encode(slot: u16, app: &str, class: Class, id: &str, more: usize) -> Vec<u8> {
+        let mut key = Vec::with_capacity(6 + app.len() + id.len() + more);
         key.extend_from_slice(&slot.to_be_bytes());
         key.push(app.len() as u8);
         key.extend_from_slice(app.as_bytes());
         key.push(class as u8);
         key.extend_from_slice(&(id.len() as u16).to_be_bytes());
         key.extend_from_slice(id.as_bytes());
-        Self(key.into())
+        key
     }
 
     /// The key's bytes: a prefix of all of its rows' keys.
@@ -235,6 +248,13 @@ impl RowKey {
     /// The row that says what files of a replica may still have.
     pub fn scrub(shard: ShardId) -> Self {
         Self::of_shard(shard, Kind::Scrub)
+    }
+
+    /// The head of an app's feed. Every command of a conversation reads it, so this allocates only once.
+    pub fn feed(first_slot: u16, app: &str) -> Self {
+        let mut key = Entity::encode(first_slot, app, Class::Feed, "", 1);
+        key.push(Kind::Feed as u8);
+        Self(key.into())
     }
 
     fn of_shard(shard: ShardId, kind: Kind) -> Self {

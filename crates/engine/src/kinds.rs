@@ -234,7 +234,8 @@ macro_rules! row_kinds {
     };
 }
 
-// Bytes from 0x01 belong to conversations, from 0x21 to users, from 0x41 to the meta shard, from 0x61 to a replica.
+// Bytes from 0x01 belong to conversations, from 0x21 to users, from 0x41 to the meta shard, from 0x61 to a replica,
+// from 0x81 to a feed.
 // Every `Row` takes as much memory as the largest variant, so large messages are boxed.
 row_kinds! {
     // byte, kind: variant of `Row`(message),                  level sub key   erasure   expiry  backup   restore
@@ -352,6 +353,14 @@ row_kinds! {
     0x61 Applied: Applied(AppliedRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// Keys of erased data that a replica's files may still hold. Removed once they are rewritten.
     0x62 Scrub: Scrub(ScrubRow),                                   4 Empty     Stays     Never   Local    Refused;
+    /// The head of a feed, with its open page.
+    0x81 Feed: Feed(FeedRow, Box),                                 5 Empty     NoName    Stale   Local    Refused;
+    /// A feed's consumers and their positions.
+    0x82 FeedConsumers: FeedConsumers(FeedConsumersRow),           5 Empty     NoName    Never   Local    Refused;
+    /// A closed page of a feed. Sub key: the `u64` position after its last entry.
+    0x83 FeedPage: FeedPage(FeedPageRow),                          5 Id        NoName    Stale   Local    Refused;
+    /// A note of a consumer, which removes it. Sub key: the consumer's `u64` number, the note's key.
+    0x84 FeedNote: FeedNote(FeedNoteRow),                          5 Id        Stays     Stale   Local    Refused;
 }
 
 impl Kind {

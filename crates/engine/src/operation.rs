@@ -24,6 +24,8 @@ pub(crate) enum Scope {
     Conversation,
     User,
     Meta,
+    /// The app's feed in the shard whose log has the command. The target is empty.
+    Feed,
 }
 
 /// The outcomes of one command: one, or one per send of a run.
@@ -198,6 +200,7 @@ operations! {
     ReadThread Forget ForgetUser PutRetention
     PutAppConfig PutIntegrations PutSafeguards Suspend
     PutSignInCode UseSignInCode
+    ChangeFeed TrimFeed
 }
 
 /// Validates a command's app and target, then its operation.
@@ -205,7 +208,10 @@ pub(crate) fn check(command: &Command, rules: &Rules) -> Result<(), Refusal> {
     let op = command.op.as_ref().ok_or(Reason::Malformed)?;
     match kind(op).0 {
         Scope::Meta if command.app.is_empty() && command.target.is_empty() => {}
-        Scope::Meta => return Err(Reason::Malformed.into()),
+        Scope::Feed if command.target.is_empty() => {
+            id(AppId::check(&command.app))?;
+        }
+        Scope::Meta | Scope::Feed => return Err(Reason::Malformed.into()),
         Scope::Conversation => {
             id(AppId::check(&command.app))?;
             id(ConversationId::check(&command.target))?;
@@ -226,6 +232,7 @@ pub(crate) fn prefetch(command: &Command, visit: &mut dyn FnMut(RowKey)) {
         Scope::Conversation => Entity::conversation(app, target),
         Scope::User => Entity::user(app, target),
         Scope::Meta => Entity::meta(),
+        Scope::Feed => return,
     };
     prefetch_one(op, &entity, visit);
 }

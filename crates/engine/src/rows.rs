@@ -205,6 +205,10 @@ pub trait Rows {
     }
     /// Raises [`Self::seq_floor`].
     fn raise_seq_floor(&mut self, _: u64) {}
+    /// The shard's first slot, under which its feeds are stored.
+    fn first_slot(&self) -> u16 {
+        0
+    }
 }
 
 /// Rows in a map: tests, models and the simulation's twin. Everything is always loaded.

@@ -192,6 +192,7 @@ mod tests {
         let schedule = |cancel| Op::Schedule(Schedule { cancel, ..Schedule::default() });
         let refused = [Op::SendRun(<_>::default()), Op::Restore(<_>::default()), relate(Relation::Edit)];
         assert!(refused.into_iter().chain([details(None), schedule(false)]).all(adds));
+        assert!(![Op::ChangeFeed(<_>::default()), Op::TrimFeed(<_>::default())].into_iter().any(adds));
         let taken = [Op::Expire(<_>::default()), Op::Forget(<_>::default()), Op::OpenSession(<_>::default())];
         assert!(!taken.into_iter().chain([relate(Relation::Deleted), details(Some(9_000)), schedule(true)]).any(adds));
     }

@@ -31,6 +31,20 @@ impl Figures<'_> {
         Ok(())
     }
 
+    /// The same for things with several labels. The label values must be escaped.
+    pub fn labelled<'l, L: EncodeLabelSet + 'l, N: EncodeGaugeValue>(
+        &mut self,
+        name: &str,
+        help: &str,
+        values: impl IntoIterator<Item = (&'l L, N)>,
+    ) -> fmt::Result {
+        let mut family = self.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        for (labels, value) in values {
+            ConstGauge::new(value).encode(family.encode_family(labels)?)?;
+        }
+        Ok(())
+    }
+
     /// A count that only grows; its name gets `_total`.
     pub fn counter(&mut self, name: &str, help: &str, value: impl EncodeCounterValue) -> fmt::Result {
         ConstCounter::new(value).encode(self.0.encode_descriptor(name, help, None, MetricType::Counter)?)

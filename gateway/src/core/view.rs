@@ -13,7 +13,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{ApplyLevel, BrokerId, META_SHARD, ShardId},
-    internal::{BrokerInfo, PlacementView},
+    internal::{BrokerInfo, FeedWait, GatewayFrame, PlacementView, gateway_frame::Frame},
     v1::Safeguards,
 };
 use stentor_transport::Address;
@@ -142,7 +142,17 @@ impl Core {
             let replicas = next.slots.replicas(*id).iter().map(|replica| replica.broker).collect();
             shard.lock().placed(replicas, leader, &around);
         }
+        if next.slots.version() != before.slots.version() {
+            self.feed_hints.renew();
+        }
         self.placed.send_replace(true);
+    }
+
+    /// Sends a wait for a feed to all replicas of its shard. One whose line is down gets it when that comes up.
+    pub(crate) fn register_feed_wait(&self, wait: &FeedWait) {
+        for replica in self.view.load().slots.replicas(ShardId(wait.shard)) {
+            self.links.send(replica.broker, &mut vec![GatewayFrame { frame: Some(Frame::FeedWait(wait.clone())) }]);
+        }
     }
 
     /// The shards of which less than a majority of the replicas can be reached.

@@ -6,6 +6,7 @@ mod app_keys;
 mod backward;
 mod conversations;
 mod events;
+mod feeds;
 mod tasks;
 mod users;
 

@@ -195,6 +195,10 @@ impl Cluster for Api {
         router::lookup(&self.node, lookup).await
     }
 
+    async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64) {
+        crate::node::feed_waits::moved(&self.node, app, shard, after).await;
+    }
+
     /// Streams end where devices' connections do.
     fn subscribe(self: Arc<Self>, _: &Caller, _: &SubscribeRequest) -> Result<Subscription, Refusal> {
         Err(Reason::NotBuilt.with("a broker has no live events: ask a gateway"))

@@ -99,7 +99,7 @@ async fn withdraw_keys(node: &Node, app: &AppId) -> Result<bool, Refusal> {
 async fn has_data(node: &Node, admin: &Claims, shards: &[u32]) -> Result<bool, Refusal> {
     let probe = |shard| async move {
         let page = read_page(node, admin, &AppRemovalPlace { shard, ..AppRemovalPlace::default() }).await?;
-        Ok::<_, Refusal>(!page.commands.is_empty())
+        Ok::<_, Refusal>(!page.commands.is_empty() || !page.next.is_empty())
     };
     let found = try_join_all(shards.iter().copied().map(probe).collect::<Vec<_>>()).await?;
     Ok(found.contains(&true))
@@ -117,6 +117,9 @@ async fn read_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Resu
 
 async fn remove_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Result<AppData, Refusal> {
     let data = read_page(node, admin, place).await?;
+    if !data.feed_command.is_empty() {
+        propose(node, ShardId(place.shard), data.feed_command.clone()).await?;
+    }
     let proposals = stream::iter(data.commands.clone()).map(|command| propose(node, ShardId(place.shard), command));
     proposals.buffer_unordered(MAX_IN_FLIGHT).try_collect::<()>().await?;
     Ok(data)

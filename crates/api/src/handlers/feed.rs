@@ -2,7 +2,7 @@
 //! serve the node's own workers, and handlers that have checked theirs.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use stentor_engine::rules::LEVEL_5;
+use stentor_engine::{command, rules::LEVEL_5};
 use stentor_proto::{
     Bytes, Message, feed,
     ids::{AppId, META_SHARD, ShardId},
@@ -72,7 +72,7 @@ impl Handlers {
     }
 
     /// Saves positions and notes in one command, all or none. `holder` is the lease of each item that names none; 0 skips
-    /// the check. A command takes 1,024 notes and 256 KiB at most.
+    /// the check. A command takes 1,024 notes at most. A rewind ends at the first readable position.
     ///
     /// # Errors
     /// `UNKNOWN_CONSUMER`, `FEED_TAKEN`, `CURSOR_BEYOND_HEAD`, and `TOO_MANY_NOTES` above 10,000 per consumer and shard.
@@ -83,6 +83,9 @@ impl Handlers {
         holder: u64,
         mut progress: Vec<FeedProgress>,
     ) -> Result<(), Refusal> {
+        if progress.is_empty() {
+            return Ok(());
+        }
         progress.iter_mut().filter(|it| it.holder == 0).for_each(|it| it.holder = holder);
         self.change_feed(app, shard, ChangeFeed { progress, ..ChangeFeed::default() }).await
     }
@@ -127,8 +130,11 @@ impl Handlers {
         decode_response(self.run_query(lookup).await?)
     }
 
-    async fn change_feed(&self, _app: &AppId, _shard: ShardId, _change: ChangeFeed) -> Result<(), Refusal> {
+    async fn change_feed(&self, app: &AppId, shard: ShardId, change: ChangeFeed) -> Result<(), Refusal> {
         self.check_level(LEVEL_5)?;
-        Err(Reason::NotBuilt.refusal())
+        let made = command::change_feed(app, change);
+        command::validate(&made)?;
+        let outcome = self.cluster.propose(shard, command::encode(&made)).await?.into_iter().next();
+        outcome.ok_or_else(|| Reason::OutcomeUnknown.refusal())?.into_result().map(drop)
     }
 }

@@ -4,7 +4,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{Actor, Clear, Command, ConversationRow, DetailsRow, ParticipantRow, command::Op},
     reason::Reason,
-    v1::{EventHeader, Permission, Refusal, Relation, Role},
+    v1::{EventHeader, FeedEntryKind, Permission, Refusal, Relation, Role},
 };
 
 use super::{
@@ -95,6 +95,7 @@ fn for_everybody<R: Rows>(
         state::change::<DetailsRow>(txn.rows, &entity.details())?.pinned.clear();
     }
     txn.rows.expire_events(entity, first, count);
+    txn.record(FeedEntryKind::Expired, head.first_seq.max(1), first.0.saturating_sub(1));
     let header = EventHeader {
         relation: Relation::Cleared as i32,
         client_id: client_id(clear.client_key.as_ref()),

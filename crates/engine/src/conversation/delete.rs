@@ -8,7 +8,7 @@ use stentor_proto::{
     internal::{Actor, Command, ConversationRow, DeleteConversation, command::Op},
     reason::Reason,
     record,
-    v1::{Refusal, Role},
+    v1::{FeedEntryKind, Refusal, Role},
 };
 use twox_hash::XxHash3_64;
 
@@ -102,6 +102,7 @@ impl Operation for DeleteConversation {
         record::encode(&next_header(txn, &head, &Actor::default()), &[], txn.command.key_crc, 0, &mut filler);
         txn.rows.append_event(&entity, seq, &filler);
         txn.rows.expire_events(&entity, Seq(next_seq), count + 1);
+        txn.record(FeedEntryKind::Expired, head.first_seq.max(1), seq.0);
         txn.rows.put(entity.head(), tombstone.into());
         txn.rows.scrub(&entity);
         let (app, conversation) = (txn.command.app.clone(), txn.command.target.clone());

@@ -68,7 +68,7 @@ impl Erasing {
     }
 }
 
-/// Erases many events with all that is said of them, and tells nobody. Nothing may be read afterwards.
+/// Erases many events with all that is said of them, and appends no event. Nothing may be read afterwards.
 pub(super) fn many<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,
@@ -106,6 +106,7 @@ pub(super) fn many<R: Rows>(
         if is_empty(&row) { txn.rows.remove(&key) } else { txn.rows.put(key, row.into()) }
     }
     files.write(txn, entity);
+    txn.record_erased(&[&erased, &events.senders, &events.subjects]);
     let is_any = erasing.write(txn, entity);
     state::change::<ConversationRow>(txn.rows, &entity.head())?.erased |= is_any;
     Ok(())

@@ -4,7 +4,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{Actor, Command, DetailsRow, Expire, RowName, command::Op},
     reason::Reason,
-    v1::Refusal,
+    v1::{FeedEntryKind, Refusal},
 };
 
 use super::{
@@ -114,6 +114,8 @@ impl Operation for Expire {
             txn.rows.put(entity.details(), details.into());
         }
         rows.iter().for_each(|key| txn.rows.remove(key));
+        txn.record(FeedEntryKind::Expired, head.first_seq.max(1), first.0 - 1);
+        txn.record_erased(&[&edits]);
         head.first_seq = first.0;
         txn.rows.put(entity.head(), head.into());
         txn.rows.expire_events(&entity, first, count);

@@ -7,6 +7,7 @@ use stentor_proto::{
     internal::{ClientKeyRow, Command, ConversationRow, GapsRow, Restore, Stay, command::Op},
     reason::Reason,
     record,
+    v1::FeedEntryKind,
 };
 
 use crate::{
@@ -151,6 +152,9 @@ fn write<R: Rows>(
                 txn.rows.put(key, row);
             }
         }
+    }
+    if head.kind != 0 {
+        txn.record(FeedEntryKind::Restored, head.first_seq.max(1), head.next_seq.saturating_sub(1));
     }
     if leap && !is_under_way(&head) {
         let next = next_seq(&head, leap, txn.rows.seq_floor());

@@ -104,8 +104,17 @@ fn sample(kind: Kind) -> Option<Row> {
             suspensions: vec![stentor_proto::v1::Suspension { user: USER.into(), ..Default::default() }]
         }.into(),
         Kind::Applied => AppliedRow::default().into(),
+        Kind::Feed => internal::FeedRow { open: Some(page()), ..Default::default() }.into(),
+        Kind::FeedConsumers => internal::FeedConsumersRow::default().into(),
+        Kind::FeedPage => page().into(),
+        Kind::FeedNote => internal::FeedNoteRow { value: [USER.as_bytes(), &[OLD as u8]].concat().into() }.into(),
         Kind::Scrub => ScrubRow { blocks: vec![user], ..Default::default() }.into(),
     })
+}
+
+fn page() -> internal::FeedPageRow {
+    let event = internal::FeedRef { conversation: "tea".into(), kind: 1, seq: OLD, ..Default::default() };
+    internal::FeedPageRow { entries: 1, refs: event.encode_length_delimited_to_vec().into(), ..Default::default() }
 }
 
 fn ids() -> (AppId, ConversationId, UserId) {
@@ -116,6 +125,7 @@ fn key(kind: Kind) -> RowKey {
     let entity = match kind.class() {
         Some(Class::Conversation) => Entity::conversation("app", "tea"),
         Some(Class::User) => Entity::user("app", USER),
+        Some(Class::Feed) => Entity::feed(0, "app"),
         Some(Class::Meta) | None => Entity::meta(),
     };
     match kind.policy().sub {

@@ -71,6 +71,9 @@ impl Flaky {
     pub(crate) fn apply(&mut self, ctx: &Context, command: &Bytes, listen: bool, out: &mut Applied) -> usize {
         self.loaded.clear();
         let hinted = &mut self.loaded;
+        // Every command of an app reads its feed's head, so a store keeps that in memory.
+        let app = stentor_proto::Message::decode(command.clone()).map(|it: stentor_proto::internal::Command| it.app);
+        hinted.extend(listen.then(|| RowKey::feed(0, str::from_utf8(&app.unwrap()).unwrap())));
         apply::prefetch(command, &mut |key| {
             if listen {
                 hinted.insert(key);

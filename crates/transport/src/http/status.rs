@@ -135,6 +135,7 @@ fn code(reason: Reason) -> Code {
         }
         FeedExpired => Code::OutOfRange,
         FeedTaken => Code::Aborted,
+        TooManyConsumers | TooManyNotes => Code::ResourceExhausted,
         UnknownConsumer => Code::NotFound,
         WordBlocked | HookRefused => Code::PermissionDenied,
         HookFailed => Code::FailedPrecondition,

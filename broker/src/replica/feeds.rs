@@ -1,0 +1,148 @@
+//! What a replica keeps in memory about its feeds: who waits for an entry, the leases of consumers, and their lag.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+use stentor_api::FeedHints;
+use stentor_engine::{
+    effect::Effect,
+    feed::{Changed, Leases},
+};
+use stentor_proto::{
+    ids::{AppId, ShardId},
+    internal::{FeedConsumer, FeedMoved, broker_frame::Frame},
+};
+use tokio::time::Instant;
+
+use super::interest::Attached;
+
+/// Apps with waiters in one shard. A wait beyond that is answered only when it is repeated.
+const MAX_WAITING_APPS: usize = 100_000;
+
+/// A node that waits for a feed to move.
+pub(crate) enum Waiter {
+    /// A gateway or another broker.
+    Remote(Arc<Attached>),
+    /// This broker.
+    Local(Arc<FeedHints>),
+}
+
+impl Waiter {
+    /// Streams count from 1.
+    fn id(&self) -> u64 {
+        match self {
+            Self::Remote(stream) => stream.id,
+            Self::Local(_) => 0,
+        }
+    }
+
+    fn hint(&self, moved: FeedMoved) {
+        match self {
+            Self::Remote(stream) => {
+                let bytes = moved.app.len();
+                stream.answer(Frame::FeedMoved(moved), bytes);
+            }
+            Self::Local(hints) => hints.moved(moved),
+        }
+    }
+}
+
+/// One feed as its leader last read it.
+#[derive(Clone)]
+pub(crate) struct Survey {
+    pub(crate) consumers: Vec<FeedConsumer>,
+    /// See `feed::oldest_ms`; also 0 while notes of closed consumers remain.
+    pub(crate) oldest_ms: Option<u64>,
+    pub(crate) read_at: Instant,
+}
+
+/// The feeds of a shard that is led here.
+#[derive(Default)]
+pub(crate) struct Surveys {
+    /// The term in which the shard was searched for feeds.
+    pub(crate) term: u64,
+    pub(crate) apps: BTreeMap<AppId, Survey>,
+}
+
+#[derive(Default)]
+struct State {
+    /// By app, and by [`Waiter::id`]. A follower keeps them until it leads.
+    waiters: BTreeMap<Vec<u8>, BTreeMap<u64, Waiter>>,
+    /// The apps whose feeds have changed since their survey.
+    changed: BTreeSet<Vec<u8>>,
+}
+
+/// The feeds of one replica.
+pub(crate) struct ShardFeeds {
+    shard: ShardId,
+    state: Mutex<State>,
+    pub(crate) leases: Mutex<Leases>,
+    pub(crate) surveys: Mutex<Surveys>,
+}
+
+impl ShardFeeds {
+    pub(crate) fn new(shard: ShardId) -> Self {
+        Self { shard, state: Mutex::default(), leases: Mutex::default(), surveys: Mutex::default() }
+    }
+
+    /// The waiter gets one hint: when this replica leads and the feed moves, or when its leadership changes.
+    pub(crate) fn wait(&self, app: &AppId, waiter: Waiter) {
+        let waiters = &mut self.state.lock().waiters;
+        if waiters.len() < MAX_WAITING_APPS {
+            waiters.entry(app.as_str().into()).or_default().insert(waiter.id(), waiter);
+        }
+    }
+
+    /// A stream has ended.
+    pub(crate) fn forget(&self, stream: &Attached) {
+        self.state.lock().waiters.retain(|_, waiters| {
+            waiters.remove(&stream.id);
+            !waiters.is_empty()
+        });
+    }
+
+    /// Takes the effects of an entry that this replica has applied as the leader.
+    pub(crate) fn applied(&self, effects: &[Effect]) {
+        let mut locked = None;
+        // The last command has the newest head.
+        for effect in effects.iter().rev() {
+            let Effect::Feed { app, change } = effect else { continue };
+            let state = locked.get_or_insert_with(|| self.state.lock());
+            if !state.changed.contains(&app[..]) {
+                state.changed.insert(app.to_vec());
+            }
+            let head = match change {
+                Changed::Appended { head } => Some(*head),
+                Changed::Closed => None,
+                Changed::Other => continue,
+            };
+            if let Some(waiters) = state.waiters.remove(&app[..]) {
+                self.hint(app, &waiters, head);
+            }
+        }
+    }
+
+    /// This replica has begun or ceased to lead: entries may have been applied without a hint.
+    pub(crate) fn leadership_changed(&self) {
+        let waiters = std::mem::take(&mut self.state.lock().waiters);
+        waiters.iter().for_each(|(app, waiters)| self.hint(app, waiters, None));
+    }
+
+    fn hint(&self, app: &[u8], waiters: &BTreeMap<u64, Waiter>, head: Option<u64>) {
+        let moved = || FeedMoved { shard: self.shard.0, app: String::from_utf8_lossy(app).into_owned(), head };
+        waiters.values().for_each(|waiter| waiter.hint(moved()));
+    }
+
+    /// Returns the apps whose feeds have changed, and forgets them.
+    pub(crate) fn take_changed(&self) -> BTreeSet<Vec<u8>> {
+        std::mem::take(&mut self.state.lock().changed)
+    }
+
+    /// Marks a feed for the next survey.
+    pub(crate) fn mark_changed(&self, app: &AppId) {
+        self.state.lock().changed.insert(app.as_str().into());
+    }
+}
