@@ -65,8 +65,8 @@ impl Index {
         }
     }
 
-    /// Accepts changes, which become searchable within about 1 s. The embedded engine queues them, waits only while its
-    /// queue is full, and commits all or none of them. After an error or a cancellation, some may have taken effect.
+    /// Accepts changes, which become searchable within about 1 s. The embedded engine queues them, and waits only while
+    /// its queue is full. After an error or a cancellation, some may have taken effect.
     pub async fn write(&self, epoch: Epoch, app: &AppId, changes: Vec<Change>) -> Result<(), IndexError> {
         for change in &changes {
             if let Change::State { key, value } = change {

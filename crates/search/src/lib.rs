@@ -4,10 +4,17 @@
 #![forbid(unsafe_code)]
 
 mod analyzer;
+mod embedded;
+mod index;
+mod keys;
+mod opensearch;
 mod query;
+#[cfg(test)]
+mod tests;
 mod types;
 
 pub use self::{
+    index::Index,
     query::Query,
     types::{
         Change, Cursor, Document, EmbeddedConfig, Epoch, Hit, IndexError, MAX_CONVERSATIONS, MAX_HITS, MAX_STATE_BYTES,

@@ -11,6 +11,14 @@ const MAX_TERMS: usize = 64;
 /// Later matches in a text get no highlight.
 const MAX_HIGHLIGHTS: usize = 100;
 
+/// BM25's saturation of the term frequency. Scores use no statistics of the index: all words are required anyway, and
+/// scores that drift would break paging.
+pub(crate) const K1: f32 = 1.2;
+/// BM25's weight of a message's length.
+pub(crate) const B: f32 = 0.75;
+/// The terms of a typical message, which are about as many as its characters.
+pub(crate) const TYPICAL_LENGTH: f32 = 60.0;
+
 /// Terms at consecutive positions.
 pub(crate) type Phrase = Vec<String>;
 
@@ -74,6 +82,16 @@ impl Query {
     /// Whether the text is not blank, but has nothing to search for.
     pub fn matches_nothing(&self) -> bool {
         self.has_text && self.required.is_empty() && self.excluded.is_empty()
+    }
+
+    /// Phrases that raise the score: a prefix as a whole word, and all words next to each other.
+    pub(crate) fn preferred(&self) -> Vec<Phrase> {
+        let completed = self.required.iter().filter_map(|phrase| {
+            let mut phrase = phrase.clone();
+            phrase.last_mut().filter(|last| !last.ends_with(END))?.push(END);
+            Some(phrase)
+        });
+        completed.chain((self.required.len() > 1).then(|| self.required.concat())).collect()
     }
 
     /// Whether an index would find this text.
