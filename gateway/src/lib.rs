@@ -28,6 +28,7 @@ mod session;
 mod sessions;
 mod shard;
 mod sign_out;
+mod worker_node;
 mod workers;
 
 use std::{future::pending, net::SocketAddr, sync::Arc, time::Duration};
@@ -59,6 +60,7 @@ use tokio::{
 
 pub use config::{BrokerAddress, ConfigError, GatewayConfig, GatewayLimits, RateLimit};
 pub use stentor_api::Handlers;
+pub use worker_node::{WorkerNode, WorkerNodeConfig};
 
 use crate::{callers::Callers, core::Core, files::Files, metrics::Metrics, neighbours::Neighbours};
 

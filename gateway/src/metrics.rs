@@ -167,6 +167,18 @@ impl Metrics {
         self.device_frames.0[place].inc();
     }
 
+    /// The metrics of `stentor worker`, which exports none of those about devices and files.
+    pub(crate) fn of_worker(name: &str, keys: Credentials) -> Self {
+        let (all, mut registry) = (Self::default(), Registry::default());
+        stentor_telemetry::describe(&mut registry, "worker", name, Some(keys));
+        let worker = registry.sub_registry_with_prefix("stentor_worker");
+        let help = "Shards of which this worker reaches less than a majority of the brokers";
+        worker.register("shards_without_quorum", help, all.shards_without_quorum.clone());
+        let help = "Nodes of the cluster that are up, this one included";
+        worker.register("gossip_nodes", help, all.gossip_nodes.clone());
+        Self { registry: Mutex::new(registry), ..all }
+    }
+
     /// Adds who this gateway is.
     pub(crate) fn describe(&self, name: &str, keys: Credentials) {
         stentor_telemetry::describe(&mut self.registry.lock(), "gateway", name, Some(keys));

@@ -99,7 +99,7 @@ fn tagged(random: &[u8], client_id: &str) -> Bytes {
     random.iter().copied().chain(tag).take(KEY_BYTES).collect()
 }
 
-/// Adds what nodes say of themselves, and the gateways among them.
+/// Adds what nodes say of themselves, and the gateways and workers among them.
 pub(crate) fn add_nodes(nodes: &mut Vec<NodeStatus>, gossiped: Vec<gossip::Node>) {
     for gossip::Node { card, is_up, .. } in gossiped {
         let place = nodes.iter().position(|node| node.name == card.name).unwrap_or_else(|| {
@@ -108,7 +108,7 @@ pub(crate) fn add_nodes(nodes: &mut Vec<NodeStatus>, gossiped: Vec<gossip::Node>
             nodes.len() - 1
         });
         if let Some(node) = nodes.get_mut(place) {
-            (node.zone, node.version) = (card.zone, card.version);
+            (node.zone, node.version, node.consumers) = (card.zone, card.version, card.consumers);
             (node.connections, node.draining) = (card.connections, node.draining || card.draining);
         }
     }

@@ -123,6 +123,7 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
         let node = |n: &NodeStatus| {
             json!({ "name": n.name, "role": n.role, "state": n.state, "leaders": n.leaders, "lag": n.lag, "api": n.api,
             "zone": n.zone, "version": n.version, "connections": n.connections, "draining": n.draining,
+            "consumers": n.consumers,
             "disk": n.disk.map(disk_value) })
         };
         let shard = |s: &ShardStatus| json!({ "shard": s.shard, "leader": s.leader, "quorum": s.quorum });
@@ -139,6 +140,7 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
         let (leaders, lag, devices) = (n.leaders.to_string(), n.lag.to_string(), n.connections.to_string());
         let numbers = match n.role.as_str() {
             "gateway" => [String::new(), String::new(), devices],
+            "worker" => Default::default(),
             _ => [leaders, lag, String::new()],
         };
         let state = if n.draining && n.state == "up" { "draining".to_owned() } else { n.state.clone() };

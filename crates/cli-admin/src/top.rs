@@ -69,6 +69,7 @@ fn print(cluster: &StatusResponse, rates: &BTreeMap<String, u64>, output: Output
         let mut row = vec![node.name.clone(), state.to_owned(), node.zone.clone()];
         row.extend(match node.role.as_str() {
             "gateway" => ["".into(), "".into(), "".into(), "".into(), node.connections.to_string()],
+            "worker" => Default::default(),
             _ => {
                 let (held, rate) = (held(&node.name).to_string(), rate(&node.name).to_string());
                 [node.leaders.to_string(), held, rate, node.lag.to_string(), "".into()]

@@ -49,7 +49,7 @@ pub struct ClusterFile {
 pub struct Node {
     /// `broker-1`, `gateway-1`…
     pub name: String,
-    /// Which of the two.
+    /// What it does.
     pub role: Role,
     /// Null while it is stopped.
     pub pid: Option<u32>,
@@ -76,6 +76,19 @@ pub enum Role {
     Broker,
     /// Ends client connections
     Gateway,
+    /// Runs the built-in consumers of the feed
+    Worker,
+}
+
+impl Role {
+    /// As in node names and on the command line.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Broker => "broker",
+            Self::Gateway => "gateway",
+            Self::Worker => "worker",
+        }
+    }
 }
 
 /// A user who may be used at once.

@@ -31,6 +31,8 @@ pub(crate) enum Verb {
     Broker(NodeArgs),
     /// Run one gateway
     Gateway(NodeArgs),
+    /// Run one worker: webhooks, the Kafka sink, push notifications and the search index, apart from the gateways
+    Worker(NodeArgs),
     /// Print a token for a user's device, signed with --signing-key or the development key of --dir
     Token(TokenArgs),
     #[command(flatten)]
@@ -128,6 +130,8 @@ mod tests {
             "token --signing-key app.key --app chat --admin --for 10m",
             "broker --config b.toml",
             "gateway",
+            "worker --config w.toml",
+            "cluster up --dir d --workers 2",
             "config check broker.toml --role broker --json",
             "config print-default gateway",
             "config certificates d --name broker-1 --role broker --host b.internal --host 10.0.0.1",

@@ -8,6 +8,7 @@
 pub(crate) mod file_store;
 mod files;
 pub(crate) mod safeguards;
+mod workers;
 
 use std::{
     fs,
@@ -24,7 +25,7 @@ use stentor_cli_core::{
     keys,
 };
 use stentor_engine::limits;
-use stentor_gateway::config::{BrokerAddress, GatewayConfig, GatewayLimits};
+use stentor_gateway::{BrokerAddress, GatewayConfig, GatewayLimits, WorkerNodeConfig};
 use stentor_proto::ids::{BrokerId, DeviceId, UserId};
 use stentor_transport::{Address, pki::Pki, role, tls::TlsFiles};
 use twox_hash::XxHash3_64;
@@ -54,6 +55,8 @@ pub(crate) struct Size {
     pub(crate) brokers: u32,
     /// How many gateways.
     pub(crate) gateways: u32,
+    /// How many workers; with none, the gateways run the feed's consumers.
+    pub(crate) workers: u32,
     /// How many data shards, fixed at the first start.
     pub(crate) shards: u32,
     /// Nodes of each kind stand in these in turn.
@@ -64,14 +67,15 @@ pub(crate) struct Size {
 
 impl Default for Size {
     fn default() -> Self {
-        Self { brokers: 3, gateways: 1, shards: 16, zones: Vec::new(), file_store: None }
+        Self { brokers: 3, gateways: 1, workers: 0, shards: 16, zones: Vec::new(), file_store: None }
     }
 }
 
 impl Size {
     fn nodes(&self) -> Vec<(Role, u32)> {
         let of = |role, count| (1..=count).map(move |number| (role, number));
-        of(Role::Broker, self.brokers).chain(of(Role::Gateway, self.gateways)).collect()
+        let others = of(Role::Gateway, self.gateways).chain(of(Role::Worker, self.workers));
+        of(Role::Broker, self.brokers).chain(others).collect()
     }
 }
 
@@ -94,6 +98,8 @@ pub(crate) struct Layout {
     pub(crate) brokers: Vec<BrokerConfig>,
     /// Each gateway's.
     pub(crate) gateways: Vec<GatewayConfig>,
+    /// Each worker's.
+    workers: Vec<WorkerNodeConfig>,
 }
 
 /// The cluster of a folder, which may have been moved or copied since it was used; `None` if it has none.
@@ -179,14 +185,15 @@ pub(crate) fn plan(dir: &Path, size: Size, before: Option<&ClusterFile>, ports: 
     }
     files::locate(dir, &file)?;
 
-    let (mut brokers, mut gateways) = (Vec::new(), Vec::new());
+    let (mut brokers, mut gateways, mut workers) = (Vec::new(), Vec::new(), Vec::new());
     for node in &file.nodes {
         match node.role {
             Role::Broker => brokers.push(broker_config(dir, &pki, &file, node, Some(bootstrap.clone()))?),
             Role::Gateway => gateways.push(gateway_config(dir, &pki, &file, node)?),
+            Role::Worker => workers.push(workers::config(dir, &pki, &file, node)?),
         }
     }
-    Ok(Layout { file, brokers, gateways })
+    Ok(Layout { file, brokers, gateways, workers })
 }
 
 /// Lays out a cluster of processes, new or not, and writes the configurations that it lacks. Nothing is started.
@@ -196,16 +203,23 @@ pub(crate) fn create(
     before: Option<&ClusterFile>,
     ports: &mut Ports,
 ) -> Result<ClusterFile, Failure> {
-    let Layout { file, brokers, gateways } = plan(dir, size, before, ports)?;
+    let Layout { file, brokers, gateways, workers } = plan(dir, size, before, ports)?;
     // What `dev` of the first release has made does not say how many shards it has, and founds nothing any more.
     let brokers = brokers.into_iter().map(|mut config| {
         config.bootstrap = config.bootstrap.filter(|_| file.shards.is_some());
         Config::Broker(Box::new(config))
     });
-    let gateways = gateways.into_iter().map(|config| Config::Gateway(Box::new(config)));
+    let gateways = gateways.into_iter().map(|config| gateway_process(config, &file));
+    let workers = workers.into_iter().map(|config| Config::Worker(Box::new(config)));
     let is_new = |config: &Config| before.is_none() || !config_path(dir, config.name()).exists();
-    brokers.chain(gateways).filter(is_new).try_for_each(|config| files::write(dir, config))?;
+    brokers.chain(gateways).chain(workers).filter(is_new).try_for_each(|config| files::write(dir, config))?;
     Ok(file)
+}
+
+/// In a cluster of processes that has workers, a gateway leaves the feed's consumers to them.
+fn gateway_process(mut config: GatewayConfig, file: &ClusterFile) -> Config {
+    config.worker.enabled = file.count(Role::Worker) == 0;
+    Config::Gateway(Box::new(config))
 }
 
 /// Signs all tokens of `cluster.json` anew: they are good for 30 days.
@@ -232,7 +246,7 @@ pub(crate) fn renew_certificate(dir: &Path, node: &Node) -> Result<(), Failure> 
 fn issue(dir: &Path, pki: &Pki, node: &Node) -> Result<TlsFiles, Failure> {
     let role = match node.role {
         Role::Broker => role::Role::Broker,
-        Role::Gateway => role::Role::Gateway,
+        Role::Gateway | Role::Worker => role::Role::Gateway,
     };
     pki.issue_node(&node.name, role, &dir.join("pki")).map_err(Failure::failed)
 }
@@ -249,7 +263,8 @@ pub(crate) fn add(
     file.nodes.push(node.clone());
     let config = match role {
         Role::Broker => Config::Broker(Box::new(broker_config(dir, &pki, file, &node, None)?)),
-        Role::Gateway => Config::Gateway(Box::new(gateway_config(dir, &pki, file, &node)?)),
+        Role::Gateway => gateway_process(gateway_config(dir, &pki, file, &node)?, file),
+        Role::Worker => Config::Worker(Box::new(workers::config(dir, &pki, file, &node)?)),
     };
     files::write(dir, config)?;
     files::list_brokers(dir, file)?;
@@ -286,6 +301,7 @@ fn new_node(
     let node = match role {
         Role::Broker => new_broker(dir, number, before, ports)?,
         Role::Gateway => new_gateway(number, before, ports)?,
+        Role::Worker => workers::new_node(number, before, ports)?,
     };
     let had = before.and_then(|file| file.nodes.iter().find(|known| known.name == node.name));
     Ok(Node { zone: had.map_or(zone, |had| had.zone.clone()), ..node })
@@ -456,7 +472,7 @@ fn address(address: Option<SocketAddr>) -> Result<Address, Failure> {
 mod tests {
     use super::*;
 
-    const SIZE: Size = Size { brokers: 3, gateways: 1, shards: 4, zones: Vec::new(), file_store: None };
+    const SIZE: Size = Size { brokers: 3, gateways: 1, workers: 0, shards: 4, zones: Vec::new(), file_store: None };
 
     fn broker(dir: &Path, name: &str) -> BrokerConfig {
         BrokerConfig::from_toml(&fs::read_to_string(config_path(dir, name)).unwrap()).unwrap()

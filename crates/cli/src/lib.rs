@@ -64,7 +64,7 @@ fn misuse(error: &clap::Error) -> ExitCode {
 
 /// Whether its log is read by operators, who were not there when it began.
 fn runs_on(verb: &Verb) -> bool {
-    matches!(verb, Verb::Broker(_) | Verb::Gateway(_) | Verb::Canary(_))
+    matches!(verb, Verb::Broker(_) | Verb::Gateway(_) | Verb::Worker(_) | Verb::Canary(_))
 }
 
 fn start(verb: Verb, output: Output) -> Result<(), Failure> {
@@ -78,6 +78,7 @@ fn start(verb: Verb, output: Output) -> Result<(), Failure> {
         allocator::keep_what_was_used();
     }
     let purpose = match &verb {
+        Verb::Worker(_) => Purpose::Node,
         // A worker's machine has nothing else to do.
         Verb::Broker(_) | Verb::Gateway(_) | Verb::Bench(bench::args::BenchVerb::Worker(_)) => Purpose::Node,
         Verb::Bench(_) => Purpose::Load,
@@ -93,6 +94,7 @@ async fn dispatch(verb: Verb, output: Output) -> Result<(), Failure> {
         Verb::Dev(args) => Box::pin(dev::run(args, output)).await,
         Verb::Broker(args) => Box::pin(node::broker(&args)).await,
         Verb::Gateway(args) => Box::pin(node::gateway(&args)).await,
+        Verb::Worker(args) => Box::pin(node::worker(&args)).await,
         Verb::Token(args) => Box::pin(dev::urls::token(args, output)).await,
         Verb::User(verb) => stentor_cli_user::run(verb, output).await,
         Verb::Admin(verb) => stentor_cli_admin::run(verb, drill::run, output).await,

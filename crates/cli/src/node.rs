@@ -1,4 +1,4 @@
-//! `stentor broker` and `stentor gateway`: runs one node until SIGTERM. The configuration file is only read.
+//! `stentor broker`, `gateway` and `worker`: runs one node until SIGTERM. The configuration file is only read.
 
 use std::{
     future::pending,
@@ -10,13 +10,13 @@ use clap::Args;
 use stentor_broker::{Broker, BrokerConfig, ConfigError, ReadyError};
 use stentor_cli_core::{failure::Failure, output::Output, shutdown::terminated};
 use stentor_engine::health::NEWS;
-use stentor_gateway::GatewayConfig;
+use stentor_gateway::{GatewayConfig, WorkerNode, WorkerNodeConfig};
 use stentor_transport::config::{self, NodeConfig, Written};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{assets::ASSETS, logs};
 
-/// Options of `broker` and `gateway`.
+/// Options of `broker`, `gateway` and `worker`.
 #[derive(Debug, Args)]
 pub(crate) struct NodeArgs {
     /// The node's configuration (TOML; docs/operations/configuration.md). Variables like STENTOR__NAME add to it, and are
@@ -121,6 +121,25 @@ pub(crate) async fn gateway(args: &NodeArgs) -> Result<(), Failure> {
         why = gateway.failed() => Err(Failure::failed(format_args!("{name} has stopped: {why}"))),
     };
     gateway.shutdown().await;
+    ended
+}
+
+/// Runs a worker.
+pub(crate) async fn worker(args: &NodeArgs) -> Result<(), Failure> {
+    ignore_hangup()?;
+    let source = Source::new(args.config.as_deref())?;
+    let config = source.read::<WorkerNodeConfig>()?.in_folder(&source.folder);
+    let name = config.name.clone();
+    let mut worker = Box::pin(WorkerNode::start(config)).await.map_err(Failure::failed)?;
+    let stop = terminated()?;
+    let ended = tokio::select! {
+        () = stop => {
+            told_to_stop(&name);
+            Ok(())
+        }
+        why = worker.failed() => Err(Failure::failed(format_args!("{name} has stopped: {why}"))),
+    };
+    worker.shutdown().await;
     ended
 }
 

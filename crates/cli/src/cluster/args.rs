@@ -74,6 +74,9 @@ pub(crate) struct SizeArgs {
     /// Gateways of a new cluster [default: 1]
     #[arg(long, value_parser = clap::value_parser!(u32).range(0..=64))]
     pub(crate) gateways: Option<u32>,
+    /// Workers of a new cluster; with 0, the gateways run the feed's consumers [default: 0]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(0..=64))]
+    pub(crate) workers: Option<u32>,
     /// Data shards of a new cluster [default: 16]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(crate) shards: Option<u32>,

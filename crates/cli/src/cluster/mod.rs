@@ -293,9 +293,9 @@ impl Folder {
         layout::remove(&self.dir, &mut self.file, name)
     }
 
-    /// Gateways first, so that devices hear it from them; then the brokers. A stopped cluster can be started again.
+    /// Gateways first, so that devices hear it from them; the brokers last. A stopped cluster can be started again.
     async fn down(&mut self, output: Output) -> Result<(), Failure> {
-        for role in [Role::Gateway, Role::Broker] {
+        for role in [Role::Gateway, Role::Worker, Role::Broker] {
             let running = self.file.nodes.iter().filter(|n| n.role == role && process::is_running(&self.dir, n));
             let names: Vec<String> = running.map(|node| node.name.clone()).collect();
             if let Err(late) = self.stop(&names, output).await {
@@ -362,6 +362,7 @@ fn size(asked: &SizeArgs) -> Size {
     Size {
         brokers: asked.brokers.unwrap_or(usual.brokers),
         gateways: asked.gateways.unwrap_or(usual.gateways),
+        workers: asked.workers.unwrap_or(usual.workers),
         shards: asked.shards.unwrap_or(usual.shards),
         zones: asked.zones.clone(),
         file_store: asked.file_store.clone(),
@@ -376,6 +377,10 @@ fn check(dir: &Path, file: &ClusterFile, asked: &SizeArgs, output: Output) -> Re
     layout::file_store::choose(dir, asked.file_store.as_deref(), Some(file))?;
     if asked.gateways.is_some_and(|asked| asked > gateways) {
         output.notice(&format!("the cluster has {gateways} gateways; `cluster add --role gateway` adds one"));
+    }
+    let workers = file.count(Role::Worker);
+    if asked.workers.is_some_and(|asked| asked > workers) {
+        output.notice(&format!("the cluster has {workers} workers; `cluster add --role worker` adds one"));
     }
     Ok(())
 }

@@ -29,10 +29,6 @@ pub(crate) fn spawn(dir: &Path, node: &Node, nodes: usize) -> Result<Child, Fail
     let failed = |error| Failure::failed(format_args!("cannot start {}: {error}", node.name));
     fs::create_dir_all(dir.join("logs")).map_err(failed)?;
     let log = File::options().create(true).append(true).open(&log_path).map_err(failed)?;
-    let verb = match node.role {
-        Role::Broker => "broker",
-        Role::Gateway => "gateway",
-    };
     let mut command = Command::new(std::env::current_exe().map_err(failed)?);
     if std::env::var_os(WORKERS).is_none() {
         // A runtime takes a thread a core; together they would only wake one another.
@@ -44,7 +40,7 @@ pub(crate) fn spawn(dir: &Path, node: &Node, nodes: usize) -> Result<Child, Fail
     }
     let config = layout::config_path(dir, &node.name);
     command
-        .arg(verb)
+        .arg(node.role.name())
         .arg("--config")
         .arg(&config)
         // What is relative in the configuration can mean nothing else from here.

@@ -13,7 +13,7 @@ pub(crate) enum ConfigVerb {
         /// The file; without it, the environment alone
         #[arg(value_name = "FILE")]
         file: Option<PathBuf>,
-        /// Whose it is; default: a gateway's if it has `quic_listen`
+        /// Whose it is; default: a gateway's if it has `quic_listen`, or else a worker's if it has `brokers`
         #[arg(long, value_enum)]
         role: Option<Role>,
         /// Print results as JSON

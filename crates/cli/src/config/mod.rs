@@ -13,7 +13,7 @@ use stentor_cli_core::{
     failure::Failure,
     output::Output,
 };
-use stentor_gateway::GatewayConfig;
+use stentor_gateway::{GatewayConfig, WorkerNodeConfig};
 use stentor_transport::{
     pki::Pki,
     role,
@@ -32,6 +32,7 @@ use crate::{
 /// Every key of each kind of node.
 const BROKER: &str = include_str!("broker.toml");
 const GATEWAY: &str = include_str!("gateway.toml");
+const WORKER: &str = include_str!("worker.toml");
 
 /// The name of an authority that is made here.
 const AUTHORITY: &str = "stentor CA";
@@ -42,6 +43,7 @@ pub(crate) fn run(verb: ConfigVerb, output: Output) -> Result<(), Failure> {
         ConfigVerb::Check { file, role, .. } => check(file.as_deref(), role, output),
         ConfigVerb::PrintDefault { role: Role::Broker } => output.text(BROKER.trim_end()),
         ConfigVerb::PrintDefault { role: Role::Gateway } => output.text(GATEWAY.trim_end()),
+        ConfigVerb::PrintDefault { role: Role::Worker } => output.text(WORKER.trim_end()),
         ConfigVerb::Certificates { dir, name, role, hosts, out, .. } => {
             make(&dir, out.as_deref(), &name, (role, &hosts), output)
         }
@@ -65,11 +67,16 @@ struct Keys {
 /// Looks at a configuration as the node would, and does not stop at the first mistake.
 pub(crate) fn look(source: &Source, role: Option<Role>) -> Checked {
     let written = &source.written;
-    let usual = if written.has("quic_listen") { Role::Gateway } else { Role::Broker };
+    let usual = match (written.has("quic_listen"), written.has("brokers") && !written.has("data_dir")) {
+        (true, _) => Role::Gateway,
+        (false, true) => Role::Worker,
+        (false, false) => Role::Broker,
+    };
     let role = role.unwrap_or(usual);
     let mistakes = match role {
         Role::Broker => written.mistakes::<BrokerConfig>(BROKER),
         Role::Gateway => written.mistakes::<GatewayConfig>(GATEWAY),
+        Role::Worker => written.mistakes::<WorkerNodeConfig>(WORKER),
     };
     let mistakes = mistakes.iter().map(|mistake| source.told(mistake)).collect();
     let keys = written.part::<Keys>();
@@ -87,7 +94,7 @@ fn check(file: Option<&Path>, role: Option<Role>, output: Output) -> Result<(), 
     let mistakes: Vec<String> = mistakes.into_iter().chain(problems.iter().map(Finding::in_short)).collect();
     let warnings = others.iter().filter(|finding| finding.state == State::Warning).map(Finding::in_short);
     let warnings: Vec<String> = warnings.collect();
-    let role = if role == Role::Broker { "broker" } else { "gateway" };
+    let role = role.name();
     if output.json() {
         output.value(&json!({ "role": role, "mistakes": mistakes, "warnings": warnings }))?;
     } else {
@@ -201,5 +208,7 @@ mod tests {
         let gateway = "name = \"gateway-1\"\nquic_listen = \"0.0.0.0:7443\"\nhttp_listen = \"0.0.0.0:7490\"\n";
         let brokers = "brokers = [{ broker = 1, name = \"broker-1\", peer_addr = \"broker-1.internal:7411\" }]\n";
         is_the_default::<GatewayConfig>(GATEWAY, &[gateway, brokers, &tls("gateway-1")].concat());
+        let worker = "name = \"worker-1\"\nhttp_listen = \"0.0.0.0:7490\"\n";
+        is_the_default::<WorkerNodeConfig>(WORKER, &[worker, brokers, &tls("worker-1")].concat());
     }
 }

@@ -56,7 +56,7 @@ impl DevCluster {
             ..usual
         };
         let layout = layout::plan(dir, size, before.as_ref(), &mut ports)?;
-        let Layout { mut file, brokers: broker_configs, gateways: gateway_configs } = layout;
+        let Layout { mut file, brokers: broker_configs, gateways: gateway_configs, .. } = layout;
         let (mut brokers, mut gateways) = (Vec::new(), Vec::new());
         for config in broker_configs {
             brokers.push(Box::pin(stentor_broker::start(config)).await.map_err(Failure::failed)?);
@@ -71,7 +71,8 @@ impl DevCluster {
 
         wait_until_ready(&brokers, &gateways).await?;
         file.shards = brokers.first().and_then(Broker::shards);
-        file.nodes.iter_mut().for_each(|node| node.pid = Some(std::process::id()));
+        // The gateways do the work of the folder's workers.
+        file.nodes.iter_mut().for_each(|node| node.pid = (node.role != Role::Worker).then(std::process::id));
         file.write(dir)?;
         Ok(Self { dir: dir.to_owned(), file, brokers, gateways })
     }

@@ -98,7 +98,7 @@ fn named<'a>(nodes: impl Iterator<Item = &'a NodeStatus>) -> Vec<&'a str> {
 
 fn silent(cluster: &StatusResponse) -> Finding {
     let away = |role: &str| named(cluster.nodes.iter().filter(|node| node.state != "up" && node.role == role));
-    let (brokers, gateways) = (away("broker"), away("gateway"));
+    let (brokers, gateways) = (away("broker"), [away("gateway"), away("worker")].concat());
     let state = State::of(!brokers.is_empty(), !gateways.is_empty());
     let figure = match state {
         State::Ok => format!("all {} answer", cluster.nodes.len()),

@@ -13,7 +13,7 @@ use stentor_cli_core::{
     cluster_file::{self, ClusterFile, Node, Role},
     failure::Failure,
 };
-use stentor_gateway::GatewayConfig;
+use stentor_gateway::{BrokerAddress, GatewayConfig, WorkerNodeConfig};
 use stentor_proto::ids::BrokerId;
 use stentor_transport::Address;
 
@@ -23,6 +23,7 @@ use super::config_path;
 pub(super) enum Config {
     Broker(Box<BrokerConfig>),
     Gateway(Box<GatewayConfig>),
+    Worker(Box<WorkerNodeConfig>),
 }
 
 impl Config {
@@ -30,6 +31,7 @@ impl Config {
         Ok(match role {
             Role::Broker => Self::Broker(Box::new(BrokerConfig::from_toml(text)?)),
             Role::Gateway => Self::Gateway(Box::new(GatewayConfig::from_toml(text)?)),
+            Role::Worker => Self::Worker(Box::new(WorkerNodeConfig::from_toml(text)?)),
         })
     }
 
@@ -40,6 +42,7 @@ impl Config {
         match self {
             Self::Broker(config) => text(config),
             Self::Gateway(config) => text(config),
+            Self::Worker(config) => text(config),
         }
     }
 
@@ -47,6 +50,7 @@ impl Config {
         match self {
             Self::Broker(config) => &config.name,
             Self::Gateway(config) => &config.name,
+            Self::Worker(config) => &config.name,
         }
     }
 
@@ -72,6 +76,7 @@ impl Config {
                 });
                 &mut config.tls
             }
+            Self::Worker(config) => &mut config.tls,
         };
         [&mut tls.ca, &mut tls.cert, &mut tls.key].into_iter().for_each(|path| detach(folder, path));
     }
@@ -97,6 +102,12 @@ impl Config {
                     move_to(&mut broker.peer_addr, of(broker.broker), |node| node.peer);
                 }
             }
+            Self::Worker(config) => {
+                move_to(&mut config.http_listen, own, |node| node.http);
+                for broker in &mut config.brokers {
+                    move_to(&mut broker.peer_addr, of(broker.broker), |node| node.peer);
+                }
+            }
         }
     }
 
@@ -110,13 +121,8 @@ impl Config {
                 let new: Vec<_> = new.collect();
                 config.peers.extend(new);
             }
-            Self::Gateway(config) => {
-                let all = super::addresses(file)?;
-                config.brokers.retain(|known| all.iter().any(|now| now.broker == known.broker));
-                let new = all.into_iter().filter(|now| config.brokers.iter().all(|known| known.broker != now.broker));
-                let new: Vec<_> = new.collect();
-                config.brokers.extend(new);
-            }
+            Self::Gateway(config) => update_brokers(&mut config.brokers, super::addresses(file)?),
+            Self::Worker(config) => update_brokers(&mut config.brokers, super::addresses(file)?),
         }
         Ok(())
     }
@@ -138,8 +144,15 @@ impl Config {
                 place(&mut node.quic, &config.quic_listen);
                 place(&mut node.http, &config.http_listen);
             }
+            Self::Worker(config) => place(&mut node.http, &config.http_listen),
         }
     }
+}
+
+fn update_brokers(brokers: &mut Vec<BrokerAddress>, mut all: Vec<BrokerAddress>) {
+    brokers.retain(|known| all.iter().any(|now| now.broker == known.broker));
+    all.retain(|now| brokers.iter().all(|known| known.broker != now.broker));
+    brokers.extend(all);
 }
 
 fn detach(folder: &Path, path: &mut PathBuf) {
