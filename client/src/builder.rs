@@ -220,6 +220,12 @@ impl Builder {
         Ok(Transfers::new(Known::new(self.gateways.into()), tls, self.token, self.host, self.transfer_timeout))
     }
 
+    /// Prepares a consumer of the change feed, without a session. The token is the group's, or an admin's.
+    pub fn feed(self, group: impl Into<String>) -> Result<crate::feed::Consumer, ClientError> {
+        let seed = self.host.random();
+        Ok(crate::feed::Consumer::new(&self.transfers()?, group.into(), seed))
+    }
+
     /// Connects and returns when a gateway has accepted the session. It fails without waiting for the timeout if no gateway
     /// has a trusted certificate. The client's task is spawned on the current tokio runtime, which needs timers and IO.
     pub async fn connect(self) -> Result<Client, ClientError> {

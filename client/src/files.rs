@@ -15,7 +15,7 @@
 //! ```
 
 mod download;
-mod transfers;
+pub(crate) mod transfers;
 mod upload;
 
 use stentor_proto::{method::files as methods, v1};

@@ -24,6 +24,7 @@
 //! - **Streams** resume after a reconnect. Keep calling [`Client::next`]: the buffer is bounded, and the server holds the rest.
 //! - **Cursors** move only through [`Client::delivered`]. After a restart, a stream starts at the last stored cursor.
 //! - **Files** are uploaded and downloaded through [`Client::transfers`]; see [`files`].
+//! - **Backends** follow all events of an app through [`Builder::feed`]; see [`feed`].
 //! - **Other methods**, and fields added after release 0.2, are available through [`Client::call`] and [`rpc`].
 
 #![forbid(unsafe_code)]
@@ -42,6 +43,7 @@ mod driver;
 mod erasure;
 mod error;
 mod extras;
+pub mod feed;
 pub mod files;
 mod inbox;
 mod message;

@@ -2,13 +2,15 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use stentor_api::{Cluster, Handlers, RateLimiter, Receipts, Subscription, until_disowned};
+use stentor_api::{Acks, Cluster, Handlers, RateLimiter, Receipts, Subscription, until_disowned};
 use stentor_engine::effect::Outcome;
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{Heads, Integrations, Lookup, Outcomes, Read, gateway_frame::Frame, lookup_done},
+    internal::{
+        ChangeGroup, GroupChanged, Heads, Integrations, Lookup, Outcomes, Read, gateway_frame::Frame, lookup_done,
+    },
     reason::Reason,
     v1::{AppConfig, ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
@@ -78,6 +80,14 @@ impl Cluster for Core {
 
     async fn record_sign_out(&self, sign_out: stentor_proto::internal::Revoke) -> Result<(), Refusal> {
         crate::sign_out::record(self, sign_out).await
+    }
+
+    async fn commit_group(&self, change: ChangeGroup) -> Result<GroupChanged, Refusal> {
+        crate::consumer_groups::commit(self, change).await
+    }
+
+    fn acks(&self) -> &Acks {
+        &self.acks
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {

@@ -123,6 +123,7 @@ pub(crate) struct Core {
     placed: watch::Sender<bool>,
     sessions: Mutex<HashMap<Who, (SessionNo, Arc<Inbox>)>>,
     pub(crate) rates: RateLimiter,
+    pub(crate) acks: stentor_api::Acks,
     /// Devices that have gone, each with the moment from which on that is certain.
     left: Mutex<VecDeque<(u64, Departure)>>,
     started: Instant,
@@ -152,6 +153,7 @@ impl Core {
             feed_hints: stentor_api::FeedHints::default(),
             traces,
             files: None,
+            acks: Default::default(),
             draining: watch::channel(false).0,
             unknown_keys: UnknownKeys::default(),
             peer_tls: std::sync::OnceLock::new(),

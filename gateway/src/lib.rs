@@ -11,6 +11,7 @@ mod api;
 mod assets;
 mod callers;
 pub mod config;
+mod consumer_groups;
 mod core;
 mod fanout;
 #[doc(hidden)]

@@ -161,10 +161,11 @@ reasons! {
     BadAvatar = 211, "BAD_AVATAR", false, "`image` is not a JPEG, PNG or WebP of at most 32 KiB and 1,024 pixels per side";
     UnknownAvatar = 212, "UNKNOWN_AVATAR", false, "the user or conversation has no stored picture";
     FeedExpired = 230, "FEED_EXPIRED", false, "the consumer's position is older than the feed's retention, so entries were missed";
-    FeedTaken = 231, "FEED_TAKEN", true, "another consumer has taken over this part of the feed";
+    FeedTaken = 231, "FEED_TAKEN", false, "another consumer has taken over this part of the feed";
     UnknownConsumer = 232, "UNKNOWN_CONSUMER", false, "the app has no such consumer group";
     TooManyConsumers = 233, "TOO_MANY_CONSUMERS", false, "the app's feed has 256 consumers";
     TooManyNotes = 234, "TOO_MANY_NOTES", false, "a consumer of the feed has 10,000 stored retries or other notes in one shard";
+    TooManyGroups = 235, "TOO_MANY_GROUPS", false, "the app has 32 consumer groups";
     NoSearchIndex = 253, "NO_SEARCH_INDEX", false, "the cluster has no search index: no gateway or worker has a `[search]` section";
     SearchOff = 254, "SEARCH_OFF", false, "the app has switched search off";
     SearchUnavailable = 255, "SEARCH_UNAVAILABLE", true, "the node with the search index, or OpenSearch, cannot be reached";

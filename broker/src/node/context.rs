@@ -44,6 +44,7 @@ pub(crate) struct Node {
     pub(crate) tls: Outgoing,
     pub(crate) outbound: stentor_transport::outbound::Outbound,
     pub(crate) screener: stentor_api::screening::Screener,
+    pub(crate) acks: stentor_api::Acks,
     pub(crate) meta: Meta,
     /// The keys that this broker last read from the configured source of the operator's app.
     pub(crate) operator_keys: Mutex<Vec<SigningKey>>,
@@ -117,6 +118,7 @@ impl Node {
         Arc::new(Self {
             levels: Arc::new(Levels::new(environment.level)),
             broker: config.broker,
+            acks: Default::default(),
             screener: stentor_api::screening::Screener::new(
                 host,
                 outbound.clone(),

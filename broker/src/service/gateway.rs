@@ -90,6 +90,14 @@ impl Broker for GatewayService {
         recorded.map(|()| Response::new(Default::default())).map_err(|it| crate::status::from_refusal(&it))
     }
 
+    async fn commit_group(
+        &self,
+        request: Request<stentor_proto::internal::ChangeGroup>,
+    ) -> Result<Response<stentor_proto::internal::GroupChanged>, Status> {
+        let api = super::api::Api::new(self.node.clone());
+        api.commit_group(request.into_inner()).await.map(Response::new).map_err(|it| crate::status::from_refusal(&it))
+    }
+
     async fn fetch_keys(&self, request: Request<FetchKeysRequest>) -> Result<Response<FetchKeysResponse>, Status> {
         let apps = request.into_inner().apps;
         for configured in self.node.config.apps.iter().filter(|configured| apps.contains(&configured.app)) {

@@ -60,8 +60,8 @@ impl Transfers {
     }
 }
 
-struct Receiving<'a, T, P> {
-    attempts: Attempts<'a>,
+struct Receiving<T, P> {
+    attempts: Attempts,
     path: String,
     start: u64,
     /// The offset of the next byte.
@@ -72,7 +72,7 @@ struct Receiving<'a, T, P> {
     progress: P,
 }
 
-impl<T: AsyncWrite + Unpin, P: FnMut(Progress)> Receiving<'_, T, P> {
+impl<T: AsyncWrite + Unpin, P: FnMut(Progress)> Receiving<T, P> {
     async fn run(mut self) -> Result<u64, TransferError> {
         while self.end.is_none_or(|end| self.next < end) {
             if let Err(setback) = Box::pin(self.attempt()).await {

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// A gateway that takes or gives no byte for this long counts as lost.
-pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_BACKOFF: Backoff = Backoff { first_ms: 100, max_ms: 5_000 };
 /// The most that is read of an error's body.
 const ERROR_BYTES: usize = 16 * 1024;
@@ -88,19 +88,19 @@ impl Transfers {
         Self(Arc::new(Settings { patience: timeout, ..Settings::clone(&self.0) }))
     }
 
-    pub(super) fn attempts(&self) -> Attempts<'_> {
+    pub(crate) fn attempts(&self) -> Attempts {
         let (next, draws) = (self.0.gateways.first(self.0.host.random()), Draws::new(self.0.host.random()));
-        Attempts { settings: &self.0, link: None, next, failures: 0, failing_since: None, strangers: 0, draws }
+        Attempts { settings: self.0.clone(), link: None, next, failures: 0, failing_since: None, strangers: 0, draws }
     }
 
     /// A new idempotency key.
-    pub(super) fn new_key(&self) -> String {
+    pub(crate) fn new_key(&self) -> String {
         format!("{:032x}", self.0.host.random::<u128>())
     }
 }
 
 /// The path of a file at a gateway.
-pub(super) fn path(conversation: &ConversationId, id: &str) -> Result<String, TransferError> {
+pub(crate) fn path(conversation: &ConversationId, id: &str) -> Result<String, TransferError> {
     if id.is_empty() || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Err(TransferError::Config(format!("{id:?} is not the id of a file")));
     }
@@ -109,7 +109,7 @@ pub(super) fn path(conversation: &ConversationId, id: &str) -> Result<String, Tr
 
 /// Why one attempt failed.
 #[derive(Debug)]
-pub(super) enum Setback {
+pub(crate) enum Setback {
     Retry(String),
     Final(TransferError),
 }
@@ -121,7 +121,7 @@ impl From<TransferError> for Setback {
 }
 
 /// Waits for a step on the network. Its failure is worth a retry.
-pub(super) async fn within<T>(limit: Duration, step: impl Future<Output = io::Result<T>>) -> Result<T, Setback> {
+pub(crate) async fn within<T>(limit: Duration, step: impl Future<Output = io::Result<T>>) -> Result<T, Setback> {
     match timeout(limit, step).await {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => {
@@ -133,8 +133,8 @@ pub(super) async fn within<T>(limit: Duration, step: impl Future<Output = io::Re
 }
 
 /// The connection and the retry state of one transfer.
-pub(super) struct Attempts<'a> {
-    settings: &'a Settings,
+pub(crate) struct Attempts {
+    settings: Arc<Settings>,
     link: Option<(Connection, Arc<str>)>,
     next: usize,
     failures: u32,
@@ -145,9 +145,16 @@ pub(super) struct Attempts<'a> {
     draws: Draws,
 }
 
-impl Attempts<'_> {
+impl std::fmt::Debug for Attempts {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        // Never the token.
+        f.debug_struct("Attempts").field("gateways", &self.settings.gateways).finish_non_exhaustive()
+    }
+}
+
+impl Attempts {
     async fn connect(&mut self) -> Result<(Connection, Arc<str>), Setback> {
-        let Settings { gateways, tls, token, host, .. } = self.settings;
+        let Settings { gateways, tls, token, host, .. } = &*self.settings;
         let token = token.token().await.map_err(Setback::Retry)?;
         let (gateway, count) = gateways.get(self.next);
         match Box::pin(dial::connect_http(host, &gateway, tls)).await {
@@ -164,7 +171,7 @@ impl Attempts<'_> {
     }
 
     /// Sends the head of a request, on a new connection after a failure.
-    pub(super) async fn request(
+    pub(crate) async fn request(
         &mut self,
         line: (&str, &str),
         mut headers: Vec<(&str, String)>,
@@ -183,7 +190,7 @@ impl Attempts<'_> {
     }
 
     /// Passes a successful response, and turns any other into its cause.
-    pub(super) async fn accept(&self, mut response: Response) -> Result<Response, Setback> {
+    pub(crate) async fn accept(&self, mut response: Response) -> Result<Response, Setback> {
         if (200..300).contains(&response.status()) {
             return Ok(response);
         }
@@ -202,12 +209,12 @@ impl Attempts<'_> {
     }
 
     /// Records that bytes were stored for good, which restarts the timeout.
-    pub(super) fn progressed(&mut self) {
+    pub(crate) fn progressed(&mut self) {
         (self.failures, self.failing_since) = (0, None);
     }
 
     /// Waits before the next attempt, which goes to the next gateway, or gives up.
-    pub(super) async fn recover(&mut self, setback: Setback) -> Result<(), TransferError> {
+    pub(crate) async fn recover(&mut self, setback: Setback) -> Result<(), TransferError> {
         let why = match setback {
             Setback::Final(error) => return Err(error),
             Setback::Retry(why) => why,
@@ -226,7 +233,9 @@ impl Attempts<'_> {
 /// The refusal in an HTTP error. One without a reason comes from a proxy, or from a gateway without files.
 fn refusal(status: u16, reason: Option<&str>, body: &[u8]) -> v1::Refusal {
     let is_temporary = matches!(status, 408 | 429 | 500 | 502..=504);
-    let Some(code) = reason else {
+    let json = serde_json::from_slice::<serde_json::Value>(body).unwrap_or_default();
+    // A call of the API has its reason in the body.
+    let Some(code) = reason.or(json["details"][0]["debug"]["reason"].as_str()) else {
         return match status {
             _ if is_temporary => Reason::Unavailable.with(format!("HTTP status {status}")),
             413 => Reason::FileTooLarge.with("a proxy refuses requests of this size (HTTP status 413)"),
@@ -236,7 +245,7 @@ fn refusal(status: u16, reason: Option<&str>, body: &[u8]) -> v1::Refusal {
     };
     let unknown = || v1::Refusal { reason: code.into(), retryable: is_temporary, ..Default::default() };
     let mut refusal = Reason::from_code(code).map_or_else(unknown, Reason::refusal);
-    if let Some(message) = serde_json::from_slice::<serde_json::Value>(body).unwrap_or_default()["message"].as_str() {
+    if let Some(message) = json["message"].as_str() {
         refusal.message = message.into();
     }
     refusal

@@ -179,7 +179,7 @@ impl Transfers {
 }
 
 /// `POST /files`. The refusal of a repeat whose file is gone counts as a success, since it has the first `Location`.
-async fn creation(attempts: &mut Attempts<'_>, headers: Vec<(&str, String)>) -> Result<Response, Setback> {
+async fn creation(attempts: &mut Attempts, headers: Vec<(&str, String)>) -> Result<Response, Setback> {
     let request = attempts.request(("POST", "/files"), headers, false).await?;
     let response = within(COMPLETION_TIMEOUT, request.response()).await?;
     let is_gone = response.header("stentor-reason") == Some(Reason::UnknownFile.code());
@@ -191,7 +191,7 @@ async fn creation(attempts: &mut Attempts<'_>, headers: Vec<(&str, String)>) -> 
 
 /// A request without a body.
 async fn exchange(
-    attempts: &mut Attempts<'_>,
+    attempts: &mut Attempts,
     line: (&str, &str),
     headers: Vec<(&str, String)>,
     limit: Duration,
@@ -210,8 +210,8 @@ async fn write(request: &mut Request, mut data: Bytes) -> Result<bool, Setback> 
     Ok(true)
 }
 
-struct Sending<'a, S, P> {
-    attempts: Attempts<'a>,
+struct Sending<S, P> {
+    attempts: Attempts,
     path: String,
     source: S,
     size: u64,
@@ -220,7 +220,7 @@ struct Sending<'a, S, P> {
     progress: P,
 }
 
-impl<S: AsyncRead + AsyncSeek + Unpin, P: FnMut(Progress)> Sending<'_, S, P> {
+impl<S: AsyncRead + AsyncSeek + Unpin, P: FnMut(Progress)> Sending<S, P> {
     async fn attempt(&mut self) -> Result<(), Setback> {
         let head = exchange(&mut self.attempts, ("HEAD", &self.path), tus(&[]), COMPLETION_TIMEOUT).await?;
         let length = number(&head, "upload-length")?;

@@ -8,7 +8,7 @@ use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{Heads, Integrations, Lookup, Read, lookup_done},
+    internal::{ChangeGroup, GroupChanged, Heads, Integrations, Lookup, Read, lookup_done},
     reason::Reason,
     v1::{
         AppConfig, ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest,
@@ -22,7 +22,7 @@ use stentor_transport::{
 };
 use tokio::{sync::watch, time::Instant};
 
-use crate::{Handlers, RateLimiter, Receipts};
+use crate::{Acks, Handlers, RateLimiter, Receipts};
 
 /// Events as they happen. It ends with the refusal that ended it.
 pub type Subscription = Pin<Box<dyn Stream<Item = Result<SubscribeResponse, Refusal>> + Send>>;
@@ -53,6 +53,12 @@ pub trait Cluster: Send + Sync + 'static {
 
     /// Commits a sign-out in the meta shard. It may be committed more than once.
     async fn record_sign_out(&self, sign_out: stentor_proto::internal::Revoke) -> Result<(), Refusal>;
+
+    /// Commits a change of a consumer group in the meta shard. It may be committed more than once.
+    async fn commit_group(&self, change: ChangeGroup) -> Result<GroupChanged, Refusal>;
+
+    /// The acknowledgements of consumer groups that this node has saved lately.
+    fn acks(&self) -> &Acks;
 
     /// Waits until a caller's token is good no longer: it has expired, or was revoked.
     async fn disowned(&self, caller: &Caller) -> Refusal;

@@ -64,6 +64,7 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         "Conversations/List"
         | "Conversations/ListPublic"
         | "Users/Search"
+        | "Feed/ListGroups"
         | "Users/ListInvitations"
         | "Users/CountUnread" => Cost::of(Meter::Calls, WIDE_READ),
         _ if is_write(path) => writes(1),

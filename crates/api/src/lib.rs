@@ -26,6 +26,7 @@ pub use cluster::{Cluster, Subscription, until_disowned};
 pub use event::{named, of_page};
 pub use feed_hints::FeedHints;
 pub use grpc::{Answers, bearer, caller, while_good};
+pub use handlers::groups::Acks;
 pub use handlers::{Handlers, PresenceChanges, ProfileWatch};
 pub use names::{check_new_user, clean_user};
 pub use rates::{Budget, RateLimiter};

@@ -17,6 +17,7 @@ use stentor_transport::token::Claims;
 
 use crate::{
     Handlers, event,
+    handlers::groups::app_of_admin,
     handlers::query::{decode_request, decode_response},
 };
 
@@ -126,6 +127,13 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
 /// The handlers of files, the feed, push, search and moderation.
 fn integration_handler(path: &str) -> Result<Handler, Refusal> {
     let handler: Handler = table! { path or query_handler, |h, claims, request, via|
+        method::feed::CreateGroup => h.create_group(claims, request),
+        method::feed::ReplaceToken => h.replace_group_token(claims, request),
+        method::feed::ListGroups => h.list_groups(claims, request),
+        method::feed::ResetGroup => h.reset_group(claims, request),
+        method::feed::DeleteGroup => h.delete_group(claims, request),
+        method::feed::Pull => pull(h, claims, request, via),
+        method::feed::Ack => async move { h.ack(app_of_admin(claims)?, request).await },
         files::Get => h.get_files((claims, Audience::Public), request),
         files::Copy => h.cluster.copy_file(h, claims, request),
         files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
@@ -233,6 +241,15 @@ async fn send(h: &Handlers, claims: &Claims, request: v1::Send, via: Via) -> Res
             crate::rates::charge_stranger(h, claims, send_no, &result);
             result
         }
+    }
+}
+
+/// A response can be larger than a frame, and a long poll would hold up the session's other calls.
+async fn pull(h: &Handlers, claims: &Claims, request: v1::PullRequest, via: Via) -> Result<v1::PullResponse, Refusal> {
+    let app = app_of_admin(claims)?;
+    match via {
+        Via::Frame(_) => Err(Reason::Malformed.with("`rpc.method` is `Feed/Pull`, which needs gRPC or HTTP")),
+        Via::Grpc | Via::Json => Box::pin(h.pull(app, &request)).await,
     }
 }
 

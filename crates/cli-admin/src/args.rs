@@ -8,6 +8,7 @@ use stentor_cli_core::args::{ContextArgs, InArgs, retention};
 use crate::{
     app_config::ConfigVerb,
     backup::args::{BackupVerb, RestoreArgs},
+    feed::FeedVerb,
     push_providers::PushProvidersVerb,
     rescue::RescueArgs,
     safeguards::SafeguardsArgs,
@@ -94,6 +95,9 @@ pub enum AdminVerb {
     /// Show or change the policy, token rules and limits of the app
     #[command(subcommand)]
     Config(ConfigVerb),
+    /// Consumer groups of the app's change feed
+    #[command(subcommand)]
+    Feed(FeedVerb),
     /// Show, set or remove the app's credentials for Web Push, APNs and FCM
     #[command(subcommand)]
     Push(PushProvidersVerb),

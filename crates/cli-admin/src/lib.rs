@@ -9,6 +9,7 @@ mod content_checks;
 mod downloads;
 mod erase;
 mod explain;
+mod feed;
 mod file_store;
 mod hold;
 pub mod kubernetes;
@@ -90,6 +91,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Push(verb) => Box::pin(push_providers::run(verb, for_app, output)).await,
         AdminVerb::Filter(verb) => Box::pin(content_checks::filter(verb, for_app, output)).await,
         AdminVerb::Hook(verb) => Box::pin(content_checks::hook(verb, for_app, output)).await,
+        AdminVerb::Feed(verb) => Box::pin(feed::run(verb, for_app, output)).await,
         AdminVerb::Safeguards(args) => safeguards::run(args, output).await,
         AdminVerb::Users(args) => users::list(args, for_app, output).await,
         AdminVerb::Suspend(args) => users::suspend(args, for_app, output).await,

@@ -20,6 +20,7 @@ cfg_if::cfg_if! {
         pub mod avatar;
         pub mod batch;
         pub mod command;
+        pub mod consumer_groups;
         pub mod conversation;
         pub mod dedup;
         pub mod delivery;

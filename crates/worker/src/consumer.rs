@@ -9,7 +9,6 @@ use stentor_api::{Cluster, Handlers};
 use stentor_proto::{
     ids::{AppId, ShardId},
     internal::{FeedBatch, FeedItem, FeedNote, FeedRead, Integrations},
-    reason::Reason,
     v1::Refusal,
 };
 use tokio::time::{Instant, sleep, sleep_until};
@@ -175,7 +174,7 @@ impl ShardFeed {
     }
 }
 
-/// Repeats a request while its refusal is transient. A lost lease is final for its holder.
+/// Repeats a request while its refusal is transient.
 pub(crate) async fn retried<T, F>(request: impl Fn() -> F) -> Result<T, Refusal>
 where
     F: Future<Output = Result<T, Refusal>>,
@@ -183,7 +182,7 @@ where
     let mut wait = RETRY.0;
     loop {
         match Box::pin(request()).await {
-            Err(refusal) if refusal.retryable && refusal.reason != Reason::FeedTaken.code() => sleep(wait).await,
+            Err(refusal) if refusal.retryable => sleep(wait).await,
             answer => return answer,
         }
         wait = (wait * 2).min(RETRY.1);

@@ -17,7 +17,10 @@ use prometheus_client::{
 };
 use serde::{Deserialize, Serialize};
 use stentor_api::{Cluster, Handlers};
-use stentor_engine::workers::{members, owner};
+use stentor_engine::{
+    consumer_groups,
+    workers::{members, owner},
+};
 use stentor_proto::{
     ids::{AppId, META_SHARD, ShardId},
     internal::Integrations,
@@ -36,8 +39,6 @@ const TICK: Duration = Duration::from_millis(500);
 const SETTLE: Duration = Duration::from_millis(1_500);
 /// The same for a member that hears no other node.
 const SETTLE_ALONE: Duration = Duration::from_secs(5);
-/// The kind of consumer groups. Their consumers are outside, so the runtime only opens and closes them.
-const GROUP: &str = "group";
 
 /// The section `[worker]`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,7 +102,7 @@ enum Work {
 /// The consumers of one node.
 pub struct Runtime {
     shared: Arc<Shared>,
-    /// By kind. Consumer groups have none.
+    /// By kind. Consumer groups have none: the runtime only opens and closes them.
     consumers: BTreeMap<&'static str, Option<Arc<dyn Consumer>>>,
 }
 
@@ -111,7 +112,7 @@ impl Runtime {
         let (shards, restarts) = (ByKind::<Gauge>::default(), ByKind::<Counter>::default());
         registry.register("shards", "Shards that this node consumes, once per app and consumer", shards.clone());
         registry.register("restarts", "Times that a consumer of a shard failed or lost its lease", restarts.clone());
-        let consumers = config.enabled.then_some((GROUP, None)).into_iter().collect();
+        let consumers = config.enabled.then_some((consumer_groups::KIND, None)).into_iter().collect();
         let shared = Shared { handlers: Handlers::new(cluster.clone()), cluster, config, shards, restarts };
         Self { shared: Arc::new(shared), consumers }
     }
@@ -214,7 +215,7 @@ impl Runtime {
 fn names(consumer: Option<&dyn Consumer>, app: &AppId, integrations: &Integrations) -> Option<Vec<String>> {
     let mut names = match consumer {
         Some(consumer) => catch_unwind(AssertUnwindSafe(|| consumer.names(app, integrations))).ok()?,
-        None => integrations.groups.iter().map(|group| format!("{GROUP}:{}", group.name)).collect(),
+        None => integrations.groups.iter().map(|group| consumer_groups::consumer(&group.name)).collect(),
     };
     names.sort();
     names.dedup();

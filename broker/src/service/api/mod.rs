@@ -4,6 +4,7 @@ mod admin;
 mod app_config;
 mod apps;
 mod backup;
+mod consumer_groups;
 mod content_checks;
 mod erase;
 mod inspect;
@@ -25,13 +26,13 @@ mod token_rules;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use stentor_api::{Cluster, Handlers, RateLimiter, Receipts, Subscription, until_disowned};
+use stentor_api::{Acks, Cluster, Handlers, RateLimiter, Receipts, Subscription, until_disowned};
 use stentor_engine::{effect::Outcome, limits};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{Heads, Integrations, Lookup, Read, lookup_done},
+    internal::{ChangeGroup, GroupChanged, Heads, Integrations, Lookup, Read, lookup_done},
     reason::Reason,
     v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
@@ -118,6 +119,14 @@ impl Cluster for Api {
 
     async fn record_sign_out(&self, sign_out: stentor_proto::internal::Revoke) -> Result<(), Refusal> {
         super::sign_out::record(&self.node, sign_out).await
+    }
+
+    async fn commit_group(&self, change: ChangeGroup) -> Result<GroupChanged, Refusal> {
+        Api::commit_group(self, change).await
+    }
+
+    fn acks(&self) -> &Acks {
+        &self.node.acks
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {

@@ -2,6 +2,7 @@
 //! the three streaming methods are written out here. Every method outside `Gateways` verifies the caller's token first.
 
 mod codec;
+mod group_token;
 mod keep_alive;
 mod rates;
 mod send_stream;
@@ -18,7 +19,7 @@ use stentor_engine::rate::{Cost, Meter};
 use stentor_proto::{
     Bytes,
     method::{
-        Method,
+        Method, feed,
         gateways::{Locate, RedeemSignInCode},
     },
     reason::Reason,
@@ -102,6 +103,12 @@ fn route(
             ready(Ok::<_, Status>(Response::new(handlers.locate(it.get_ref()))))
         }),
         RedeemSignInCode::PATH => serve!(unary, ProstCodec::default(), |it| redeem(&handlers, it)),
+        feed::Pull::PATH if group_token::is_in(request.headers()) => {
+            serve!(unary, ProstCodec::default(), |it| group_token::pull(&handlers, it))
+        }
+        feed::Ack::PATH if group_token::is_in(request.headers()) => {
+            serve!(unary, ProstCodec::default(), |it| group_token::ack(&handlers, it))
+        }
         path => match table::handler(path) {
             Ok(handler) => {
                 let for_guests = table::guest_handler(path).ok();

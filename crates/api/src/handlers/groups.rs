@@ -101,7 +101,11 @@ impl Handlers {
     }
 
     /// The groups and the built-in consumers with their lag. It wakes all shards.
-    pub(crate) async fn list_groups(&self, claims: &Claims, _: ListGroupsRequest) -> Result<ListGroupsResponse, Refusal> {
+    pub(crate) async fn list_groups(
+        &self,
+        claims: &Claims,
+        _: ListGroupsRequest,
+    ) -> Result<ListGroupsResponse, Refusal> {
         let (app, deadline) = (app_of_admin(claims)?, Instant::now() + LIST_TIMEOUT);
         self.check_level(LEVEL_5)?;
         let shards = self.feed_shards()?;

@@ -10,6 +10,7 @@ mod deletion;
 mod directory;
 mod feed;
 mod files;
+pub(crate) mod groups;
 mod guard;
 mod inbox;
 mod invitations;

@@ -16,7 +16,17 @@ pub(super) fn new_node(number: u32, before: Option<&ClusterFile>, ports: &mut Po
     let name = format!("worker-{number}");
     // Gossip takes the same number on UDP.
     let http = choose((before, &name), |n| n.http, (Wire::Both, 7290 + number as u16), ports)?;
-    Ok(Node { role: Role::Worker, pid: None, api: None, peer: None, quic: None, http, data_dir: None, zone: None, name })
+    Ok(Node {
+        role: Role::Worker,
+        pid: None,
+        api: None,
+        peer: None,
+        quic: None,
+        http,
+        data_dir: None,
+        zone: None,
+        name,
+    })
 }
 
 pub(super) fn config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Result<WorkerNodeConfig, Failure> {

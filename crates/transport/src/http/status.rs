@@ -136,6 +136,7 @@ fn code(reason: Reason) -> Code {
         FeedExpired => Code::OutOfRange,
         FeedTaken => Code::Aborted,
         TooManyConsumers | TooManyNotes => Code::ResourceExhausted,
+        TooManyGroups => Code::ResourceExhausted,
         UnknownConsumer => Code::NotFound,
         WordBlocked | HookRefused => Code::PermissionDenied,
         HookFailed => Code::FailedPrecondition,

@@ -121,7 +121,7 @@ impl Consuming<'_> {
         loop {
             sleep(Duration::from_millis(self.shared.config.save_interval_ms)).await;
             match progress.flush().await {
-                Err(refusal) if !refusal.retryable || refusal.reason == Reason::FeedTaken.code() => return refusal,
+                Err(refusal) if !refusal.retryable => return refusal,
                 _ => {}
             }
         }

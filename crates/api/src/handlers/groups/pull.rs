@@ -168,7 +168,8 @@ impl<'a> Pull<'a> {
                 self.start_reads();
             }
             let end = match (filled_at, self.reads.is_empty()) {
-                (Some(_), true) => return Ok(()),
+                // The other shards' hints must get into the position, or a backlog would starve those shards.
+                (Some(_), true) => began + LINGER,
                 (Some(filled_at), false) => filled_at + STRAGGLERS,
                 (None, true) => deadline,
                 (None, false) => deadline.max(began + READ_TIMEOUT),

@@ -41,7 +41,8 @@ fn names(token: &str) -> Option<(AppId, String)> {
 impl Handlers {
     /// Verifies the token for a call about `group`, and returns its app.
     pub(crate) async fn verify_group_token(&self, token: &str, group: &str) -> Result<AppId, Refusal> {
-        let invalid = || Reason::Unauthenticated.with("the group's token is wrong or replaced, or the group is deleted");
+        let invalid =
+            || Reason::Unauthenticated.with("the group's token is wrong or replaced, or the group is deleted");
         let ((app, own), hash) = (names(token).ok_or_else(invalid)?, hash(token));
         // A node that does not know the placement yet knows no token either.
         self.feed_shards()?;
