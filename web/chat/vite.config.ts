@@ -1,4 +1,7 @@
 import { page } from "../shared/page.ts";
 import { emojiData } from "./emoji-data.ts";
 
-export default { ...page("chat"), plugins: [emojiData] };
+// Browsers find updates of the service worker under its old name.
+const worker = { rolldownOptions: { output: { entryFileNames: "worker.js" } } };
+
+export default { ...page("chat"), worker, plugins: [emojiData] };

@@ -132,5 +132,6 @@ function setting(key: string, usual: string): Signal<string> {
 
 export const theme: Signal<string> = setting("stentor.theme", "system");
 export const notifications: Signal<string> = setting("stentor.notifications", "on");
+export const sound: Signal<string> = setting("stentor.sound", "on");
 
 effect(() => document.documentElement.setAttribute("data-theme", theme.value));

@@ -18,6 +18,7 @@ import { watchNotes } from "./lasting.js";
 import { mirror } from "./mirror.js";
 import { REFUSED } from "./outcomes.js";
 import { People } from "./people.js";
+import { Pushes } from "./push.js";
 import { Room } from "./room.js";
 import { SCHEDULED } from "./scheduled.js";
 import { Social } from "./social.js";
@@ -33,6 +34,7 @@ export class Chat {
   readonly stores: Stores;
   readonly people: People;
   readonly social: Social;
+  readonly pushes: Pushes;
   readonly status: ReadonlySignal<Status>;
   readonly unread: ReadonlySignal<Unread>;
   readonly pending = signal<Send[]>([]);
@@ -73,6 +75,7 @@ export class Chat {
     this.stores = new Stores(client);
     this.people = new People(this.stores);
     this.social = new Social(this);
+    this.pushes = new Pushes(client);
     this.status = mirror(this.stores.status);
     this.unread = mirror(this.stores.inbox.unread);
     this.#list = mirror(this.stores.inbox.list());

@@ -1,66 +1,120 @@
-// Tells of new messages while the user is elsewhere: in the tab's title, and by notifications of the system.
+// Tells of new messages while the user is elsewhere: by the tab's title, the app's badge, a sound and notifications of the
+// system. It also closes notifications once their message is read, including those of the service worker.
 
-import { effect, signal } from "@preact/signals";
-import { type Event, isPostsChannel, Relation } from "@stentor/client";
+import { effect } from "@preact/signals";
+import { type Event, isPostsChannel, PushLevel, Relation } from "@stentor/client";
+import { sleep } from "../../../shared/gateway.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
-import { notifications } from "./account.js";
+import { sound } from "./account.js";
 import { isAttended } from "./attention.js";
 import type { Chat } from "./chat.js";
-import { mentions, type Room } from "./room.js";
+import { type PageAnswer, present, type Subject, setBadge, type WorkerMessage, withdraw } from "./notice.js";
+import { notifies, showsPreview } from "./preferences.js";
+import { mentions } from "./room.js";
+import { canChime, chime } from "./sound.js";
+import { CAN_NOTIFY, existingWorker, isNotifying, startWorker } from "./worker.js";
 
-interface Worker {
-  registration: ServiceWorkerRegistration;
-  /** What it calls this page. */
-  tab: string;
-}
+/** Gives the tab that shows the conversation time to silence the others. */
+const OTHER_TABS_MS = 100;
 
-interface TrustedTypes {
-  createPolicy<Rules>(name: string, rules: Rules): Rules;
-}
+/** Where the browser refuses notifications after all, the title still tells. */
+const ignore = (): void => {};
 
-export const CAN_NOTIFY: boolean = "Notification" in window && "serviceWorker" in navigator;
+class Notifier {
+  /** By conversation: the newest message that has alerted the user, or that was deleted. */
+  readonly #handled = new Map<string, number>();
+  /** By conversation: ends the wait for the reading of its notification. */
+  readonly #watches = new Map<string, () => void>();
 
-export function isNotifying(): boolean {
-  return notifications.value === "on" && CAN_NOTIFY && Notification.permission === "granted";
-}
+  constructor(readonly chat: Chat) {}
 
-let worker: Promise<Worker> | undefined;
+  async onMessage(event: Event, conversation: string): Promise<void> {
+    const { chat } = this;
+    const status = chat.status.value;
+    // What a page finds when it is opened is no news.
+    const isNews = chat.isListed.value && (document.hidden || (status.state === "online" && status.upToDate));
+    const isAudible = sound.value === "on" && canChime();
+    if (!isNews || event.silent || event.sender === chat.user || !(isAudible || isNotifying())) return;
+    if (isAttended.value && chat.current.value?.id === conversation) return chime(false);
+    const [item, settings] = await Promise.all([
+      chat.stores.inbox.load(conversation),
+      chat.pushes.load(),
+      sleep(OTHER_TABS_MS),
+    ]);
+    const [listed, room, seq] = [item?.conversation, chat.room(conversation), Number(event.seq)];
+    if (!listed || isPostsChannel(listed) || listed.view?.declined) return;
+    const occasion = {
+      level: listed.view?.pushLevel ?? PushLevel.UNSPECIFIED,
+      isMuted: !!listed.view?.muted,
+      isDirect: !!room.partner,
+      isMention: mentions(event, chat.user) || listed.mentions.includes(event.seq),
+    };
+    if (!notifies(settings, chat.pushes.device, occasion, new Date())) return;
+    const registration = isNotifying() ? await startWorker() : undefined;
+    const subject = { user: chat.user, conversation, seq };
+    if (this.#isHandled(subject) || chat.isSignedOut.value) return;
+    if (isAudible) chime(true);
+    if (!registration) return;
+    const { label: name } = chat.people;
+    // The system may keep a notification for longer than a vanishing message lives.
+    const hasText = !event.vanishesMs && showsPreview(settings, chat.pushes.device);
+    const words = hasText ? summary(event, name) : t.pushed.newMessage;
+    const body = room.partner ? words : t.pushed.from(name(event.sender), words);
+    const isSilent = isAudible || sound.value !== "on";
+    this.#noteHandled(subject);
+    await present(registration, { ...subject, title: room.title, body, timeMs: Date.now(), isSilent });
+    this.closeWhenRead(subject);
+  }
 
-async function startWorker(): Promise<Worker> {
-  const rules = { createScriptURL: (_: string): string => "worker.js" };
-  const policy = (window as { trustedTypes?: TrustedTypes }).trustedTypes?.createPolicy("worker", rules) ?? rules;
-  await navigator.serviceWorker.register(policy.createScriptURL(""));
-  const registration = await navigator.serviceWorker.ready;
-  return new Promise((resolve) => {
-    navigator.serviceWorker.addEventListener(
-      "message",
-      ({ data }) => data.tab && resolve({ registration, tab: data.tab }),
-    );
-    registration.active?.postMessage("who");
-  });
-}
+  onDeleted(conversation: string, seq: number): void {
+    const subject = { user: this.chat.user, conversation, seq };
+    this.#close(subject, (shown) => shown === seq);
+  }
 
-/** One notification for each conversation, however many tabs there are. */
-function tagOf(room: Room): string {
-  return `${room.chat.user}/${room.id}`;
-}
+  onWorkerMessage({ data, ports: [port] }: MessageEvent<WorkerMessage>): void {
+    const { chat } = this;
+    if (chat.isSignedOut.value) return;
+    if (data.ask) port?.postMessage({ user: chat.user, isHandled: this.#isHandled(data.ask) } satisfies PageAnswer);
+    if (data.shown) this.closeWhenRead(data.shown);
+    if (data.open && (data.user ?? chat.user) === chat.user) chat.open(data.open);
+    if (data.resubscribe) void chat.pushes.renew();
+  }
 
-async function show(room: Room, event: Event): Promise<void> {
-  worker ??= startWorker();
-  const { registration, tab } = await worker;
-  if (room.unread.read.value >= event.seq) return;
-  const { label: name } = room.chat.people;
-  // The system may keep a notification for longer than such a message lives.
-  const words = event.vanishesMs ? t.list.newMessage : summary(event, name);
-  const body = room.partner ? words : `${name(event.sender)}: ${words}`;
-  const data = { tab, conversation: room.id, seq: event.seq };
-  await registration.showNotification(room.title, { body, data, tag: tagOf(room), icon: "icon.svg", dir: "auto" });
-}
+  closeWhenRead(subject: Subject): void {
+    const { user, conversation, seq } = subject;
+    if (user !== this.chat.user || !conversation) return;
+    this.#noteHandled(subject);
+    this.#watches.get(conversation)?.();
+    const { read } = this.chat.room(conversation).unread;
+    const release = this.chat.stores.inbox.of(conversation).subscribe(() => {});
+    const unwatch = effect(() => {
+      const upTo = this.chat.isSignedOut.value ? Number.POSITIVE_INFINITY : Number(read.value);
+      if (upTo < seq) return;
+      this.#close(subject, (shown) => shown <= upTo);
+      if (upTo >= (this.#handled.get(conversation) ?? 0)) queueMicrotask(stop);
+    });
+    function stop(): void {
+      unwatch();
+      release();
+    }
+    this.#watches.set(conversation, stop);
+  }
 
-async function withdraw(room: Room, isOver: (seq: bigint) => boolean): Promise<void> {
-  const shown = await (await worker)?.registration.getNotifications({ tag: tagOf(room) });
-  for (const notification of shown ?? []) if (isOver(notification.data.seq)) notification.close();
+  #isHandled({ conversation, seq }: Subject): boolean {
+    const read = this.chat.stores.inbox.get(conversation)?.conversation.read ?? 0n;
+    return Math.max(this.#handled.get(conversation) ?? 0, Number(read)) >= seq;
+  }
+
+  #noteHandled({ conversation, seq }: Subject): void {
+    this.#handled.set(conversation, Math.max(seq, this.#handled.get(conversation) ?? 0));
+  }
+
+  #close(subject: Subject, isOver: (seq: number) => boolean): void {
+    existingWorker()
+      .then((registration) => withdraw(registration, subject, isOver))
+      .catch(ignore);
+  }
 }
 
 export function notifyOf(chat: Chat): void {
@@ -68,36 +122,21 @@ export function notifyOf(chat: Chat): void {
     if (chat.status.value.state === "closed") return;
     const unread = chat.unread.value.conversations;
     document.title = `${unread ? `(${unread}) ` : ""}${chat.people.name(chat.user)} · Stentor`;
+    if (chat.isListed.value) void setBadge(unread);
   });
+  const notifier = new Notifier(chat);
+  chat.client.on("message", (event, conversation) => notifier.onMessage(event, conversation).catch(ignore));
+  chat.pushes.start().catch(ignore);
   if (!CAN_NOTIFY) return;
-  navigator.serviceWorker.onmessage = ({ data }) => data.open && chat.open(data.open);
-  // Where the browser refuses notifications after all, the title still tells.
-  const ignore = (): void => {};
-  const notified = signal(new Map<Room, bigint>());
-  effect(() => {
-    for (const [room, newest] of notified.value) {
-      const read = chat.isSignedOut.value ? newest : room.unread.read.value;
-      if (read >= newest && notified.value.delete(room)) withdraw(room, (seq) => seq <= read).catch(ignore);
-    }
-  });
-  chat.client.on("message", async (event, conversation) => {
-    const status = chat.status.value;
-    // What a page finds when it is opened is no news.
-    const isNews = chat.isListed.value && (document.hidden || (status.state === "online" && status.upToDate));
-    const isSeen = isAttended.value && chat.current.value?.id === conversation;
-    if (!isNotifying() || !isNews || isSeen || event.silent || event.sender === chat.user) return;
-    const listed = (await chat.stores.inbox.load(conversation))?.conversation;
-    if (!listed || isPostsChannel(listed) || listed.view?.declined) return;
-    if (listed.view?.muted && !mentions(event, chat.user)) return;
-    const room = chat.room(conversation);
-    const shown = (): void => {
-      notified.value = new Map(notified.value).set(room, event.seq);
-    };
-    show(room, event).then(shown, ignore);
-  });
-
   chat.client.on("event", ({ relation, aboutSeq }, conversation) => {
-    if (relation === Relation.DELETED && worker)
-      withdraw(chat.room(conversation), (seq) => seq === aboutSeq).catch(ignore);
+    if (relation === Relation.DELETED) notifier.onDeleted(conversation, Number(aboutSeq));
   });
+  navigator.serviceWorker.onmessage = (message) => notifier.onWorkerMessage(message);
+  // The worker follows the language and the sound setting.
+  effect(() => void (isNotifying() && startWorker().catch(ignore)));
+  const adopt = async (): Promise<void> => {
+    await chat.client.ready;
+    for (const { data } of (await (await existingWorker())?.getNotifications()) ?? []) notifier.closeWhenRead(data);
+  };
+  adopt().catch(ignore);
 }

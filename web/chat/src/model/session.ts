@@ -10,6 +10,8 @@ import { endSession, owe, settle } from "../../../shared/sign-out.js";
 import { readJson, write } from "../../../shared/storage.js";
 import { t } from "../texts/index.js";
 import * as account from "./account.js";
+import { setBadge } from "./notice.js";
+import { endPush } from "./push.js";
 import { applyClaims, type Claimed, claimed } from "./claims.js";
 
 /** A conversation that is further behind is read from history instead of being streamed. */
@@ -21,6 +23,7 @@ const OF_OLD_TOKENS = ["TOKEN_EXPIRED", "TOKEN_REVOKED"];
 export interface Session {
   client: Client;
   user: string;
+  device: string;
   token: string;
   /** Only for a sign-in at the provider. */
   renewal?: Renewal;
@@ -45,7 +48,7 @@ export function keepGrant(grant: Grant, claims: Record<string, unknown>): string
 
 /** Connects. Throws for a text that is no token. */
 export function openSession(token: string): Session {
-  const { user } = account.keepToken(token, false);
+  const { user, device } = account.keepToken(token, false);
   void current?.client.close();
   current?.renewal?.stop();
   const renewal = readJson("localStorage", grantKey()) ? new Renewal(grantKey()) : undefined;
@@ -56,7 +59,7 @@ export function openSession(token: string): Session {
     device: account.browserDevice,
     maxBacklog: MAX_BACKLOG,
   });
-  const session = { client, user: account.verifiedUser() ?? user, token, renewal };
+  const session = { client, user: account.verifiedUser() ?? user, device, token, renewal };
   current = session;
   client.on("status", (status) => {
     if (status.state === "offline" && OF_OLD_TOKENS.includes(status.reason ?? "")) renewal?.refused();
@@ -112,12 +115,14 @@ export async function signOut(): Promise<void> {
 async function leave(name: string): Promise<void> {
   const [session, user] = [current, account.verifiedUser() ?? current?.user];
   current = undefined;
+  const token = readJson<Grant>("localStorage", grantKey())?.token ?? session?.token;
+  const unsubscribed = endPush(token, session?.device);
   account.forgetAccount(name);
   signOuts.value++;
   const again = (): unknown => account.hasToken(name) || account.forgetAccount(name);
   addEventListener("pagehide", again);
   // A store that cannot be used has nothing of the user.
-  const steps = [session?.client.signOut(), closeNotifications(user), clearHistory()];
+  const steps = [session?.client.signOut(), unsubscribed, setBadge(0), closeNotifications(user), clearHistory()];
   await Promise.race([Promise.allSettled(steps), sleep(LATE_WRITES_MS)]);
   again();
   setTimeout(again, LATE_WRITES_MS);

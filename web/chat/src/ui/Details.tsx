@@ -11,6 +11,7 @@ import { t } from "../texts/index.js";
 import { AvatarEditor } from "./AvatarEditor.js";
 import { Invite } from "./Invite.js";
 import { Gallery } from "./media/Gallery.js";
+import { ConversationNotifications } from "./Notifications.js";
 import { Identity } from "./Person.js";
 import { Field, type Fields, Form } from "./parts.js";
 import { Clearing, VanishingSettings } from "./spaces/History.js";
@@ -39,6 +40,7 @@ export function Details({ room }: { room: Room }): VNode {
         </p>
       )}
       <Keeping room={room} />
+      <ConversationNotifications room={room} />
       <Gallery room={room} />
       {room.may("changeDetails") && (
         <details>

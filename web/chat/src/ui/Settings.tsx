@@ -4,12 +4,12 @@ import { useSignal } from "@preact/signals";
 import { PresenceState, type UserPresence } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
-import { notifications, theme } from "../model/account.js";
+import { theme } from "../model/account.js";
 import type { Chat } from "../model/chat.js";
-import { CAN_NOTIFY, isNotifying } from "../model/notifications.js";
 import { signOut } from "../model/session.js";
 import { t } from "../texts/index.js";
 import { AvatarEditor } from "./AvatarEditor.js";
+import { NotificationSettings } from "./Notifications.js";
 import { Dialog, Field, type Fields, Form } from "./parts.js";
 import { LanguageChoice } from "./SignIn.js";
 
@@ -45,7 +45,7 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
           </select>
         </label>
         <LanguageChoice />
-        {CAN_NOTIFY && <Notifying />}
+        <NotificationSettings chat={chat} />
         <details>
           <summary>{t.account.keysAndFormatting}</summary>
           {Object.entries(KEYS).map(([keys, what]) => (
@@ -103,26 +103,5 @@ function Profile({ chat, onSaved }: { chat: Chat; onSaved: () => void }): VNode 
       </label>
       <Field label={t.account.status} name="text" value={presence.value?.text} />
     </Form>
-  );
-}
-
-function Notifying(): VNode {
-  const permission = useSignal(Notification.permission);
-  const change = async (box: HTMLInputElement): Promise<void> => {
-    notifications.value = box.checked ? "on" : "off";
-    if (notifications.value === "on") permission.value = await Notification.requestPermission();
-    box.checked = isNotifying();
-  };
-  const isBlocked = permission.value === "denied";
-  return (
-    <label class="check">
-      <input
-        type="checkbox"
-        checked={isNotifying()}
-        disabled={isBlocked}
-        onChange={(event) => change(event.currentTarget)}
-      />
-      {isBlocked ? t.account.notificationsBlocked : t.account.notify}
-    </label>
   );
 }

@@ -6,10 +6,12 @@ import { controls } from "./controls.js";
 import { core } from "./core.js";
 import { list } from "./list.js";
 import { media } from "./media.js";
+import { notify } from "./notify.js";
+import { pushed } from "./pushed.js";
 import { people } from "./people.js";
 import { search } from "./search.js";
 import { spaces } from "./spaces.js";
 
-export const en = { account, composer, controls, core, list, media, people, search, spaces };
+export const en = { account, composer, controls, core, list, media, notify, people, pushed, search, spaces };
 
 export type Catalogue = typeof en;

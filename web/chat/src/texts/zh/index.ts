@@ -7,8 +7,10 @@ import { controls } from "./controls.js";
 import { core } from "./core.js";
 import { list } from "./list.js";
 import { media } from "./media.js";
+import { notify } from "./notify.js";
+import { pushed } from "./pushed.js";
 import { people } from "./people.js";
 import { search } from "./search.js";
 import { spaces } from "./spaces.js";
 
-export const zh: Catalogue = { account, composer, controls, core, list, media, people, search, spaces };
+export const zh: Catalogue = { account, composer, controls, core, list, media, notify, people, pushed, search, spaces };

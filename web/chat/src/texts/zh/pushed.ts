@@ -1,0 +1,20 @@
+// Simplified Chinese texts: the notifications that the service worker shows.
+
+import type { pushed as en } from "../en/pushed.js";
+
+export const pushed: typeof en = {
+  newMessage: "新消息",
+  test: "此浏览器可以正常接收通知。",
+  from: (sender, words) => `${sender}：${words}`,
+  kinds: {
+    picture: "图片",
+    video: "视频",
+    audio: "音频",
+    voice: "语音消息",
+    sticker: "贴纸",
+    file: "文件",
+    poll: "投票",
+    location: "位置",
+    contact: "联系人",
+  },
+};

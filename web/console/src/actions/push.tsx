@@ -1,0 +1,121 @@
+// Changes of the credentials for Web Push, APNs and FCM.
+
+import type { ApnsProvider, FcmProvider, WebPushProvider } from "@stentor/client/api";
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { admin } from "../api.js";
+import { Confirm } from "../parts/confirm.js";
+
+/** No key file is larger, even in UTF-16. */
+const MAX_FILE_BYTES = 65_536;
+
+/** A text file in UTF-8, or in UTF-16 as PowerShell writes it. */
+async function textOf(file: File | undefined): Promise<string> {
+  if (!file) return "";
+  if (!file.size || file.size > MAX_FILE_BYTES) throw new Error(`${file.name} is not a key file: it has ${file.size} bytes.`);
+  const bytes = new Uint8Array(await file.arrayBuffer());
+  return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8").decode(bytes);
+}
+
+interface InputProps {
+  label: string;
+  name: string;
+  defaultValue?: string;
+  required?: boolean;
+  placeholder?: string;
+}
+
+function Input({ label, ...input }: InputProps): VNode {
+  return (
+    <label>
+      {label}
+      <input {...input} autocomplete="off" autocapitalize="off" spellcheck={false} />
+    </label>
+  );
+}
+
+function KeyFile({ label, required, take }: { label: string; required?: boolean; take: (file?: File) => void }): VNode {
+  return (
+    <label>
+      {label}
+      <input type="file" required={required} onChange={(event) => take(event.currentTarget.files?.[0])} />
+    </label>
+  );
+}
+
+export function SetVapid({ old }: { old?: WebPushProvider }): VNode {
+  const [file, setFile] = useState<File>();
+  async function act(field: (name: string) => string): Promise<string> {
+    const vapid = { subject: field("subject"), privateKey: await textOf(file), replaceKey: !!old && !!file };
+    await admin.setPushProviders({ vapid });
+    return "The Web Push settings are saved.";
+  }
+  return (
+    <Confirm title="Web Push" verb="Save" act={act}>
+      <Input label="Contact: an email address or https URL" name="subject" defaultValue={old?.subject} required />
+      <KeyFile label="Import a private VAPID key (optional)" take={setFile} />
+      {old && file && (
+        <p class="note warn">With another key, browsers get no notifications until their users open the app again.</p>
+      )}
+    </Confirm>
+  );
+}
+
+export function SetApns({ old }: { old?: ApnsProvider }): VNode {
+  const [file, setFile] = useState<File>();
+  const keyId = /^AuthKey_([A-Z\d]{10})\b/.exec(file?.name ?? "")?.[1];
+  async function act(field: (name: string) => string): Promise<string> {
+    const [teamId, keyId, topic, url] = ["team", "key", "topic", "url"].map(field);
+    const apns = { teamId, keyId, topic, url, sandbox: !!field("sandbox"), privateKey: await textOf(file) };
+    await admin.setPushProviders({ apns });
+    return "The APNs key is saved. Send a test notification to check it.";
+  }
+  return (
+    <Confirm title="APNs key" verb="Save" act={act}>
+      <KeyFile label="Key file (.p8)" required take={setFile} />
+      <div class="row">
+        <Input key={keyId} label="Key id" name="key" defaultValue={keyId} required />
+        <Input label="Team id" name="team" defaultValue={old?.teamId} required />
+      </div>
+      <Input label="Bundle id" name="topic" defaultValue={old?.topic} placeholder="com.example.chat" required />
+      <label>
+        Environment
+        <select name="sandbox">
+          <option value="">Production, or the sandbox for tokens that say so</option>
+          <option value="yes" selected={old?.sandbox}>
+            Only the sandbox
+          </option>
+        </select>
+      </label>
+      <Input label="Relay instead of Apple's servers (optional)" name="url" defaultValue={old?.url} />
+    </Confirm>
+  );
+}
+
+export function SetFcm({ old }: { old?: FcmProvider }): VNode {
+  const [file, setFile] = useState<File>();
+  async function act(field: (name: string) => string): Promise<string> {
+    const fcm = { serviceAccount: await textOf(file), projectId: field("project"), url: field("url") };
+    await admin.setPushProviders({ fcm });
+    return "The service account is saved. Send a test notification to check it.";
+  }
+  return (
+    <Confirm title="FCM service account" verb="Save" act={act}>
+      <KeyFile label="Key file (.json)" required take={setFile} />
+      <Input label="Project id, if it is not that of the file" name="project" />
+      <Input label="Relay instead of Google's servers (optional)" name="url" defaultValue={old?.url} />
+    </Confirm>
+  );
+}
+
+export function RemoveProvider({ name }: { name: "APNs" | "FCM" }): VNode {
+  async function act(): Promise<string> {
+    await admin.setPushProviders({ removeApns: name === "APNs", removeFcm: name === "FCM" });
+    return `The ${name} credentials are removed.`;
+  }
+  return (
+    <Confirm title={`Remove the ${name} credentials`} verb="Remove" act={act}>
+      <p>Devices get no notifications by {name} until you set new credentials. Their tokens stay.</p>
+    </Confirm>
+  );
+}
