@@ -2,7 +2,7 @@
 
 import { createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
-import { Admin, Conversations, Messages, Presence, Users } from "@stentor/client/api";
+import { Admin, Conversations, Messages, Presence, Push, Users } from "@stentor/client/api";
 import { GATEWAY } from "../../shared/gateway.js";
 import { bearer } from "./session.js";
 
@@ -21,4 +21,5 @@ export const admin = createClient(Admin, transport);
 export const conversations = createClient(Conversations, transport);
 export const messages = createClient(Messages, transport);
 export const presence = createClient(Presence, transport);
+export const push = createClient(Push, transport);
 export const users = createClient(Users, transport);

@@ -16,6 +16,7 @@ import { Conversation, Conversations } from "./views/conversations.js";
 import { Filters } from "./views/filters.js";
 import { Message } from "./views/message.js";
 import { Overview } from "./views/overview.js";
+import { PushView } from "./views/push.js";
 import { Shards } from "./views/shards.js";
 import { User, Users } from "./views/users.js";
 
@@ -25,6 +26,7 @@ const SECTIONS = {
   conversations: "Conversations",
   users: "Users",
   filters: "Filters",
+  push: "Push",
   apps: "Apps",
 };
 /** The sections that need the operator where apps are isolated. */
@@ -41,6 +43,8 @@ function View({ path: [section, id = "", name] }: { path: string[] }): VNode {
       return id ? <User user={id} /> : <Users />;
     case "filters":
       return <Filters />;
+    case "push":
+      return <PushView />;
     case "apps":
       return <Apps />;
     default:

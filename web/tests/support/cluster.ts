@@ -20,6 +20,8 @@ export interface ClusterFile {
 
 export class Cluster {
   readonly dir: string = mkdtempSync(join(tmpdir(), "stentor-web-"));
+  /** More variables for commands, and for the nodes that they start. */
+  readonly env: Record<string, string> = {};
 
   static async up({ brokers = 3, gateways = 1, shards = 4 } = {}): Promise<Cluster> {
     const cluster = new Cluster();
@@ -33,7 +35,7 @@ export class Cluster {
 
   /** Runs a command of `stentor` in this cluster, and returns what it prints. */
   async run(...words: string[]): Promise<string> {
-    const options = { env: { ...process.env, STENTOR_DIR: this.dir }, maxBuffer: 256 << 20 };
+    const options = { env: { ...process.env, ...this.env, STENTOR_DIR: this.dir }, maxBuffer: 256 << 20 };
     return (await promisify(execFile)(STENTOR, words, options)).stdout.trim();
   }
 

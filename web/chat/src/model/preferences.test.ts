@@ -11,7 +11,12 @@ const at = (hour: number, minute = 0): Date => new Date(2030, 0, 1, hour, minute
 
 function decide(user: Preferences, device: Preferences, message: Partial<Occasion> = {}, now = at(12)): boolean {
   const settings = create(PushSettingsSchema, { preferences: user, devices: [{ device: "a", preferences: device }] });
-  return notifies(settings, "a", { level: UNSPECIFIED, isMuted: false, isDirect: false, isMention: false, ...message }, now);
+  return notifies(
+    settings,
+    "a",
+    { level: UNSPECIFIED, isMuted: false, isDirect: false, isMention: false, ...message },
+    now,
+  );
 }
 
 test("the conversation's level comes before the device's and the user's, except on a device that is off", () => {

@@ -1,8 +1,8 @@
 // The user's notification preferences, applied to the notifications and the sound of an open page. The cluster applies
 // the same rules to push notifications (docs/push.md).
 
-import { type PushPreferences, type PushSettings, type QuietHours } from "@stentor/client/api";
 import { PushLevel } from "@stentor/client";
+import type { PushPreferences, PushSettings, QuietHours } from "@stentor/client/api";
 
 export interface Occasion {
   /** The level of the conversation. */

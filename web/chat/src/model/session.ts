@@ -10,9 +10,9 @@ import { endSession, owe, settle } from "../../../shared/sign-out.js";
 import { readJson, write } from "../../../shared/storage.js";
 import { t } from "../texts/index.js";
 import * as account from "./account.js";
+import { applyClaims, type Claimed, claimed } from "./claims.js";
 import { setBadge } from "./notice.js";
 import { endPush } from "./push.js";
-import { applyClaims, type Claimed, claimed } from "./claims.js";
 
 /** A conversation that is further behind is read from history instead of being streamed. */
 const MAX_BACKLOG = 100;

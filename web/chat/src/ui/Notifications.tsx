@@ -182,11 +182,17 @@ function Rules({ pushes }: { pushes: Pushes }): VNode {
   useEffect(() => void pushes.load(0), [pushes]);
   const set = (changes: Preferences): Promise<void> => attempt(() => pushes.change("user", changes));
   const { level, preview = true, quietHours: quiet, mutedUntilMs = 0n } = pushes.settings.value?.preferences ?? {};
-  const paused: [number, string][] = mutedUntilMs > Date.now() ? [[PRESENT, t.notify.pausedUntil(moment(mutedUntilMs))]] : [];
+  const paused: [number, string][] =
+    mutedUntilMs > Date.now() ? [[PRESENT, t.notify.pausedUntil(moment(mutedUntilMs))]] : [];
   const { startMinute, endMinute } = quiet ?? NIGHT;
   return (
     <>
-      <Select label={t.notify.level} value={level || PushLevel.ALL} options={LEVELS} onChange={(level) => set({ level })} />
+      <Select
+        label={t.notify.level}
+        value={level || PushLevel.ALL}
+        options={LEVELS}
+        onChange={(level) => set({ level })}
+      />
       <Select
         label={t.notify.deviceLevel}
         value={ofDevice(pushes.settings.value, pushes.device)?.level ?? PushLevel.UNSPECIFIED}
@@ -200,11 +206,23 @@ function Rules({ pushes }: { pushes: Pushes }): VNode {
         onChange={(ms) => ms === PRESENT || set({ mutedUntilMs: BigInt(ms && Date.now() + ms) })}
       />
       <Check label={t.notify.preview} value={preview} onChange={(preview) => set({ preview })} />
-      <Check label={t.notify.quietHours} value={!!quiet} onChange={(isOn) => set({ quietHours: isOn ? NIGHT : undefined })} />
+      <Check
+        label={t.notify.quietHours}
+        value={!!quiet}
+        onChange={(isOn) => set({ quietHours: isOn ? NIGHT : undefined })}
+      />
       {quiet && (
         <div class="hours">
-          <Time label={t.notify.from} value={startMinute} onChange={(startMinute) => set({ quietHours: { startMinute, endMinute } })} />
-          <Time label={t.notify.until} value={endMinute} onChange={(endMinute) => set({ quietHours: { startMinute, endMinute } })} />
+          <Time
+            label={t.notify.from}
+            value={startMinute}
+            onChange={(startMinute) => set({ quietHours: { startMinute, endMinute } })}
+          />
+          <Time
+            label={t.notify.until}
+            value={endMinute}
+            onChange={(endMinute) => set({ quietHours: { startMinute, endMinute } })}
+          />
         </div>
       )}
       {problem}
@@ -260,10 +278,10 @@ function ConversationRules({ room }: { room: Room }): VNode {
   const { pushLevel = PushLevel.UNSPECIFIED, muted = false, mutedUntilMs = 0n } = room.view.value ?? {};
   useEffect(() => {
     let isCurrent = true;
-    client.call(Push.method.explain, { conversation }).then(
-      ({ devices }) => isCurrent && (decisions.value = devices.filter(({ provider }) => provider)),
-      () => isCurrent && (decisions.value = []),
-    );
+    const show = ({ devices = [] }: { devices?: PushDecision[] }): void => {
+      if (isCurrent) decisions.value = devices.filter(({ provider }) => provider);
+    };
+    client.call(Push.method.explain, { conversation }).then(show, () => show({}));
     return () => (isCurrent = false);
   }, [client, conversation, decisions, pushLevel, muted]);
   const setLevel = (level: PushLevel): Promise<void> =>

@@ -4,8 +4,10 @@ export const notify = {
   more: "More about notifications",
   title: "Notifications",
   push: "Also when the chat is closed",
-  needsInstall: "This browser cannot notify you while the chat is closed. On an iPhone or iPad, add the chat to the Home Screen first.",
-  noPushService: "This browser cannot reach its push service. Private windows have none, and some browsers turn it off.",
+  needsInstall:
+    "This browser cannot notify you while the chat is closed. On an iPhone or iPad, add the chat to the Home Screen first.",
+  noPushService:
+    "This browser cannot reach its push service. Private windows have none, and some browsers turn it off.",
   sound: "Play a sound",
   install: "Install as an app",
   level: "Notify me of",

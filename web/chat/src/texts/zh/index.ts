@@ -8,8 +8,8 @@ import { core } from "./core.js";
 import { list } from "./list.js";
 import { media } from "./media.js";
 import { notify } from "./notify.js";
-import { pushed } from "./pushed.js";
 import { people } from "./people.js";
+import { pushed } from "./pushed.js";
 import { search } from "./search.js";
 import { spaces } from "./spaces.js";
 

@@ -1,0 +1,115 @@
+// Chromium with a profile, subscribed at the local push service. It resolves no host name, so it cannot reach a real one.
+
+import { join } from "node:path";
+import { type BrowserContext, type CDPSession, chromium, expect, type Worker } from "@playwright/test";
+import { LAUNCH } from "../chromium.js";
+import { WIDE, watch } from "../pages.js";
+import type { Subscription } from "./web-push.js";
+import type { World } from "./world.js";
+
+export interface Shown {
+  title: string;
+  body: string;
+  silent: boolean;
+}
+
+/** Stands in for the browser's client of its push service, and counts the tones that the page plays. */
+const STAND_IN = `
+  if (window.PushManager) {
+    const wrap = (found) => found && {
+      endpoint: found.endpoint,
+      options: { applicationServerKey: Uint8Array.from(found.serverKey).buffer },
+      toJSON: () => found,
+      unsubscribe: () => pushService("unsubscribe"),
+    };
+    PushManager.prototype.getSubscription = async () => wrap(await pushService("get"));
+    PushManager.prototype.subscribe = async (options) => wrap(await pushService("subscribe", [...options.applicationServerKey]));
+  }
+  const start = OscillatorNode.prototype.start;
+  window.tones = 0;
+  OscillatorNode.prototype.start = function (when) { window.tones++; start.call(this, when); };
+`;
+
+export class PushBrowser {
+  subscription: (Subscription & { serverKey: number[] }) | null = null;
+  /** Uncaught errors and violations of the content security policy. */
+  faults: string[] = [];
+  context!: BrowserContext;
+  #devTools!: CDPSession;
+  #registrationId = "";
+  /** By endpoint: how many of its pushes the browser has got. */
+  readonly #taken = new Map<string, number>();
+
+  constructor(readonly world: World) {}
+
+  async start(): Promise<this> {
+    const args = [...(LAUNCH.args ?? []), "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
+    const options = { ...LAUNCH, args, viewport: WIDE, permissions: ["notifications"] };
+    // A private window cannot install an app.
+    this.context = await chromium.launchPersistentContext(join(this.world.cluster.dir, "profile"), options);
+    this.faults = await watch(this.context);
+    await this.context.exposeFunction("pushService", (verb: string, key: number[]) => this.#serve(verb, key));
+    await this.context.addInitScript(STAND_IN);
+    this.#devTools = await this.context.newCDPSession(this.context.pages()[0] ?? (await this.context.newPage()));
+    this.#devTools.on("ServiceWorker.workerRegistrationUpdated", ({ registrations }) => {
+      const own = registrations.find(({ scopeURL }) => scopeURL === `${this.world.base}/chat/`);
+      this.#registrationId = own?.registrationId ?? this.#registrationId;
+    });
+    await this.#devTools.send("ServiceWorker.enable");
+    return this;
+  }
+
+  #serve(verb: string, serverKey: number[]): unknown {
+    const { web } = this.world;
+    if (verb === "subscribe")
+      this.subscription ??= { ...web.subscribe(Buffer.from(serverKey).toString("base64url")), serverKey };
+    if (verb === "unsubscribe" && this.subscription) web.unsubscribe(this.subscription.endpoint);
+    if (verb === "unsubscribe") this.subscription = null;
+    return this.subscription;
+  }
+
+  /** The newest service worker. */
+  get worker(): Worker {
+    const worker = this.context.serviceWorkers().at(-1);
+    if (!worker) throw new Error("no service worker runs");
+    return worker;
+  }
+
+  /** Waits for the next push at the local service, and hands what that has decrypted to the service worker. */
+  async receive(): Promise<string> {
+    const endpoint = this.subscription?.endpoint ?? "";
+    const taken = this.#taken.get(endpoint) ?? 0;
+    const next = (): string | undefined => this.world.web.delivered(endpoint)[taken]?.payload;
+    await expect.poll(next, { intervals: [50] }).toBeDefined();
+    this.#taken.set(endpoint, taken + 1);
+    await this.deliver(next() ?? "");
+    return next() ?? "";
+  }
+
+  async deliver(data: string): Promise<void> {
+    const { origin } = new URL(this.world.base);
+    await this.#devTools.send("ServiceWorker.deliverPushMessage", {
+      origin,
+      registrationId: this.#registrationId,
+      data,
+    });
+  }
+
+  shown(): Promise<Shown[]> {
+    const all = "registration.getNotifications()";
+    return this.worker.evaluate(
+      `${all}.then((all) => all.map(({ title, body, silent }) => ({ title, body, silent })))`,
+    );
+  }
+
+  /** Clicks the first notification. Only a real click may focus or open a window, so it returns what the worker tried. */
+  click(): Promise<string> {
+    return this.worker.evaluate(`(async () => {
+      const [notification] = await registration.getNotifications();
+      WindowClient.prototype.focus = async () => "focus";
+      clients.openWindow = async (url) => new URL(url, location.href).href;
+      return new Promise((waitUntil) =>
+        dispatchEvent(Object.assign(new NotificationEvent("notificationclick", { notification }), { waitUntil })));
+    })()`);
+  }
+}
