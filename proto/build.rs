@@ -15,6 +15,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/gateway.proto",
         "stentor/internal/v1/gossip.proto",
         "stentor/internal/v1/bench.proto",
+        "stentor/internal/v1/webhooks.proto",
         "stentor/internal/v1/feed.proto",
         "stentor/internal/v1/integrations.proto",
     ];

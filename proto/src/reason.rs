@@ -166,6 +166,8 @@ reasons! {
     TooManyConsumers = 233, "TOO_MANY_CONSUMERS", false, "the app's feed has 256 consumers";
     TooManyNotes = 234, "TOO_MANY_NOTES", false, "a consumer of the feed has 10,000 stored retries or other notes in one shard";
     TooManyGroups = 235, "TOO_MANY_GROUPS", false, "the app has 32 consumer groups";
+    UnknownWebhook = 240, "UNKNOWN_WEBHOOK", false, "the app has no such webhook";
+    TooManyWebhooks = 241, "TOO_MANY_WEBHOOKS", false, "the app has 16 webhooks already";
     NoSearchIndex = 253, "NO_SEARCH_INDEX", false, "the cluster has no search index: no gateway or worker has a `[search]` section";
     SearchOff = 254, "SEARCH_OFF", false, "the app has switched search off";
     SearchUnavailable = 255, "SEARCH_UNAVAILABLE", true, "the node with the search index, or OpenSearch, cannot be reached";

@@ -36,6 +36,12 @@ pub fn utc(ms: u64) -> String {
     prost_types::Timestamp { seconds, nanos: 0 }.to_string()
 }
 
+/// Formats a time as RFC 3339 in UTC, with its milliseconds.
+pub fn utc_exact(ms: u64) -> String {
+    let seconds = (ms / 1_000).min(253_402_300_799) as i64;
+    prost_types::Timestamp { seconds, nanos: (ms % 1_000) as i32 * 1_000_000 }.to_string()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

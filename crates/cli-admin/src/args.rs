@@ -14,6 +14,7 @@ use crate::{
     safeguards::SafeguardsArgs,
     transfer::ImportArgs,
     users::{SuspendArgs, UsersArgs},
+    webhooks::args::{KafkaVerb, WebhookVerb},
 };
 
 /// An admin command.
@@ -115,6 +116,12 @@ pub enum AdminVerb {
     Suspend(SuspendArgs),
     /// List the suspended users of the app
     Suspensions(ContextArgs),
+    /// Send the app's events to URLs, and look after their deliveries
+    #[command(subcommand)]
+    Webhook(Box<WebhookVerb>),
+    /// Write the app's events to a Kafka topic
+    #[command(subcommand)]
+    Kafka(KafkaVerb),
     /// Show or set the age at which all events of the app are removed
     Retention {
         #[command(flatten)]

@@ -27,6 +27,7 @@ mod transfer;
 mod upgrade;
 mod users;
 mod verify;
+mod webhooks;
 mod words;
 
 use std::collections::BTreeSet;
@@ -96,6 +97,8 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Users(args) => users::list(args, for_app, output).await,
         AdminVerb::Suspend(args) => users::suspend(args, for_app, output).await,
         AdminVerb::Suspensions(args) => users::suspensions(&args, for_app, output).await,
+        AdminVerb::Webhook(verb) => Box::pin(webhooks::run(*verb, for_app, output)).await,
+        AdminVerb::Kafka(verb) => Box::pin(webhooks::kafka::run(verb, for_app, output)).await,
         AdminVerb::Rescue(args) => rescue::run(args, output).await,
         AdminVerb::Hold { at, status: true, .. } => hold::status(at, for_app, output).await,
         AdminVerb::Hold { at, release, dry_run, .. } => hold::hold(at, for_app, release, dry_run, output).await,

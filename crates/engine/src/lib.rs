@@ -54,6 +54,7 @@ cfg_if::cfg_if! {
         pub mod upgrade;
         pub mod usage;
         pub mod user;
+        pub mod webhook;
         pub mod workers;
     }
 }

@@ -23,7 +23,8 @@ impl Watchers {
     /// Hands on who has changed.
     pub(crate) fn tell(&self, changed: BTreeSet<Box<str>>) {
         for key in changed {
-            for news in self.0.get(&key).into_iter().flatten() {
+            let of_app = gossip::app_key(&key).and_then(|app| self.0.get(app));
+            for news in self.0.get(&key).into_iter().chain(of_app).flatten() {
                 news.changed.lock().insert(key.clone());
                 news.notify.notify_one();
             }
@@ -64,6 +65,12 @@ impl Watch {
         keys.difference(&self.keys).for_each(|key| state.watchers.add(&mut state.gossip, key, &self.news));
         self.keys.difference(&keys).for_each(|key| state.watchers.remove(&mut state.gossip, key, &self.news));
         self.keys = keys;
+    }
+
+    /// Watches all users of an app instead. Those who are known now count as changed.
+    pub fn set_app(&mut self, app: &str) {
+        self.set([gossip::user_key(app, "")].into());
+        self.gossip.0.wake.notify_one();
     }
 
     /// Who has changed since this was last asked, at least one. Cancel-safe.

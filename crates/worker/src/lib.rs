@@ -5,7 +5,9 @@
 
 mod config;
 mod consumer;
+mod export;
 mod inspect;
+mod kafka;
 mod media_type;
 mod picture;
 mod runtime;
@@ -13,9 +15,12 @@ mod scanner;
 pub mod sweep;
 #[cfg(test)]
 mod tests;
+mod webhooks;
 
 pub use config::{BadWorkerConfig, ScannerConfig, WorkerConfig};
 pub use consumer::{Consumer, Progress, ShardFeed};
 pub use inspect::{BY_CONTENT, Content, Inspected, Worker};
+pub use kafka::Kafka;
 pub use picture::{Preview, thumbnail_type};
 pub use runtime::{Runtime, RuntimeConfig};
+pub use webhooks::Webhooks;

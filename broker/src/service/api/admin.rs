@@ -23,6 +23,7 @@ use tonic::{
     metadata::{MetadataMap, MetadataValue},
 };
 
+use super::webhooks::{self, dead_letters, kafka};
 use super::{Api, app_config, apps, backup, because, erase, inspect, placement, refused, revoke, scrub};
 use super::{levels::Level, list_users, safeguards, suspend};
 use crate::{
@@ -140,6 +141,19 @@ admin_table! { |api, node, admin, metadata, request|
         super::content_checks::put_filter(api, &admin.app, request).await,
     set_send_hook(SetSendHook) for AppAdmin via other_meta_leader =>
         super::content_checks::set_hook(api, &admin.app, request).await,
+    create_webhook(CreateWebhook) for AppAdmin via other_meta_leader => webhooks::create(api, &admin.app, request).await,
+    list_webhooks(ListWebhooks) for AppAdmin via other_meta_leader => webhooks::list(api, &admin.app, request).await,
+    update_webhook(UpdateWebhook) for AppAdmin via other_meta_leader => webhooks::update(api, &admin.app, request).await,
+    remove_webhook(RemoveWebhook) for AppAdmin via other_meta_leader =>
+        webhooks::remove(api, &admin.app, &request.webhook).await,
+    rotate_webhook_secret(RotateWebhookSecret) for AppAdmin via other_meta_leader =>
+        webhooks::rotate(api, &admin.app, request).await,
+    test_webhook(TestWebhook) for AppAdmin via other_meta_leader => webhooks::test(api, &admin.app, &request.webhook).await,
+    list_dead_letters(ListDeadLetters) for AppAdmin via other_meta_leader => dead_letters::list(api, &admin.app, request).await,
+    resolve_dead_letters(ResolveDeadLetters) for AppAdmin via other_meta_leader =>
+        dead_letters::resolve(api, &admin.app, request).await,
+    get_kafka_sink(GetKafkaSink) for AppAdmin via other_meta_leader => kafka::get(api, &admin.app, request).await,
+    set_kafka_sink(SetKafkaSink) for AppAdmin via other_meta_leader => kafka::set(api, &metadata, &admin.app, request).await,
     get_app_usage(GetAppUsage) for AppAdmin => {
         api.handlers().check_level(stentor_engine::rules::LEVEL_5).map_err(refused)?;
         crate::cluster::quota::usage(node, &admin.app).await

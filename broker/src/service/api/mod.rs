@@ -23,6 +23,7 @@ mod settings_budget;
 mod status;
 mod suspend;
 mod token_rules;
+mod webhooks;
 
 use std::{ops::RangeInclusive, sync::Arc};
 

@@ -34,7 +34,7 @@ use self::{
 };
 pub use self::{
     notices::profile_topic,
-    record::{Device, device_hash, user_key},
+    record::{Device, app_key, device_hash, user_key},
     seen::Seen,
 };
 
@@ -209,10 +209,15 @@ impl Gossip {
         self.own.len() + self.copies.values().map(Copy::len).sum::<usize>()
     }
 
-    /// From now on [`Self::take_changed`] names this user when he has changed.
+    /// From now on [`Self::take_changed`] names this user when he has changed. An [`app_key`] watches all users of the app,
+    /// and those who are known now count as changed.
     pub fn watch(&mut self, key: &str) {
         if !self.watched.contains(key) {
             self.watched.insert(key.into());
+        }
+        if app_key(key) == Some(key) {
+            let all = self.copies.values().flat_map(Copy::entries).map(|(user, _)| user).chain(self.own.keys());
+            self.changed.extend(all.filter(|user| user.starts_with(key)).map(Box::from));
         }
     }
 
@@ -268,7 +273,7 @@ impl Gossip {
                 own.set(now_ms, key, status);
             }
             let key = notices::subject(key, entry);
-            if watched.contains(key) {
+            if is_watched(watched, key) {
                 changed.insert(key.into());
             }
         });
@@ -371,10 +376,14 @@ impl Gossip {
     fn note_all(&mut self, addr: SocketAddr) {
         let Some(copy) = self.copies.get(&addr) else { return };
         self.changed.extend(self.watched.iter().filter(|key| copy.get(key).is_some()).cloned());
+        if self.watched.iter().any(|key| key.ends_with('/')) {
+            let users = copy.entries().map(|(key, _)| key);
+            self.changed.extend(users.filter(|key| is_watched(&self.watched, key)).map(Box::from));
+        }
     }
 
     fn note(&mut self, key: &str) {
-        if self.watched.contains(key) {
+        if is_watched(&self.watched, key) {
             self.changed.insert(key.into());
         }
     }
@@ -385,6 +394,10 @@ impl Gossip {
         }
         self.out.push(Outgoing { to, bytes: datagram_of(self.addr, message) });
     }
+}
+
+fn is_watched(watched: &BTreeSet<Box<str>>, key: &str) -> bool {
+    watched.contains(key) || app_key(key).is_some_and(|app| watched.contains(app))
 }
 
 /// The datagram with which the gateway at `from` passes a device's packet to another one.

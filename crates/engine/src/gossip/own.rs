@@ -67,6 +67,10 @@ impl Own {
         self.records.get(key).map(|kept| &kept.entry)
     }
 
+    pub(super) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.records.keys().map(|key| &**key)
+    }
+
     pub(super) fn len(&self) -> usize {
         self.records.len()
     }

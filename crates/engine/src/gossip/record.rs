@@ -58,6 +58,11 @@ pub fn user_key(app: &str, user: &str) -> String {
     format!("{app}/{user}")
 }
 
+/// The key that watches all users of this user's app. It is the [`user_key`] of the empty id.
+pub fn app_key(user_key: &str) -> Option<&str> {
+    user_key.find('/').filter(|&at| at > 0).map(|at| &user_key[..=at])
+}
+
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Entry {
     pub(super) devices: Box<[Device]>,

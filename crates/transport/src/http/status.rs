@@ -142,6 +142,8 @@ fn code(reason: Reason) -> Code {
         HookFailed => Code::FailedPrecondition,
         AddressDenied => Code::InvalidArgument,
         DirectoryOff | SearchOff => Code::PermissionDenied,
+        UnknownWebhook => Code::NotFound,
+        TooManyWebhooks => Code::ResourceExhausted,
         BadAvatar => Code::InvalidArgument,
         UnknownAvatar => Code::NotFound,
         CursorBeyondHead | BehindRetention => Code::OutOfRange,

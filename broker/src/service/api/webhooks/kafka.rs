@@ -1,0 +1,48 @@
+//! The admin calls for the Kafka sink. Its client connects to whatever addresses Kafka advertises, so only the operator sets it.
+
+use stentor_engine::webhook::kafka::{self, CONSUMER};
+use stentor_proto::{
+    ids::AppId,
+    reason::Reason,
+    v1::{GetKafkaSinkRequest, GetKafkaSinkResponse, KafkaSink, Refusal, SetKafkaSinkRequest, SetKafkaSinkResponse},
+};
+use tonic::metadata::MetadataMap;
+
+use super::{
+    super::{Api, integrations, levels::operator_only},
+    status,
+};
+
+pub(crate) async fn get(api: &Api, app: &AppId, request: GetKafkaSinkRequest) -> Result<GetKafkaSinkResponse, Refusal> {
+    let Some(sink) = integrations::get(api, app).await?.kafka else { return Ok(GetKafkaSinkResponse::default()) };
+    let mut status = None;
+    if request.with_status {
+        status = status::of(api, app, &[CONSUMER.to_owned()]).await?.pop().and_then(|total| total.status);
+    }
+    Ok(GetKafkaSinkResponse { sink: Some(KafkaSink { password: String::new(), ..sink }), status })
+}
+
+pub(crate) async fn set(
+    api: &Api,
+    metadata: &MetadataMap,
+    app: &AppId,
+    SetKafkaSinkRequest { sink, remove }: SetKafkaSinkRequest,
+) -> Result<SetKafkaSinkResponse, Refusal> {
+    if !api.may_set_limits(metadata) {
+        return Err(operator_only("set the Kafka sink"));
+    }
+    if sink.is_some() == remove {
+        return Err(Reason::Malformed.with("exactly one of `sink` and `remove` must be set"));
+    }
+    sink.as_ref().map_or(Ok(()), kafka::check)?;
+    let changed = integrations::change(api, app, |all| {
+        all.kafka.clone_from(&sink);
+        Ok(())
+    });
+    changed.await?;
+    match remove {
+        true => api.handlers().close_consumer(app, CONSUMER).await?,
+        false => api.handlers().open_consumer(app, CONSUMER).await?,
+    }
+    Ok(SetKafkaSinkResponse {})
+}

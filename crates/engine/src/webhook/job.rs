@@ -1,0 +1,160 @@
+//! The undelivered entries of one conversation. The note holds references of a fixed size, however many entries wait. Events
+//! are kept in memory for a moment only, so that deleted text is not delivered later.
+
+use std::collections::VecDeque;
+
+use stentor_proto::{
+    Message,
+    internal::{WebhookBacklog, WebhookMarker},
+    v1::{FeedEntry, FeedEntryKind},
+};
+
+/// An event that was read longer ago is read again before it is sent, in ms.
+pub(super) const FRESH_MS: u64 = 1_000;
+/// Entries without an event in one note. Beyond it, two of one kind are merged.
+const MAX_MARKERS: usize = 5;
+/// What an entry in memory takes besides its encoded length.
+const ENTRY_OVERHEAD_BYTES: usize = 1_024;
+
+/// What a conversation needs next.
+pub(super) enum Next {
+    Send(Box<FeedEntry>),
+    /// The events of this range must be read.
+    Load(u64, u64),
+}
+
+#[derive(Default)]
+pub(super) struct Job {
+    pub(super) note: WebhookBacklog,
+    /// All undelivered events up to `cached_to` that pass the filter, except one in flight, with the time of their read.
+    cache: VecDeque<(u64, FeedEntry)>,
+    cached_to: u64,
+    pub(super) cached_bytes: usize,
+    /// The note has changed since it was handed out.
+    pub(super) is_dirty: bool,
+    /// A note was handed out, and must be removed at the end.
+    pub(super) is_saved: bool,
+}
+
+fn weight(entry: &FeedEntry) -> usize {
+    entry.encoded_len() + ENTRY_OVERHEAD_BYTES
+}
+
+impl Job {
+    pub(super) fn saved(note: WebhookBacklog) -> Self {
+        Self { note, is_saved: true, ..Self::default() }
+    }
+
+    fn has_events(&self) -> bool {
+        (1..=self.note.to_seq).contains(&self.note.from_seq)
+    }
+
+    pub(super) fn is_finished(&self) -> bool {
+        !self.has_events() && self.note.markers.is_empty()
+    }
+
+    /// Adds an entry of the feed. After a restart the feed can repeat entries that the note covers.
+    pub(super) fn push(&mut self, now_ms: u64, position: u64, entry: FeedEntry) {
+        if position <= self.note.position {
+            return;
+        }
+        self.note.position = position;
+        if self.is_finished() {
+            self.note.oldest_ms = entry.time_ms;
+        }
+        if entry.kind() != FeedEntryKind::Event {
+            return self.push_marker(entry);
+        }
+        let seq = entry.from_seq;
+        if !self.has_events() {
+            (self.note.from_seq, self.note.to_seq) = (seq, seq);
+        } else if self.cached_to < self.note.to_seq || seq <= self.note.to_seq {
+            self.note.to_seq = self.note.to_seq.max(seq);
+            return;
+        }
+        (self.note.to_seq, self.cached_to) = (seq, seq);
+        self.cached_bytes += weight(&entry);
+        self.cache.push_back((now_ms, entry));
+    }
+
+    fn push_marker(&mut self, entry: FeedEntry) {
+        let FeedEntry { id, kind, conversation_kind, from_seq, to_seq, time_ms, .. } = entry;
+        let (after_seq, markers) = (self.note.to_seq, &mut self.note.markers);
+        markers.push(WebhookMarker { id, kind, conversation_kind, from_seq, to_seq, time_ms, after_seq });
+        if markers.len() <= MAX_MARKERS {
+            return;
+        }
+        // The first may be in flight. There are three kinds, so the others have a pair.
+        let later = |at: usize| (at + 1..markers.len()).find(|&other| markers[other].kind == markers[at].kind);
+        if let Some((first, second)) = (1..markers.len()).find_map(|at| later(at).map(|other| (at, other))) {
+            let merged = markers.remove(first);
+            let kept = &mut markers[second - 1];
+            (kept.from_seq, kept.to_seq) = (kept.from_seq.min(merged.from_seq), kept.to_seq.max(merged.to_seq));
+        }
+    }
+
+    /// Takes the events of a [`Next::Load`], which covered the seqs up to `upto`.
+    pub(super) fn loaded(&mut self, now_ms: u64, entries: Vec<FeedEntry>, upto: u64) {
+        self.cached_bytes = entries.iter().map(weight).sum();
+        self.cache = entries.into_iter().map(|entry| (now_ms, entry)).collect();
+        self.cached_to = upto;
+        self.skip_filtered();
+    }
+
+    /// Moves `from_seq` over events that are gone or do not pass the filter.
+    fn skip_filtered(&mut self) {
+        let next = self.cache.front().map_or(self.cached_to + 1, |(_, entry)| entry.from_seq);
+        self.note.from_seq = self.note.from_seq.max(next);
+    }
+
+    pub(super) fn is_stale(&self, now_ms: u64) -> bool {
+        self.cache.front().is_some_and(|(read_ms, _)| now_ms.abs_diff(*read_ms) > FRESH_MS)
+    }
+
+    pub(super) fn clear_cache(&mut self) {
+        (self.cache, self.cached_to, self.cached_bytes) = (VecDeque::new(), 0, 0);
+    }
+
+    /// The next step of an unfinished job. An entry without an event lacks its app and conversation.
+    pub(super) fn next(&mut self, now_ms: u64) -> Next {
+        let is_next = |marker: &&WebhookMarker| !self.has_events() || marker.after_seq < self.note.from_seq;
+        if let Some(marker) = self.note.markers.first().filter(is_next) {
+            let WebhookMarker { id, kind, conversation_kind, from_seq, to_seq, time_ms, .. } = marker.clone();
+            let entry = FeedEntry { id, kind, conversation_kind, from_seq, to_seq, time_ms, ..FeedEntry::default() };
+            return Next::Send(Box::new(entry));
+        }
+        if self.is_stale(now_ms) {
+            self.clear_cache();
+        }
+        match self.cache.pop_front() {
+            Some((_, entry)) => {
+                self.cached_bytes -= weight(&entry);
+                Next::Send(Box::new(entry))
+            }
+            None => Next::Load(self.note.from_seq, self.note.to_seq),
+        }
+    }
+
+    /// Moves past the entry that was sent. Returns it if it has no event.
+    pub(super) fn advance(&mut self, sent: &FeedEntry) -> Option<WebhookMarker> {
+        self.note.oldest_ms = sent.time_ms;
+        if sent.kind() != FeedEntryKind::Event {
+            return (!self.note.markers.is_empty()).then(|| self.note.markers.remove(0));
+        }
+        self.note.from_seq = sent.from_seq + 1;
+        self.skip_filtered();
+        None
+    }
+
+    /// Takes the events that were given up, as a dead letter.
+    pub(super) fn take_dead(&mut self) -> Option<WebhookBacklog> {
+        let (from_seq, to_seq) =
+            (std::mem::take(&mut self.note.dead_from_seq), std::mem::take(&mut self.note.dead_to_seq));
+        (from_seq > 0).then(|| WebhookBacklog { from_seq, to_seq, ..self.empty_dead_letter() })
+    }
+
+    pub(super) fn empty_dead_letter(&self) -> WebhookBacklog {
+        let (error, failed_ms) = (self.note.error.clone(), self.note.failed_ms);
+        WebhookBacklog { error, failed_ms, ..WebhookBacklog::default() }
+    }
+}

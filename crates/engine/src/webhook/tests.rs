@@ -1,0 +1,152 @@
+//! Tests of filters, settings and partitions, and a model of deliveries with failures, crashes and replays.
+
+mod model;
+
+use stentor_proto::{
+    internal::{WebhookEndpoint, WebhookSecret},
+    v1::{ConversationKind, DeliveryFilter, Event, EventKind, FeedEntry, FeedEntryKind, KafkaSink, WebhookSettings},
+};
+
+use super::{lanes::backoff_ms, *};
+
+const RULES: RetryRules = RetryRules { retry_for_ms: 60_000, resumed_ms: 0 };
+
+fn message(conversation: &str, seq: u64, time_ms: u64) -> FeedEntry {
+    FeedEntry {
+        id: format!("{conversation}-{seq}"),
+        kind: FeedEntryKind::Event.into(),
+        app: "app".into(),
+        conversation: conversation.into(),
+        conversation_kind: ConversationKind::Group.into(),
+        from_seq: seq,
+        to_seq: seq,
+        time_ms,
+        event: Some(Event { seq, kind: EventKind::Message.into(), ..Event::default() }),
+    }
+}
+
+fn sent(action: Option<Action>) -> (JobId, Box<FeedEntry>) {
+    let Some(Action::Send(id, entry)) = action else { unreachable!("{action:?}") };
+    (id, entry)
+}
+
+#[test]
+fn every_event_has_a_documented_type() {
+    let docs = include_str!("../../../../docs/webhooks.md");
+    for (kind, relation) in (0..8).flat_map(|kind| (0..200).map(move |relation| (kind, relation))).skip(1) {
+        let entry = FeedEntry { event: Some(Event { kind, relation, ..Event::default() }), ..message("c", 1, 0) };
+        assert!(TYPES.contains(&type_of(&entry).unwrap()));
+    }
+    assert!(TYPES.iter().all(|name| docs.contains(&format!("`{name}`"))));
+    let gone = Event { seq: 1, deleted: true, ..Event::default() };
+    assert_eq!(type_of(&FeedEntry { event: Some(gone), ..message("c", 1, 0) }), None);
+}
+
+#[test]
+fn filters_select_by_type_prefix_and_kind() {
+    let types = |name: &str| DeliveryFilter { types: vec![name.into()], ..Default::default() };
+    let prefix = |text: &str| DeliveryFilter { conversation_prefix: text.into(), ..Default::default() };
+    let kind = |kind: ConversationKind| DeliveryFilter { conversation_kinds: vec![kind.into()], ..Default::default() };
+    let entry = message("shop-1", 1, 0);
+    for filter in [types("message.*"), types("message.created"), prefix("shop-"), kind(ConversationKind::Group)] {
+        assert!(passes(&filter, &entry), "{filter:?}");
+    }
+    for filter in [types("poll.*"), types("message.deleted"), prefix("hop"), kind(ConversationKind::Direct)] {
+        assert!(!passes(&filter, &entry), "{filter:?}");
+    }
+    assert!(!wants_type(&DeliveryFilter::default(), ONLINE) && wants_type(&types("presence.*"), ONLINE));
+    for name in ["", "*", "message", "mess*", "message.create", "messages.*"] {
+        assert!(filter::check(&types(name)).unwrap_err().message.contains("`filter.types`"), "{name}");
+    }
+}
+
+#[test]
+fn an_update_keeps_unset_fields_and_refuses_values_out_of_range() {
+    let url = WebhookSettings { url: Some("https://example.com".into()), ..Default::default() };
+    let old = settings::merged(settings::defaults(), url).unwrap();
+    assert_eq!(settings::merged(old.clone(), WebhookSettings::default()), Ok(old.clone()));
+    let refused = settings::merged(old, WebhookSettings { timeout_ms: Some(0), ..Default::default() });
+    assert_eq!(refused.unwrap_err().message, "`timeoutMs` is 0; expected 100 to 30000");
+    assert!(settings::merged(settings::defaults(), WebhookSettings::default()).is_err());
+}
+
+#[test]
+fn old_secrets_sign_until_their_overlap_ends() {
+    let mut endpoint = WebhookEndpoint::default();
+    let mut rotate = |name: &'static str, created_ms, overlap_ms| {
+        let new = WebhookSecret { secret: name.into(), created_ms, ..Default::default() };
+        settings::rotate(&mut endpoint, new, Some(overlap_ms)).unwrap();
+        [created_ms, 200]
+            .map(|now_ms| String::from_utf8(settings::signing_secrets(&endpoint, now_ms).concat()).unwrap())
+    };
+    assert_eq!(rotate("a", 10, 0), ["a", "a"]);
+    assert_eq!(rotate("b", 20, 100), ["ba", "b"]);
+    assert_eq!(rotate("c", 30, 1_000), ["cba", "cb"]);
+    assert_eq!(rotate("d", 40, 0), ["d", "d"]);
+}
+
+#[test]
+fn keys_hash_as_in_kafka() {
+    let hashes = ["21", "abc", "foobar", "a-little-bit-long-string"].map(|key| kafka::murmur2(key.as_bytes()) as i32);
+    assert_eq!(hashes, [-973_932_308, 479_470_107, -790_332_482, -985_981_536]);
+}
+
+#[test]
+fn a_kafka_sink_needs_addresses_a_topic_and_complete_credentials() {
+    let good = KafkaSink { brokers: vec!["kafka-1:9092".into()], topic: "chat.events".into(), ..Default::default() };
+    assert_eq!(kafka::check(&good), Ok(()));
+    let presence = Some(DeliveryFilter { types: vec!["presence.*".into()], ..Default::default() });
+    for (bad, field) in [
+        (KafkaSink { brokers: vec!["kafka-1".into()], ..good.clone() }, "`brokers`"),
+        (KafkaSink { topic: "a b".into(), ..good.clone() }, "`topic`"),
+        (KafkaSink { username: "u".into(), ..good.clone() }, "`sasl`"),
+        (KafkaSink { max_batch_bytes: 1, ..good.clone() }, "`maxBatchBytes`"),
+        (KafkaSink { filter: presence, ..good.clone() }, "`filter.types`"),
+    ] {
+        assert!(kafka::check(&bad).unwrap_err().message.contains(field), "{field}");
+    }
+}
+
+#[test]
+fn retries_back_off_with_jitter_and_obey_retry_after() {
+    let days = 3 * 86_400_000;
+    assert_eq!([1, 2, 5, 11, u32::MAX].map(|n| backoff_ms(n, days, 0)), [1_000, 2_000, 16_000, 900_000, 900_000]);
+    assert_eq!(backoff_ms(1, days, 500), 500);
+    let mut lanes = Lanes::new("app", 1);
+    lanes.push(10, 1, message("c", 1, 10));
+    let (id, entry) = sent(lanes.take(10));
+    assert!(!lanes.failed(10, &id, &entry, &Failure { error: "429".into(), retry_after_ms: u64::MAX }, RULES));
+    assert_eq!(lanes.due_ms(), Some(10 + MAX_RETRY_AFTER_MS));
+    lanes.wake(20);
+    assert_eq!(lanes.take(20), Some(Action::Load(id, 1, 1)), "a retry reads the event again");
+}
+
+#[test]
+fn an_entry_that_is_given_up_does_not_take_younger_ones_with_it() {
+    let mut lanes = Lanes::new("app", 1);
+    let entries = vec![message("c", 1, 1), message("c", 2, 2), message("c", 3, 50_000)];
+    entries.iter().for_each(|entry| lanes.push(1, entry.from_seq, entry.clone()));
+    let (id, first) = sent(lanes.take(1));
+    assert!(!lanes.failed(1, &id, &first, &Failure::default(), RULES));
+    let now_ms = 70_000;
+    assert_eq!(lanes.take(now_ms), Some(Action::Load(id.clone(), 1, 3)));
+    let mut action = lanes.loaded(now_ms, id.clone(), entries, 3);
+    for is_given_up in [true, true, false] {
+        assert_eq!(lanes.failed(now_ms, &id, &sent(action).1, &Failure::default(), RULES), is_given_up);
+        action = lanes.take(now_ms);
+    }
+    assert_eq!(lanes.counts(), Counts { pending: 1, failing: 1, dead_letters: 1 });
+}
+
+#[test]
+fn the_largest_note_fits_its_limit() {
+    let (mut lanes, large) = (Lanes::new("app", 1), 1 << 45);
+    lanes.push(large, large, message("c", large, large));
+    for n in 1..100 {
+        let (id, kind) = ("i".repeat(64), 2 + n as i32 % 3);
+        lanes.push(large, large + n, FeedEntry { id, kind, event: None, ..message("c", large, large) });
+    }
+    let (id, entry) = sent(lanes.take(large));
+    lanes.failed(large, &id, &entry, &Failure { error: "é".repeat(500), retry_after_ms: 0 }, RULES);
+    assert!(lanes.take_notes().iter().all(|note| note.value.len() <= 1_000));
+}

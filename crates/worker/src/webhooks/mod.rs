@@ -1,0 +1,40 @@
+//! Delivers an app's feed to its webhooks. `stentor_engine::webhook` decides; this module reads, sends and waits.
+
+mod endpoint;
+mod metrics;
+mod presence;
+mod shard;
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use prometheus_client::registry::Registry;
+use stentor_engine::webhook::consumer_name;
+use stentor_proto::{ids::AppId, internal::Integrations, v1::Refusal};
+
+use self::{endpoint::Endpoints, metrics::Metrics, presence::Trackers};
+use crate::{Consumer, ShardFeed};
+
+/// The consumer for all webhooks of one worker.
+pub struct Webhooks {
+    metrics: Metrics,
+    endpoints: Endpoints,
+    trackers: Trackers,
+}
+
+impl Webhooks {
+    /// Registers the metrics.
+    pub fn new(registry: &mut Registry) -> Self {
+        Self { metrics: Metrics::new(registry), endpoints: Endpoints::new(), trackers: Trackers::default() }
+    }
+}
+
+impl Consumer for Webhooks {
+    fn names(&self, _: &AppId, integrations: &Integrations) -> Vec<String> {
+        integrations.webhooks.iter().map(|endpoint| consumer_name(&endpoint.id)).collect()
+    }
+
+    fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {
+        Box::pin(shard::run(self, feed))
+    }
+}
