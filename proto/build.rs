@@ -17,6 +17,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/bench.proto",
         "stentor/internal/v1/webhooks.proto",
         "stentor/internal/v1/feed.proto",
+        "stentor/internal/v1/search.proto",
         "stentor/internal/v1/integrations.proto",
     ];
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("no OUT_DIR")?);

@@ -143,7 +143,7 @@ async function measure() {
 }
 
 async function start() {
-  await stentor("cluster", "up", "--brokers", "3", "--gateways", "1", "--shards", "16");
+  await stentor("cluster", "up", "--no-search", "--brokers", "3", "--gateways", "1", "--shards", "16");
   const file = JSON.parse(readFileSync(join(dir, "cluster.json"), "utf8"));
   const address = (key) => file.nodes.find((node) => node[key])[key];
   const cluster = { ca: readFileSync(file.ca), gateway: address("quic"), broker: address("api") };

@@ -160,9 +160,11 @@ fn begin(
     metrics.describe(&config.name, keys.clone());
     let (server_tls, api_tls) = (keys.peer_server()?, keys.api_server()?);
     let tls = Outgoing { peers: keys.peer_client(Some(config.allows(&[Role::Broker])))?, api: keys.api_client()? };
+    let search_tls = keys.peer_client(Some(config.allows(&[Role::Gateway])))?;
     tasks.spawn(keys.follow(host.clone()));
     let parts = NodeParts { config, environment, store, hook, clocks, metrics, links, tls, gossip, started };
     let node = Node::new(parts);
+    node.search.set_tls(search_tls);
     scrape::begin(&node);
     let mut servers = JoinSet::new();
     serve(&node, &mut servers, (peer, &server_tls), (api, &api_tls), http)?;

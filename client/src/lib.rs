@@ -51,6 +51,7 @@ mod people;
 mod relations;
 mod released;
 pub mod rpc;
+mod search;
 mod shared;
 mod token;
 mod users;

@@ -123,6 +123,10 @@ impl Cluster for Core {
         self.keys().integrations(app)
     }
 
+    fn search_route(&self) -> &stentor_api::SearchRoute {
+        &self.search_route
+    }
+
     fn outbound(&self) -> &Outbound {
         &self.outbound
     }

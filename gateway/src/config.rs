@@ -25,6 +25,7 @@ use stentor_transport::{
 };
 
 pub use stentor_worker::RuntimeConfig;
+pub use stentor_worker::search::SearchConfig;
 
 pub use crate::files::FilesConfig;
 
@@ -76,6 +77,9 @@ pub struct GatewayConfig {
     /// The built-in consumers of the feed.
     #[serde(default, skip_serializing_if = "RuntimeConfig::is_default")]
     pub worker: RuntimeConfig,
+    /// The search index, if this node has it.
+    #[serde(default, skip_serializing_if = "SearchConfig::is_default")]
+    pub search: SearchConfig,
     /// Bounds that an operator may move.
     #[serde(default)]
     pub limits: GatewayLimits,
@@ -185,6 +189,7 @@ impl GatewayConfig {
 
     /// The same of a file in `folder`, from which its relative paths count.
     pub fn in_folder(mut self, folder: &Path) -> Self {
+        self.search = std::mem::take(&mut self.search).in_folder(folder);
         self.zone_file.iter_mut().for_each(|path| config::beside(folder, path));
         let public_tls = self.public_tls.map(|files| files.in_folder(folder));
         Self { tls: self.tls.in_folder(folder), public_tls, files: self.files.in_folder(folder), ..self }
@@ -208,6 +213,7 @@ impl NodeConfig for GatewayConfig {
         let mut found: Vec<String> = origins.into_iter().chain(proxies).collect();
         found.extend(self.pages.oidc.iter().flat_map(|oidc| oidc.problems(self.development)));
         found.extend(self.files.contradictions());
+        found.extend(self.search.contradictions());
         found.extend(self.worker.contradictions());
         let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));
         unless(!self.brokers.is_empty(), "`brokers` is empty");

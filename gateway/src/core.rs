@@ -111,6 +111,9 @@ pub(crate) struct Core {
     /// `None` without a file store.
     pub(crate) files: Option<Arc<Files>>,
     pub(crate) outbound: Outbound,
+    pub(crate) search_route: stentor_api::SearchRoute,
+    /// Set at the start if this node has the search index.
+    pub(crate) search: std::sync::OnceLock<Arc<stentor_worker::search::SearchNode>>,
     pub(crate) screener: Screener,
     /// True from the moment on in which this gateway sends its devices away.
     pub(crate) draining: watch::Sender<bool>,
@@ -154,6 +157,8 @@ impl Core {
             traces,
             files: None,
             acks: Default::default(),
+            search_route: stentor_api::SearchRoute::default(),
+            search: std::sync::OnceLock::new(),
             draining: watch::channel(false).0,
             unknown_keys: UnknownKeys::default(),
             peer_tls: std::sync::OnceLock::new(),

@@ -25,6 +25,7 @@ mod neighbours;
 pub mod oidc;
 mod placement;
 mod scrape;
+mod search;
 mod session;
 mod sessions;
 mod shard;
@@ -186,6 +187,7 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     scrape::begin(&core);
     core.peer_tls.get_or_init(|| peer_tls.clone());
     let (callers, health) = Callers::serve(&core, api, &keys, assets, (&origins, admission.clone()))?;
+    Box::pin(search::start(&core, &keys, &mut tasks)).await?;
     tasks.spawn(keys.follow(host));
     tasks.spawn(placement::watch(core.clone(), peer_tls));
     tasks.spawn(core.clone().tick());
@@ -286,6 +288,7 @@ impl Gateway {
         let _ = timeout(LAST_ANSWERS, until(|| self.core.is_idle() && workers::have_stopped(&self.core))).await;
         let _ = timeout(LAST_PACKETS, self.listener.wait_idle()).await;
         self.tasks.get_mut().shutdown().await;
+        search::close(&self.core).await;
     }
 }
 

@@ -22,7 +22,7 @@ use stentor_transport::{
     role::{Allowed, Role},
     tls::TlsFiles,
 };
-use stentor_worker::RuntimeConfig;
+use stentor_worker::{RuntimeConfig, search::SearchConfig};
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
@@ -63,6 +63,9 @@ pub struct WorkerNodeConfig {
     /// The built-in consumers of the feed.
     #[serde(default, skip_serializing_if = "RuntimeConfig::is_default")]
     pub worker: RuntimeConfig,
+    /// The search index, if this node has it.
+    #[serde(default, skip_serializing_if = "SearchConfig::is_default")]
+    pub search: SearchConfig,
     /// Where it hears of other nodes; unless given, at `http_listen` by UDP.
     #[serde(default, skip_serializing_if = "GossipConfig::is_default")]
     pub gossip: GossipConfig,
@@ -80,7 +83,7 @@ impl WorkerNodeConfig {
     /// The same of a file in `folder`, from which its relative paths count.
     pub fn in_folder(mut self, folder: &Path) -> Self {
         self.zone_file.iter_mut().for_each(|path| config::beside(folder, path));
-        Self { tls: self.tls.in_folder(folder), ..self }
+        Self { tls: self.tls.in_folder(folder), search: self.search.in_folder(folder), ..self }
     }
 
     /// The settings of the node's `Core`. Nothing listens at their `quic_listen`.
@@ -95,6 +98,7 @@ impl WorkerNodeConfig {
             zone_file: self.zone_file,
             development: self.development,
             worker: self.worker,
+            search: self.search,
             gossip: self.gossip,
             outbound: self.outbound,
             address: None,
@@ -151,6 +155,7 @@ impl WorkerNode {
 
         let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, None));
         core.peer_tls.get_or_init(|| peer_tls.clone());
+        Box::pin(crate::search::start(&core, &keys, &mut tasks)).await?;
         tasks.spawn(keys.follow(host));
         tasks.spawn(placement::watch(core.clone(), peer_tls));
         tasks.spawn(core.clone().tick());
@@ -187,6 +192,7 @@ impl WorkerNode {
         let _ = timeout(LAST_SAVES, until(|| workers::have_stopped(&self.core))).await;
         sleep(LAST_GOSSIP).await;
         self.tasks.shutdown().await;
+        crate::search::close(&self.core).await;
     }
 }
 

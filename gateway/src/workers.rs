@@ -16,6 +16,9 @@ fn list(core: &Arc<Core>, registry: &mut Registry, tasks: &mut JoinSet<()>) -> R
     runtime.add("webhook", Arc::new(stentor_worker::Webhooks::new(registry)));
     runtime.add("kafka", Arc::new(stentor_worker::Kafka::new(registry)));
     let _ = (&mut runtime, tasks);
+    if let Some(search) = core.search.get() {
+        runtime.add(stentor_api::SEARCH_CONSUMER, search.clone());
+    }
     Ok(runtime)
 }
 

@@ -21,6 +21,7 @@ pub mod reason;
 pub mod record;
 #[cfg(feature = "server")]
 pub mod released_lookups;
+pub mod search_queries;
 pub mod text;
 
 /// The generated code, nested like its packages because it uses relative paths.

@@ -60,7 +60,7 @@ export class Setup {
 
   async start(store, brokers, users) {
     const flags = store === "seaweedfs" ? ["--file-store", await this.#startSeaweedFs()] : [];
-    await this.stentor("cluster", "up", "--brokers", brokers, "--gateways", 2, "--shards", 2, ...flags);
+    await this.stentor("cluster", "up", "--no-search", "--brokers", brokers, "--gateways", 2, "--shards", 2, ...flags);
     const participants = users.flatMap((user) => ["--participant", user]);
     await this.stentor("conversation", "create", "--kind", "group", "--id", "tea", ...participants);
     for (const user of ["ann", ...users]) this.#tokens.set(user, await this.stentor("token", "--user", user, "--device", "check"));

@@ -67,7 +67,7 @@ def measure(cluster: Cluster, users: int, calls: int) -> Object:
     """The restart empties the tables of names, so that the first search loads them."""
     cluster.settle()
     cluster.run("cluster", "down")
-    cluster.run("cluster", "up")
+    cluster.run("cluster", "up", "--no-search")
     cluster.settle()
     cluster.call("Users/CountUnread", {}, "reader")
     before = sum(cluster.proc(broker, "status", "VmRSS") for broker in BROKERS)
@@ -85,7 +85,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="stentor-directory-", dir=args.dir) as folder:
         cluster = Cluster(args.binary.absolute(), Path(folder).absolute() / "cluster")
         try:
-            cluster.run("cluster", "up", "--brokers", 3, "--gateways", 1, "--shards", args.shards)
+            cluster.run("cluster", "up", "--no-search", "--brokers", 3, "--gateways", 1, "--shards", args.shards)
             for users in sorted(args.users):
                 fill(cluster, range(filled, users))
                 filled, result = users, measure(cluster, users, args.calls)

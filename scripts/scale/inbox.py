@@ -85,7 +85,7 @@ def first_page(cluster: Cluster, args: argparse.Namespace) -> Object:
 
 
 def run(cluster: Cluster, args: argparse.Namespace) -> Object:
-    cluster.run("cluster", "up", "--brokers", 3, "--gateways", 1, "--shards", args.shards)
+    cluster.run("cluster", "up", "--no-search", "--brokers", 3, "--gateways", 1, "--shards", args.shards)
     fill(cluster, args)
     cluster.settle()
     calls = []
@@ -95,7 +95,7 @@ def run(cluster: Cluster, args: argparse.Namespace) -> Object:
         time.sleep(0.5)
     log("restarting all nodes")
     cluster.run("cluster", "down")
-    cluster.run("cluster", "up")
+    cluster.run("cluster", "up", "--no-search")
     cluster.settle()
     # Another user's call opens the connection, and reads none of the measured rows.
     cluster.call("Users/CountUnread", {}, "nobody")

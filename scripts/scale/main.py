@@ -96,7 +96,7 @@ def measure(args: argparse.Namespace, load: Load, report: Report, markers: list[
 
 
 def run(args: argparse.Namespace, cluster: Cluster, report: Report) -> None:
-    cluster.run("cluster", "up", "--brokers", 3, "--gateways", 1, "--shards", 16)
+    cluster.run("cluster", "up", "--no-search", "--brokers", 3, "--gateways", 1, "--shards", 16)
     load = Load(cluster, report.log)
     markers: list[Message] = []
     for size, factor in zip(SIZES, sorted({1, args.factor}), strict=False):

@@ -52,7 +52,7 @@ impl Local {
         let mut said = tempfile::tempfile().map_err(io)?;
         let numbers = [size.brokers, size.gateways, size.shards].map(|number| number.to_string());
         let [brokers, gateways, shards] = &numbers;
-        let mut command = tokio::process::Command::from(local.command(&["cluster", "up"]));
+        let mut command = tokio::process::Command::from(local.command(&["cluster", "up", "--no-search"]));
         command.args(["--brokers", brokers, "--gateways", gateways, "--shards", shards]);
         command.stdout(Stdio::null()).stderr(said.try_clone().map_err(io)?);
         let starting = local.starting.insert(command.spawn().map_err(io)?);

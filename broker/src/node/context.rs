@@ -45,6 +45,7 @@ pub(crate) struct Node {
     pub(crate) outbound: stentor_transport::outbound::Outbound,
     pub(crate) screener: stentor_api::screening::Screener,
     pub(crate) acks: stentor_api::Acks,
+    pub(crate) search: stentor_api::SearchRoute,
     pub(crate) meta: Meta,
     /// The keys that this broker last read from the configured source of the operator's app.
     pub(crate) operator_keys: Mutex<Vec<SigningKey>>,
@@ -135,6 +136,7 @@ impl Node {
             metrics,
             links,
             tls,
+            search: stentor_api::SearchRoute::default(),
             meta: Meta::default(),
             operator_keys: Mutex::default(),
             unknown_keys: UnknownKeys::default(),

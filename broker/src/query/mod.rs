@@ -40,6 +40,7 @@ mod threads;
 mod unread;
 mod user_data;
 mod user_directory;
+mod visible;
 
 use stentor_proto::{
     Bytes, Message, directory_queries, file_queries,
@@ -88,6 +89,7 @@ public_queries! {
     inbox_queries::Activity,
     inbox_queries::Entry,
     inbox_queries::List,
+    stentor_proto::search_queries::Visible,
     stentor_proto::method::gateways::RedeemSignInCode,
     messages::CountReceipts,
     messages::ListPins,

@@ -90,6 +90,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// The word filters and the hook of an app, if it has any.
     fn content_checks(&self, app: &AppId) -> Option<Arc<crate::screening::Checks>>;
 
+    /// The way to the search index.
+    fn search_route(&self) -> &crate::SearchRoute;
+
     /// The stricter rules that are on in this cluster.
     fn safeguards(&self) -> Safeguards;
 

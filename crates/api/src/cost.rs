@@ -63,6 +63,7 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         },
         "Conversations/List"
         | "Conversations/ListPublic"
+        | "Search/Messages"
         | "Users/Search"
         | "Feed/ListGroups"
         | "Users/ListInvitations"

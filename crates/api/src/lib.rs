@@ -20,6 +20,7 @@ mod receipts;
 mod routes;
 pub mod screening;
 pub mod search;
+mod search_route;
 mod table;
 
 pub use cluster::{Cluster, Subscription, until_disowned};
@@ -27,8 +28,10 @@ pub use event::{named, of_page};
 pub use feed_hints::FeedHints;
 pub use grpc::{Answers, bearer, caller, while_good};
 pub use handlers::groups::Acks;
+pub use handlers::search::{SEARCH_CONSUMER, Searchable, SearchablePage};
 pub use handlers::{Handlers, PresenceChanges, ProfileWatch};
 pub use names::{check_new_user, clean_user};
 pub use rates::{Budget, RateLimiter};
 pub use receipts::{Receipts, tell_receipts};
 pub use routes::{BadServices, Health, routes};
+pub use search_route::{LocalSearch, SearchRoute};

@@ -36,6 +36,11 @@ pub(crate) fn rules(content_type: &[u8], body: &[u8]) -> Option<PollRules> {
     Some(PollRules { options: options.len() as u32, choices, ends_ms })
 }
 
+/// A poll's question; `None` for what is none.
+pub(crate) fn question(content_type: &[u8], body: &[u8]) -> Option<String> {
+    parse(content_type, body).map(|poll| poll.question)
+}
+
 /// Whether two contents, each a content type and a body, are the same poll or both no poll.
 pub(crate) fn is_same(before: (&[u8], &[u8]), after: (&[u8], &[u8])) -> bool {
     parse(before.0, before.1) == parse(after.0, after.1)

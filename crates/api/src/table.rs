@@ -135,6 +135,7 @@ fn integration_handler(path: &str) -> Result<Handler, Refusal> {
         method::feed::Pull => pull(h, claims, request, via),
         method::feed::Ack => async move { h.ack(app_of_admin(claims)?, request).await },
         files::Get => h.get_files((claims, Audience::Public), request),
+        method::search::Messages => h.search_messages(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
         files::Copy => h.cluster.copy_file(h, claims, request),
         files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
     };

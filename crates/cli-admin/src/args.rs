@@ -108,6 +108,9 @@ pub enum AdminVerb {
     /// Let a server of the app refuse or rewrite users' messages before they are stored
     #[command(subcommand)]
     Hook(crate::content_checks::HookVerb),
+    /// Show, rebuild or switch off the app's message search
+    #[command(subcommand)]
+    Search(crate::search::SearchVerb),
     /// Show or change the stricter rules of the whole cluster
     Safeguards(SafeguardsArgs),
     /// List the users of the app

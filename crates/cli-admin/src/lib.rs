@@ -22,6 +22,7 @@ mod revoke;
 pub mod safeguards;
 mod scope;
 mod scrub;
+pub mod search;
 mod top;
 mod transfer;
 mod upgrade;
@@ -93,6 +94,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Filter(verb) => Box::pin(content_checks::filter(verb, for_app, output)).await,
         AdminVerb::Hook(verb) => Box::pin(content_checks::hook(verb, for_app, output)).await,
         AdminVerb::Feed(verb) => Box::pin(feed::run(verb, for_app, output)).await,
+        AdminVerb::Search(verb) => Box::pin(search::run(verb, for_app, output)).await,
         AdminVerb::Safeguards(args) => safeguards::run(args, output).await,
         AdminVerb::Users(args) => users::list(args, for_app, output).await,
         AdminVerb::Suspend(args) => users::suspend(args, for_app, output).await,

@@ -11,6 +11,7 @@ mod inbox;
 mod message;
 mod presence;
 mod profile;
+mod search;
 mod send;
 mod tail;
 mod view;
@@ -28,6 +29,7 @@ use crate::{
     message::args::MessageVerb,
     presence::PresenceArgs,
     profile::args::{BlockArgs, ProfileVerb},
+    search::SearchArgs,
     send::SendArgs,
     tail::TailArgs,
 };
@@ -50,6 +52,8 @@ pub enum UserVerb {
     Tail(TailArgs),
     /// Read a conversation's events
     History(HistoryArgs),
+    /// Find messages by their words, sender and time
+    Search(SearchArgs),
     /// List conversations by last activity, with last message and unread count
     Inbox(InboxArgs),
     /// Show who is online, and set your own presence
@@ -84,6 +88,7 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::File(verb) => Box::pin(file::run(verb, output)),
         UserVerb::Tail(args) => Box::pin(tail::run(args, output)),
         UserVerb::History(args) => Box::pin(history::run(args, output)),
+        UserVerb::Search(args) => Box::pin(search::run(args, output)),
         UserVerb::Inbox(args) => Box::pin(inbox::run(args, output)),
         UserVerb::Presence(args) => Box::pin(presence::run(args, output)),
         UserVerb::Profile(verb) => Box::pin(profile::run(verb, output)),

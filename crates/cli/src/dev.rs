@@ -42,6 +42,9 @@ pub(crate) struct DevArgs {
     /// Found a new cluster with all safeguards, and with the operator's key in keys/operator.key
     #[arg(long)]
     pub(crate) safeguards: bool,
+    /// Start without message search, and remove its index
+    #[arg(long)]
+    pub(crate) no_search: bool,
 }
 
 /// Runs until Ctrl-C, or with `--exit` until the demo is done.
@@ -55,7 +58,7 @@ pub(crate) async fn run(args: DevArgs, output: Output) -> Result<(), Failure> {
     output.news(&format!("starting a cluster in {}", home.dir().display()));
     let bar = output.progress(0, "starting");
     bar.enable_steady_tick(std::time::Duration::from_millis(200));
-    let started = DevCluster::start(&home, args.brokers, args.shards, args.file_store.clone()).await;
+    let started = DevCluster::start(&home, args.brokers, args.shards, args.file_store.clone(), !args.no_search).await;
     bar.finish_and_clear();
     let cluster = started?;
     let ended = serve(&args, plan, &cluster, output).await;

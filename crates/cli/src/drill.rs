@@ -10,7 +10,7 @@ pub(crate) fn run(drill: Drill, output: Output) -> VerbFuture<'static> {
     Box::pin(async move {
         let home = Home::open(None)?;
         output.news("starting a cluster");
-        let cluster = Box::pin(DevCluster::start(&home, Some(1), None, None)).await?;
+        let cluster = Box::pin(DevCluster::start(&home, Some(1), None, None, false)).await?;
         let restored = drill.restore(cluster.file(), output).await;
         restored.and(cluster.stop().await)
     })

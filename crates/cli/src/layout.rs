@@ -2,12 +2,14 @@
 //! while any other node runs, because they are in that node's configuration.
 //!
 //! ```text
-//! D/cluster.json   D/pki   D/keys   D/config/<node>.toml   D/logs/<node>.log   D/<broker> (data)   D/files   D/orders.json
+//! D/cluster.json   D/pki   D/keys   D/config/<node>.toml   D/logs/<node>.log   D/<broker> (data)   D/files   D/search
+//! D/orders.json
 //! ```
 
 pub(crate) mod file_store;
 mod files;
 pub(crate) mod safeguards;
+pub(crate) mod search;
 mod workers;
 
 use std::{
@@ -451,6 +453,7 @@ fn gateway_config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Res
         traces: None,
         origins: Vec::new(),
         trusted_proxies: Vec::new(),
+        search: Default::default(),
         worker: Default::default(),
         pages: Default::default(),
         files: file_store::config_of(dir, file),

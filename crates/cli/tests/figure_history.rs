@@ -82,7 +82,7 @@ fn percentiles(mut times: Vec<Duration>) -> String {
 async fn the_last_events_of_a_random_conversation() {
     let conversations = setting("STENTOR_FIGURE_CONVERSATIONS", 100_000);
     let reads = setting("STENTOR_FIGURE_READS", 10_000);
-    let cluster = Processes::up(1, 16);
+    let cluster = Processes::with(&["--shards", "16", "--no-search"]);
     let began = Instant::now();
     let mut writers = Vec::new();
     for w in 0..WRITERS {

@@ -216,7 +216,7 @@ async fn bare(cluster: &Processes) -> f64 {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "a measurement of minutes"]
 async fn memory_of_idle_devices() {
-    let cluster = Processes::up(1, 16);
+    let cluster = Processes::with(&["--shards", "16", "--no-search"]);
     let of = create(&cluster).await;
     let bare = bare(&cluster).await;
     let mut last: Option<(usize, Memory)> = None;
@@ -233,7 +233,7 @@ async fn memory_of_idle_devices() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "a measurement of minutes"]
 async fn cpu_when_nobody_talks() {
-    let cluster = Processes::up(1, 16);
+    let cluster = Processes::with(&["--shards", "16", "--no-search"]);
     let of = create(&cluster).await;
     let nodes = ["broker-1", "broker-2", "broker-3", "gateway-1"];
     let mut devices = Vec::new();

@@ -12,6 +12,7 @@ mod media_type;
 mod picture;
 mod runtime;
 mod scanner;
+pub mod search;
 pub mod sweep;
 #[cfg(test)]
 mod tests;

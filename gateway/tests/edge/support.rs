@@ -101,6 +101,7 @@ impl Cluster {
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),
+            search: Default::default(),
             worker: Default::default(),
             pages: Default::default(),
             files: Default::default(),

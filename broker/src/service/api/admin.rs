@@ -83,7 +83,7 @@ admin_table! { |api, node, admin, metadata, request|
     shards(Shards) for Operator => Ok(api.local_report().await?),
     transfer_leader(TransferLeader) for Operator => Ok(api.transfer(metadata, request).await?),
     verify_local(VerifyLocal) for Operator => Ok(api.verify(request).await),
-    scrub(Scrub) for Operator => Ok(scrub::all(api, &metadata, request).await?),
+    scrub(Scrub) for Operator => Ok(scrub::all(api, (&admin, &metadata), request).await?),
     upgrade(Upgrade) for Operator => change_upgrade(node, request.action()).await,
     list_apps(ListApps) for AppAdmin => {
         let is_confined = api.is_confined(&metadata);
@@ -158,6 +158,9 @@ admin_table! { |api, node, admin, metadata, request|
         api.handlers().check_level(stentor_engine::rules::LEVEL_5).map_err(refused)?;
         crate::cluster::quota::usage(node, &admin.app).await
     },
+    get_search_status(GetSearchStatus) for AppAdmin via other_meta_leader =>
+        super::search::status(api, &admin, api.is_confined(&metadata)).await,
+    change_search(ChangeSearch) for AppAdmin via other_meta_leader => super::search::change(api, &admin.app, &request).await,
     list_connected(ListConnected) for AppAdmin => Ok(inspect::connected(api, &admin)),
 }
 

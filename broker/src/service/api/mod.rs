@@ -19,6 +19,7 @@ mod remove_app;
 mod revoke;
 mod safeguards;
 mod scrub;
+mod search;
 mod settings_budget;
 mod status;
 mod suspend;
@@ -163,6 +164,10 @@ impl Cluster for Api {
 
     fn integrations(&self, app: &AppId) -> Arc<Integrations> {
         self.node.meta.view().map(|view| view.keys.integrations(app)).unwrap_or_default()
+    }
+
+    fn search_route(&self) -> &stentor_api::SearchRoute {
+        &self.node.search
     }
 
     fn outbound(&self) -> &Outbound {

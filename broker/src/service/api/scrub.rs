@@ -9,6 +9,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{Refusal, ScrubBacklog, ScrubRequest, ScrubResponse, ShardPosition, ShardStatus},
 };
+use stentor_transport::token::Claims;
 use tonic::{Request, Status, metadata::MetadataMap};
 
 use super::{Api, because, refused};
@@ -18,10 +19,16 @@ use crate::{cluster::scrub, node::Node};
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long another broker may take to respond.
 const PEER_TIMEOUT: Duration = Duration::from_secs(9);
+/// The same for the node with the search index.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Asks all brokers, with the caller's token.
-pub(super) async fn all(api: &Api, metadata: &MetadataMap, mut request: ScrubRequest) -> Result<ScrubResponse, Status> {
+pub(super) async fn all(
+    api: &Api,
+    (admin, metadata): (&Claims, &MetadataMap),
+    mut request: ScrubRequest,
+) -> Result<ScrubResponse, Status> {
     if request.local {
         return Ok(ScrubResponse { brokers: vec![local(&api.node, &request).await.map_err(refused)?] });
     }
@@ -30,6 +37,7 @@ pub(super) async fn all(api: &Api, metadata: &MetadataMap, mut request: ScrubReq
         let shards = api.cluster_status(metadata).await?.shards;
         let position = |s: &ShardStatus| ShardPosition { shard: s.shard, applied_index: s.applied_index };
         request.at = shards.iter().map(position).collect();
+        let _ = tokio::time::timeout(SEARCH_TIMEOUT, api.handlers().purge_search(admin)).await;
     }
     request.local = true;
     let brokers = join_all(view.brokers.iter().map(|broker| ask(api, broker, metadata, &request))).await;

@@ -256,7 +256,12 @@ impl Handlers {
         self.find_files(claims, audience, &query).await?.rows.pop().ok_or_else(|| Reason::UnknownFile.refusal())
     }
 
-    async fn find_files(&self, claims: &Claims, audience: Audience, query: &FileQuery) -> Result<FoundFiles, Refusal> {
+    pub(super) async fn find_files(
+        &self,
+        claims: &Claims,
+        audience: Audience,
+        query: &FileQuery,
+    ) -> Result<FoundFiles, Refusal> {
         let conversation = conversation_id(&query.conversation)?;
         self.check_level(LEVEL_5)?;
         let lookup = self.query_lookup(claims, conversation.as_str(), Find::PATH, query.encode_to_vec().into())?;
@@ -265,7 +270,7 @@ impl Handlers {
 }
 
 /// No file has an invalid id, so those are left out.
-fn query<T: AsRef<str>>(conversation: &str, purpose: Purpose, ids: &[T]) -> FileQuery {
+pub(super) fn query<T: AsRef<str>>(conversation: &str, purpose: Purpose, ids: &[T]) -> FileQuery {
     let ids = ids.iter().map(AsRef::<str>::as_ref).filter(|id| files::is_id(id)).map(str::to_owned).collect();
     FileQuery { conversation: conversation.to_owned(), purpose: purpose as i32, ids, ..FileQuery::default() }
 }

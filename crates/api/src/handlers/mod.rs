@@ -23,6 +23,7 @@ pub(crate) mod query;
 mod reach;
 mod relations;
 mod schedule;
+pub(crate) mod search;
 mod sign_in;
 mod subscribers;
 mod users;

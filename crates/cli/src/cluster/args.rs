@@ -89,4 +89,7 @@ pub(crate) struct SizeArgs {
     /// Found a new cluster with all safeguards, and with the operator's key in keys/operator.key
     #[arg(long)]
     pub(crate) safeguards: bool,
+    /// Start without message search, and remove its index
+    #[arg(long)]
+    pub(crate) no_search: bool,
 }

@@ -148,6 +148,7 @@ impl Folder {
                 return Self::of(dir, file.clone(), None, lock);
             }
         }
+        layout::search::choose(&dir, !asked.no_search)?;
         let mut ports = Ports::lock();
         let file = layout::create(&dir, size(asked), before.as_ref(), &mut ports)?;
         file.write(&dir)?;
@@ -235,7 +236,7 @@ impl Folder {
             output.news(&format!("starting {name}"));
             layout::renew_certificate(&self.dir, &node)?;
             self.order(name, Order::Start)?;
-            let child = process::spawn(&self.dir, &node, self.file.nodes.len())?;
+            let child = process::spawn(&self.dir, &node, &self.file)?;
             let pid = child.id();
             children.push((name.clone(), child));
             self.file.nodes.iter_mut().filter(|n| n.name == *name).for_each(|n| n.pid = Some(pid));

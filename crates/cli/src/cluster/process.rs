@@ -23,8 +23,12 @@ const PROBE_WITHIN: Duration = Duration::from_secs(1);
 /// Between two looks at a process that starts or stops.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Starts a node in a process group of its own, its output appended to its log. `nodes` share this machine.
-pub(crate) fn spawn(dir: &Path, node: &Node, nodes: usize) -> Result<Child, Failure> {
+/// Starts a node in a process group of its own, its output appended to its log. All nodes share this machine.
+pub(crate) fn spawn(
+    dir: &Path,
+    node: &Node,
+    file: &stentor_cli_core::cluster_file::ClusterFile,
+) -> Result<Child, Failure> {
     let log_path = layout::log_path(dir, &node.name);
     let failed = |error| Failure::failed(format_args!("cannot start {}: {error}", node.name));
     fs::create_dir_all(dir.join("logs")).map_err(failed)?;
@@ -33,10 +37,11 @@ pub(crate) fn spawn(dir: &Path, node: &Node, nodes: usize) -> Result<Child, Fail
     if std::env::var_os(WORKERS).is_none() {
         // A runtime takes a thread a core; together they would only wake one another.
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        command.env(WORKERS, (cores / nodes.max(1)).max(1).to_string());
+        command.env(WORKERS, (cores / file.nodes.len().max(1)).max(1).to_string());
     }
     if node.role == Role::Gateway {
         command.envs(layout::file_store::variable(dir, &node.name));
+        command.envs(layout::search::variables(dir, file, &node.name));
     }
     let config = layout::config_path(dir, &node.name);
     command

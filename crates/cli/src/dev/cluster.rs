@@ -39,6 +39,7 @@ impl DevCluster {
         brokers: Option<u32>,
         shards: Option<u32>,
         file_store: Option<String>,
+        has_search: bool,
     ) -> Result<Self, Failure> {
         let dir = home.dir();
         let before = layout::open(dir)?;
@@ -47,6 +48,7 @@ impl DevCluster {
             layout::check_made_with(dir, "brokers", brokers, Some(file.count(Role::Broker)))?;
             layout::check_made_with(dir, "shards", shards, file.shards)?;
         }
+        layout::search::choose(dir, has_search)?;
         let mut ports = Ports::lock();
         let usual = Size::default();
         let size = Size {
@@ -64,7 +66,8 @@ impl DevCluster {
         for config in gateway_configs {
             // It ends with Ctrl-C; nobody waits for devices to find another gateway.
             let limits = GatewayLimits { drain_ms: 0, ..config.limits };
-            let config = GatewayConfig { limits, ..config };
+            let search = layout::search::config_of(dir, &file, &config.name);
+            let config = GatewayConfig { limits, search, ..config };
             gateways.push(Box::pin(stentor_gateway::start(config, ASSETS)).await.map_err(Failure::failed)?);
         }
         drop(ports);

@@ -47,6 +47,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
     findings.push(clocks(&cluster, began + start.elapsed().as_millis() as i64 / 2, start.elapsed()));
     if cluster.shards.iter().any(|shard| shard.shard == META_SHARD.0 && shard.quorum) {
         findings.extend(safeguards(&api).await);
+        findings.extend(search(&api).await);
     }
     findings
 }
@@ -61,6 +62,22 @@ async fn safeguards(api: &Api) -> Option<Finding> {
         "Without them, any app's admin can read all apps, and one user can write as fast as a backend.",
         format!("see in docs/tenants.md what they break, then: stentor admin safeguards {}", options.join(" ")),
     ))
+}
+
+/// `None` if the cluster has no search index.
+async fn search(api: &Api) -> Option<Finding> {
+    let status = api.call::<admin::GetSearchStatus>(Default::default()).await.ok().filter(|it| it.state != "none")?;
+    let figure = stentor_cli_admin::search::in_words(&status);
+    Some(match status.engine == "embedded" && status.nodes.len() > 1 {
+        true => Finding::new("search", State::of(false, true), figure).explained(
+            "Each of these nodes indexes all messages, and the feed's lag shows only the fastest.",
+            "keep `search.folder` on one node, and remove the others' folders",
+        ),
+        false => Finding::new("search", State::of(false, status.state == "unavailable"), figure).explained(
+            "Messages cannot be searched, and deleted words stay in the index; all else works.",
+            "start the node that has [search] and read its log; to do without search: stentor admin search off",
+        ),
+    })
 }
 
 fn unfinished_restore() -> Finding {

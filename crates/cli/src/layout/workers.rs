@@ -38,6 +38,7 @@ pub(super) fn config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> 
         zone: node.zone.clone(),
         zone_file: None,
         development: true,
+        search: Default::default(),
         worker: Default::default(),
         gossip: Default::default(),
         outbound: Default::default(),

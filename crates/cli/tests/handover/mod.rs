@@ -58,6 +58,7 @@ impl World {
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),
+            search: Default::default(),
             worker: Default::default(),
             pages: Default::default(),
             files: Default::default(),

@@ -1,0 +1,83 @@
+//! `Admin/GetSearchStatus` and `Admin/ChangeSearch`. Both run on the leader of the meta shard.
+
+use stentor_api::SEARCH_CONSUMER;
+use stentor_proto::{
+    ids::AppId,
+    internal::SearchSettings,
+    reason::Reason,
+    v1::{ChangeSearchRequest, ChangeSearchResponse, Refusal, SearchStatus},
+};
+use stentor_transport::token::Claims;
+
+use super::{Api, integrations};
+
+const CLIENT_ID_BYTES: usize = 128;
+
+/// A confined admin learns nothing about nodes or other apps.
+pub(super) async fn status(api: &Api, admin: &Claims, is_confined: bool) -> Result<SearchStatus, Refusal> {
+    let settings = integrations::get(api, &admin.app).await?.search.unwrap_or_default();
+    let mut status = api.handlers().search_status(admin, settings.generation).await?;
+    if settings.off {
+        (status.state, status.built_shards) = ("off".into(), 0);
+    }
+    if is_confined {
+        let SearchStatus { state, engine, shards, built_shards, .. } = status;
+        return Ok(SearchStatus { state, engine, shards, built_shards, ..SearchStatus::default() });
+    }
+    Ok(status)
+}
+
+/// The nodes with the index follow the setting within seconds.
+pub(super) async fn change(
+    api: &Api,
+    app: &AppId,
+    request: &ChangeSearchRequest,
+) -> Result<ChangeSearchResponse, Refusal> {
+    Reason::Malformed.at_most("clientId", request.client_id.len(), CLIENT_ID_BYTES, "bytes")?;
+    if request.enabled.is_none() && !request.rebuild {
+        return Err(Reason::Malformed.with("`enabled` or `rebuild` must be set"));
+    }
+    integrations::change(api, app, |all| {
+        let settings = changed(all.search.clone().unwrap_or_default(), request)?;
+        all.search = Some(settings).filter(|settings| *settings != SearchSettings::default());
+        Ok(())
+    })
+    .await?;
+    if request.enabled == Some(false) {
+        // Without a node that has the index, nobody else would close it.
+        api.handlers().close_consumer(app, SEARCH_CONSUMER).await?;
+    }
+    Ok(ChangeSearchResponse {})
+}
+
+fn changed(mut settings: SearchSettings, request: &ChangeSearchRequest) -> Result<SearchSettings, Refusal> {
+    let off = request.enabled.map_or(settings.off, |enabled| !enabled);
+    if off && request.rebuild {
+        return Err(Reason::SearchOff.refusal());
+    }
+    let is_repeat = !request.client_id.is_empty() && request.client_id == settings.client_id;
+    if (settings.off && !off) || (request.rebuild && !is_repeat) {
+        settings.generation = settings.generation.saturating_add(1);
+        settings.client_id.clone_from(&request.client_id);
+    }
+    Ok(SearchSettings { off, ..settings })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rebuild_and_switching_on_start_a_generation_and_their_repeats_do_not() {
+        let mut settings = SearchSettings::default();
+        let mut step = |enabled, rebuild, client_id: &str| {
+            let request = ChangeSearchRequest { enabled, rebuild, client_id: client_id.into() };
+            settings = changed(settings.clone(), &request).ok()?;
+            Some((settings.off, settings.generation))
+        };
+        assert_eq!(step(Some(true), false, "a"), Some((false, 0)));
+        assert_eq!([step(None, true, "b"), step(None, true, "b")], [Some((false, 1)); 2]);
+        assert_eq!([step(Some(false), false, "c"), step(None, true, "d")], [Some((true, 1)), None]);
+        assert_eq!([step(Some(true), false, "e"), step(Some(true), false, "f")], [Some((false, 2)); 2]);
+    }
+}
