@@ -95,6 +95,13 @@ impl Service for Serving {
         Err(Status::unimplemented("this broker has no meta shard"))
     }
 
+    async fn commit_group(
+        &self,
+        _: Request<stentor_proto::internal::ChangeGroup>,
+    ) -> Result<Response<stentor_proto::internal::GroupChanged>, Status> {
+        Err(Status::unimplemented("this broker has no meta shard"))
+    }
+
     async fn fetch_keys(
         &self,
         _: Request<stentor_proto::internal::FetchKeysRequest>,
