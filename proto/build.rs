@@ -19,6 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/feed.proto",
         "stentor/internal/v1/search.proto",
         "stentor/internal/v1/integrations.proto",
+        "stentor/internal/v1/ledger.proto",
     ];
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("no OUT_DIR")?);
     let mut compiler = protox::Compiler::new(["proto"])?;
@@ -49,6 +50,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.CompleteFile.file")
         .boxed(".stentor.v1.Event.details")
         .boxed(".stentor.v1.Event.erasure")
+        .boxed(".stentor.v1.Report.message")
         .boxed(".stentor.v1.Conversation.details")
         .boxed(".stentor.internal.v1.LookupDone.result.user_data")
         .boxed(".stentor.internal.v1.LookupDone.result.social")

@@ -198,6 +198,7 @@ fn begin(
     node.run(gateway::beats(node.clone()));
     node.run(eviction::run(node.clone()));
     node.run(stentor_api::tell_receipts(Arc::new(Api::new(node.clone()))));
+    node.run(stentor_api::store_audit_records(Arc::new(Api::new(node.clone()))));
     introduce(&node, addresses);
     Ok(Broker { _stop_on_drop: node.stop.clone().drop_guard(), node, addresses, servers })
 }

@@ -50,6 +50,7 @@ mod message;
 mod people;
 mod relations;
 mod released;
+mod reports;
 pub mod rpc;
 mod search;
 mod shared;

@@ -147,6 +147,14 @@ impl Cluster for Core {
         self.metrics.rate_limited.inc();
     }
 
+    fn audit_queue(&self) -> &stentor_api::AuditQueue {
+        &self.audit
+    }
+
+    fn audit_records_lost(&self, count: u64) {
+        self.metrics.audit_records_lost.inc_by(count);
+    }
+
     fn max_body_bytes(&self) -> usize {
         self.config.limits.max_body_bytes
     }

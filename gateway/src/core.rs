@@ -106,6 +106,7 @@ pub(crate) struct Core {
     pub(crate) receipts: Receipts,
     /// The consumers that wait for a feed.
     pub(crate) feed_hints: stentor_api::FeedHints,
+    pub(crate) audit: stentor_api::AuditQueue,
     /// Where traced messages are told; none unless asked for.
     pub(crate) traces: Option<Traces>,
     /// `None` without a file store.
@@ -154,6 +155,7 @@ impl Core {
             gossip,
             receipts: Receipts::default(),
             feed_hints: stentor_api::FeedHints::default(),
+            audit: Default::default(),
             traces,
             files: None,
             acks: Default::default(),

@@ -192,6 +192,7 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     tasks.spawn(placement::watch(core.clone(), peer_tls));
     tasks.spawn(core.clone().tick());
     tasks.spawn(stentor_api::tell_receipts(core.clone()));
+    tasks.spawn(stentor_api::store_audit_records(core.clone()));
     tasks.spawn(health::run(core.clone()));
     tasks.spawn(files::sweep::run(core.clone()));
     workers::start(&core, &mut tasks)?;

@@ -67,6 +67,8 @@ metrics! {
     send_seconds: Latency;
     /// Sends, calls and sessions that were refused because they came too fast
     rate_limited: Counter;
+    /// Acts whose records could not be stored in the audit log
+    audit_records_lost: Counter;
     /// Requests that a word filter or the hook has refused
     content_refusals: Counter;
     /// Messages that a word filter or the hook has changed

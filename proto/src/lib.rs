@@ -16,6 +16,8 @@ pub mod frame;
 pub mod ids;
 #[cfg(feature = "server")]
 pub mod inbox_queries;
+#[cfg(feature = "server")]
+pub mod ledger_queries;
 pub mod method;
 pub mod reason;
 pub mod record;

@@ -174,6 +174,9 @@ reasons! {
     WordBlocked = 265, "WORD_BLOCKED", false, "the text contains a word that the app does not allow";
     HookRefused = 266, "HOOK_REFUSED", false, "the app's hook has refused the message";
     HookFailed = 267, "HOOK_FAILED", false, "the app's hook could not check the message; send it again as a new message";
+    TooManyReports = 258, "TOO_MANY_REPORTS", false, "a user can make 20 reports in 10 minutes and have 100 open, and an app can have 10,000 open";
+    UnknownReport = 259, "UNKNOWN_REPORT", false, "the app has no such report";
+    ReportResolved = 260, "REPORT_RESOLVED", false, "a reviewer has already made another decision about this report";
     AddressDenied = 270, "ADDRESS_DENIED", false, "the URL is not https, or its host has a private address that `[outbound]` does not allow";
 }
 

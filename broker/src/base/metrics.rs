@@ -20,6 +20,8 @@ pub(crate) struct Metrics {
     pub(crate) overloads: Counter,
     /// Commands that were refused with `DISK_FULL`.
     pub(crate) disk_full_refusals: Counter,
+    /// Acts whose records could not be stored in the audit log.
+    pub(crate) audit_records_lost: Counter,
     /// Of word filters and hooks.
     pub(crate) checks: stentor_api::screening::Counters,
     /// Entries that were proposed.
@@ -106,6 +108,7 @@ impl Metrics {
         broker.register("proposals", "Commands proposed", self.proposals.clone());
         broker.register("overloads", "Commands refused for want of room", self.overloads.clone());
         broker.register("disk_full_refusals", "Commands refused with DISK_FULL", self.disk_full_refusals.clone());
+        broker.register("audit_records_lost", "Acts missing from the audit log", self.audit_records_lost.clone());
         let checks = self.checks.clone();
         broker.register("content_refusals", "Requests that a word filter or the hook has refused", checks.refused);
         broker.register("content_rewrites", "Messages that a word filter or the hook has changed", checks.rewritten);

@@ -61,6 +61,7 @@ pub(crate) struct Node {
     pub(crate) gossip: Gossip,
     /// Of callers whose cursors have moved here.
     pub(crate) receipts: Receipts,
+    pub(crate) audit: stentor_api::AuditQueue,
     pub(crate) levels: Arc<Levels>,
     pub(crate) stop: CancellationToken,
     pub(crate) started: Instant,
@@ -147,6 +148,7 @@ impl Node {
             removing: RwLock::default(),
             gossip,
             receipts: Receipts::default(),
+            audit: Default::default(),
             replicas: Replicas::default(),
             stop: CancellationToken::new(),
             started,

@@ -4,6 +4,7 @@ use stentor_engine::{
     command,
     conversation::forget::AT_ONCE,
     key::{Class, Kind, Parts, RowKey},
+    ledger::{Ledger, upkeep},
 };
 use stentor_proto::{
     ids::{AppId, ConversationId, UserId},
@@ -50,6 +51,10 @@ impl Query for AppRemovalPlace {
                     let trim = TrimFeed { rows: names, remove: true, ..TrimFeed::default() };
                     data.feed_command = command::encode(&command::trim_feed(&app, trim));
                     continue;
+                }
+                Some((Class::Ledger, id)) => {
+                    let Some(ledger) = Ledger::named(id) else { continue };
+                    upkeep::remove(&app, ledger, names)
                 }
                 _ => continue,
             };

@@ -20,6 +20,7 @@ pub(crate) mod filtered;
 mod hold;
 mod inbox;
 mod invitations;
+mod ledgers;
 mod lists;
 mod names;
 mod paging;
@@ -90,6 +91,9 @@ public_queries! {
     inbox_queries::Entry,
     inbox_queries::List,
     stentor_proto::search_queries::Visible,
+    stentor_proto::ledger_queries::Named,
+    stentor_proto::ledger_queries::Records,
+    stentor_proto::ledger_queries::Reports,
     stentor_proto::method::gateways::RedeemSignInCode,
     messages::CountReceipts,
     messages::ListPins,

@@ -149,6 +149,8 @@ pub fn commands() -> Vec<Command> {
         ("a", "posts", vec![op!(Create { actor: actor("ann"), kind: channel, setup: Some(Box::new(concealed)) })]),
         ("a", "ann", user()),
         ("a", "", vec![op!(TrimFeed { remove: true }), op!(ChangeFeed { open: "search".into() })]),
+        ("a", "/reports", reports()),
+        ("a", "/audit", audit()),
         ("", "", meta()),
         ("", "", vec![op!(RaiseSeqFloor { floor: 1 << 32 })]),
         ("a", "c", vec![op!(Hold { actor: actor("admin") })]),
@@ -157,6 +159,33 @@ pub fn commands() -> Vec<Command> {
         ops.into_iter().map(move |op| wrap(app.into(), Bytes::copy_from_slice(target.as_bytes()), op))
     });
     commands.collect()
+}
+
+#[rustfmt::skip]
+fn reports() -> Vec<Op> {
+    let complaint = Some(message!(v1::Complaint { reporter: "ann".into(), category: 1, comment: "x".into() }));
+    let row = message!(ReportRow { report: Some(message!(v1::Report { id: 7, target: 2, user: "bob".into() })) });
+    let carried = RestoredRow { sub: (!7u64).to_be_bytes().to_vec().into(), ..restored(Kind::Report, "", &row) };
+    let resolution = Some(message!(v1::Resolution { suspend: true, by: "admin".into() }));
+    vec![
+        op!(RestoreLedger { rows: vec![carried] }),
+        op!(FileReport { target: 2, user: "bob".into(), complaint: complaint.clone(), key: 1 }),
+        op!(FileReport { target: 1, conversation: "c".into(), seq: 3, user: "bob".into(), sent_ms: 1, complaint: complaint }),
+        op!(ReviewReport { id: 7, resolution: resolution.clone() }),
+        op!(ReviewReport { id: 7, step: 1, resolution: resolution }),
+        op!(ForgetInLedger { user: "ann".into(), ids: vec![7] }),
+        op!(ExpireLedger { ids: vec![7] }),
+    ]
+}
+
+#[rustfmt::skip]
+fn audit() -> Vec<Op> {
+    let record = Some(message!(v1::AuditRecord { action: "x".into(), actor: "ann".into(), user: "bob".into() }));
+    vec![
+        op!(AppendAudit { entries: vec![AuditEntry { record, fingerprint: 1, window_ms: 1 }] }),
+        op!(ForgetInLedger { user: "bob".into(), ids: vec![1] }),
+        op!(RemoveLedger { rows: vec![name(Kind::Ledger, b"")] }),
+    ]
 }
 
 fn actor(user: &'static str) -> Option<Actor> {

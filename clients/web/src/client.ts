@@ -5,7 +5,7 @@ import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } fro
 import { checked } from "./calls.js";
 import { messageOf } from "./content.js";
 import { Core } from "./core.js";
-import { Conversations, Files, Messages, Presence, Search, Users } from "./gen/stentor/v1/api_pb.js";
+import { Conversations, Files, Messages, Moderation, Presence, Search, Users } from "./gen/stentor/v1/api_pb.js";
 import * as pb from "./gen/stentor/v1/client_pb.js";
 import { ConversationKind } from "./gen/stentor/v1/event_pb.js";
 import { readPage } from "./wire/record.js";
@@ -122,6 +122,8 @@ export class Client extends Core {
   readonly setView = this.#wrap(Users.method.setView);
   /** Blocks a user, or unblocks. */
   readonly block = this.#wrap(Users.method.block);
+  /** Reports a message, a user or a conversation to the app's admins. */
+  readonly report = this.#wrap(Moderation.method.report);
   /** A page of blocked users. */
   readonly listBlocked = this.#wrap(Users.method.listBlocked);
   /** Asks a user to become a contact. */

@@ -22,7 +22,7 @@ use stentor_transport::{
 };
 use tokio::{sync::watch, time::Instant};
 
-use crate::{Acks, Handlers, RateLimiter, Receipts};
+use crate::{Acks, AuditQueue, Handlers, RateLimiter, Receipts};
 
 /// Events as they happen. It ends with the refusal that ended it.
 pub type Subscription = Pin<Box<dyn Stream<Item = Result<SubscribeResponse, Refusal>> + Send>>;
@@ -101,6 +101,12 @@ pub trait Cluster: Send + Sync + 'static {
 
     /// A request was over a rate.
     fn rate_limited(&self) {}
+
+    /// This node's audit records that are not stored yet.
+    fn audit_queue(&self) -> &AuditQueue;
+
+    /// This many audit records were given up.
+    fn audit_records_lost(&self, count: u64);
 
     /// The longest body of a send.
     fn max_body_bytes(&self) -> usize;

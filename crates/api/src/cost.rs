@@ -46,7 +46,7 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
             });
             writes(changes).and(Meter::Additions, added)
         }
-        "Conversations/CreateLink" | "Users/RequestContact" => writes(1).and(Meter::Creations, 1),
+        "Conversations/CreateLink" | "Users/RequestContact" | "Moderation/Report" => writes(1).and(Meter::Creations, 1),
         // A sign-out is sent to every node.
         "Users/SignOut" | "Users/CreateSignInCode" => writes(1).and(Meter::Creations, 1),
         "Conversations/AddParticipant"

@@ -6,6 +6,7 @@
 
 #![forbid(unsafe_code)]
 
+mod audit;
 mod cluster;
 pub mod cost;
 mod event;
@@ -23,6 +24,7 @@ pub mod search;
 mod search_route;
 mod table;
 
+pub use audit::{Act, AuditQueue, Recording, Repeats, store_audit_records};
 pub use cluster::{Cluster, Subscription, until_disowned};
 pub use event::{named, of_page};
 pub use feed_hints::FeedHints;

@@ -127,16 +127,29 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
 /// The handlers of files, the feed, push, search and moderation.
 fn integration_handler(path: &str) -> Result<Handler, Refusal> {
     let handler: Handler = table! { path or query_handler, |h, claims, request, via|
-        method::feed::CreateGroup => h.create_group(claims, request),
-        method::feed::ReplaceToken => h.replace_group_token(claims, request),
+        method::feed::CreateGroup => {
+            let act = h.admin_act(claims, "Feed/CreateGroup", &request.group, String::new());
+            h.audited(act, Box::pin(h.create_group(claims, request)))
+        },
+        method::feed::ReplaceToken => {
+            let act = h.admin_act(claims, "Feed/ReplaceToken", &request.group, String::new());
+            h.audited(act, Box::pin(h.replace_group_token(claims, request)))
+        },
         method::feed::ListGroups => h.list_groups(claims, request),
-        method::feed::ResetGroup => h.reset_group(claims, request),
-        method::feed::DeleteGroup => h.delete_group(claims, request),
+        method::feed::ResetGroup => {
+            let act = h.admin_act(claims, "Feed/ResetGroup", &request.group, format!("to={}", request.to().as_str_name()));
+            h.audited(act, Box::pin(h.reset_group(claims, request)))
+        },
+        method::feed::DeleteGroup => {
+            let act = h.admin_act(claims, "Feed/DeleteGroup", &request.group, String::new());
+            h.audited(act, Box::pin(h.delete_group(claims, request)))
+        },
         method::feed::Pull => pull(h, claims, request, via),
         method::feed::Ack => async move { h.ack(app_of_admin(claims)?, request).await },
         files::Get => h.get_files((claims, Audience::Public), request),
         method::search::Messages => h.search_messages(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
         files::Copy => h.cluster.copy_file(h, claims, request),
+        method::moderation::Report => h.report(claims, request),
         files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
     };
     Ok(handler)

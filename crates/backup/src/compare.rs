@@ -91,6 +91,8 @@ struct Digest {
 pub struct Inventory {
     conversations: BTreeMap<String, Digest>,
     users: BTreeMap<String, Digest>,
+    /// The kinds and hashed keys of reports and audit records. A cluster may have more of them, and may have resolved some.
+    ledgers: BTreeMap<String, BTreeSet<(Kind, u64)>>,
     /// Hashes of the keys of users' rows, if they were asked for.
     user_keys: Option<HashSet<u64>>,
 }
@@ -135,6 +137,10 @@ impl Inventory {
             let parts = parts_of(key)?;
             let of = match parts.kind.class() {
                 _ if !matches!(parts.kind.policy().backup, Backup::Rows | Backup::Events) => continue,
+                Some(Class::Ledger) => {
+                    self.ledgers.entry(name(&parts)).or_default().insert((parts.kind, XxHash3_64::oneshot(key)));
+                    continue;
+                }
                 Some(Class::User) => {
                     if let Some(keys) = &mut self.user_keys {
                         keys.insert(XxHash3_64::oneshot(key));
@@ -191,7 +197,7 @@ impl Inventory {
                     additions.existing += u64::from(exists);
                     additions.conversations += u64::from(!exists);
                 }
-                if piece.what != What::Users {
+                if piece.what != What::Users || parts.kind.class() == Some(Class::Ledger) {
                     continue;
                 }
                 let user = name(&parts);
@@ -244,6 +250,11 @@ impl Inventory {
             differences.users += 1;
             let kinds = wanted.differences(found);
             differences.different_users.extend((!kinds.is_empty()).then(|| (name.clone(), kinds)));
+        }
+        for (name, wanted) in self.ledgers.iter().filter(|_| strictness == Strictness::Paused) {
+            let missing = wanted.iter().filter(|row| found.ledgers.get(name).is_none_or(|found| !found.contains(*row)));
+            let kinds: BTreeSet<Kind> = missing.map(|(kind, _)| *kind).collect();
+            differences.different.extend((!kinds.is_empty()).then(|| (name.clone(), kinds.into_iter().collect())));
         }
         differences
     }

@@ -125,7 +125,7 @@ struct Scan {
     first: Hex,
     last: Vec<u8>,
     count: u64,
-    /// The number of rows that are removed as a whole.
+    /// The number of rows that are removed as a whole, or changed in a ledger.
     own: u64,
     /// The conversations that name the user, by key prefix, with the events that do.
     named: BTreeMap<Vec<u8>, ForgetEvents>,
@@ -147,6 +147,7 @@ impl Subject {
     fn owns(&self, parts: &Parts<'_>) -> bool {
         let (id, of_user) = (self.id.as_bytes(), parts.kind.class() == Some(Class::User));
         let is_about = match parts.kind {
+            kind if kind.class() == Some(Class::Ledger) => false,
             _ if of_user == self.is_user => parts.id == id,
             _ if self.is_user => false,
             Kind::UserConversation | Kind::Read | Kind::Draft => parts.sub == id,
@@ -158,13 +159,22 @@ impl Subject {
         is_about && parts.app == self.app.as_bytes()
     }
 
+    /// A report or an audit record without the subject, if that is a user whom it names.
+    fn in_ledger(&self, parts: &Parts<'_>, key: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>, String> {
+        if !self.is_user || parts.app != self.app.as_bytes() || parts.kind.class() != Some(Class::Ledger) {
+            return Ok(None);
+        }
+        let row = Row::decode(key, value).map_err(|bad| bad.to_string())?;
+        Ok(stentor_engine::ledger::upkeep::without(&row, &self.id).map(|row| row.encode(&RowKey::from_bytes(key))))
+    }
+
     fn scan(&self, rows: &[u8]) -> Result<Scan, String> {
         let (first, count) = summary(rows)?;
         let (mut scan, mut last) = (Scan { first, count, ..Scan::default() }, &[][..]);
         for row in rows_of(rows) {
             let (key, value) = row?;
             let parts = parts_of(key)?;
-            scan.own += u64::from(self.owns(&parts));
+            scan.own += u64::from(self.owns(&parts) || self.in_ledger(&parts, key, value)?.is_some());
             last = key;
             if !self.is_user || parts.app != self.app.as_bytes() || parts.kind.class() != Some(Class::Conversation) {
                 continue;
@@ -316,7 +326,8 @@ impl Erasure<'_> {
             let stripped =
                 marks.get(entity_of(key, &parts)).map(|marks| blocks::stripped(key, value, marks)).transpose()?;
             if !subject.owns(&parts) {
-                rows.push(key, stripped.flatten().as_deref().unwrap_or(value));
+                let changed = stripped.flatten().or(subject.in_ledger(&parts, key, value)?);
+                rows.push(key, changed.as_deref().unwrap_or(value));
             }
             Ok(())
         });

@@ -8,6 +8,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use stentor_engine::{
     key::{Kind, Parts},
     kinds::Restore,
+    ledger::{self, Ledger},
     rows::Row,
 };
 use stentor_proto::ids::Seq;
@@ -71,6 +72,11 @@ impl Part {
     pub fn bytes(&self) -> usize {
         let rows = self.rows.iter().map(|(_, sub, message)| sub.len() + message.len() + 8).sum::<usize>();
         rows + self.records.iter().map(Bytes::len).sum::<usize>()
+    }
+
+    /// Whether it has an app's reports or audit records, which travel like a user's rows.
+    fn is_ledger(&self) -> bool {
+        self.is_user && Ledger::named(self.id.as_bytes()).is_some()
     }
 
     fn is_of(&self, parts: &Parts<'_>) -> bool {
@@ -217,7 +223,7 @@ impl<T: Target> Batch<'_, T> {
 
     async fn add(&mut self, part: &mut Part, row: (u8, Bytes, Bytes)) -> Result<(), BackupError> {
         part.rows.push(row);
-        if part.bytes() >= PART_BYTES {
+        if part.bytes() >= PART_BYTES || part.is_ledger() && part.rows.len() == ledger::AT_ONCE {
             let rows = std::mem::take(&mut part.rows);
             let whole = Part { rows, ..part.clone() };
             self.push(whole).await?;
@@ -227,7 +233,7 @@ impl<T: Target> Batch<'_, T> {
 
     /// All rows of a conversation or a user have been read.
     async fn end(&mut self, Entity { mut part, late, head }: Entity) -> Result<(), BackupError> {
-        self.done.users += u64::from(part.is_user);
+        self.done.users += u64::from(part.is_user && !part.is_ledger());
         for row in late {
             self.add(&mut part, row).await?;
         }

@@ -125,6 +125,11 @@ pub enum AdminVerb {
     /// Write the app's events to a Kafka topic
     #[command(subcommand)]
     Kafka(KafkaVerb),
+    /// Review what users have reported
+    #[command(subcommand)]
+    Reports(crate::reports::ReportsVerb),
+    /// List administrative and moderating acts, newest first
+    Audit(crate::audit::AuditArgs),
     /// Show or set the age at which all events of the app are removed
     Retention {
         #[command(flatten)]

@@ -4,6 +4,7 @@
 mod app_config;
 mod apps;
 mod args;
+mod audit;
 mod backup;
 mod content_checks;
 mod downloads;
@@ -16,6 +17,7 @@ pub mod kubernetes;
 mod pages;
 mod placement;
 mod push_providers;
+mod reports;
 mod rescue;
 mod retention;
 mod revoke;
@@ -101,6 +103,8 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Suspensions(args) => users::suspensions(&args, for_app, output).await,
         AdminVerb::Webhook(verb) => Box::pin(webhooks::run(*verb, for_app, output)).await,
         AdminVerb::Kafka(verb) => Box::pin(webhooks::kafka::run(verb, for_app, output)).await,
+        AdminVerb::Reports(verb) => Box::pin(reports::run(verb, for_app, output)).await,
+        AdminVerb::Audit(args) => Box::pin(audit::run(args, for_app, output)).await,
         AdminVerb::Rescue(args) => rescue::run(args, output).await,
         AdminVerb::Hold { at, status: true, .. } => hold::status(at, for_app, output).await,
         AdminVerb::Hold { at, release, dry_run, .. } => hold::hold(at, for_app, release, dry_run, output).await,

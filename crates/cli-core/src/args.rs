@@ -1,10 +1,12 @@
 //! Options and value parsers that several commands share.
 
+mod report;
 mod time;
 
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
+pub use report::report_category;
 use stentor_transport::Address;
 pub use time::{duration, duration_or_none, retention, timestamp};
 

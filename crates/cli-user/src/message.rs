@@ -3,6 +3,7 @@
 pub(crate) mod args;
 pub(crate) mod content;
 mod read;
+mod report;
 
 use std::time::Duration;
 
@@ -76,6 +77,7 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
         MessageVerb::Schedule { .. } | MessageVerb::Scheduled { .. } | MessageVerb::Unschedule { .. } => {
             later(&api, verb, output).await
         }
+        MessageVerb::Report(args) => Box::pin(report::run(&api, args, output)).await,
         MessageVerb::Pins(at) => pins(&api, checked(at.conversation)?, output).await,
         MessageVerb::Content(verb) => content::send(&api, verb, output).await,
         MessageVerb::Read(verb) => Box::pin(read::run(verb, output)).await,

@@ -29,15 +29,27 @@ pub enum Class {
     Conversation = 0x10,
     /// A user.
     User = 0x20,
+    /// An app's reports or audit log. Backups read it together with the users.
+    Ledger = 0x21,
     /// The meta shard's only entity.
     Meta = 0x30,
     /// An app's feed in one shard.
     Feed = 0x40,
 }
 
+impl Class {
+    /// Whether a backup's read of this class includes the entities with this class byte.
+    pub fn is_read_with(self, class: u8) -> bool {
+        class == self as u8 || self == Self::User && class == Self::Ledger as u8
+    }
+}
+
 impl Kind {
     /// Whose row it is; `None` for a replica's own rows.
     pub fn class(self) -> Option<Class> {
+        if (Self::Ledger..=Self::Named).contains(&self) {
+            return Some(Class::Ledger);
+        }
         let classes = [Some(Class::Conversation), Some(Class::User), Some(Class::Meta), None, Some(Class::Feed)];
         classes.get(usize::from(self as u8 - 1) / 0x20).copied().flatten()
     }
@@ -68,7 +80,7 @@ impl Entity {
         Self::new(first_slot, app, Class::Feed, "")
     }
 
-    fn new(slot: u16, app: &str, class: Class, id: &str) -> Self {
+    pub(crate) fn new(slot: u16, app: &str, class: Class, id: &str) -> Self {
         Self(Self::encode(slot, app, class, id, 0).into())
     }
 
@@ -339,9 +351,9 @@ pub fn toward(class: Class, key: &[u8]) -> Option<Vec<u8>> {
         return Some([key, &[0]].concat());
     };
     match here.cmp(&(class as u8)) {
+        _ if class.is_read_with(*here) => None,
         Ordering::Less => Some([of_app, &[class as u8]].concat()),
-        Ordering::Greater => Some(prefix_end(of_app)),
-        Ordering::Equal => None,
+        _ => Some(prefix_end(of_app)),
     }
 }
 

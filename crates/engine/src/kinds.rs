@@ -83,6 +83,8 @@ pub enum Erasure {
     Owned,
     /// The user's entry is removed by lifting the suspension.
     Lifted,
+    /// A ledger's `Named` rows lead to it, and `ForgetInLedger` removes the name.
+    Indexed,
     /// Known gap: it can name a user, and it stays.
     Stays,
 }
@@ -235,7 +237,7 @@ macro_rules! row_kinds {
 }
 
 // Bytes from 0x01 belong to conversations, from 0x21 to users, from 0x41 to the meta shard, from 0x61 to a replica,
-// from 0x81 to a feed.
+// from 0x81 to a feed, from 0x90 to ledgers.
 // Every `Row` takes as much memory as the largest variant, so large messages are boxed.
 row_kinds! {
     // byte, kind: variant of `Row`(message),                  level sub key   erasure   expiry  backup   restore
@@ -361,6 +363,22 @@ row_kinds! {
     0x83 FeedPage: FeedPage(FeedPageRow),                          5 Id        NoName    Stale   Local    Refused;
     /// A note of a consumer, which removes it. Sub key: the consumer's `u64` number, the note's key.
     0x84 FeedNote: FeedNote(FeedNoteRow),                          5 Id        Stays     Stale   Local    Refused;
+    /// The counters of a ledger.
+    0x90 Ledger: Ledger(LedgerRow),                                5 Empty     NoName    Never   Local    Refused;
+    /// A report. Sub key: its inverted id.
+    0x91 Report: Report(ReportRow, Box),                           5 Seq       Indexed   Stale   Rows     IfAbsent;
+    /// An audit record. Sub key: its inverted id.
+    0x92 Audit: Audit(AuditRow, Box),                              5 Seq       Indexed   Stale   Rows     IfAbsent;
+    /// The queue of open reports. Sub key: id.
+    0x93 OpenReport: LedgerId(LedgerIdRow),                        5 Seq       NoName    Never   Local    Refused;
+    /// The latest report of a target. Sub key: `u8` kind of target, `u64` seq, conversation or user.
+    0x94 Reported = OpenReport,                                    5 Id        Indexed   Stale   Local    Refused;
+    /// The limits of a user with open reports.
+    0x95 Reporter: Reporter(ReporterRow),                          5 User      Indexed   Never   Local    Refused;
+    /// The latest act on a target. Sub key: a hash of the target.
+    0x96 LatestAct: LatestAct(LatestActRow),                       5 Seq       NoName    Never   Local    Refused;
+    /// A report or record that names a user. Sub key: user, id.
+    0x97 Named = OpenReport,                                       5 UserAnd   Indexed   Never   Local    Refused;
 }
 
 impl Kind {

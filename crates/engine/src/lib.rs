@@ -30,6 +30,7 @@ cfg_if::cfg_if! {
         pub mod health;
         pub mod join;
         pub mod key;
+        pub mod ledger;
         pub mod membership;
         pub mod meta;
         mod operation;

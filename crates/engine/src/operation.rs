@@ -13,6 +13,7 @@ use crate::{
     command::text,
     effect::Outcome,
     key::{Entity, RowKey},
+    ledger::Ledger,
     rights::Denied,
     rows::{NotLoaded, Rows},
     rules::Rules,
@@ -23,6 +24,7 @@ use crate::{
 pub(crate) enum Scope {
     Conversation,
     User,
+    Ledger,
     Meta,
     /// The app's feed in the shard whose log has the command. The target is empty.
     Feed,
@@ -201,6 +203,7 @@ operations! {
     PutAppConfig PutIntegrations PutSafeguards Suspend
     PutSignInCode UseSignInCode
     ChangeFeed TrimFeed
+    FileReport ReviewReport AppendAudit ForgetInLedger ExpireLedger RestoreLedger RemoveLedger
 }
 
 /// Validates a command's app and target, then its operation.
@@ -215,6 +218,10 @@ pub(crate) fn check(command: &Command, rules: &Rules) -> Result<(), Refusal> {
         Scope::Conversation => {
             id(AppId::check(&command.app))?;
             id(ConversationId::check(&command.target))?;
+        }
+        Scope::Ledger => {
+            id(AppId::check(&command.app))?;
+            Ledger::of(command)?;
         }
         Scope::User => {
             id(AppId::check(&command.app))?;
@@ -231,6 +238,8 @@ pub(crate) fn prefetch(command: &Command, visit: &mut dyn FnMut(RowKey)) {
     let entity = match kind(op).0 {
         Scope::Conversation => Entity::conversation(app, target),
         Scope::User => Entity::user(app, target),
+        // Its operations ask for all their rows in one step.
+        Scope::Ledger => return,
         Scope::Meta => Entity::meta(),
         Scope::Feed => return,
     };

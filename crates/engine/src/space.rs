@@ -117,6 +117,7 @@ pub fn adds_data(command: &Command) -> bool {
         Some(Op::ChangeParticipant(change)) => change.change() == Change::Add,
         Some(Op::ChangeDetails(change)) => change.details.as_ref().is_none_or(|it| it.retention_ms.is_none()),
         Some(Op::CreateFile(_)) => true,
+        Some(Op::FileReport(_) | Op::RestoreLedger(_)) => true,
         Some(Op::Schedule(schedule)) => !schedule.cancel,
         Some(Op::ChangeLink(link)) => !link.revoke,
         Some(Op::Join(join)) => !join.refuse,

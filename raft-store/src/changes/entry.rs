@@ -152,7 +152,7 @@ impl Entries {
             let (&length, rest) = rest.split_first()?;
             let (item, rest) = rest.split_at_checked(length.into())?;
             (scope, bytes) = (if written.is_empty() { scope } else { written }, rest);
-            if *scope.get(3 + usize::from(*scope.get(2)?))? == class as u8 {
+            if class.is_read_with(*scope.get(3 + usize::from(*scope.get(2)?))?) {
                 self.add_item(scope, item)?;
             }
         }

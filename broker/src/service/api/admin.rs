@@ -42,8 +42,8 @@ const FORWARDED: &str = "stentor-forwarded";
 /// The longest that a verification waits for a position.
 const VERIFY_WAIT: Duration = Duration::from_secs(60);
 
-/// Implements the service from a table, so that every method checks the caller's [`Level`] first. With `via`, the request
-/// goes to the broker that the named function returns, if there is one.
+/// Implements the service from a table, so that every method checks the caller's [`Level`] first, and every change
+/// reaches the audit log. With `via`, the request goes to the broker that the named function returns, if there is one.
 macro_rules! admin_table {
     (|$api:ident, $node:ident, $admin:ident, $metadata:ident, $request:ident|
      $($name:ident($method:ident) for $level:ident $(via $other:ident)? => $handle:expr,)*) => {
@@ -60,8 +60,14 @@ macro_rules! admin_table {
                 $(if let Some(mut other) = self.$other(&mut $metadata)? {
                     return other.$name(Request::from_parts($metadata, Default::default(), $request)).await;
                 })?
-                let response: Result<_, Refusal> = $handle;
-                response.map(Response::new).map_err(refused)
+                let call = self.begin_call::<admin::$method>(&$metadata, Level::$level, &$request);
+                let result: Result<<admin::$method as Method>::Response, Status> = async {
+                    let response: Result<_, Refusal> = $handle;
+                    response.map_err(refused)
+                }
+                .await;
+                call.finish(&result).await;
+                result.map(Response::new)
             })*
 
             type ReadShardStream = backup::Rows;
@@ -72,6 +78,7 @@ macro_rules! admin_table {
                 // A large shard may take longer than a token lasts. Only a revocation ends it.
                 caller.claims.expires_s = u64::MAX;
                 let rows = backup::read(&self.node, request.get_ref()).await.map_err(refused)?;
+                self.note_shard_read(request.metadata()).await;
                 Ok(Response::new(while_good(&self.handlers(), caller, rows)))
             }
         }
@@ -129,6 +136,13 @@ admin_table! { |api, node, admin, metadata, request|
     suspend_user(SuspendUser) for AppAdmin => suspend::set(api, &metadata, &admin, request).await,
     list_suspensions(ListSuspensions) for AppAdmin via other_meta_leader => suspend::list(node, &admin.app, request).await,
     list_users(ListUsers) for AppAdmin => list_users::page(api, &admin, request).await,
+    list_reports(ListReports) for AppAdmin => super::reports::list(api, &admin, request).await,
+    count_reports(CountReports) for AppAdmin => super::reports::count(api, &admin).await,
+    get_report(GetReport) for AppAdmin => Box::pin(super::reports::get(api, &admin, request.id)).await,
+    resolve_report(ResolveReport) for AppAdmin => Box::pin(super::reports::resolve(api, &metadata, &admin, request)).await,
+    list_audit_records(ListAuditRecords) for AppAdmin => super::ledgers::list_records(api, &metadata, &admin, request).await,
+    set_audit_retention(SetAuditRetention) for AppAdmin via other_meta_leader =>
+        super::ledgers::set_retention(api, &metadata, &admin.app, request).await,
     get_hold(GetHold) for AppAdmin => inspect::hold(api, &admin, request).await,
     get_app_config(GetAppConfig) for AppAdmin via other_meta_leader => app_config::get(node, &admin.app).await,
     set_app_config(SetAppConfig) for AppAdmin via other_meta_leader =>

@@ -7,7 +7,13 @@ use std::time::Duration;
 use futures_util::{future::join_all, stream};
 use openraft::async_runtime::WatchReceiver;
 use stentor_api::Answers;
-use stentor_engine::{command, effect::Outcome, key::Class, limits};
+use stentor_engine::{
+    command,
+    effect::Outcome,
+    key::Class,
+    ledger::{Ledger, upkeep},
+    limits,
+};
 use stentor_proto::{
     ids::{AppId, ConversationId, META_SHARD, ShardId, UserId},
     internal::{self, Command, RestoredRow},
@@ -143,6 +149,9 @@ fn part(part: RestorePart) -> Result<Command, Refusal> {
     let app = AppId::from_field("app", &part.app)?;
     let row = |BackupRow { kind, sub, message }| RestoredRow { kind, sub, value: message };
     let rows = part.rows.into_iter().map(row).collect();
+    if let Some(ledger) = Ledger::named(part.user.as_bytes()) {
+        return Ok(upkeep::restore(&app, ledger, rows));
+    }
     if !part.user.is_empty() {
         return Ok(command::restore_user(&app, &UserId::from_field("user", &part.user)?, rows));
     }

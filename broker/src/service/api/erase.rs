@@ -13,7 +13,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
-use super::{revoke, suspend};
+use super::{ledgers, revoke, suspend};
 use crate::node::{Node, router};
 
 /// One call begins no further step after this time.
@@ -44,6 +44,10 @@ pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -
             break;
         }
         place = next;
+    }
+    if report.next.is_empty() && !Box::pin(ledgers::forget(node, &admin.app, &user, Instant::now() + WORK)).await? {
+        // The next call repeats the last stage, and comes here again.
+        report.next = erasure.behind(ShardId(u32::MAX))?.encode_to_vec().into();
     }
     if report.next.is_empty() {
         erasure.clear_status();

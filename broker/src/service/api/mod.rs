@@ -1,5 +1,6 @@
 //! The public and admin API on a broker. Every request is authenticated, then routed to the shard's leader.
 
+mod acts;
 mod admin;
 mod app_config;
 mod apps;
@@ -9,6 +10,7 @@ mod content_checks;
 mod erase;
 mod inspect;
 mod integrations;
+mod ledgers;
 mod levels;
 mod list_users;
 mod meta;
@@ -16,6 +18,7 @@ mod operator;
 mod placement;
 mod push_providers;
 mod remove_app;
+mod reports;
 mod revoke;
 mod safeguards;
 mod scrub;
@@ -184,6 +187,14 @@ impl Cluster for Api {
 
     fn rate_limiter(&self) -> &RateLimiter {
         &self.node.rates
+    }
+
+    fn audit_queue(&self) -> &stentor_api::AuditQueue {
+        &self.node.audit
+    }
+
+    fn audit_records_lost(&self, count: u64) {
+        self.node.metrics.audit_records_lost.inc_by(count);
     }
 
     fn max_body_bytes(&self) -> usize {

@@ -20,7 +20,7 @@ use super::{Api, meta};
 use crate::node::Node;
 
 /// 100 years.
-const MAX_FOR_MS: u64 = 100 * 366 * 24 * 3_600 * 1_000;
+pub(super) const MAX_FOR_MS: u64 = 100 * 366 * 24 * 3_600 * 1_000;
 const PAGE: u32 = 100;
 
 /// Suspends a user, or lifts the suspension.

@@ -20,6 +20,7 @@ use stentor_proto::{
 use stentor_transport::{Host, token::Claims};
 
 use super::{Handlers, actor, client_key, conversation_id, fresh_id, user_id, views::fitting};
+use crate::Repeats;
 
 /// Descriptions that one list asks for at a time.
 const SHOWS_AT_ONCE: usize = 16;
@@ -71,6 +72,11 @@ impl Handlers {
             self.check_new_users(&claims.app, &[user.as_str()]).await?;
             admission = self.admit_users(claims, &[user.to_string()]).await?.into_values().next().unwrap_or_default();
         }
+        let recording =
+            self.begin_act((change == Change::Remove && (claims.admin || user != claims.user)).then(|| {
+                let act = self.act(claims, "Conversations/RemoveParticipant", Repeats::Event);
+                act.about(conversation.as_str(), 0, user.as_str())
+            }));
         let change = internal::ChangeParticipant {
             admission,
             actor: Some(actor(claims)),
@@ -81,7 +87,9 @@ impl Handlers {
             client_key: Some(client_key(self.cluster.host(), &request.client_id, 0)),
         };
         let made = command::change_participant(&claims.app, &conversation, change);
-        match self.propose(&claims.app, &conversation, &made).await? {
+        let result = self.propose(&claims.app, &conversation, &made).await;
+        recording.finish(result.as_ref().map(super::seq_of)).await;
+        match result? {
             Outcome::Accepted { seq, version, repeat, .. } => {
                 Ok(ParticipantResponse { seq: seq.0, version: version.0, repeat, invited: seq.0 == 0 })
             }

@@ -17,8 +17,10 @@ use stentor_proto::{
     },
 };
 use stentor_transport::token::Claims;
+use twox_hash::XxHash3_64;
 
 use super::{Handlers, actor, client_key, conversation_id};
+use crate::Repeats;
 
 /// The pauses, in ms, before a deletion asks whether its purge has ended. Most conversations need only the first ones.
 const PURGE_WAITS_MS: [u64; 6] = [20, 40, 80, 160, 320, 640];
@@ -31,10 +33,15 @@ impl Handlers {
         request: DeleteConversationRequest,
     ) -> Result<DeleteConversationResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
-        let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
-        let delete = DeleteConversation { actor: Some(actor(claims)), client_key };
+        let key = client_key(self.cluster.host(), &request.client_id, 0);
+        let identity = XxHash3_64::oneshot(&key.client_id) | 1;
+        let delete = DeleteConversation { actor: Some(actor(claims)), client_key: Some(key) };
         let made = command::delete_conversation(&claims.app, &conversation, delete);
-        let mut finished = self.propose(&claims.app, &conversation, &made).await? == Outcome::Done;
+        let act = || self.act(claims, "Conversations/Delete", Repeats::Event).about(conversation.as_str(), 0, "");
+        let recording = self.begin_act(claims.admin.then(act));
+        let result = self.propose(&claims.app, &conversation, &made).await;
+        recording.finish(result.as_ref().map(|_| identity)).await;
+        let mut finished = result? == Outcome::Done;
         for pause_ms in PURGE_WAITS_MS {
             if finished {
                 break;
@@ -53,9 +60,11 @@ impl Handlers {
         let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
         let clear = Clear { actor: Some(actor(claims)), for_everybody: request.for_everybody, client_key };
         let made = command::clear(&claims.app, &conversation, clear);
-        let Outcome::Accepted { seq, .. } = self.propose(&claims.app, &conversation, &made).await? else {
-            return Err(Reason::Internal.refusal());
-        };
+        let act = || self.act(claims, "Conversations/Clear", Repeats::Event).about(conversation.as_str(), 0, "");
+        let recording = self.begin_act((claims.admin && request.for_everybody).then(act));
+        let result = self.propose(&claims.app, &conversation, &made).await;
+        recording.finish(result.as_ref().map(super::seq_of)).await;
+        let Outcome::Accepted { seq, .. } = result? else { return Err(Reason::Internal.refusal()) };
         if !request.for_everybody {
             self.change_view(claims, &conversation, SetView { cleared_seq: seq.0, ..view_of(&conversation) }).await?;
         }

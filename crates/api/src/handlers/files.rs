@@ -32,7 +32,9 @@ impl Handlers {
     /// The handlers for a call of the method at `path`. Those of `Files` sign addresses for this caller.
     #[must_use]
     pub fn for_call(&self, path: &str, caller: &Caller) -> Self {
-        if path.starts_with("/stentor.v1.Files/") { self.for_caller(caller) } else { self.clone() }
+        // The audit log names the owner of a token that acts for another app or user.
+        let is_for_other = !std::ptr::eq(caller.owner(), caller);
+        if is_for_other || path.starts_with("/stentor.v1.Files/") { self.for_caller(caller) } else { self.clone() }
     }
 
     /// Handlers whose [`Self::describe_file`] signs addresses for this caller.
@@ -211,6 +213,9 @@ impl Handlers {
         let query = FileQuery { held, ..query(&conversation, Purpose::Read, &ids) };
         let rows = self.find_files(claims, audience, &query).await?.rows;
         let files = rows.iter().map(|row| self.with_addresses(claims, &conversation, row, held)).collect();
+        if held {
+            Box::pin(self.note_held_read(claims, "Files/Get", &conversation)).await;
+        }
         Ok(GetFilesResponse { files })
     }
 

@@ -23,6 +23,7 @@ use stentor_proto::{
 use stentor_transport::{join_token, token::Claims};
 
 use super::{Handlers, actor, client_key, conversation_id, fresh_id, user_id};
+use crate::Repeats;
 
 impl Handlers {
     /// Changes which role is needed for what, and slow mode.
@@ -50,7 +51,14 @@ impl Handlers {
             for_ms,
             client_key: Some(client_key(self.cluster.host(), &client_id, 0)),
         };
-        self.change_settings(claims, &conversation, command::restrict(&claims.app, &conversation, restrict)).await
+        let mut detail = format!("restriction={}", restrict.restriction().as_str_name());
+        detail += &if lift { " lift=true".to_owned() } else { format!(" forMs={for_ms}") };
+        let act = self.act(claims, "Conversations/Restrict", Repeats::Event).with_detail(detail);
+        let recording = self.begin_act(Some(act.about(conversation.as_str(), 0, user.as_str())));
+        let made = command::restrict(&claims.app, &conversation, restrict);
+        let result = self.change_settings(claims, &conversation, made).await;
+        recording.finish(result.as_ref().map(|changed| changed.seq)).await;
+        result
     }
 
     /// Makes a link by which users join.

@@ -150,6 +150,7 @@ impl Handlers {
         if check_filters(&request)? {
             self.check_level(LEVEL_5)?;
         }
+        let is_held = request.held;
         let read = Read {
             id: 0,
             shard: self.shard_of(&claims.app, conversation.as_str())?.0,
@@ -161,7 +162,11 @@ impl Handlers {
             upto_removal: false,
             audience: audience as i32,
         };
-        self.cluster.read(read).await
+        let page = self.cluster.read(read).await?;
+        if is_held {
+            Box::pin(self.note_held_read(claims, "Messages/History", conversation.as_str())).await;
+        }
+        Ok(page)
     }
 
     /// Sends a signal to the conversation's current followers.

@@ -22,6 +22,7 @@ mod public;
 pub(crate) mod query;
 mod reach;
 mod relations;
+mod reports;
 mod schedule;
 pub(crate) mod search;
 mod sign_in;
@@ -59,8 +60,8 @@ const MAX_LABEL_BYTES: usize = 4 * 1024;
 #[derive(Clone)]
 pub struct Handlers {
     pub(crate) cluster: Arc<dyn Cluster>,
-    /// For whom the addresses of files are signed; see [`Self::for_caller`].
-    caller: Option<Arc<Caller>>,
+    /// For whom the addresses of files are signed, and who is behind an audited act; see [`Self::for_call`].
+    pub(crate) caller: Option<Arc<Caller>>,
 }
 
 impl Handlers {
@@ -121,7 +122,7 @@ impl Handlers {
     }
 
     /// Checks a command and proposes it to the shard of a conversation or a user.
-    async fn submit(&self, app: &AppId, target: &str, made: &Command) -> Result<Outcome, Refusal> {
+    pub(crate) async fn submit(&self, app: &AppId, target: &str, made: &Command) -> Result<Outcome, Refusal> {
         let shard = self.shard_of(app, target)?;
         command::validate(made)?;
         self.check_level(command::since(made))?;
@@ -191,6 +192,11 @@ fn device(claims: &Claims) -> String {
 
 fn actor(claims: &Claims) -> Actor {
     command::actor(&claims.user, claims.device.as_ref(), claims.admin)
+}
+
+/// The seq of a command's event; 0 without one.
+fn seq_of(outcome: &Outcome) -> u64 {
+    if let Outcome::Accepted { seq, .. } = outcome { seq.0 } else { 0 }
 }
 
 fn conversation_id(text: &str) -> Result<ConversationId, Refusal> {

@@ -24,7 +24,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use super::{Handlers, actor, client_key, conversation_id, explained};
-use crate::poll;
+use crate::{Repeats, poll};
 
 /// What an event says that decides about what is done later.
 #[derive(Default)]
@@ -92,8 +92,14 @@ impl Handlers {
     /// Takes a message's content away.
     pub async fn delete(&self, claims: &Claims, request: DeleteRequest) -> Result<RelateResponse, Refusal> {
         let Earlier { author, answers, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
+        let recording = self.begin_act((claims.admin || author != claims.user.as_str()).then(|| {
+            let act = self.act(claims, "Messages/Delete", Repeats::Event);
+            act.about(&request.conversation, request.seq, &String::from_utf8_lossy(&author))
+        }));
         let relate = Relate { author, answers, ..about(request.seq, Relation::Deleted) };
-        self.relate(claims, &request.conversation, relate, &request.client_id).await
+        let result = self.relate(claims, &request.conversation, relate, &request.client_id).await;
+        recording.finish(result.as_ref().map(|deleted| deleted.seq)).await;
+        result
     }
 
     /// Pins a message, or takes the pin off.

@@ -60,6 +60,8 @@ pub enum MessageVerb {
         #[arg(long)]
         for_me: bool,
     },
+    /// Report a message, a user or the conversation to the app's admins
+    Report(super::report::ReportArgs),
     /// Pin a message
     Pin {
         #[command(flatten)]
@@ -193,6 +195,7 @@ impl MessageVerb {
             | Self::Pins(at)
             | Self::Unschedule { at, .. }
             | Self::EndPoll { at, .. } => &at.context,
+            Self::Report(args) => &args.at.context,
             Self::Saved(context) => context,
             Self::Content(verb) => &verb.at().context,
             Self::Read(verb) => &verb.at().context,

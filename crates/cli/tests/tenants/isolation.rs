@@ -22,6 +22,11 @@ fn of_app_admins(cluster: &Processes, method: &str) -> Option<(Value, Option<&'s
             (json!({}), None)
         }
         "GetAppUsage" => (json!({}), None),
+        "ListReports" | "CountReports" => (json!({}), None),
+        "GetReport" => (json!({ "id": 1 }), Some("UNKNOWN_REPORT")),
+        "ResolveReport" => (json!({ "id": 1, "dismiss": true }), Some("UNKNOWN_REPORT")),
+        // Other records of this app have the foreign names that its admin has sent here.
+        "ListAuditRecords" => (json!({ "action": "Conversations/" }), None),
         "InspectUser" | "Revoke" | "EraseUser" => (user, None),
         "SuspendUser" => (json!({ "user": "mallory", "lift": true }), None),
         "Retention" => (json!({ "retentionMs": 5_000 }), None),

@@ -1,9 +1,11 @@
 //! Tests the three levels of callers, the safeguards, and what an admin does to an app and its users.
 
+mod audit;
 mod content_checks;
 mod isolation;
 mod outsiders;
 mod removal;
+mod reports;
 mod settings;
 mod suspension;
 

@@ -135,9 +135,14 @@ async fn set_up_group(cluster: &Processes, group: &'static str) -> Scene {
     for (way, draft) in [(&bob, "secret"), (&user(cluster, "late"), "own")] {
         until(way, "Users/SetView", json!({ "conversation": group, "draft": draft }), Result::is_ok).await.unwrap();
     }
+    call(&ann, "Moderation/Report", json!({ "seq": old, "category": "REPORT_CATEGORY_SPAM", "comment": "secret" }))
+        .await;
+    let report =
+        call(&way(cluster, cluster.admin_token()), "Admin/ListReports", json!({})).await["reports"][0]["id"].clone();
     let values = vec![
         ("$group", json!(group)),
         ("$old", old),
+        ("$report", report),
         ("$token", json!(cluster.token("bob", "secret-device"))),
         ("$poll", poll),
         ("$file", file),

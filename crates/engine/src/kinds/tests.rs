@@ -103,6 +103,12 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Suspended => internal::SuspendedRow {
             suspensions: vec![stentor_proto::v1::Suspension { user: USER.into(), ..Default::default() }]
         }.into(),
+        Kind::Ledger => internal::LedgerRow::default().into(),
+        Kind::Report => internal::ReportRow::default().into(),
+        Kind::Audit => internal::AuditRow::default().into(),
+        Kind::OpenReport | Kind::Reported | Kind::Named => internal::LedgerIdRow::default().into(),
+        Kind::Reporter => internal::ReporterRow::default().into(),
+        Kind::LatestAct => internal::LatestActRow::default().into(),
         Kind::Applied => AppliedRow::default().into(),
         Kind::Feed => internal::FeedRow { open: Some(page()), ..Default::default() }.into(),
         Kind::FeedConsumers => internal::FeedConsumersRow::default().into(),
@@ -126,6 +132,7 @@ fn key(kind: Kind) -> RowKey {
         Some(Class::Conversation) => Entity::conversation("app", "tea"),
         Some(Class::User) => Entity::user("app", USER),
         Some(Class::Feed) => Entity::feed(0, "app"),
+        Some(Class::Ledger) => crate::ledger::Ledger::Reports.entity("app"),
         Some(Class::Meta) | None => Entity::meta(),
     };
     match kind.policy().sub {
@@ -141,6 +148,11 @@ fn key(kind: Kind) -> RowKey {
 
 fn samples() -> impl Iterator<Item = (Kind, Row)> {
     Kind::ALL.iter().filter_map(|&kind| Some((kind, sample(kind)?)))
+}
+
+/// Ledgers have operations of their own, whose rules `ledger/tests.rs` checks.
+fn is_ledger(kind: Kind) -> bool {
+    kind.class() == Some(Class::Ledger)
 }
 
 fn apply(rows: &mut MemoryRows, command: &Command) -> Outcome {
@@ -191,7 +203,7 @@ fn erasure_follows_the_table() {
             command::lift_suspension(&AppId::new("x").unwrap(), &user),
         ]
     });
-    for (kind, row) in samples() {
+    for (kind, row) in samples().filter(|(kind, _)| !is_ledger(*kind)) {
         let (key, erasure) = (key(kind), kind.policy().erasure);
         let left = left.rows.get(&key);
         assert_eq!(holds(&key, &row, USER.as_bytes()), erasure != Erasure::NoName, "{kind:?} before");
@@ -202,6 +214,7 @@ fn erasure_follows_the_table() {
             Erasure::NoName | Erasure::OnLeave | Erasure::Stays => assert!(left.is_some(), "{kind:?}"),
             Erasure::Scan(_) | Erasure::Lifted => {}
             Erasure::Marked => panic!("{kind:?} holds no events"),
+            Erasure::Indexed => panic!("{kind:?} belongs to no ledger"),
         }
     }
 }
@@ -210,7 +223,7 @@ fn erasure_follows_the_table() {
 fn expiry_follows_the_table() {
     let (app, tea, _) = ids();
     let left = after(|all| vec![command::expire(&app, &tea, Seq(FIRST), all.rows.keys().map(RowKey::name).collect())]);
-    for (kind, row) in samples() {
+    for (kind, row) in samples().filter(|(kind, _)| !is_ledger(*kind)) {
         let (key, expiry) = (key(kind), kind.policy().expiry);
         let left = left.rows.get(&key);
         assert_eq!(holds(&key, &row, &[OLD as u8]), expiry != Expiry::Never, "{kind:?} before");
@@ -242,6 +255,10 @@ fn restore_follows_the_table() {
         assert_eq!(apply(&mut rows, &other), malformed, "{kind:?}");
         let outcome = apply(&mut rows, &command);
         assert_eq!(backup == Backup::Events, restore == Restore::Records, "{kind:?}");
+        if is_ledger(kind) {
+            assert_eq!(outcome, malformed, "{kind:?}");
+            continue;
+        }
         assert_eq!(backup == Backup::Rows, outcome == Outcome::Done, "{kind:?}: what is backed up can be restored");
         let (restored, blank) = (rows.rows.get(&key).cloned(), Row::decode_message(kind, &[]).ok());
         // The same again, over a row that differs.
@@ -257,11 +274,11 @@ fn restore_follows_the_table() {
     }
 }
 
-/// Backups stream the classes of conversations and users, and nothing else.
+/// Backups stream the classes of conversations, users and ledgers, and nothing else.
 #[test]
 fn only_streamed_classes_claim_to_be_in_chunks() {
     for &kind in Kind::ALL.iter().filter(|kind| matches!(kind.policy().backup, Backup::Rows | Backup::Events)) {
-        assert!(matches!(kind.class(), Some(Class::Conversation | Class::User)), "{kind:?}");
+        assert!(matches!(kind.class(), Some(Class::Conversation | Class::User | Class::Ledger)), "{kind:?}");
     }
 }
 

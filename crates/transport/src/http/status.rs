@@ -146,6 +146,8 @@ fn code(reason: Reason) -> Code {
         TooManyWebhooks => Code::ResourceExhausted,
         BadAvatar => Code::InvalidArgument,
         UnknownAvatar => Code::NotFound,
+        UnknownReport => Code::NotFound,
+        TooManyReports => Code::ResourceExhausted,
         CursorBeyondHead | BehindRetention => Code::OutOfRange,
         OutOfOrder | SendNoTaken | DeletionUnderWay | WrongOffset => Code::Aborted,
         NotBuilt | NoFileStore | NoSearchIndex => Code::Unimplemented,

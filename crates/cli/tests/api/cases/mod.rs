@@ -24,6 +24,7 @@ mod presence;
 mod reaction_lists;
 mod reactions;
 mod reading;
+mod reports;
 mod retries;
 mod roles;
 mod spaces;
@@ -101,6 +102,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         threads::groups(),
         backends::groups(),
         files::groups(),
+        reports::groups(),
     ] {
         groups.extend(topic);
     }

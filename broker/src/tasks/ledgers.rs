@@ -1,0 +1,54 @@
+//! Expires audit records and resolved reports. It reads the local replica, so a shard with nothing to expire stays parked.
+
+use stentor_engine::{
+    command,
+    ledger::{self, AT_ONCE, CLUSTER_APP, DEFAULT_RETENTION_MS, Ledger, upkeep},
+};
+use stentor_proto::ids::{AppId, Slot};
+
+use crate::{
+    node::{Node, router},
+    query::reader::NotRead,
+    replica::shard::HostedShard,
+};
+
+/// Visits the ledgers that lie in this shard.
+pub(super) async fn expire(node: &Node, hosted: &HostedShard) {
+    let Some(view) = node.meta.view() else { return };
+    let mut ledgers = vec![(CLUSTER_APP, Ledger::Cluster, DEFAULT_RETENTION_MS)];
+    for known in &view.apps {
+        let retention_ms =
+            view.integrations.get(known.app.as_bytes()).map_or(DEFAULT_RETENTION_MS, ledger::retention_ms);
+        ledgers.extend(Ledger::OF_APP.map(|ledger| (known.app.as_str(), ledger, retention_ms)));
+    }
+    ledgers.retain(|(app, ledger, _)| hosted.slots.contains(&Slot::of(app, ledger.id()).0));
+    for (app, ledger, retention_ms) in ledgers {
+        let Ok(app) = AppId::new(app) else { continue };
+        if let Err(why) = expire_one(node, hosted, (&app, ledger), node.wall_ms().saturating_sub(retention_ms)).await {
+            tracing::warn!(event = "expiry_failed", shard = %hosted.shard, ?why, "old records stay until the next round");
+        }
+    }
+}
+
+async fn expire_one(
+    node: &Node,
+    hosted: &HostedShard,
+    (app, ledger): (&AppId, Ledger),
+    cutoff_ms: u64,
+) -> Result<(), NotRead> {
+    let entity = ledger.entity(app.as_str());
+    let prefix = entity.key(ledger.kind(), &[]);
+    let mut after = ledger::entry_key(&entity, ledger.kind(), ledger::first_id(cutoff_ms));
+    while hosted.ready() {
+        let mut rows = hosted.reader.scan(prefix.as_bytes(), Some(&after), AT_ONCE).await?;
+        let expired = rows.iter().filter(|(_, row)| upkeep::is_expired(row, cutoff_ms));
+        let ids: Vec<u64> = expired.filter_map(|(_, row)| upkeep::id_of(row)).collect();
+        if !ids.is_empty() {
+            let expire = command::encode(&upkeep::expire(app, ledger, ids));
+            router::propose(node, hosted.shard, expire).await?.into_result()?;
+        }
+        let Some((last, _)) = rows.pop() else { break };
+        after = last;
+    }
+    Ok(())
+}
