@@ -28,6 +28,7 @@ help:
 	@echo "make scale-test    check that costs do not grow with the data; needs 30 GB of disk (ARGS=--help: all options)"
 	@echo "make inbox-test    measure the server CPU of the first inbox page of 5,000 conversations (ARGS=--help: all options)"
 	@echo "make directory-test  measure directory searches at 10,000 and 100,000 users (ARGS=--help: all options)"
+	@echo "make search-test   measure message search with a million messages (ARGS='--messages 50k --data DIR'; ARGS=--help: all)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
@@ -99,6 +100,10 @@ inbox-test: build
 .PHONY: directory-test
 directory-test: build
 	@. scripts/env.sh && exec python3 -B scripts/scale/directory.py $(DIST) $(ARGS)
+
+.PHONY: search-test
+search-test: $(if $(STENTOR_BIN),,build)
+	@. scripts/env.sh && exec python3 -B scripts/scale/search.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
 
 .PHONY: flood-test
 flood-test: build

@@ -85,7 +85,9 @@ pub fn in_words(status: &SearchStatus) -> String {
     let state = match status.state.as_str() {
         "none" => "no index: no gateway or worker has a [search] section".to_owned(),
         "off" => "off for this app".to_owned(),
-        "building" => format!("building: {} of {} shards are indexed", status.built_shards, status.shards),
+        "building" if status.shards > 0 => {
+            format!("building: {} of {} shards are indexed", status.built_shards, status.shards)
+        }
         state if status.problem.is_empty() => state.to_owned(),
         state => format!("{state}: {}", status.problem),
     };

@@ -43,6 +43,7 @@ mod rescue;
 mod resume;
 mod revocation;
 mod rotation;
+mod search;
 mod sign_in;
 mod slow_link;
 mod support;

@@ -21,8 +21,7 @@ pub(super) async fn status(api: &Api, admin: &Claims, is_confined: bool) -> Resu
         (status.state, status.built_shards) = ("off".into(), 0);
     }
     if is_confined {
-        let SearchStatus { state, engine, shards, built_shards, .. } = status;
-        return Ok(SearchStatus { state, engine, shards, built_shards, ..SearchStatus::default() });
+        return Ok(SearchStatus { state: status.state, ..SearchStatus::default() });
     }
     Ok(status)
 }

@@ -21,6 +21,8 @@ fn of_app_admins(cluster: &Processes, method: &str) -> Option<(Value, Option<&'s
         "ListApps" | "FindConversations" | "ListConnected" | "ListUsers" | "ListSuspensions" | "GetAppConfig" => {
             (json!({}), None)
         }
+        "GetSearchStatus" => (json!({}), None),
+        "ChangeSearch" => (json!({ "rebuild": true }), None),
         "GetAppUsage" => (json!({}), None),
         "ListReports" | "CountReports" => (json!({}), None),
         "GetReport" => (json!({ "id": 1 }), Some("UNKNOWN_REPORT")),

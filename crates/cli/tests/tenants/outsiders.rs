@@ -253,6 +253,8 @@ async fn outsiders_learn_and_change_nothing_by_any_method() {
     let (admin, bob) = (way(&cluster, cluster.admin_token()), user(&cluster, "bob"));
     set_up_users(&cluster, &admin).await;
     let (by_grpc, by_frames) = (set_up_group(&cluster, "one").await, set_up_group(&cluster, "two").await);
+    let is_indexed = |answer: &Answer| answer.as_ref().is_ok_and(|page| page["hits"].is_array());
+    until(&bob, "Search/Messages", json!({ "query": "secret", "conversation": "two" }), is_indexed).await.unwrap();
     let _connected = connect(&cluster, APP, &cluster.token("bob", "secret-device")).await;
     let mut wrong = Vec::new();
     for (scene, is_framed) in [(&by_frames, true), (&by_grpc, false)] {

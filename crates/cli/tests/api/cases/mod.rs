@@ -27,6 +27,7 @@ mod reading;
 mod reports;
 mod retries;
 mod roles;
+mod search;
 mod spaces;
 mod strangers;
 mod texts;
@@ -98,6 +99,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         access::groups(),
         entities::groups(),
         reading::groups(),
+        search::groups(),
         spaces::groups(),
         threads::groups(),
         backends::groups(),
