@@ -39,7 +39,7 @@ function ask(page: WindowClient, subject: Subject): Promise<PageAnswer | undefin
 }
 
 async function onPush(payload: Payload): Promise<void> {
-  const { user = "", conversation = "", seq = 0, time_ms: timeMs = Date.now() } = payload;
+  const { user = "", conversation = "", seq = 0, timeMs = Date.now() } = payload;
   const subject = { user, conversation, seq };
   const answers = conversation ? await Promise.all((await pages()).map((page) => ask(page, subject))) : [];
   const isHandled = answers.some((answer) => answer?.user === user && answer.isHandled);

@@ -5,7 +5,6 @@ import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
 import { signal } from "@preact/signals";
 import type { Client } from "@stentor/client";
 import { Push, type PushPreferencesSchema, PushProvider, type PushSettings } from "@stentor/client/api";
-import { call } from "../../../shared/gateway.js";
 import { read, write } from "../../../shared/storage.js";
 import { t } from "../texts/index.js";
 import { accountKey } from "./account.js";
@@ -134,8 +133,7 @@ async function endSubscription(): Promise<void> {
   await (await (await existingWorker())?.pushManager?.getSubscription())?.unsubscribe();
 }
 
-/** Call it before the account's data is removed. Without a connection, the browser still ends the subscription. */
-export async function endPush(token: string | undefined, device: string | undefined): Promise<void> {
-  if (read("localStorage", endpointKey()) === undefined) return;
-  await Promise.allSettled([endSubscription(), token && device && call("Push/Unregister", { device }, token)]);
+/** For a sign-out, before the account's data is removed. The cluster removes the token when it hears of the sign-out. */
+export async function endPush(): Promise<void> {
+  if (read("localStorage", endpointKey()) !== undefined) await endSubscription();
 }

@@ -23,7 +23,6 @@ const OF_OLD_TOKENS = ["TOKEN_EXPIRED", "TOKEN_REVOKED"];
 export interface Session {
   client: Client;
   user: string;
-  device: string;
   token: string;
   /** Only for a sign-in at the provider. */
   renewal?: Renewal;
@@ -48,7 +47,7 @@ export function keepGrant(grant: Grant, claims: Record<string, unknown>): string
 
 /** Connects. Throws for a text that is no token. */
 export function openSession(token: string): Session {
-  const { user, device } = account.keepToken(token, false);
+  const { user } = account.keepToken(token, false);
   void current?.client.close();
   current?.renewal?.stop();
   const renewal = readJson("localStorage", grantKey()) ? new Renewal(grantKey()) : undefined;
@@ -59,7 +58,7 @@ export function openSession(token: string): Session {
     device: account.browserDevice,
     maxBacklog: MAX_BACKLOG,
   });
-  const session = { client, user: account.verifiedUser() ?? user, device, token, renewal };
+  const session = { client, user: account.verifiedUser() ?? user, token, renewal };
   current = session;
   client.on("status", (status) => {
     if (status.state === "offline" && OF_OLD_TOKENS.includes(status.reason ?? "")) renewal?.refused();
@@ -115,8 +114,7 @@ export async function signOut(): Promise<void> {
 async function leave(name: string): Promise<void> {
   const [session, user] = [current, account.verifiedUser() ?? current?.user];
   current = undefined;
-  const token = readJson<Grant>("localStorage", grantKey())?.token ?? session?.token;
-  const unsubscribed = endPush(token, session?.device);
+  const unsubscribed = endPush();
   account.forgetAccount(name);
   signOuts.value++;
   const again = (): unknown => account.hasToken(name) || account.forgetAccount(name);

@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { parsePayload, wordsOf } from "./push.js";
 
 test("a payload is worded in the user's language", () => {
-  const photo = { kind: "picture", text: "the view", sender_name: "Ann", conversation_title: "Team" };
+  const photo = { kind: "picture", text: "the view", senderName: "Ann", conversationTitle: "Team" };
   expect(wordsOf(photo, "en")).toEqual({ title: "Team", body: "Ann: Photo · the view" });
   expect(wordsOf(photo, "zh")).toEqual({ title: "Team", body: "Ann：图片 · the view" });
-  expect(wordsOf({ kind: "hidden", sender_name: "Ann" }, "zh")).toEqual({ title: "Ann", body: "新消息" });
-  expect(wordsOf({ kind: "constructor", text: "hi", sender_name: "Ann" }, "fr")).toEqual({ title: "Ann", body: "hi" });
+  expect(wordsOf({ kind: "hidden", senderName: "Ann" }, "zh")).toEqual({ title: "Ann", body: "新消息" });
+  expect(wordsOf({ kind: "constructor", text: "hi", senderName: "Ann" }, "fr")).toEqual({ title: "Ann", body: "hi" });
 });
 
 test("a push without a usable payload still has words", () => {

@@ -9,12 +9,11 @@ export interface Payload {
   user?: string;
   conversation?: string;
   seq?: number;
-  time_ms?: number;
-  sender_name?: string;
-  conversation_title?: string;
+  timeMs?: number;
+  senderName?: string;
+  conversationTitle?: string;
   kind?: string;
   text?: string;
-  body?: string;
   badge?: number;
 }
 
@@ -29,7 +28,7 @@ export function parsePayload(json = ""): Payload {
 
 export function wordsOf(payload: Payload, language: string): { title: string; body: string } {
   const texts = language === "zh" ? zh : en;
-  const { kind = "hidden", text = "", sender_name: sender = "", conversation_title: group = "" } = payload;
+  const { kind = "hidden", text = "", senderName: sender = "", conversationTitle: group = "" } = payload;
   if (kind === "test") return { title: "Stentor", body: texts.test };
   const what = Object.hasOwn(texts.kinds, kind) ? texts.kinds[kind] : "";
   const words = [what, text].filter(Boolean).join(" · ") || texts.newMessage;
