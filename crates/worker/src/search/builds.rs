@@ -10,6 +10,7 @@ use std::sync::{
 };
 
 use stentor_api::Cluster;
+use stentor_engine::health::NEWS;
 use stentor_proto::{
     Message,
     ids::{AppId, META_SHARD, ShardId},
@@ -110,7 +111,7 @@ impl SearchNode {
                 let purge = Change::PurgeBy(self.purge_deadline_ms(cluster.host().wall_ms()));
                 index.write(epoch, app, vec![Change::RemoveApp, purge, state]).await?;
                 self.metrics.rebuilds.inc();
-                tracing::info!(event = "search_building", app = app.as_str(), cause, "indexing the app's history");
+                tracing::info!(target: NEWS, event = "search_building", app = app.as_str(), cause, "indexing the app's history");
                 build.id
             }
         };
@@ -150,7 +151,7 @@ impl SearchNode {
             let _deciding = known.deciding.lock().await;
             if built == all && all > 0 && *known.mark.borrow() == Some(mark) {
                 known.is_built.store(true, Ordering::Relaxed);
-                tracing::info!(event = "search_ready", app = app.as_str(), "the index has the app's history");
+                tracing::debug!(app = app.as_str(), "the index has the app's history");
             }
         }
         self.metrics.building_shards.set(building as i64);

@@ -26,6 +26,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use stentor_api::{Cluster, Handlers, LocalSearch, SEARCH_CONSUMER};
+use stentor_engine::health::NEWS;
 use stentor_proto::{
     ids::{AppId, UserId},
     internal::{Integrations, SearchCall, SearchReply, search_call::What},
@@ -104,7 +105,9 @@ impl SearchNode {
                 (None, Some(error)) => {
                     tracing::warn!(event = "search_unavailable", error, "messages cannot be searched")
                 }
-                (Some(_), None) => tracing::info!(event = "search_available", "messages can be searched again"),
+                (Some(_), None) => {
+                    tracing::info!(target: NEWS, event = "search_available", "messages can be searched again")
+                }
                 _ => {}
             }
             sleep(if self.config.folder.is_some() { CHECK_EVERY.0 } else { CHECK_EVERY.1 }).await;

@@ -21,6 +21,8 @@ tests:
       # One request to the file store fails, and one pass of the sweeper.
       - {series: 'stentor_gateway_file_store_errors_total{namespace="chat",job="gateway",instance="g1"}', values: "0x100 1x619"}
       - {series: 'stentor_gateway_file_sweep_failing{namespace="chat",job="gateway",instance="g1"}', values: "0x100 1x20 0x598"}
+      # A large index takes a minute to open.
+      - {series: 'stentor_worker_search_available{namespace="chat",job="gateway",instance="g1"}', values: "1x300 0x2 1x416"}
       # Elections are over before they count.
       - {series: 'stentor_broker_shards_without_quorum{namespace="chat",job="broker",instance="b1"}', values: "0x100 5 0x619"}
       - {series: 'stentor_gateway_shards_without_quorum{namespace="chat",job="gateway",instance="g1"}', values: "0x720"}
@@ -296,6 +298,13 @@ tests:
       - {series: 'stentor_gateway_damaged_file_reads_total{namespace="chat",job="gateway",instance="g1"}', values: "0x10 1x70"}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorStoredFilesDamaged"}', value: 1}]}
+
+  - name: the search index cannot be used
+    interval: 30s
+    input_series:
+      - {series: 'stentor_worker_search_available{namespace="chat",job="gateway",instance="g1"}', values: "0x60"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{alertname="StentorSearchUnavailable"}', value: 1}]}
 
   - name: the sweeper fails
     interval: 30s

@@ -149,6 +149,16 @@ groups:
           description: Messages are refused, or sent unchecked.
           runbook_url: docs/operations/runbook.md#stentorsendhookfailing
 
+      - alert: StentorSearchUnavailable
+        expr: min by (namespace) (stentor_worker_search_available) == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The search index cannot be used
+          description: New messages are not indexed, and searches may fail.
+          runbook_url: docs/operations/runbook.md#stentorsearchunavailable
+
       - alert: StentorFileSweepFailing
         expr: max by (namespace) (stentor_gateway_file_sweep_failing) > 0
         for: 7h

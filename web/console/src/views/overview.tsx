@@ -9,6 +9,7 @@ import { useLive } from "../live.js";
 import { Badge, Card, Facts, Loaded, Title } from "../parts/basic.js";
 import { Action } from "../parts/confirm.js";
 import { Moves } from "../parts/moves.js";
+import { SearchState } from "../parts/search.js";
 import { Pager, usePages } from "../parts/table.js";
 import { heldBy, leaderOf, nodeState, shardState, sum } from "../picture.js";
 import { usePoll } from "../poll.js";
@@ -59,6 +60,7 @@ export function Overview(): VNode {
           Cluster: status.clusterId,
           "Placement version": number(status.placementVersion),
           "Last backup": status.backupMs ? moment(status.backupMs) : "none",
+          Search: <SearchState />,
         }}
       />
     </>
