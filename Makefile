@@ -31,6 +31,7 @@ help:
 	@echo "make search-test   measure message search with a million messages (ARGS='--messages 50k --data DIR'; ARGS=--help: all)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
+	@echo "make kafka-test    run the Kafka sink against a real broker (needs Java 17 and Maven)"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
 	@echo "make chaos         kill real processes under load and judge what clients were promised"
 	@echo "                   (ARGS='brokers --json': one run, for programs; ARGS=--help: all options)"
@@ -82,6 +83,7 @@ soak: setup
 	@scripts/fuzz.sh
 	@$(MAKE) chaos
 	@$(MAKE) files-test
+	@$(MAKE) kafka-test
 	@. scripts/env.sh && STENTOR_BIN=$(DIST) scripts/oidc.sh keycloak
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/deploy-check.sh
 
@@ -108,6 +110,10 @@ search-test: $(if $(STENTOR_BIN),,build)
 .PHONY: flood-test
 flood-test: build
 	@. scripts/env.sh && exec node scripts/flood.mjs $(DIST) $(ARGS)
+
+.PHONY: kafka-test
+kafka-test: $(if $(STENTOR_BIN),,build)
+	@. scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) NODE_TIMEOUT=900 scripts/web.sh node scripts/kafka/check.mjs
 
 .PHONY: files-test
 files-test: $(if $(STENTOR_BIN),,build)

@@ -19,12 +19,14 @@ import { Overview } from "./views/overview.js";
 import { PushView } from "./views/push.js";
 import { Shards } from "./views/shards.js";
 import { User, Users } from "./views/users.js";
+import { DeadLetters, Webhooks } from "./views/webhooks.js";
 
 const SECTIONS = {
   "": "Overview",
   shards: "Shards",
   conversations: "Conversations",
   users: "Users",
+  webhooks: "Webhooks",
   filters: "Filters",
   push: "Push",
   apps: "Apps",
@@ -41,6 +43,8 @@ function View({ path: [section, id = "", name] }: { path: string[] }): VNode {
       return id ? <Conversation conversation={id} /> : <Conversations />;
     case "users":
       return id ? <User user={id} /> : <Users />;
+    case "webhooks":
+      return id ? <DeadLetters webhook={id} /> : <Webhooks />;
     case "filters":
       return <Filters />;
     case "push":

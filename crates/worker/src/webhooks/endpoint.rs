@@ -64,7 +64,7 @@ struct Shared {
     requests: Mutex<(u32, Arc<Semaphore>)>,
     own_request: Arc<Semaphore>,
     /// The failing conversations come first.
-    gauges: [Gauge; 4],
+    gauges: [Gauge; 3],
     /// The `resumed_ms` at which the receiver answered 410.
     gone_at_resume: Mutex<Option<u64>>,
     /// A 429 has asked for no requests before this time.
@@ -117,10 +117,11 @@ impl Endpoint {
         self.cluster.host().wall_ms()
     }
 
-    /// Sets this shard's part of the gauges.
+    /// Sets this shard's part of the webhook's gauges, and of the late shards.
     pub(super) fn publish(&self, values: [usize; 4]) {
         let old = std::mem::replace(&mut *self.published.lock(), values);
-        for ((gauge, new), old) in self.shared.gauges.iter().zip(values).zip(old) {
+        let gauges = self.shared.gauges.iter().chain([&self.webhooks.metrics.late_shards]);
+        for ((gauge, new), old) in gauges.zip(values).zip(old) {
             gauge.inc_by(new as i64 - old as i64);
         }
     }

@@ -1,4 +1,4 @@
-//! The metrics of webhooks. Counters have no label per webhook; gauges have, and go with it.
+//! The metrics of webhooks. The series of one webhook are removed with it.
 
 use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
@@ -15,14 +15,14 @@ pub(super) struct Metrics {
     pub(super) expirations: Counter,
     pub(super) presence_dropped: Counter,
     /// In the order of [`GAUGES`].
-    pub(super) gauges: [Family<Labels, Gauge>; 4],
+    pub(super) gauges: [Family<Labels, Gauge>; 3],
+    pub(super) late_shards: Gauge,
 }
 
-const GAUGES: [(&str, &str); 4] = [
+const GAUGES: [(&str, &str); 3] = [
     ("webhook_failing_conversations", "Conversations whose last delivery failed"),
     ("webhook_pending_conversations", "Conversations with entries that are read, but not delivered"),
     ("webhook_dead_letters", "Stored dead letters"),
-    ("webhook_late_shards", "Shards with an entry that has waited more than 5 minutes for its delivery"),
 ];
 
 impl Metrics {
@@ -39,6 +39,8 @@ impl Metrics {
         for ((name, help), gauge) in GAUGES.into_iter().zip(&metrics.gauges) {
             registry.register(name, help, gauge.clone());
         }
+        let help = "Shards with an entry that has waited more than 5 minutes, once per webhook";
+        registry.register("webhook_late_shards", help, metrics.late_shards.clone());
         metrics
     }
 

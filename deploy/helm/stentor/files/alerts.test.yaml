@@ -320,6 +320,28 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorSendHookFailing"}', value: 1}]}
 
+  - name: a webhook is late
+    interval: 30s
+    input_series:
+      - {series: 'stentor_worker_webhook_late_shards{namespace="chat",job="gateway",instance="g1"}', values: "2x80"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorWebhookLate"}', value: 1}]}
+
+  - name: Kafka is away
+    interval: 30s
+    input_series:
+      - {series: 'stentor_worker_kafka_failures_total{namespace="chat",job="gateway",instance="g1"}', values: "0+3x80"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorKafkaFailing"}', value: 1}]}
+
+  - name: a webhook has missed entries
+    interval: 30s
+    input_series:
+      - {series: 'stentor_worker_webhook_feed_expired_total{namespace="chat",job="gateway",instance="g1"}', values: "0x10 1x70"}
+      - {series: 'stentor_worker_kafka_feed_expired_total{namespace="chat",job="gateway",instance="g1"}', values: "0x80"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorDeliveriesMissed"}', value: 1}]}
+
   - name: messages do not arrive
     interval: 30s
     input_series:

@@ -280,6 +280,40 @@ groups:
           description: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its file descriptors in use."
           runbook_url: docs/operations/runbook.md#stentorfilesnearlimit
 
+  - name: stentor-webhooks
+    rules:
+      - alert: StentorWebhookLate
+        expr: sum by (namespace) (stentor_worker_webhook_late_shards) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A webhook does not get its events
+          description: Events have waited more than 15 minutes for a receiver.
+          runbook_url: docs/operations/runbook.md#stentorwebhooklate
+
+      - alert: StentorKafkaFailing
+        expr: sum by (namespace) (rate(stentor_worker_kafka_failures_total[2m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A Kafka sink cannot write
+          description: Writes to Kafka have been failing for 10 minutes.
+          runbook_url: docs/operations/runbook.md#stentorkafkafailing
+
+      - alert: StentorDeliveriesMissed
+        expr: >
+          sum by (namespace) (increase(stentor_worker_webhook_feed_expired_total[1h])
+          + increase(stentor_worker_kafka_feed_expired_total[1h])) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A webhook or Kafka sink has missed events
+          description: Entries expired from the feed before they were read.
+          runbook_url: docs/operations/runbook.md#stentordeliveriesmissed
+
   - name: stentor-canary
     rules:
       - alert: StentorCanaryFailing

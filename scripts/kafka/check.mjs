@@ -1,0 +1,122 @@
+// Runs the Kafka sink against a real broker on loopback: a missing topic, order and partitions, size limits, an outage, TLS
+// and SASL. `make kafka-test` calls it, with STENTOR_BIN set.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+
+const scratch = mkdtempSync(join(tmpdir(), "stentor-kafka-"));
+const [dir, kafkaDir] = [join(scratch, "cluster"), join(scratch, "kafka")];
+
+function run(program, words, input) {
+  return execFileSync(program, words, { input, encoding: "utf8", stdio: "pipe", maxBuffer: 64 << 20 }).trim();
+}
+
+const stentor = (words, input) => run(process.env.STENTOR_BIN, [...words, "--dir", dir], input);
+const kafka = (verb, ...words) => run("scripts/kafka.sh", [verb, kafkaDir, ...words]);
+const send = (conversation, lines) => stentor(["send", conversation, "--stdin", "--user=ann"], lines.join("\n"));
+const setSink = (...options) => stentor(["admin", "kafka", "set", "--type=message.*", ...options]);
+const status = () => JSON.parse(stentor(["admin", "kafka", "show", "--json"])).status;
+
+async function until(what, condition) {
+  const deadline = Date.now() + 120_000;
+  while (!condition(status())) {
+    assert(Date.now() < deadline, `never: ${what}: ${JSON.stringify(status())}`);
+    await sleep(200);
+  }
+}
+
+const caughtUp = () => until("the sink catches up", (it) => !it.unread_entries && !it.failing_conversations);
+
+/** The records of a topic, without repeats. */
+function records(topic) {
+  const all = kafka("print", topic).split("\n").filter(Boolean).map((line) => {
+    const [partition, headers, key, value] = line.split("\t");
+    const named = Object.fromEntries(headers.split(",").map((header) => header.split(/:(.*)/)));
+    return { partition, headers: named, key, ...JSON.parse(value) };
+  });
+  return all.filter((record, at) => all.findIndex((other) => other.headers.id === record.headers.id) === at);
+}
+
+const texts = (all, name) => all.filter(({ key }) => key === `demo/${name}`).map(({ data }) => data.event.text);
+
+async function missingTopicAndOrder(address) {
+  setSink(`--brokers=${address}`, "--topic=chat", "--with-text");
+  const [names, lines] = [["a", "bb", "ccc", "dddd", "茶"], Array.from({ length: 100 }, (_, n) => `三 ${n}`)];
+  for (const name of names) {
+    stentor(["conversation", "create", `--id=${name}`, "--user=ann"]);
+    send(name, lines);
+  }
+  await until("the missing topic is reported", (it) => it.last_error.includes("does not exist") && it.unread_entries > 0);
+  kafka("create", "chat", "7", "max.message.bytes=8000");
+  send("a", ["x".repeat(9_000), "after"]);
+  await caughtUp();
+  const all = records("chat");
+  for (const name of names.slice(1)) assert.deepEqual(texts(all, name), lines);
+  assert.deepEqual(texts(all, "a"), [...lines, undefined, "after"]);
+  assert.equal(all.filter(({ headers }) => headers.truncated).length, 1);
+  assert(all.every(({ headers, type, data }) => headers.id === data.id && headers.type === type));
+
+  // Kafka's own producer must choose the same partitions.
+  kafka("create", "reference", "7");
+  const java = ["-cp", `${run("scripts/kafka.sh", ["install"])}/*`, "-Dfile.encoding=UTF-8", "org.apache.kafka.tools.ConsoleProducer"];
+  const options = ["--bootstrap-server", address, "--topic", "reference", "--reader-property", "parse.key=true"];
+  run("java", [...java, ...options], names.map((name) => `demo/${name}\t{}\n`).join(""));
+  const reference = kafka("print", "reference").split("\n").map((line) => line.split("\t"));
+  assert.deepEqual(new Set(all.map((it) => `${it.key} ${it.partition}`)), new Set(reference.map((it) => `${it[2]} ${it[0]}`)));
+}
+
+async function outage() {
+  kafka("stop");
+  const { seq } = JSON.parse(stentor(["send", "bb", "regret", "--user=ann", "--json"]));
+  await until("the outage is reported", (it) => it.failing_conversations > 0);
+  stentor(["message", "delete", "bb", String(seq), "--user=ann"]);
+  send("bb", ["still here"]);
+  const deletedMs = Date.now();
+  await until("an attempt after the deletion", (it) => it.last_error_ms > deletedMs);
+  kafka("start");
+  await caughtUp();
+  assert.deepEqual(texts(records("chat"), "bb").slice(100), [undefined, undefined, "still here"]);
+}
+
+async function tlsAndSasl() {
+  const [address, file] = [readFileSync(join(kafkaDir, "secure"), "utf8").trim(), join(scratch, "password")];
+  const sink = (sasl) => {
+    setSink(`--brokers=${address}`, "--topic=secure", "--tls", `--sasl=${sasl}`, "--username=stentor", `--password-file=${file}`);
+  };
+  const fails = async (what, pattern) => until(what, (it) => it.failing_conversations && pattern.test(it.last_error));
+  kafka("create", "secure", "1");
+  writeFileSync(file, "wrong\n");
+  sink("plain");
+  await sleep(5_000); // the documented time in which workers follow a change
+  send("a", ["first"]);
+  await fails("an unknown authority is refused", /certificate/i);
+  stentor(["cluster", "stop", "gateway-1"]);
+  appendFileSync(join(dir, "gateway-1", "gateway.toml"), `\n[outbound]\nca = "${join(kafkaDir, "ca.pem")}"\n`);
+  stentor(["cluster", "start", "gateway-1"]);
+  await fails("a wrong password is refused", /sasl|authentication/i);
+  writeFileSync(file, "stentor-secret\n");
+  for (const sasl of ["plain", "scram-sha-256", "scram-sha-512"]) {
+    sink(sasl);
+    send("a", [sasl]);
+    await caughtUp();
+  }
+  assert.deepEqual(texts(records("secure"), "a"), Array(4).fill(undefined), "text is opt-in");
+  assert(!stentor(["admin", "kafka", "show", "--json"]).includes("stentor-secret"));
+}
+
+try {
+  const address = kafka("start");
+  stentor(["cluster", "up", "--brokers=1", "--shards=4"]);
+  for (const check of [missingTopicAndOrder, outage, tlsAndSasl]) {
+    await check(address);
+    console.log(`check Kafka: ${check.name} ... ok`);
+  }
+} finally {
+  kafka("stop");
+  stentor(["cluster", "down"]);
+  rmSync(scratch, { recursive: true });
+}

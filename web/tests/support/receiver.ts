@@ -1,0 +1,73 @@
+// A webhook receiver on loopback. It records each request, and verifies it with npm's `standardwebhooks`.
+
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { Webhook } from "standardwebhooks";
+
+export interface Payload {
+  type: string;
+  timestamp: string;
+  data: {
+    id: string;
+    user?: string;
+    conversation?: string;
+    fromSeq?: string;
+    event?: { text?: string; deleted?: boolean };
+  };
+}
+
+export interface Received extends Payload {
+  body: string;
+  headers: Record<string, string>;
+  atMs: number;
+  /** 0: the request got no response. */
+  status: number;
+}
+
+export function verifies(secret: string, { body, headers }: Received): boolean {
+  try {
+    new Webhook(secret).verify(body, headers);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+export class Receiver {
+  readonly requests: Received[] = [];
+  /** The status of the response, with its headers. */
+  respond: (payload: Payload) => [number, Record<string, string>?] = () => [204];
+  readonly #server: Server = createServer(async (request, response) => {
+    const body = Buffer.concat(await request.toArray()).toString();
+    const payload: Payload = JSON.parse(body);
+    const [status, headers] = this.respond(payload);
+    this.requests.push({ ...payload, body, headers: request.headers as Received["headers"], atMs: Date.now(), status });
+    if (status) response.writeHead(status, headers).end();
+  });
+
+  static async start(): Promise<Receiver> {
+    const receiver = new Receiver();
+    await new Promise<void>((listening) => receiver.#server.listen(0, "127.0.0.1", listening).unref());
+    return receiver;
+  }
+
+  get url(): string {
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/`;
+  }
+
+  /** The requests that got a 2xx, without repeats. */
+  accepted(conversation?: string): Received[] {
+    const good = this.requests.filter(({ status }) => status >= 200 && status < 300);
+    const first = good.filter(({ data }, at) => good.findIndex((other) => other.data.id === data.id) === at);
+    return first.filter(({ data }) => conversation === undefined || data.conversation === conversation);
+  }
+
+  texts(conversation: string): string[] {
+    return this.accepted(conversation).flatMap(({ data }) => data.event?.text ?? []);
+  }
+
+  stop(): void {
+    this.#server.close();
+    this.#server.closeAllConnections();
+  }
+}
