@@ -5,6 +5,7 @@
 
 mod cluster;
 mod directories;
+mod feed;
 mod gateway;
 mod growth;
 mod inspect;

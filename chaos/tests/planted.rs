@@ -126,6 +126,11 @@ fn background_work_that_is_dropped_is_found_by_each_of_its_rules() {
     assert!(sound.violations.is_empty(), "without the bug:\n{sound}");
 }
 
+#[test]
+fn an_event_that_the_feed_lacks_is_found() {
+    found_bug(Bug::FeedSkipsMembership, "feed", &Plan { schedule: Some(Schedule(Vec::new())), ..Plan::default() });
+}
+
 /// Broker 1 has voted for a new leader and taken its entries. Without that vote it lets the old leader overwrite them,
 /// which comes back just when the new one is gone.
 #[test]

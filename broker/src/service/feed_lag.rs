@@ -42,6 +42,10 @@ pub(super) fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let mut lags: Vec<_> = lags.into_iter().collect();
     lags.sort_by_key(|(_, lag)| Reverse((lag.expired_shards > 0, lag.age_ms)));
     lags.truncate(MAX_SERIES);
+    if lags.is_empty() {
+        // A dashboard can then tell "no lag" from "no data".
+        lags.push(([("app", String::new()), ("consumer", String::new())], Lag::default()));
+    }
     let help = "Feed entries after a consumer's saved position, in the shards led here.";
     out.labelled("stentor_broker_feed_lag_entries", help, lags.iter().map(|(of, lag)| (of, lag.entries)))?;
     let ages = lags.iter().map(|(of, lag)| (of, lag.age_ms / 1_000));

@@ -5,6 +5,7 @@
 mod applied;
 mod background;
 mod cluster;
+mod feed;
 mod nemesis;
 mod run;
 

@@ -13,7 +13,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::{Cluster, Fault, Schedule, background::Background};
+use super::{Cluster, Fault, Schedule, background::Background, feed::Feed};
 use crate::{
     oracle::{Device, Judged, Recorder, Verdict, judge},
     workload::{self, Connect, Workload},
@@ -56,7 +56,8 @@ pub struct Plan {
     pub disks: DiskFaults,
     /// What clients do; its seed is replaced by the run's.
     pub workload: workload::Plan,
-    /// Whether other users block, schedule, let messages vanish and expire, and are erased meanwhile.
+    /// Whether other users block, schedule, let messages vanish and expire, and are erased meanwhile, and whether a
+    /// consumer reads the change feed.
     pub background: bool,
     /// Keep every note of the transcript, to see where two runs part.
     pub lines: bool,
@@ -196,6 +197,8 @@ async fn chaos(
     recorder: &Recorder,
     violations: &mut Vec<String>,
 ) -> Result<(), String> {
+    let feed = OptionFuture::from(plan.background.then(|| Feed::begin(cluster, Cluster::app()))).await;
+    let feed = feed.transpose().map_err(|error| format!("the feed cannot be opened: {error}"))?;
     let probes = probes(cluster).await?;
     let workload = workload::Plan { seed, ..plan.workload.clone() };
     let begun = Workload::begin(workload, cluster.clone(), recorder.clone()).await;
@@ -212,6 +215,9 @@ async fn chaos(
     violations.extend(progressed.err().map(|error| format!("L: no progress {PROGRESS:?} after healing: {error}")));
     let missing = workload.settle(SETTLE).await;
     violations.extend(missing.into_iter().map(|missing| format!("L: {missing}")));
+    if let Some(feed) = feed {
+        violations.extend(feed.settle(&recorder.history(), SETTLE).await);
+    }
     if let Some(background) = background {
         // What was stamped while clocks were ahead is due that much later. Moving all clocks is cheaper than waiting.
         let mut within = SETTLE;

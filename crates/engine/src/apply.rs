@@ -176,6 +176,10 @@ impl<R: Rows> Txn<'_, R> {
         let record = self.records.split().freeze();
         let seq = header.seq.into();
         self.rows.append_event(entity, seq, &record);
+        #[cfg(feature = "planted")]
+        if !header.subject.is_empty() && crate::planted::is_planted(crate::planted::Bug::FeedSkipsMembership) {
+            self.feed = None;
+        }
         self.record(FeedEntryKind::Event, header.seq, header.seq);
         let (app, conversation) = (self.command.app.clone(), self.command.target.clone());
         self.effects.push(Effect::FanOut { app, conversation, seq, record });

@@ -23,6 +23,8 @@ pub enum Bug {
     StaleRead,
     /// Timers, blocks, expiry and erasure are answered, but change no conversation.
     DroppedBackgroundWork,
+    /// The feed lacks the events that add or remove a participant.
+    FeedSkipsMembership,
     /// Edits and other changes reach readers from whom the message is hidden.
     EditReachesLateJoiner,
     /// An erasure leaves the join links of the user in force.

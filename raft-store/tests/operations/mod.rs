@@ -6,6 +6,7 @@ mod consent;
 mod dead_ends;
 mod draw;
 mod erasure;
+mod feed;
 mod files;
 mod guard;
 mod inbox;

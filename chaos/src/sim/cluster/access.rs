@@ -134,6 +134,11 @@ impl Cluster {
         }
     }
 
+    /// The app of all users.
+    pub(in crate::sim) fn app() -> AppId {
+        AppId::new(APP).unwrap_or_else(|error| unreachable!("{APP}: {error}"))
+    }
+
     /// The time on a host whose clock is right.
     pub(in crate::sim) fn wall_ms(&self) -> u64 {
         self.device_host(&Device::new("operator", "desk")).wall_ms()

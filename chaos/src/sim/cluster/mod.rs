@@ -62,6 +62,7 @@ struct Inner {
     public_key: String,
     brokers: Mutex<Vec<BrokerPlace>>,
     gateways: Mutex<Vec<Option<Gateway>>>,
+    gateway_crashes: tokio::sync::watch::Sender<()>,
     devices: Mutex<Vec<(Device, Host)>>,
     problems: Mutex<Vec<String>>,
 }
@@ -101,6 +102,7 @@ impl Cluster {
             public_key,
             brokers: Mutex::new((0..plan.brokers).map(place).collect()),
             gateways: Mutex::new((0..plan.gateways).map(|_| None).collect()),
+            gateway_crashes: Default::default(),
             devices: Mutex::default(),
             problems: Mutex::default(),
         }));
@@ -342,11 +344,22 @@ impl Cluster {
         }
     }
 
+    /// The API's methods inside a gateway, as its workers have them; `None` if it does not run.
+    pub(super) fn handlers(&self, n: usize) -> Option<stentor_gateway::Handlers> {
+        self.0.gateways.lock().get(n)?.as_ref().map(Gateway::handlers)
+    }
+
+    /// Changes with each crash of a gateway.
+    pub(super) fn gateway_crashes(&self) -> tokio::sync::watch::Receiver<()> {
+        self.0.gateway_crashes.subscribe()
+    }
+
     /// Ends a gateway's life.
     pub(super) fn crash_gateway(&self, n: usize, death: Death) {
         let running = self.0.gateways.lock().get_mut(n).and_then(Option::take);
         if running.is_some() {
             self.0.network.kill(Self::gateway_ip(n), death);
+            self.0.gateway_crashes.send_replace(());
         }
         drop(running);
     }

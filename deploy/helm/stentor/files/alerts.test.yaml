@@ -31,6 +31,9 @@ tests:
       - {series: 'stentor_broker_clock_offset_seconds{namespace="chat",job="broker",instance="b1"}', values: "-0.004x720"}
       # Deleted content waits for its batch.
       - {series: 'stentor_broker_erase_backlog_age_seconds{namespace="chat",job="broker",instance="b1"}', values: "0+30x720"}
+      # A consumer is away for 10 minutes.
+      - {series: 'stentor_broker_feed_lag_seconds{namespace="chat",job="broker",instance="b1",app="demo",consumer="search"}', values: "5x100 30+30x19 5x600"}
+      - {series: 'stentor_broker_feed_expired_shards{namespace="chat",job="broker",instance="b1",app="demo",consumer="search"}', values: "0x720"}
       - {series: 'stentor_broker_erase_within_seconds{namespace="chat",job="broker",instance="b1"}', values: "86400x720"}
       # 90 days, and daily backups.
       - {series: 'stentor_certificate_expiry_timestamp_seconds{namespace="chat",job="broker",instance="b1",certificate="node"}', values: "7776000x720"}
@@ -144,6 +147,21 @@ tests:
       - {series: 'stentor_broker_erase_within_seconds{namespace="chat",job="broker",instance="b1"}', values: "600x40"}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{alertname="StentorErasureOverdue"}', value: 1}]}
+
+  - name: a consumer of the feed has stopped
+    interval: 30s
+    input_series:
+      - {series: 'stentor_broker_feed_lag_seconds{namespace="chat",job="broker",instance="b1",app="demo",consumer="search"}', values: "0+30x60"}
+      - {series: 'stentor_broker_feed_lag_seconds{namespace="chat",job="broker",instance="b2",app="demo",consumer="search"}', values: "0+30x60"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="StentorFeedLagging"}', value: 1}]}
+
+  - name: entries of the feed expire unread
+    interval: 30s
+    input_series:
+      - {series: 'stentor_broker_feed_expired_shards{namespace="chat",job="broker",instance="b1",app="demo",consumer="search"}', values: "0x10 3x40"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{alertname="StentorFeedExpired"}', value: 1}]}
 
   - name: backups have stopped
     interval: 30s

@@ -260,6 +260,26 @@ groups:
           description: "A replica lacks {{ $value }} entries, as {{ $labels.instance }} sees it."
           runbook_url: docs/operations/runbook.md#stentorbrokerlagging
 
+      - alert: StentorFeedLagging
+        expr: max by (namespace, app, consumer) (stentor_broker_feed_lag_seconds) > 900
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A consumer of the change feed is behind
+          description: "`{{ $labels.consumer }}` of the app `{{ $labels.app }}` has not acknowledged an entry for {{ $value | humanizeDuration }}."
+          runbook_url: docs/operations/runbook.md#stentorfeedlagging
+
+      - alert: StentorFeedExpired
+        expr: sum by (namespace, app, consumer) (stentor_broker_feed_expired_shards) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A consumer of the change feed has missed entries
+          description: "Entries have expired before `{{ $labels.consumer }}` of the app `{{ $labels.app }}` read them, in {{ $value }} shards."
+          runbook_url: docs/operations/runbook.md#stentorfeedexpired
+
       - alert: StentorConnectionsNearLimit
         expr: stentor_gateway_connections / stentor_gateway_connections_limit > 0.85
         for: 5m
