@@ -7,6 +7,8 @@
 # app.key signs the tokens of the app `chat`. Clients trust ca.pem, and reach port 7443 by UDP and TCP.
 # STENTOR_PUBLISH names another port or ADDRESS:PORT, and STENTOR_HOST the name by which clients reach this machine.
 # After the first start, remove [bootstrap] from compose/broker.toml, so that a lost volume is not replaced by an empty cluster.
+# The gateway sends webhooks and push notifications. `docker compose --profile worker up --detach` adds a worker that shares
+# this work; `enabled = false` under [worker] in compose/gateway.toml leaves all of it to the worker.
 # Certificates last a year. `docker compose up --detach` renews them: run it at least once a year.
 name: stentor
 
@@ -17,7 +19,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
 
 services:
-  # Only these two mount the volume with the authority's key. Each node gets a volume with its own files.
+  # Only the services for certificates mount the volume with the authority's key. Each node gets a volume with its own files.
   broker-certificate:
     <<: *node
     command: [config, certificates, /var/lib/stentor, --out, /var/lib/stentor-tls, --name, broker-1, --role, broker, --host, broker]
@@ -33,6 +35,15 @@ services:
     volumes: ["pki:/var/lib/stentor", "gateway-tls:/var/lib/stentor-tls"]
     depends_on:
       broker-certificate: { condition: service_completed_successfully }
+
+  worker-certificate:
+    <<: *node
+    profiles: [worker]
+    command: [config, certificates, /var/lib/stentor, --out, /var/lib/stentor-tls, --name, worker-1, --role, worker]
+    network_mode: none
+    volumes: ["pki:/var/lib/stentor", "worker-tls:/var/lib/stentor-tls"]
+    depends_on:
+      gateway-certificate: { condition: service_completed_successfully }
 
   broker:
     <<: *node
@@ -59,9 +70,23 @@ services:
     ports: ["${STENTOR_PUBLISH:-7443}:7443/udp", "${STENTOR_PUBLISH:-7443}:7443/tcp"]
     depends_on: [broker]
 
+  worker:
+    <<: *node
+    profiles: [worker]
+    command: [worker, --config, /worker.toml]
+    restart: unless-stopped
+    stop_grace_period: 15s
+    volumes:
+      - ./compose/worker.toml:/worker.toml:ro
+      - worker-tls:/pki:ro
+    depends_on:
+      broker: { condition: service_started }
+      worker-certificate: { condition: service_completed_successfully }
+
 volumes:
   data:
   files:
   pki:
   broker-tls:
   gateway-tls:
+  worker-tls:

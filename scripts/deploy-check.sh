@@ -102,7 +102,7 @@ step "dashboard and alerts against live metrics" "$python" scripts/deploy/dashbo
 
 step "compose file" "$tools/tool" compose deploy/compose.yaml
 if "$stentor" config --help >/dev/null 2>&1; then
-  for role in broker gateway; do step "compose file's $role" compose_node "$role"; done
+  for role in broker gateway worker; do step "compose file's $role" compose_node "$role"; done
 else
   skip "configurations of the compose file" "this binary has no \`stentor config\`"
 fi

@@ -48,6 +48,11 @@ good:
     bench: { enabled: true, workers: 3, json: true, args: [send, --conversations, 1000000], tolerations: [{ operator: Exists }] }
   a benchmark without workers:
     bench: { enabled: true, workers: 0 }
+  workers: &workers
+    worker: { replicas: 2, settings: { worker: { save_interval_ms: 1000 } } }
+    gateway: { settings: { worker: { close_after_ms: 120000 } } }
+    outbound: { allow: [10.1.0.0/16, backend.shop.svc], allowForUsers: [push.internal.example] }
+    networkPolicy: { workerEgress: [{ to: [{ ipBlock: { cidr: 10.1.0.0/16 } }], ports: [{ port: 443 }] }] }
   a platform: # every kind of pod
     pods:
       tolerations: [{ key: pool, operator: Exists }]
@@ -62,6 +67,7 @@ good:
       extraVolumeMounts: [{ name: roots, mountPath: /roots }]
     broker: { removal: always, replicas: 6, tolerations: [{ key: ssd, operator: Exists }], nodeSelector: { disk: ssd } }
     gateway: { tolerations: [{ key: edge, operator: Exists }] }
+    worker: { replicas: 1, tolerations: [{ key: work, operator: Exists }] }
     canary: { tolerations: [{ key: canary, operator: Exists }], adminApp: my-app }
     jobs: { tolerations: [{ key: spot, operator: Exists }] }
     backup: { enabled: true, url: s3://bucket/chat, encryptionSecret: key, tolerations: [{ key: batch, operator: Exists }] }
@@ -102,6 +108,14 @@ good:
     backup: { enabled: true, url: s3://bucket/chat, credentialsSecret: s3 }
 
 upgrades:
+  workers take over from the gateways:
+    values: *workers
+    cluster: []
+    has: [worker.enabled = false, 'outbound.allow = ["10.1.0.0/16","backend.shop.svc"]', "policyTypes: [Ingress, Egress]"]
+  gateways do the workers' work by default:
+    values: {}
+    cluster: []
+    lacks: [worker.enabled, outbound., worker.toml]
   files in a bucket reach gateways, the ingress and backups:
     values: *bucket
     cluster: []
@@ -269,6 +283,8 @@ wrong:
   - { values: { image: { tag: 0.2.0 }, apps: [{ name: a, issuer: "https://a.example" }] }, says: "need an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, gateway: { settings: { trusted_proxies: [10.0.0.1] } } }, says: "need an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, gateway: { settings: { pages: { oidc: { issuer: "https://a", client_id: b } } } } }, says: "needs an image of 0.3.0" }
+  - { values: { image: { tag: 0.2.0 }, worker: { replicas: 1 } }, says: "workers need an image of 0.3.0" }
+  - { values: { image: { tag: 0.2.0 }, outbound: { allow: [a.svc] } }, says: "outbound needs an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, files: { enabled: true } }, says: "need an image of 0.3.0" }
   - { values: { files: { enabled: true, persistence: { accessMode: ReadWriteOnce } } }, says: "needs gateway.replicas=1" }
   - { values: { files: { enabled: true, url: /tmp/files } }, says: "does not match pattern" }

@@ -23,6 +23,7 @@ import yaml
 HERE = Path(__file__).resolve().parent
 CHART = HERE.parents[1] / "deploy/helm/stentor"
 VERSIONS = ("1.30", "1.37")  # the oldest that the chart supports, and the newest
+ROLES = ("broker", "gateway", "worker")
 # Keys of nodes' configurations that are no settings of the chart: it makes them of other values.
 MADE_BY_CHART = (
     *(
@@ -37,7 +38,7 @@ MADE_BY_CHART = (
         "tls",
         "public_tls",
     ),
-    *("peers", "brokers", "seeds", "bootstrap", "apps", "zone", "zone_file", "gossip", "development"),
+    *("peers", "brokers", "seeds", "bootstrap", "apps", "zone", "zone_file", "gossip", "development", "outbound"),
 )
 # Kinds that operators add to a cluster, whose schemas come with them.
 FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/", "gateway.networking.k8s.io/")
@@ -137,8 +138,7 @@ def service_faults(items: list[Object]) -> Iterator[str]:
 def caller_faults(items: list[Object]) -> Iterator[str]:
     """The brokers' policy admits the pods that ask brokers themselves: those of backups, and the canary's, in which admin
     commands run."""
-    # The policies of a benchmark only add to the others.
-    policies = [item["spec"] for item in items if item["kind"] == "NetworkPolicy" and "-bench-" not in item["metadata"]["name"]]
+    policies = [item["spec"] for item in items if is_policy(item)]
     component = "app.kubernetes.io/component"
     for policy in policies:
         if policy["podSelector"]["matchLabels"][component] != "broker":
@@ -151,10 +151,28 @@ def caller_faults(items: list[Object]) -> Iterator[str]:
                 yield f"the pod {labels[component]} does not reach the API of brokers"
 
 
+def gossip_faults(items: list[Object]) -> Iterator[str]:
+    """Every node's policy admits the gossip of every other node, and the brokers' admits their connections."""
+    component = "app.kubernetes.io/component"
+    made = (pod for item in items for pod in pods(item))
+    nodes = {pod["metadata"]["labels"][component] for pod in made if pod["spec"]["containers"][0]["args"][0] in ROLES}
+    policies = {item["spec"]["podSelector"]["matchLabels"][component]: item["spec"] for item in items if is_policy(item)}
+    for node in sorted(nodes if policies else ()):
+        for port in ["gossip", "peer"] if node == "broker" else ["gossip"]:
+            rules = [rule for rule in policies[node]["ingress"] if any(it["port"] == port for it in rule["ports"])]
+            admitted = {peer["podSelector"]["matchLabels"][component] for rule in rules for peer in rule["from"]}
+            yield from (f"{other} does not reach the port {port} of {node}" for other in sorted(nodes - admitted))
+
+
+def is_policy(item: Object) -> bool:
+    """The policies of a benchmark only add to the others."""
+    return item["kind"] == "NetworkPolicy" and "-bench-" not in item["metadata"]["name"]
+
+
 def certify(stentor: str, folder: str) -> dict[str, str]:
-    """Variables that name certificates of both roles, since a configuration is checked with them."""
+    """Variables that name certificates of all roles, since a configuration is checked with them."""
     variables: dict[str, str] = {}
-    for role in ("broker", "gateway"):
+    for role in ROLES:
         made = [stentor, "config", "certificates", folder, "--name", role, "--role", role, "--json"]
         files = json.loads(subprocess.run(made, check=True, capture_output=True, text=True).stdout)
         variables |= {f"{role}:STENTOR__TLS__{key.upper()}": path for key, path in files.items()}
@@ -163,7 +181,7 @@ def certify(stentor: str, folder: str) -> dict[str, str]:
 
 
 def config_faults(items: list[Object], stentor: str, certificates: dict[str, str]) -> Iterator[str]:
-    """Brokers and gateways take their configurations, with the variables of their pods."""
+    """Brokers, gateways and workers take their configurations, with the variables of their pods."""
     texts = {file: text for item in items if item["kind"] == "ConfigMap" for file, text in item.get("data", {}).items()}
     # As the init container joins them.
     texts["broker.toml"] += texts.get("bootstrap.toml", "")
@@ -219,7 +237,7 @@ def setting_faults(stentor: str) -> Iterator[str]:
         part = schema["definitions"][part["$ref"].rpartition("/")[2]] if "$ref" in part else part
         return {key: table(value) for key, value in part.get("properties", {}).items()}
 
-    for role in ("broker", "gateway"):
+    for role in ROLES:
         default = subprocess.run([stentor, "config", "print-default", role], check=True, capture_output=True, text=True)
         # Keys without a default are there as comments.
         known = tomllib.loads(re.sub(r"(?m)^#(?=[a-z\[])", "", default.stdout))
@@ -299,6 +317,7 @@ def main() -> None:
     check_all("pods have few rights and all that they mount", pod_faults)
     check_all("services lead to pods", service_faults)
     check_all("pods reach the brokers that they ask", caller_faults)
+    check_all("nodes reach each other", gossip_faults)
     check_all("routes lead to services", options.route_faults)
     check_all("pods have their accounts", lambda items: options.account_faults(items, [p for i in items for p in pods(i)]))
     every_pod = [pod for item in made.get("a platform", []) for pod in pods(item)]

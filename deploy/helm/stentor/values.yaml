@@ -24,7 +24,7 @@ cluster:
   isolateApps: true # only the operator administers the cluster
   peopleRates: true # user tokens have the rates of the preset for people
 
-# Options of every pod. `broker`, `gateway`, `canary`, `backup` and `jobs` take the same keys except `fixedUser`: their lists are
+# Options of every pod. `broker`, `gateway`, `worker`, `canary`, `backup` and `jobs` take the same keys except `fixedUser`: their lists are
 # appended to these, and their other entries win.
 pods:
   nodeSelector: {}
@@ -130,6 +130,21 @@ gateway:
   priorityClassName: ""
   podAnnotations: {}
   podLabels: {}
+
+# Webhooks, the Kafka sink and push notifications (docs/feed.md). It also takes the pod options of `pods`.
+worker:
+  replicas: 0 # pods of their own; with 0, the gateways do this work
+  resources:
+    requests: { cpu: 100m, memory: 128Mi }
+    limits: { memory: 512Mi }
+  settings: {} # keys of the worker's configuration file
+  topologySpreadConstraints: []
+
+# Private addresses that webhooks, hooks and push endpoints may have. Brokers, gateways and workers all get these values.
+outbound:
+  allow: [] # networks and host names that an app's admin may use: 10.1.0.0/16, backend.shop.svc
+  allowForUsers: [] # the same for the Web Push endpoints that users register
+  ca: "" # the path of further authorities to trust; mount the file with pods.extraVolumes
 
 # Files in messages. Their limits, the scanner and the sweeper are in gateway.settings.files.
 files:
@@ -247,6 +262,8 @@ networkPolicy:
   metricsFrom:
     - namespaceSelector: {}
   apiFrom: []
+  # Egress rules for worker pods. With any, they reach only these, DNS and the other nodes. Without, egress is not restricted.
+  workerEgress: []
 
-env: {} # variables of brokers and gateways: STENTOR_LOG…
+env: {} # variables of brokers, gateways and workers: STENTOR_LOG…
 commonLabels: {}

@@ -90,6 +90,7 @@ data_dir = "/var/lib/stentor"
 http_listen = "[::]:7490"
 {{- include "stentor.zoneKeys" . }}
 {{- include "stentor.toml" (dict "prefix" "" "values" .Values.broker.settings) }}
+{{- include "stentor.outboundKeys" . }}
 
 [tls]
 ca = "/etc/stentor/tls/ca.crt"
@@ -129,6 +130,14 @@ quic_listen = "[::]:7443"
 http_listen = "[::]:7490"
 {{- include "stentor.zoneKeys" . }}
 {{- include "stentor.toml" (dict "prefix" "" "values" .Values.gateway.settings) }}
+{{- include "stentor.outboundKeys" . }}
+{{- $ownWorker := dig "worker" dict (.Values.gateway.settings | default dict) }}
+{{- if and $ownWorker (not (include "stentor.hasCommands" .)) }}
+{{- fail "gateway.settings.worker needs an image of 0.3.0 or later: an older gateway would not start" }}
+{{- end }}
+{{- if and (include "stentor.worker" . | fromJson).replicas (not (hasKey $ownWorker "enabled")) }}
+worker.enabled = false
+{{- end }}
 {{- with (include "stentor.files" . | fromJson).store }}
 files.store = {{ toJson . }}
 {{- end }}

@@ -2,7 +2,7 @@
 {{- $full := include "stentor.fullname" . }}
 {{- $selector := include "stentor.selector" . | fromYaml }}
 {{- $nodes := list }}
-{{- range list "broker" "gateway" }}
+{{- range list "broker" "gateway" "worker" }}
 {{- $nodes = append $nodes (dict "podSelector" (dict "matchLabels" (merge (dict "app.kubernetes.io/component" .) $selector))) }}
 {{- end }}
 {{- $callers := list }}
@@ -53,4 +53,31 @@ spec:
     - from: {{ toJson . }}
       ports: [{ port: http }]
     {{- end }}
+{{- if (include "stentor.worker" . | fromJson).replicas }}
+{{- $egress := .Values.networkPolicy.workerEgress }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "stentor.metadata" (dict "root" . "component" "worker" "name" (printf "%s-worker" $full)) | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {{ merge (dict "app.kubernetes.io/component" "worker") $selector | toJson }}
+  policyTypes: [Ingress{{ if $egress }}, Egress{{ end }}]
+  ingress:
+    - from: {{ toJson $nodes }}
+      ports: [{ port: gossip, protocol: UDP }]
+    {{- with .Values.networkPolicy.metricsFrom }}
+    - from: {{ toJson . }}
+      ports: [{ port: http }]
+    {{- end }}
+  {{- with $egress }}
+  egress:
+    - to: {{ toJson $nodes }}
+    - ports: [{ port: 53, protocol: UDP }, { port: 53 }]
+    {{- range . }}
+    - {{ toJson . }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 {{- end }}
