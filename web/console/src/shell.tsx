@@ -12,11 +12,13 @@ import { nameOf, signOut } from "./session.js";
 import { ThemeChoice } from "./theme.js";
 import type { Identity } from "./token.js";
 import { Apps } from "./views/apps.js";
+import { Audit } from "./views/audit.js";
 import { Conversation, Conversations } from "./views/conversations.js";
 import { Filters } from "./views/filters.js";
 import { Message } from "./views/message.js";
 import { Overview } from "./views/overview.js";
 import { PushView } from "./views/push.js";
+import { Reports, ReportView } from "./views/reports.js";
 import { Shards } from "./views/shards.js";
 import { User, Users } from "./views/users.js";
 import { DeadLetters, Webhooks } from "./views/webhooks.js";
@@ -26,9 +28,11 @@ const SECTIONS = {
   shards: "Shards",
   conversations: "Conversations",
   users: "Users",
+  reports: "Reports",
   webhooks: "Webhooks",
   filters: "Filters",
   push: "Push",
+  audit: "Audit log",
   apps: "Apps",
 };
 /** The sections that need the operator where apps are isolated. */
@@ -49,6 +53,10 @@ function View({ path: [section, id = "", name] }: { path: string[] }): VNode {
       return <Filters />;
     case "push":
       return <PushView />;
+    case "reports":
+      return id ? <ReportView id={id} /> : <Reports />;
+    case "audit":
+      return <Audit />;
     case "apps":
       return <Apps />;
     default:

@@ -12,6 +12,7 @@ import { t } from "../texts/index.js";
 import { tell } from "./controls/common.js";
 import { Forward } from "./controls/Forward.js";
 import { Reactors } from "./controls/Reactors.js";
+import { Report } from "./controls/Report.js";
 import { useWriteBar } from "./controls/Sending.js";
 import { EmojiPicker } from "./EmojiPicker.js";
 import { toggleReaction } from "./Message.js";
@@ -42,6 +43,8 @@ export function Menu({ pane }: { pane: Pane }): VNode | null {
       return <Forward room={room} event={event} onClose={onClose} />;
     case "reactors":
       return <Reactors room={room} event={event} onClose={onClose} />;
+    case "report":
+      return <Report room={room} event={event} onClose={onClose} />;
     case "emoji":
       return (
         <EmojiPicker anchor={menu.anchor} onPick={(emoji) => toggleReaction(room, event, emoji)} onClose={onClose} />
@@ -98,6 +101,7 @@ function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }):
         {event.poll?.voters
           ? next(words.whoVoted, "reactors")
           : event.reactions.length > 0 && next(words.whoReacted, "reactors")}
+        {event.sender && event.sender !== room.chat.user && next(t.reports.report, "report")}
         {next(words.delete, "delete")}
         {room.may("react") && (
           <div class="emoji">

@@ -9,9 +9,10 @@ import { media } from "./media.js";
 import { notify } from "./notify.js";
 import { people } from "./people.js";
 import { pushed } from "./pushed.js";
+import { reports } from "./reports.js";
 import { search } from "./search.js";
 import { spaces } from "./spaces.js";
 
-export const en = { account, composer, controls, core, list, media, notify, people, pushed, search, spaces };
+export const en = { account, composer, controls, core, list, media, notify, people, pushed, reports, search, spaces };
 
 export type Catalogue = typeof en;

@@ -88,6 +88,7 @@ export const core: Catalogue["core"] = {
     UNKNOWN_EVENT: "该消息不存在，或你无权查看",
     TOO_MANY_REACTIONS: "此消息的表情回应已达上限",
     POLL_ENDED: "投票已结束",
+    TOO_MANY_REPORTS: "暂时无法接受更多举报，请稍后再试",
     TOO_MANY_PINS: "置顶消息已达 100 条上限",
     BAD_VOTE: "投票选项无效",
     BAD_DETAILS: "会话资料无效或过长",

@@ -10,7 +10,21 @@ import { media } from "./media.js";
 import { notify } from "./notify.js";
 import { people } from "./people.js";
 import { pushed } from "./pushed.js";
+import { reports } from "./reports.js";
 import { search } from "./search.js";
 import { spaces } from "./spaces.js";
 
-export const zh: Catalogue = { account, composer, controls, core, list, media, notify, people, pushed, search, spaces };
+export const zh: Catalogue = {
+  account,
+  composer,
+  controls,
+  core,
+  list,
+  media,
+  notify,
+  people,
+  pushed,
+  reports,
+  search,
+  spaces,
+};

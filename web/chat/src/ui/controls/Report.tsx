@@ -1,0 +1,52 @@
+// Reports a message to the app's moderators, and optionally blocks its author.
+
+import "../../styles/report.css";
+import { type Event, ReportCategory } from "@stentor/client";
+import type { VNode } from "preact";
+import type { Room } from "../../model/room.js";
+import { summary } from "../../text/words.js";
+import { t } from "../../texts/index.js";
+import { Dialog, type Fields, Form } from "../parts.js";
+import { tell } from "./common.js";
+
+/** In UTF-16 units, of which none takes more than 3 of the server's 1,024 bytes. */
+const COMMENT_LENGTH = 340;
+
+export function Report({ room, event, onClose }: { room: Room; event: Event; onClose: () => void }): VNode {
+  const [{ people, social }, words] = [room.chat, t.reports];
+  const send = async (field: Fields): Promise<void> => {
+    const category = ReportCategory[field("category") as keyof typeof words.categories];
+    await room.client.report({ conversation: room.id, seq: event.seq, category, comment: field("comment") });
+    if (field("block")) await social.block(event.sender, false);
+    onClose();
+    tell(words.sent);
+  };
+  return (
+    <Dialog title={words.title} onClose={onClose}>
+      <Form action={words.send} onSubmit={send}>
+        <blockquote class="reported">
+          <strong dir="auto">{people.label(event.sender)}</strong>
+          <span dir="auto">{summary(event, people.name)}</span>
+        </blockquote>
+        <fieldset class="report-categories">
+          <legend>{words.question}</legend>
+          {Object.entries(words.categories).map(([name, label]) => (
+            <label key={name} class="check">
+              <input type="radio" name="category" value={name} required /> {label}
+            </label>
+          ))}
+        </fieldset>
+        <label>
+          {words.comment}
+          <textarea name="comment" rows={2} maxLength={COMMENT_LENGTH} dir="auto" />
+        </label>
+        {!event.system && !social.blocked.value.includes(event.sender) && (
+          <label class="check">
+            <input type="checkbox" name="block" /> {words.block(people.label(event.sender))}
+          </label>
+        )}
+        <small class="quiet">{words.privacy}</small>
+      </Form>
+    </Dialog>
+  );
+}
