@@ -8,6 +8,7 @@ pub use queue::{AuditQueue, store_audit_records};
 use std::{sync::Arc, time::Duration};
 
 use stentor_engine::{
+    health::NEWS,
     ledger::{CLUSTER_APP, Ledger},
     rules::LEVEL_5,
 };
@@ -174,7 +175,7 @@ fn record(cluster: &dyn Cluster, act: Act, result: &str, identity: u64) -> Optio
         user,
         ?detail,
         result,
-        "an act for the audit log"
+        "audit"
     );
     if cluster.level() < LEVEL_5 {
         return None;

@@ -69,6 +69,7 @@ export const core = {
   /** By reason. For all others, the server's own message is shown. */
   refusals: {
     SLOW_MODE: "Slow mode is on. Wait before you send again",
+    TOO_MANY_REPORTS: "No more reports can be accepted right now. Try again later",
     WORD_BLOCKED: "This contains a word that is not allowed here",
     HOOK_FAILED: "The message could not be checked. Send it again",
     MUTED: "You are muted in this conversation",
