@@ -29,6 +29,7 @@ help:
 	@echo "make inbox-test    measure the server CPU of the first inbox page of 5,000 conversations (ARGS=--help: all options)"
 	@echo "make directory-test  measure directory searches at 10,000 and 100,000 users (ARGS=--help: all options)"
 	@echo "make search-test   measure message search with a million messages (ARGS='--messages 50k --data DIR'; ARGS=--help: all)"
+	@echo "make push-test     notify a group of 10,000, and count the log entries"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
 	@echo "make kafka-test    run the Kafka sink against a real broker (needs Java 17 and Maven)"
@@ -84,6 +85,7 @@ soak: setup
 	@$(MAKE) chaos
 	@$(MAKE) files-test
 	@$(MAKE) kafka-test
+	@$(MAKE) push-test
 	@. scripts/env.sh && STENTOR_BIN=$(DIST) scripts/oidc.sh keycloak
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/deploy-check.sh
 
@@ -106,6 +108,10 @@ directory-test: build
 .PHONY: search-test
 search-test: $(if $(STENTOR_BIN),,build)
 	@. scripts/env.sh && exec python3 -B scripts/scale/search.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
+
+.PHONY: push-test
+push-test: setup
+	@STENTOR_PUSH_GROUP=10000 scripts/cargo.sh test --test cli push::large -- --nocapture
 
 .PHONY: flood-test
 flood-test: build

@@ -20,6 +20,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/search.proto",
         "stentor/internal/v1/integrations.proto",
         "stentor/internal/v1/ledger.proto",
+        "stentor/internal/v1/push.proto",
     ];
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("no OUT_DIR")?);
     let mut compiler = protox::Compiler::new(["proto"])?;

@@ -82,6 +82,17 @@ impl Client {
         options: SendOptions,
         extras: crate::Extras,
     ) -> Result<Sent> {
+        self.send_pipelined_with_extras(conversation, message, options, extras).await?.await
+    }
+
+    /// As [`Self::send_with_extras`], but returns when the message is queued, as [`Self::send_pipelined`] does.
+    pub async fn send_pipelined_with_extras(
+        &self,
+        conversation: &ConversationId,
+        message: Message,
+        options: SendOptions,
+        extras: crate::Extras,
+    ) -> Result<SendHandle> {
         let SendOptions { reply_to, entities, vanish_after, vanish_from_read } = options;
         let entities = checked(entities, &message)?;
         let crate::Extras { fields, silent, system, files } = extras;
@@ -98,7 +109,7 @@ impl Client {
             files,
             ..self.made(message)
         };
-        self.queue(conversation, send).await?.await
+        self.queue(conversation, send).await
     }
 
     fn made(&self, message: Message) -> v1::Send {

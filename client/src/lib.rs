@@ -48,6 +48,7 @@ pub mod files;
 mod inbox;
 mod message;
 mod people;
+mod push;
 mod relations;
 mod released;
 mod reports;

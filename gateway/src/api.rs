@@ -90,6 +90,17 @@ impl Cluster for Core {
         &self.acks
     }
 
+    async fn enable_push(
+        &self,
+        request: stentor_proto::internal::EnablePushRequest,
+    ) -> Result<stentor_proto::v1::GetPushKeyResponse, Refusal> {
+        crate::enable_push::request(self, request).await
+    }
+
+    fn push_sender(&self) -> Option<&stentor_api::PushSender> {
+        Some(&self.push_sender)
+    }
+
     async fn disowned(&self, caller: &Caller) -> Refusal {
         let judge = |caller: &Caller, now_s| self.keys().check(caller, now_s);
         until_disowned(self.watch_keys(), (self.host(), caller), judge).await

@@ -127,6 +127,7 @@ pub(crate) struct Core {
     placed: watch::Sender<bool>,
     sessions: Mutex<HashMap<Who, (SessionNo, Arc<Inbox>)>>,
     pub(crate) rates: RateLimiter,
+    pub(crate) push_sender: stentor_api::PushSender,
     pub(crate) acks: stentor_api::Acks,
     /// Devices that have gone, each with the moment from which on that is certain.
     left: Mutex<VecDeque<(u64, Departure)>>,
@@ -145,6 +146,7 @@ impl Core {
         let outbound = Outbound::new(&config.outbound, config.development);
         Self {
             rates: RateLimiter::new(config.limits.rates()),
+            push_sender: stentor_api::PushSender::new(&outbound),
             screener: Screener::new(host.clone(), outbound.clone(), config.limits.max_body_bytes, metrics.checks()),
             outbound,
             config,

@@ -13,6 +13,7 @@ mod callers;
 pub mod config;
 mod consumer_groups;
 mod core;
+mod enable_push;
 mod fanout;
 #[doc(hidden)]
 pub mod figures;

@@ -13,6 +13,7 @@ use crate::{StartError, core::Core};
 /// panic stops the node.
 fn list(core: &Arc<Core>, registry: &mut Registry, tasks: &mut JoinSet<()>) -> Result<Runtime, StartError> {
     let mut runtime = Runtime::new(core.clone(), core.config.worker.clone(), registry);
+    runtime.add(stentor_engine::push::CONSUMER, Arc::new(stentor_worker::Push::new(registry)));
     runtime.add("webhook", Arc::new(stentor_worker::Webhooks::new(registry)));
     runtime.add("kafka", Arc::new(stentor_worker::Kafka::new(registry)));
     let _ = (&mut runtime, tasks);

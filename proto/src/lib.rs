@@ -19,6 +19,8 @@ pub mod inbox_queries;
 #[cfg(feature = "server")]
 pub mod ledger_queries;
 pub mod method;
+#[cfg(feature = "server")]
+pub mod push_queries;
 pub mod reason;
 pub mod record;
 #[cfg(feature = "server")]

@@ -177,6 +177,8 @@ reasons! {
     TooManyReports = 258, "TOO_MANY_REPORTS", false, "a user can make 20 reports in 10 minutes and have 100 open, and an app can have 10,000 open";
     UnknownReport = 259, "UNKNOWN_REPORT", false, "the app has no such report";
     ReportResolved = 260, "REPORT_RESOLVED", false, "a reviewer has already made another decision about this report";
+    BadPushToken = 245, "BAD_PUSH_TOKEN", false, "`token` is not a valid token of its push provider";
+    PushNotConfigured = 246, "PUSH_NOT_CONFIGURED", false, "the app has no credentials or webhook for this push provider";
     AddressDenied = 270, "ADDRESS_DENIED", false, "the URL is not https, or its host has a private address that `[outbound]` does not allow";
 }
 

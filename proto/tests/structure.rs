@@ -26,7 +26,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("raft-store", &["engine", "proto"]),
     ("backup", &["files", "raft-store", "engine", "proto"]),
     ("gossip", &["engine", "transport", "proto"]),
-    ("api", &["gossip", "engine", "transport", "proto"]),
+    ("api", &["push", "gossip", "engine", "transport", "proto"]),
     ("files", &["engine", "proto"]),
     ("push", &["engine", "transport", "proto"]),
     ("search", &["engine", "transport", "proto"]),

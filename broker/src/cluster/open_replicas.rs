@@ -101,6 +101,7 @@ pub(crate) async fn open(
         effects,
         idle,
         names: Default::default(),
+        push_attempts: Default::default(),
         owed,
         end,
     });

@@ -44,7 +44,7 @@ impl Query for AppRemovalPlace {
                     command::remove_conversation(&app, &ConversationId::new(id).map_err(bad_id)?, names, last)
                 }
                 Some((Class::User, id)) => {
-                    data.users += u64::from(last);
+                    data.users += u64::from(last && rows.iter().any(|key| key.kind() != Some(Kind::PushOwners)));
                     command::forget_user(&app, &UserId::new(id).map_err(bad_id)?, names)
                 }
                 Some((Class::Feed, _)) => {

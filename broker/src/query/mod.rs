@@ -28,6 +28,7 @@ mod participants;
 mod permissions;
 mod pins;
 mod public;
+mod push;
 mod reactions;
 pub(crate) mod reader;
 mod receipts;
@@ -95,6 +96,10 @@ public_queries! {
     stentor_proto::ledger_queries::Records,
     stentor_proto::ledger_queries::Reports,
     stentor_proto::method::gateways::RedeemSignInCode,
+    stentor_proto::push_queries::Attempts,
+    stentor_proto::push_queries::Audience,
+    stentor_proto::push_queries::Owners,
+    stentor_proto::push_queries::Users,
     messages::CountReceipts,
     messages::ListPins,
     messages::ListReactions,

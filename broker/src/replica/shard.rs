@@ -26,6 +26,7 @@ pub(crate) struct HostedShard {
     pub(crate) effects: Arc<ShardEffects>,
     pub(crate) idle: Arc<Idle>,
     pub(crate) names: tokio::sync::Mutex<Names>,
+    pub(crate) push_attempts: parking_lot::Mutex<stentor_engine::push::attempts::Attempts>,
     /// Its log was given up once when it was so far.
     pub(crate) owed: Option<RaftLogId>,
     /// Ends what runs beside the replica.

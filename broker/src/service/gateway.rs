@@ -98,6 +98,15 @@ impl Broker for GatewayService {
         api.commit_group(request.into_inner()).await.map(Response::new).map_err(|it| crate::status::from_refusal(&it))
     }
 
+    async fn enable_push(
+        &self,
+        request: Request<stentor_proto::internal::EnablePushRequest>,
+    ) -> Result<Response<stentor_proto::v1::GetPushKeyResponse>, Status> {
+        let api = super::api::Api::new(self.node.clone());
+        let enabled = stentor_api::Cluster::enable_push(&api, request.into_inner()).await;
+        enabled.map(Response::new).map_err(|it| crate::status::from_refusal(&it))
+    }
+
     async fn fetch_keys(&self, request: Request<FetchKeysRequest>) -> Result<Response<FetchKeysResponse>, Status> {
         let apps = request.into_inner().apps;
         for configured in self.node.config.apps.iter().filter(|configured| apps.contains(&configured.app)) {

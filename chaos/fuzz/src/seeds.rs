@@ -317,6 +317,7 @@ fn user() -> Vec<Op> {
         op!(SetView { conversation: "c".into(), archived: Some(true), draft: Some("x".into()) }),
         op!(SetView { conversation: "c".into(), hidden_seq: Some(3), cleared_seq: 1, deleted_seq: 3 }),
         op!(SetView { conversation: "c".into(), push_level: Some(2) }),
+        Op::ChangePush(push_registration()),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Ann".into()) })) }),
         op!(Block { user: "bob".into() }),
         op!(BlockTold { user: "bob".into(), seq: 4 }),
@@ -363,6 +364,12 @@ fn contacts() -> Vec<Op> {
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Cat".into()) })), backend_fields: vec!["@name".into()] }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { picture: Some(avatar::picture(b"x")) })), avatar: "x".into() }),
     ]
+}
+
+fn push_registration() -> stentor_proto::internal::ChangePush {
+    use stentor_proto::internal::{ChangePush, PushRegistration, change_push::Change};
+    let token = Some(stentor_proto::v1::PushToken { provider: 3, token: "t".into(), ..Default::default() });
+    ChangePush { change: Some(Change::Register(PushRegistration { device: "d".into(), token, ..Default::default() })) }
 }
 
 #[rustfmt::skip]

@@ -2,4 +2,5 @@
 
 export * from "./base.js";
 export * from "./files/index.js";
+export * from "./push.js";
 export * from "./stores/index.js";

@@ -60,6 +60,17 @@ pub trait Cluster: Send + Sync + 'static {
     /// The acknowledgements of consumer groups that this node has saved lately.
     fn acks(&self) -> &Acks;
 
+    /// Switches an app's push notifications on, or creates its VAPID key, in the meta shard. It is idempotent.
+    async fn enable_push(
+        &self,
+        request: stentor_proto::internal::EnablePushRequest,
+    ) -> Result<stentor_proto::v1::GetPushKeyResponse, Refusal>;
+
+    /// The client of the push services. Brokers have none: they call no server that a user names.
+    fn push_sender(&self) -> Option<&stentor_push::Sender> {
+        None
+    }
+
     /// Waits until a caller's token is good no longer: it has expired, or was revoked.
     async fn disowned(&self, caller: &Caller) -> Refusal;
 

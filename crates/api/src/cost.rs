@@ -47,6 +47,9 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
             writes(changes).and(Meter::Additions, added)
         }
         "Conversations/CreateLink" | "Users/RequestContact" | "Moderation/Report" => writes(1).and(Meter::Creations, 1),
+        // A test calls servers outside the cluster.
+        "Push/Test" => writes(1).and(Meter::Creations, 1),
+        "Push/Explain" => Cost::of(Meter::Calls, WIDE_READ),
         // A sign-out is sent to every node.
         "Users/SignOut" | "Users/CreateSignInCode" => writes(1).and(Meter::Creations, 1),
         "Conversations/AddParticipant"

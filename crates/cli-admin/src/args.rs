@@ -9,7 +9,7 @@ use crate::{
     app_config::ConfigVerb,
     backup::args::{BackupVerb, RestoreArgs},
     feed::FeedVerb,
-    push_providers::PushProvidersVerb,
+    push::PushVerb,
     rescue::RescueArgs,
     safeguards::SafeguardsArgs,
     transfer::ImportArgs,
@@ -99,9 +99,9 @@ pub enum AdminVerb {
     /// Consumer groups of the app's change feed
     #[command(subcommand)]
     Feed(FeedVerb),
-    /// Show, set or remove the app's credentials for Web Push, APNs and FCM
+    /// Set up the app's push notifications, and explain or test those of a user
     #[command(subcommand)]
-    Push(PushProvidersVerb),
+    Push(PushVerb),
     /// Block or mask words in users' messages
     #[command(subcommand)]
     Filter(crate::content_checks::FilterVerb),

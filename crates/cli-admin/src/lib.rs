@@ -16,6 +16,7 @@ mod hold;
 pub mod kubernetes;
 mod pages;
 mod placement;
+mod push;
 mod push_providers;
 mod reports;
 mod rescue;
@@ -92,7 +93,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Apps(args) => apps::list(&api(&args)?, output).await,
         AdminVerb::RemoveApp { context, removed } => apps::remove(&api(&context)?, removed, output).await,
         AdminVerb::Config(verb) => Box::pin(app_config::run(verb, for_app, output)).await,
-        AdminVerb::Push(verb) => Box::pin(push_providers::run(verb, for_app, output)).await,
+        AdminVerb::Push(verb) => Box::pin(push::run(verb, for_app, output)).await,
         AdminVerb::Filter(verb) => Box::pin(content_checks::filter(verb, for_app, output)).await,
         AdminVerb::Hook(verb) => Box::pin(content_checks::hook(verb, for_app, output)).await,
         AdminVerb::Feed(verb) => Box::pin(feed::run(verb, for_app, output)).await,

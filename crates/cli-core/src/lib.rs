@@ -13,6 +13,7 @@ pub mod keys;
 pub mod listing;
 pub mod lock_file;
 pub mod output;
+pub mod push;
 pub mod session;
 pub mod shutdown;
 pub mod text;

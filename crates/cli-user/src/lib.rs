@@ -11,6 +11,7 @@ mod inbox;
 mod message;
 mod presence;
 mod profile;
+mod push;
 mod search;
 mod send;
 mod tail;
@@ -29,6 +30,7 @@ use crate::{
     message::args::MessageVerb,
     presence::PresenceArgs,
     profile::args::{BlockArgs, ProfileVerb},
+    push::PushVerb,
     search::SearchArgs,
     send::SendArgs,
     tail::TailArgs,
@@ -77,6 +79,9 @@ pub enum UserVerb {
     /// List and answer message requests
     #[command(subcommand)]
     Request(RequestVerb),
+    /// Register push tokens, set preferences, and explain notifications
+    #[command(subcommand)]
+    Push(PushVerb),
 }
 
 /// Runs the command.
@@ -97,6 +102,7 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::Block(args) => Box::pin(profile::block(args, output)),
         UserVerb::Contact(verb) => Box::pin(contact::contacts(verb, output)),
         UserVerb::Invitation(verb) => Box::pin(contact::invitations(verb, output)),
+        UserVerb::Push(verb) => Box::pin(push::run(verb, output)),
         UserVerb::Request(verb) => Box::pin(contact::requests(verb, output)),
     }
 }

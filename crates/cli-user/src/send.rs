@@ -20,7 +20,9 @@ use stentor_cli_core::{
     session,
     wait_notice::WaitNotice,
 };
-use stentor_client::{Client, ClientError, Connection, EventKind, Message, Reason, Sent, files::FileKind};
+use stentor_client::{
+    Client, ClientError, Connection, EventKind, Extras, Message, Reason, SendOptions, Sent, files::FileKind,
+};
 use stentor_proto::{
     ids::{ClientId, ConversationId},
     record::MAX_BODY_BYTES,
@@ -92,6 +94,12 @@ pub struct SendArgs {
     /// The content type; default: text/plain; charset=utf-8
     #[arg(long, value_name = "TYPE")]
     pub(crate) content_type: Option<String>,
+    /// The text of the push notification, instead of the message
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) push_text: Option<String>,
+    /// Send no push notification; the message still counts as unread
+    #[arg(long, conflicts_with = "push_text")]
+    pub(crate) no_push: bool,
 }
 
 /// Sends and prints.
@@ -177,6 +185,9 @@ async fn send_lines(
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks
     });
+    let mut extras = args.push_text.as_ref().map_or_else(Extras::default, |text| Extras::default().push_text(text));
+    extras = if args.no_push { extras.no_push() } else { extras };
+    extras.files = files;
     while let Some(line) = lines.recv().await {
         if let Some(ticks) = &mut ticks {
             ticks.tick().await;
@@ -186,14 +197,11 @@ async fn send_lines(
             false => id.clone(),
         });
         let handle = match client_id.as_ref().map(ClientId::new).transpose() {
-            Ok(id) if files.is_empty() => {
-                let queued = client.send_pipelined(conversation, message(args, id, line.body)).await;
-                queued.map(|handle| Box::pin(handle) as Answer)
-            }
             Ok(id) => {
-                let (client, to, message, files) =
-                    (client.clone(), conversation.clone(), message(args, id, line.body), files.clone());
-                Ok(Box::pin(async move { client.send_files(&to, message, files).await }) as Answer)
+                let message = message(args, id, line.body);
+                let queued =
+                    client.send_pipelined_with_extras(conversation, message, SendOptions::default(), extras.clone());
+                queued.await.map(|handle| Box::pin(handle) as Answer)
             }
             // With its line's number behind it, it became too long.
             Err(bad) => Err(ClientError::Refused(Reason::BadId.with(bad.to_string()))),

@@ -50,6 +50,9 @@ pub(crate) fn value(view: &ConversationView) -> Value {
             value[name] = seq.into();
         }
     }
+    if let Some(level) = stentor_cli_core::push::level(view.push_level()) {
+        value["push_level"] = level.into();
+    }
     if !view.deleted.is_empty() {
         value["deleted"] = json!(view.deleted);
     }

@@ -34,6 +34,7 @@ mod message;
 mod node;
 mod outage;
 mod profiles;
+mod push;
 mod quarantine;
 mod readiness;
 mod receipts;

@@ -12,6 +12,11 @@ use stentor_proto::{
 
 use crate::entities::check_text;
 
+/// The field whose value replaces the text of the message's push notification.
+pub const PUSH_TEXT: &str = "stentor.push_text";
+/// The field that suppresses the message's push notification, unless its value is `false`.
+pub const PUSH_SILENT: &str = "stentor.push_silent";
+
 /// Fields of one message. This and the next two are frozen: other values need a new apply level.
 const FIELDS: usize = 32;
 const NAME_BYTES: usize = 64;

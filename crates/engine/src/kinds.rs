@@ -329,6 +329,12 @@ row_kinds! {
     0x2e Invitations: Invitations(InvitationsRow),                 5 Empty     Owned     Never   Rows     IfAbsent;
     /// The user's picture.
     0x2f UserAvatar = Avatar,                                      5 Empty     Owned     Never   Rows     IfAbsent;
+    /// The push tokens of the user's devices. A restore must not bring back one that another user has by now.
+    0x30 PushTokens: PushTokens(PushTokensRow),                    5 Empty     Owned     Never   Local    Refused;
+    /// The push preferences of the user and the user's devices.
+    0x31 PushPreferences: PushPreferences(PushPreferencesRow, Box), 5 Empty     Owned     Never   Rows     IfAbsent;
+    /// One bucket of the index from a push token to its user. The bucket is stored as a user.
+    0x32 PushOwners: PushOwners(PushOwnersRow),                    5 Empty     Owned     Never   Local    Refused;
     /// Cluster id, apply level and gossip keys.
     0x41 Cluster: Cluster(ClusterRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// An app's signing keys. Sub key: app.

@@ -39,6 +39,7 @@ cfg_if::cfg_if! {
         pub mod planner;
         #[cfg(feature = "planted")]
         pub mod planted;
+        pub mod push;
         pub mod receipts;
         pub mod related;
         pub mod rescue;

@@ -202,6 +202,7 @@ operations! {
     ReadThread Forget ForgetUser PutRetention
     PutAppConfig PutIntegrations PutSafeguards Suspend
     PutSignInCode UseSignInCode
+    ChangePush
     ChangeFeed TrimFeed
     FileReport ReviewReport AppendAudit ForgetInLedger ExpireLedger RestoreLedger RemoveLedger
 }

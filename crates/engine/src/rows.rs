@@ -139,7 +139,7 @@ impl Row {
             Self::Participant(row) => row.own = None,
             Self::UserConversation(row) => {
                 row.joined_ms = 0;
-                row.view.iter_mut().for_each(|view| (view.hidden_seq, view.own) = (0, None));
+                row.view.iter_mut().for_each(|view| (view.hidden_seq, view.own, view.push_level) = (0, None, 0));
             }
             _ => {}
         }

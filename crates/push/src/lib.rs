@@ -10,6 +10,8 @@ mod fcm;
 mod notification;
 mod outcome;
 mod providers;
+mod quiet;
+mod sender;
 mod target;
 mod web_push;
 
@@ -18,5 +20,7 @@ pub use self::{
     notification::Notification,
     outcome::Outcome,
     providers::Providers,
+    quiet::{check_time_zone, is_quiet},
+    sender::{Sender, is_configured, target_of},
     target::Target,
 };

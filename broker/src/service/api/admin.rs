@@ -24,7 +24,7 @@ use tonic::{
 };
 
 use super::webhooks::{self, dead_letters, kafka};
-use super::{Api, app_config, apps, backup, because, erase, inspect, placement, refused, revoke, scrub};
+use super::{Api, app_config, apps, backup, because, erase, inspect, placement, refused, scrub};
 use super::{levels::Level, list_users, safeguards, suspend};
 use crate::{
     cluster::{gossip_key, moves, parking, upgrade},
@@ -101,7 +101,7 @@ admin_table! { |api, node, admin, metadata, request|
     put_app(PutApp) for AppAdmin via other_meta_leader =>
         apps::put(node, &admin, api.is_confined(&metadata), request.app.unwrap_or_default()).await.map(|()| v1::PutAppResponse {}),
     remove_app(RemoveApp) for AppAdmin => super::remove_app::run(api, &admin, api.is_operator(&metadata), request).await,
-    revoke(Revoke) for AppAdmin => revoke::revoke(node, &admin, request).await,
+    revoke(Revoke) for AppAdmin => super::push::revoke(api, &admin, request).await,
     rotate_gossip_key(RotateGossipKey) for Operator =>
         gossip_key::rotate_key(node, &request.client_id).await.map(|()| v1::RotateGossipKeyResponse {}),
     rebalance(Rebalance) for Operator via other_meta_leader => placement::rebalance(node, &request).await,
@@ -147,6 +147,8 @@ admin_table! { |api, node, admin, metadata, request|
     get_app_config(GetAppConfig) for AppAdmin via other_meta_leader => app_config::get(node, &admin.app).await,
     set_app_config(SetAppConfig) for AppAdmin via other_meta_leader =>
         app_config::set(api, &metadata, &admin.app, request.config.unwrap_or_default()).await,
+    get_push_delivery(GetPushDelivery) for AppAdmin via other_meta_leader => super::push::get(api, &admin.app).await,
+    set_push_delivery(SetPushDelivery) for AppAdmin via other_meta_leader => super::push::set(api, &admin.app, request).await,
     get_push_providers(GetPushProviders) for AppAdmin via other_meta_leader => super::push_providers::get(api, &admin.app).await,
     set_push_providers(SetPushProviders) for AppAdmin via other_meta_leader =>
         super::push_providers::set(api, &admin.app, request).await,

@@ -16,6 +16,7 @@ mod list_users;
 mod meta;
 mod operator;
 mod placement;
+mod push;
 mod push_providers;
 mod remove_app;
 mod reports;
@@ -132,6 +133,13 @@ impl Cluster for Api {
 
     fn acks(&self) -> &Acks {
         &self.node.acks
+    }
+
+    async fn enable_push(
+        &self,
+        request: stentor_proto::internal::EnablePushRequest,
+    ) -> Result<stentor_proto::v1::GetPushKeyResponse, Refusal> {
+        push::enable(self, request).await
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {

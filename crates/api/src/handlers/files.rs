@@ -34,7 +34,13 @@ impl Handlers {
     pub fn for_call(&self, path: &str, caller: &Caller) -> Self {
         // The audit log names the owner of a token that acts for another app or user.
         let is_for_other = !std::ptr::eq(caller.owner(), caller);
-        if is_for_other || path.starts_with("/stentor.v1.Files/") { self.for_caller(caller) } else { self.clone() }
+        // A push token ends with the access token that has registered it.
+        let is_push = matches!(path, "/stentor.v1.Push/Register" | "/stentor.v1.Users/SignOut");
+        if is_for_other || is_push || path.starts_with("/stentor.v1.Files/") {
+            self.for_caller(caller)
+        } else {
+            self.clone()
+        }
     }
 
     /// Handlers whose [`Self::describe_file`] signs addresses for this caller.

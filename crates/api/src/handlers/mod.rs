@@ -19,6 +19,7 @@ mod presence;
 mod profile_watch;
 mod profiles;
 mod public;
+mod push;
 pub(crate) mod query;
 mod reach;
 mod relations;
@@ -32,6 +33,7 @@ mod views;
 mod watch;
 
 pub use profile_watch::ProfileWatch;
+pub use push::push_result;
 pub use watch::PresenceChanges;
 
 use std::{collections::BTreeMap, sync::Arc};

@@ -32,6 +32,9 @@ impl Handlers {
     pub(crate) async fn sign_out(&self, claims: &Claims, request: SignOutRequest) -> Result<SignOutResponse, Refusal> {
         self.check_level(LEVEL_5)?;
         if let Some(owner) = self.own_token(claims, &request.token)? {
+            // First, since a retry with the revoked token would be refused.
+            let caller = self.caller.as_deref().filter(|caller| caller.token_digest() == owner.token_digest());
+            Box::pin(self.revoke_push_of_token(&owner, caller.and(claims.device.as_ref()))).await?;
             self.cluster.record_sign_out(sign_out::revocation(&owner)).await?;
         }
         Ok(SignOutResponse {})

@@ -165,7 +165,7 @@ impl Handlers {
         let (is_known, cursors) =
             (self.devices(&claims).await?.devices.iter().any(is_it), self.cursors_of(&claims).await?);
         // An attempt that was interrupted may have removed the device and left some of its cursors.
-        if !is_known && cursors.is_empty() && !request.allow_missing {
+        if !is_known && cursors.is_empty() && !request.allow_missing && !self.is_push_device(&claims).await? {
             return Err(Reason::UnknownDevice.refusal());
         }
         let mut parts = cursors.chunks(limits::CURSOR_MOVES_PER_COMMAND);

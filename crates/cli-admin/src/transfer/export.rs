@@ -12,7 +12,7 @@ use std::{
 
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use stentor_backup::{BackupError, Source};
 use stentor_cli_core::{
     api::Api,
@@ -21,12 +21,13 @@ use stentor_cli_core::{
     failure::Failure,
     listing::{all_conversations, all_participants},
     output::{self, Output, json_line},
+    push,
 };
 use stentor_proto::{
     ids::{META_SHARD, Slot, key_crc},
     reason::Reason,
     record,
-    v1::{Item, Related, item},
+    v1::{Conversation, Item, Related, item},
 };
 use stentor_raft_store::snapshot::rows_of;
 use tempfile::{NamedTempFile, TempPath};
@@ -65,15 +66,16 @@ pub(crate) async fn run(
     let files = ExportedFiles::new(beside, Downloads::new(&args, &scope.own), output);
     let mut export = Export { app: app.clone(), reader, out, files, conversations: 0, events: 0 };
     export.out.line(&Head { has_end: true, ..head() })?;
+    let mut push = None;
     if args.user.is_some() {
-        export.of_user(wanted).await?;
+        push = export.of_user(wanted).await?;
     } else {
         export
             .of_app(&scope.cluster("export a whole app; --user exports what one user may read").await?, wanted)
             .await?;
     }
     let Export { mut out, mut files, conversations, events, .. } = export;
-    out.line(&Head { end: Some(End { lines: out.lines - 1 }), ..head() })?;
+    out.line(&Head { end: Some(End { lines: out.lines - 1 }), push, ..head() })?;
     files.close()?;
     out.close()?;
     let saved = if files.saved > 0 { format!(", {} files", files.saved) } else { String::new() };
@@ -104,15 +106,31 @@ fn unknown(missing: &str) -> Failure {
     Failure::Refused(Reason::UnknownConversation.with(format!("there is no conversation `{missing}`")))
 }
 
+/// `None` if the user has set nothing, or the cluster has no push notifications yet.
+async fn push_settings(api: &Api, listed: &[Conversation]) -> Result<Option<Value>, Failure> {
+    let settings = match api.call::<stentor_proto::method::push::GetSettings>(Default::default()).await {
+        Err(Failure::Refused(refusal)) if refusal.reason == Reason::NotBuilt.code() => return Ok(None),
+        settings => settings?,
+    };
+    let mut value = push::settings(&settings);
+    for Conversation { conversation, view, .. } in listed {
+        if let Some(level) = view.as_ref().and_then(|view| push::level(view.push_level())) {
+            value["levels"][conversation] = level.into();
+        }
+    }
+    Ok((value != json!({ "preferences": {}, "devices": [] })).then_some(value))
+}
+
 impl Export {
-    /// What the user may read now, as he would get it.
-    async fn of_user(&mut self, wanted: Option<BTreeSet<String>>) -> Result<(), Failure> {
+    /// Writes what the user may read now, and returns the user's push settings.
+    async fn of_user(&mut self, wanted: Option<BTreeSet<String>>) -> Result<Option<Value>, Failure> {
         let api = &self.reader.clone();
         let listed = all_conversations(api, None).await?;
         let is_listed = |wanted: &&String| listed.iter().any(|listed| listed.conversation == **wanted);
         if let Some(missing) = wanted.iter().flatten().find(|wanted| !is_listed(wanted)) {
             return Err(unknown(missing));
         }
+        let push = push_settings(api, &listed).await?;
         for listed in listed {
             let id = listed.conversation.clone();
             if wanted.as_ref().is_some_and(|wanted| !wanted.contains(&id)) {
@@ -133,7 +151,7 @@ impl Export {
             }
             self.events(api, &id, u64::MAX).await?;
         }
-        Ok(())
+        Ok(push)
     }
 
     /// Everything. Only the rows say since when somebody takes part, so each shard with a wanted conversation is read.

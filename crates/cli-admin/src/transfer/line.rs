@@ -25,6 +25,9 @@ pub(super) struct Head {
     /// In the last line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) end: Option<End>,
+    /// In the last line of a user's export: the push preferences and devices, without tokens. An import ignores them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) push: Option<serde_json::Value>,
 }
 
 /// What an export contains.

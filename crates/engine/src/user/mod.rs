@@ -10,6 +10,7 @@ pub(crate) mod forget_user;
 pub mod invitations;
 pub(crate) mod move_cursors;
 pub(crate) mod open_session;
+pub mod push;
 pub(crate) mod remove_device;
 pub(crate) mod restore_user;
 pub(crate) mod set_status;

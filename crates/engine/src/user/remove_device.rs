@@ -8,7 +8,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{device_key, limits_key, user_key};
+use super::{device_key, limits_key, push, user_key};
 use crate::{
     apply::Txn,
     command::{self, bytes},
@@ -41,6 +41,8 @@ impl Operation for RemoveDevice {
         visit(user_key(user));
         visit(device_key(user, command::text(&self.device)));
         visit(limits_key(user));
+        visit(push::tokens_key(user));
+        visit(push::preferences_key(user));
         cursor_keys(user, self).for_each(visit);
     }
 
@@ -60,7 +62,8 @@ impl Operation for RemoveDevice {
                 }
             }
         }
-        if !known && cursors.is_empty() {
+        let push = push::Departure::removed(txn, &entity, command::text(&self.device))?;
+        if !known && cursors.is_empty() && push.is_empty() {
             return Err(Reason::UnknownDevice.into());
         }
         let limits_key = limits_key(&entity);
@@ -68,6 +71,7 @@ impl Operation for RemoveDevice {
             let limits = state::change::<UserLimitsRow>(txn.rows, &limits_key)?;
             limits.signed_in.retain(|it| it.device != command::text(&self.device));
         }
+        push.write(txn);
         cursors.iter().for_each(|key| txn.rows.remove(key));
         txn.rows.remove(&device_key);
         if user.is_some() {

@@ -8,7 +8,7 @@ use stentor_proto::{
     v1::{Policy, Refusal},
 };
 
-use super::{device_key, limits_key};
+use super::{device_key, limits_key, push::Departure};
 use crate::{
     apply::{ApplyError, Txn},
     command,
@@ -56,6 +56,7 @@ pub(super) struct Plan {
     limits: UserLimitsRow,
     /// The devices that are signed out, with their tokens.
     displaced: Vec<(RowKey, u64)>,
+    push: Departure,
     /// The device itself is among them: its session is older than the limit and than the other sessions.
     pub(super) is_displaced: bool,
 }
@@ -83,7 +84,8 @@ pub(super) fn plan<R: Rows>(
             displaced.push((key, old.token));
         }
     }
-    Ok(Some(Plan { key, limits, displaced, is_displaced: oldest.iter().any(|it| it.device == device) }))
+    let push = Departure::signed_out(txn, user, &oldest.iter().map(|it| it.device.as_str()).collect::<Vec<_>>())?;
+    Ok(Some(Plan { key, limits, displaced, push, is_displaced: oldest.iter().any(|it| it.device == device) }))
 }
 
 impl Plan {
@@ -96,6 +98,7 @@ impl Plan {
         if !self.displaced.is_empty() {
             super::change_list(txn, user);
         }
+        self.push.write(txn);
         txn.rows.put(self.key, self.limits.into());
         Ok(())
     }

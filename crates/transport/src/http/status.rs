@@ -140,6 +140,8 @@ fn code(reason: Reason) -> Code {
         UnknownConsumer => Code::NotFound,
         WordBlocked | HookRefused => Code::PermissionDenied,
         HookFailed => Code::FailedPrecondition,
+        BadPushToken => Code::InvalidArgument,
+        PushNotConfigured => Code::FailedPrecondition,
         AddressDenied => Code::InvalidArgument,
         DirectoryOff | SearchOff => Code::PermissionDenied,
         UnknownWebhook => Code::NotFound,

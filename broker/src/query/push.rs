@@ -1,0 +1,191 @@
+//! The reads behind push notifications: who has not read a conversation, and the tokens and preferences of many users.
+
+use stentor_engine::{
+    access,
+    conversation::receive,
+    key::{Entity, Kind},
+    limits,
+    push::SMALL_PARTICIPANTS,
+    rows::Row,
+    user::{self, push},
+};
+use stentor_proto::{
+    Message,
+    ids::{ConversationId, UserId},
+    internal::{
+        PushAttempts, PushAttemptsRequest, PushAudience, PushAudienceRequest, PushOwnersRequest, PushOwnersRow,
+        PushReader, PushRegistration, PushUser, PushUsers, PushUsersRequest, RequestSide,
+    },
+    push_queries::{SENDERS, USERS},
+    reason::Reason,
+};
+
+use super::{
+    Context, Query,
+    access::{Access, Admin, Caller, Member},
+    paging::sub,
+    reader::{NotRead, bad_id},
+};
+
+/// Participant rows of one scan, and scans of one page.
+const SCAN_ROWS: usize = 1_000;
+const SCANS: usize = 10;
+
+fn check_users(field: &str, users: &[String], most: usize) -> Result<(), NotRead> {
+    Reason::Malformed.at_most(field, users.len(), most, "entries")?;
+    users.iter().try_for_each(|user| UserId::check(user.as_bytes()).map(drop)).map_err(bad_id)
+}
+
+impl Query for PushAudienceRequest {
+    type Response = PushAudience;
+    type Access = Admin;
+
+    async fn run(&self, cx: Context<'_>, _: Admin) -> Result<PushAudience, NotRead> {
+        check_users("only", &self.only, USERS)?;
+        let Member { entity, view } = Member::check(cx, &self.conversation).await?;
+        let shown = view.show(&self.conversation)?;
+        let mut page =
+            PushAudience { kind: shown.kind, participants: shown.participants, head: shown.head, ..Default::default() };
+        if view.has_details()
+            && let Some(Row::Details(row)) = cx.hosted.reader.row(&entity.details()).await?
+        {
+            page.title = row.details.and_then(|details| details.title).unwrap_or_default();
+        }
+        if !self.only.is_empty() {
+            let rows = cx.hosted.reader.rows(self.only.iter().map(|user| entity.participant(user)).collect()).await?;
+            page.readers =
+                self.only.iter().zip(rows).filter_map(|(user, row)| reader(self, user.clone(), row?)).collect();
+        } else if self.is_round || page.participants <= SMALL_PARTICIPANTS {
+            scan(cx, &entity, self, &mut page).await?;
+        }
+        Ok(page)
+    }
+}
+
+async fn scan(
+    cx: Context<'_>,
+    entity: &Entity,
+    query: &PushAudienceRequest,
+    page: &mut PushAudience,
+) -> Result<(), NotRead> {
+    let (of, mut bytes) = (entity.key(Kind::Participant, &[]), 0);
+    page.next.clone_from(&query.after);
+    for _ in 0..SCANS {
+        let after = (!page.next.is_empty()).then(|| entity.participant(&page.next));
+        let rows = cx.hosted.reader.scan(of.as_bytes(), after.as_ref(), SCAN_ROWS).await?;
+        page.next = rows.get(SCAN_ROWS - 1).map(|(key, _)| sub(key)).transpose()?.unwrap_or_default();
+        for (key, row) in rows {
+            let unread =
+                reader(query, sub(&key)?, row).filter(|it| (query.min_read..query.upto_seq).contains(&it.read));
+            bytes += unread.as_ref().map_or(0, Message::encoded_len);
+            page.readers.extend(unread);
+        }
+        if page.next.is_empty() || bytes >= limits::PAGE_BYTES {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// `None` for a user who has left, or was removed or banned.
+fn reader(query: &PushAudienceRequest, user: String, row: Row) -> Option<PushReader> {
+    let Row::Participant(row) = row else { return None };
+    access::role(&row)?;
+    let own = row.own.as_deref();
+    let deleted = own.into_iter().flat_map(|own| own.deleted.iter().rev().copied());
+    Some(PushReader {
+        user,
+        since_seq: row.stays.last()?.from,
+        read: receive::position(&row).1.max(own.map_or(0, |own| own.sent_seq.max(own.cleared_seq))),
+        deleted: deleted.filter(|seq| *seq > query.after_seq && *seq <= query.upto_seq).take(SENDERS).collect(),
+        request: row.request() == RequestSide::Recipient,
+    })
+}
+
+impl Query for PushUsersRequest {
+    type Response = PushUsers;
+    type Access = Admin;
+
+    async fn run(&self, cx: Context<'_>, _: Admin) -> Result<PushUsers, NotRead> {
+        check_users("users", &self.users, USERS)?;
+        check_users("senders", &self.senders, SENDERS)?;
+        if !self.conversation_id.is_empty() {
+            ConversationId::check(self.conversation_id.as_bytes()).map_err(bad_id)?;
+        }
+        let keys = self.users.iter().map(|user| push::tokens_key(&Entity::user(&cx.lookup.app, user))).collect();
+        let (mut page, mut bytes) = (PushUsers::default(), 0);
+        for (user, row) in self.users.iter().zip(cx.hosted.reader.rows(keys).await?) {
+            page.handled += 1;
+            let registrations = if let Some(Row::PushTokens(row)) = row { row.registrations } else { Vec::new() };
+            if registrations.is_empty() && !self.without_tokens {
+                continue;
+            }
+            let found = describe(cx, self, user, registrations).await?;
+            bytes += found.encoded_len();
+            page.users.push(found);
+            if bytes >= limits::PAGE_BYTES {
+                break;
+            }
+        }
+        Ok(page)
+    }
+}
+
+async fn describe(
+    cx: Context<'_>,
+    query: &PushUsersRequest,
+    name: &str,
+    registrations: Vec<PushRegistration>,
+) -> Result<PushUser, NotRead> {
+    let (entity, id) = (Entity::user(&cx.lookup.app, name), query.conversation_id.as_str());
+    let mut keys = vec![push::preferences_key(&entity)];
+    if !id.is_empty() {
+        keys.extend([user::user_key(&entity), user::conversation_key(&entity, id), user::read_key(&entity, id)]);
+    }
+    let (mut found, mut blocks_anybody) = (PushUser { user: name.into(), registrations, ..PushUser::default() }, false);
+    for row in cx.hosted.reader.rows(keys).await?.into_iter().flatten() {
+        match row {
+            Row::PushPreferences(row) => found.preferences = Some(*row),
+            Row::User(row) => blocks_anybody = row.blocks > 0,
+            Row::Cursor(row) => found.read = row.seq,
+            Row::UserConversation(row) if !row.removed => {
+                found.joined_seq = row.seq;
+                let view = row.view.unwrap_or_default();
+                (found.muted_until_ms, found.level, found.declined) =
+                    (view.muted_until_ms, view.push_level, view.declined);
+            }
+            _ => {}
+        }
+    }
+    if blocks_anybody {
+        let rows =
+            cx.hosted.reader.rows(query.senders.iter().map(|it| user::blocked_key(&entity, it)).collect()).await?;
+        let blocked =
+            query.senders.iter().zip(rows).filter(|(_, row)| matches!(row, Some(Row::Blocked(it)) if !it.lifted));
+        found.blocked = blocked.map(|(sender, _)| sender.clone()).collect();
+    }
+    Ok(found)
+}
+
+impl Query for PushOwnersRequest {
+    type Response = PushOwnersRow;
+    type Access = Caller;
+
+    async fn run(&self, cx: Context<'_>, Caller(bucket): Caller) -> Result<PushOwnersRow, NotRead> {
+        match cx.hosted.reader.row(&push::owners_key(&bucket)).await? {
+            Some(Row::PushOwners(row)) => Ok(row),
+            _ => Ok(PushOwnersRow::default()),
+        }
+    }
+}
+
+impl Query for PushAttemptsRequest {
+    type Response = PushAttempts;
+    type Access = Admin;
+
+    async fn run(&self, cx: Context<'_>, _: Admin) -> Result<PushAttempts, NotRead> {
+        let mut kept = cx.hosted.push_attempts.lock();
+        kept.add(&cx.lookup.app, &self.add);
+        Ok(PushAttempts { attempts: kept.of(&cx.lookup.app, &self.user, &self.conversation_id, cx.now.0) })
+    }
+}

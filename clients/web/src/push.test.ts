@@ -1,0 +1,20 @@
+// The push helpers: the requests that they make.
+
+import { expect, test } from "vitest";
+import type { Client } from "./client.js";
+import { PushProvider } from "./gen/stentor/v1/api_pb.js";
+import { pushFields, registerPush, webPushToken } from "./push.js";
+
+test("a browser's subscription is registered with its keys and time zone", async () => {
+  const calls: unknown[] = [];
+  const call = async (method: { name: string }, request: unknown) => calls.push([method.name, request]);
+  const token = webPushToken({ endpoint: "https://push.example/1", keys: { p256dh: "key", auth: "secret" } });
+  await registerPush({ call } as unknown as Client, token, "Asia/Tokyo");
+  const expected = { provider: PushProvider.WEB, token: "https://push.example/1", p256dh: "key", auth: "secret" };
+  expect(calls).toEqual([["Register", { token: expected, timeZone: "Asia/Tokyo" }]]);
+});
+
+test("only what is asked for becomes a field", () => {
+  expect(pushFields({ silent: false })).toEqual({});
+  expect(pushFields({ text: "", silent: true })).toEqual({ "stentor.push_text": "", "stentor.push_silent": "true" });
+});

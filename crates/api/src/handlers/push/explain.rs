@@ -1,0 +1,166 @@
+//! `Push/Explain` and `Push/Test`: why a message notifies a device or not, and whether the device can be reached.
+
+use futures_util::future::join_all;
+use stentor_engine::{
+    limits,
+    push::{
+        SMALL_PARTICIPANTS,
+        decide::{Judge, Verdict},
+        message::{Message, test_payload},
+    },
+};
+use stentor_proto::{
+    ids::ConversationId,
+    internal::{PushAudienceRequest, PushRegistration},
+    reason::Reason,
+    text::quoted,
+    v1::{
+        ConversationKind, ExplainPushRequest, ExplainPushResponse, HistoryRequest, PushAttempt, PushDecision, Refusal,
+        TestPushRequest, TestPushResponse,
+    },
+};
+use stentor_push::{Outcome, Sender, is_configured, is_quiet};
+use stentor_transport::token::Claims;
+
+use super::provider_of;
+use crate::{Handlers, handlers::conversation_id};
+
+const IN_ROUNDS: &str = "; in this large conversation it waits for a round, and a user with older unread messages is \
+                         notified at most hourly";
+
+/// An outcome as `PushAttempt.result` names it.
+pub fn push_result(outcome: &Outcome) -> &'static str {
+    match outcome {
+        Outcome::Sent => "SENT",
+        Outcome::DeadToken(_) => "DEAD_TOKEN",
+        Outcome::RetryAfter { .. } => "RETRYING",
+        Outcome::Rejected(_) => "REJECTED",
+        Outcome::BadCredentials(_) => "BAD_CREDENTIALS",
+    }
+}
+
+fn decision(verdict: Verdict) -> PushDecision {
+    let (reason, message) = (verdict.code().into(), verdict.text().into());
+    PushDecision { notifies: verdict == Verdict::Notify, reason, message, ..PushDecision::default() }
+}
+
+impl Handlers {
+    pub(crate) async fn explain_push(
+        &self,
+        claims: &Claims,
+        request: ExplainPushRequest,
+    ) -> Result<ExplainPushResponse, Refusal> {
+        let (subject, id) = (self.push_subject(claims, &request.user)?, conversation_id(&request.conversation)?);
+        let message = Box::pin(self.explained_message(&subject, &id, request.seq)).await?;
+        let query = PushAudienceRequest {
+            conversation: id.to_string(),
+            after_seq: message.seq.saturating_sub(1),
+            upto_seq: message.seq,
+            only: vec![subject.user.to_string()],
+            ..PushAudienceRequest::default()
+        };
+        let audience = self.push_audience(&subject.app, &query).await?;
+        let senders = (!message.sender.is_empty()).then(|| message.sender.clone()).into_iter().collect();
+        let user = self.push_user(&subject.app, &subject.user, id.as_str(), senders).await?;
+        let attempts = self.push_attempts(&subject, id.as_str()).await?;
+        let (integrations, now_ms) = (self.cluster.integrations(&subject.app), self.cluster.host().wall_ms());
+        let (is_direct, is_suspended) =
+            (audience.kind() == ConversationKind::Direct, self.cluster.check_suspension(&subject).is_err());
+        let judge = audience.readers.first().map(|reader| Judge {
+            reader,
+            user: &user,
+            is_direct,
+            is_suspended,
+            now_ms,
+            is_quiet,
+        });
+        let waits = audience.participants > SMALL_PARTICIPANTS && !message.mentioned.contains(subject.user.as_str());
+        let mut devices = Vec::new();
+        for device in &user.registrations {
+            let verdict = match judge.as_ref().map_or(Verdict::NotAParticipant, |judge| judge.verdict(&message, device))
+            {
+                Verdict::Notify if !is_configured(&integrations, provider_of(device)) => Verdict::NotConfigured,
+                verdict => verdict,
+            };
+            let mut found = PushDecision {
+                device: device.device.clone(),
+                provider: provider_of(device).into(),
+                ..decision(verdict)
+            };
+            found.message += if found.notifies && waits { IN_ROUNDS } else { "" };
+            devices.push(found);
+        }
+        // A device whose token was dead is known only by its attempts.
+        for attempt in attempts {
+            if devices.iter().all(|it| it.device != attempt.device) {
+                devices.push(PushDecision { device: attempt.device.clone(), ..decision(Verdict::NoToken) });
+            }
+            if let Some(found) = devices.iter_mut().find(|it| it.device == attempt.device) {
+                found.attempts.push(attempt);
+            }
+        }
+        if devices.is_empty() {
+            devices.push(decision(Verdict::NoToken));
+        }
+        Ok(ExplainPushResponse { devices })
+    }
+
+    /// Checks that the caller may see the event. The seq 0 stands for the next message of another user.
+    async fn explained_message(&self, subject: &Claims, id: &ConversationId, seq: u64) -> Result<Message, Refusal> {
+        let (conversation, seqs) = (id.to_string(), vec![seq.max(1)]);
+        let request = HistoryRequest { conversation, seqs, with_deleted: true, ..HistoryRequest::default() };
+        let page = self.history(subject, request, limits::PAGE_BYTES).await?;
+        if seq == 0 {
+            let other = id.direct_users().map(|(a, b)| if a == subject.user.as_str() { b } else { a });
+            let (sender, time_ms) = (other.unwrap_or_default().to_owned(), self.cluster.host().wall_ms());
+            return Ok(Message { seq: page.head + 1, sender, time_ms, ..Message::default() });
+        }
+        let mut found = Vec::new();
+        if !page.items.is_empty() {
+            found = self.push_messages(&subject.app, id.as_str(), (seq - 1, seq)).await?;
+        }
+        found.pop().ok_or_else(|| Reason::UnknownEvent.refusal())
+    }
+
+    pub(crate) async fn test_push(
+        &self,
+        claims: &Claims,
+        request: TestPushRequest,
+    ) -> Result<TestPushResponse, Refusal> {
+        let subject = self.push_subject(claims, &request.user)?;
+        let mut devices = self.push_user(&subject.app, &subject.user, "", Vec::new()).await?.registrations;
+        devices.retain(|it| request.device.is_empty() || it.device == request.device);
+        if devices.is_empty() {
+            let whose = if request.device.is_empty() {
+                "the user".into()
+            } else {
+                format!("the device {}", quoted(&request.device))
+            };
+            return Err(Reason::UnknownDevice.with(format!("{whose} has no push token")));
+        }
+        self.cluster.check_suspension(&subject)?;
+        let sender =
+            self.cluster.push_sender().ok_or_else(|| Reason::NotBuilt.with("only gateways serve `Push/Test`"))?;
+        let attempts: Vec<_> = devices.iter().map(|device| self.test_device(sender, &subject, device)).collect();
+        Ok(TestPushResponse { attempts: join_all(attempts).await })
+    }
+
+    async fn test_device(&self, sender: &Sender, subject: &Claims, device: &PushRegistration) -> PushAttempt {
+        let (integrations, time_ms) = (self.cluster.integrations(&subject.app), self.cluster.host().wall_ms());
+        let payload = test_payload(subject.app.as_str(), subject.user.as_str(), time_ms);
+        let outcome = sender.send(&integrations, device, &payload, time_ms).await;
+        if matches!(outcome, Outcome::DeadToken(_)) {
+            // If this fails, the next notification finds the token dead again.
+            let _ = self.remove_dead_push_token(&subject.app, &subject.user, device.id).await;
+        }
+        // A test is not retried.
+        let result = if matches!(outcome, Outcome::RetryAfter { .. }) { "DROPPED" } else { push_result(&outcome) };
+        PushAttempt {
+            device: device.device.clone(),
+            seq: 0,
+            time_ms,
+            result: result.into(),
+            message: outcome.reason().into(),
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Reads what a push decision needs, for workers and for `Push/Explain`. These methods check no caller's access.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+use stentor_engine::{
+    limits,
+    push::{
+        CONSUMER,
+        message::{Kind, Message},
+    },
+};
+use stentor_proto::{
+    ids::{AppId, UserId},
+    internal::{
+        PushAttemptsRequest, PushAudience, PushAudienceRequest, PushRecord, PushUser, PushUsersRequest, SendersQuery,
+        social_query::Query,
+    },
+    push_queries::{Attempts, Audience, SENDERS, Users},
+    reason::Reason,
+    v1::{Event, GetProfilesRequest, HistoryRequest, PushAttempt, Refusal, Relation, event::Content},
+};
+use stentor_transport::token::Claims;
+
+use crate::{Handlers, event};
+
+fn reader(app: &AppId) -> Result<Claims, Refusal> {
+    Ok(Claims {
+        app: app.clone(),
+        user: UserId::from_field("user", CONSUMER)?,
+        device: None,
+        admin: true,
+        expires_s: 0,
+    })
+}
+
+/// The summary of the structured content that the SDKs define.
+fn structured(event: &Event) -> Option<(Kind, String)> {
+    let Some(Content::Body(body)) = &event.content else { return None };
+    let content_type = event.content_type.to_ascii_lowercase();
+    let (kind, member) = match content_type.strip_prefix("application/vnd.stentor.")?.strip_suffix("+json")? {
+        "poll" => (Kind::Poll, "question"),
+        "location" => (Kind::Location, "name"),
+        "contact" => (Kind::Contact, "name"),
+        "sticker" => (Kind::Sticker, "emoji"),
+        "card" => (Kind::Text, "title"),
+        _ => return None,
+    };
+    let value: Value = serde_json::from_slice(body).ok()?;
+    Some((kind, value[member].as_str().unwrap_or_default().to_owned()))
+}
+
+impl Handlers {
+    /// The latest messages after one seq and up to another, as they are now, in ascending order.
+    pub async fn push_messages(
+        &self,
+        app: &AppId,
+        conversation: &str,
+        (after_seq, upto_seq): (u64, u64),
+    ) -> Result<Vec<Message>, Refusal> {
+        let (claims, count) = (reader(app)?, upto_seq.saturating_sub(after_seq).clamp(1, SENDERS as u64));
+        let request = HistoryRequest {
+            conversation: conversation.into(),
+            before_seq: Some(upto_seq.saturating_add(1)),
+            limit: count as u32,
+            with_deleted: true,
+            messages_only: count > 1,
+            ..HistoryRequest::default()
+        };
+        let page = self.history(&claims, request, limits::PAGE_BYTES).await?;
+        let sent = event::named(app.as_str(), conversation, &page.items)?;
+        let edited = event::of_page(app.as_str(), conversation, &page)?;
+        let events = sent.into_iter().zip(edited).filter(|(sent, _)| sent.hidden.is_none() && sent.seq > after_seq);
+        let (mut messages, mut replies, mut seqs) = (Vec::new(), Vec::new(), Vec::new());
+        for (sent, event) in events {
+            if event.relation() == Relation::Reply {
+                replies.push(messages.len());
+                seqs.push(event.about_seq);
+            }
+            messages.push(Message::new(&event, &sent.fields, structured(&event)));
+        }
+        if !seqs.is_empty() {
+            let query = Query::Senders(SendersQuery { conversation: conversation.into(), seqs });
+            let authors = self.social(&claims, conversation, query).await?.senders;
+            for (at, author) in replies.into_iter().zip(authors).filter(|(_, author)| !author.is_empty()) {
+                messages[at].mentioned.insert(author);
+            }
+        }
+        Ok(messages)
+    }
+
+    /// A page of a conversation's participants.
+    pub async fn push_audience(&self, app: &AppId, request: &PushAudienceRequest) -> Result<PushAudience, Refusal> {
+        self.query::<Audience>(&reader(app)?, &request.conversation, request).await
+    }
+
+    /// The users of a request, who must all be in one shard.
+    pub async fn push_users(&self, app: &AppId, mut request: PushUsersRequest) -> Result<Vec<PushUser>, Refusal> {
+        let (claims, mut found) = (reader(app)?, Vec::new());
+        while let Some(first) = request.users.first() {
+            let page = self.query::<Users>(&claims, first, &request).await?;
+            found.extend(page.users);
+            let handled = (page.handled as usize).clamp(1, request.users.len());
+            request.users.drain(..handled);
+        }
+        Ok(found)
+    }
+
+    pub(super) async fn push_user(
+        &self,
+        app: &AppId,
+        user: &UserId,
+        conversation: &str,
+        senders: Vec<String>,
+    ) -> Result<PushUser, Refusal> {
+        let (users, conversation_id) = (vec![user.to_string()], conversation.into());
+        let request = PushUsersRequest { users, conversation_id, senders, without_tokens: true };
+        self.push_users(app, request).await?.pop().ok_or_else(|| Reason::Internal.refusal())
+    }
+
+    /// The display names of up to 100 users, as other users see them.
+    pub async fn push_names(&self, app: &AppId, users: Vec<String>) -> Result<BTreeMap<String, String>, Refusal> {
+        let claims = Claims { admin: false, ..reader(app)? };
+        let found = self.profiles(&claims, GetProfilesRequest { users }, usize::MAX).await?.profiles;
+        Ok(found.into_iter().filter_map(|it| Some((it.user, it.profile?.name?))).collect())
+    }
+
+    /// Passes attempts to the leader of their conversations' shard, which must be the same for all.
+    pub async fn note_push_attempts(&self, app: &AppId, add: Vec<PushRecord>) -> Result<(), Refusal> {
+        let Some(target) = add.first().map(|record| record.conversation.clone()) else { return Ok(()) };
+        self.query::<Attempts>(&reader(app)?, &target, &PushAttemptsRequest { add, ..Default::default() })
+            .await
+            .map(drop)
+    }
+
+    pub(super) async fn push_attempts(
+        &self,
+        subject: &Claims,
+        conversation: &str,
+    ) -> Result<Vec<PushAttempt>, Refusal> {
+        let request = PushAttemptsRequest {
+            add: Vec::new(),
+            user: subject.user.to_string(),
+            conversation_id: conversation.into(),
+        };
+        Ok(self.query::<Attempts>(&reader(&subject.app)?, conversation, &request).await?.attempts)
+    }
+}

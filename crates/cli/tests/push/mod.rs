@@ -1,0 +1,175 @@
+//! Push notifications on real processes, with a local server as the app's push webhook.
+
+mod decisions;
+mod delivery;
+mod large;
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use axum::{
+    Router,
+    extract::State,
+    http::{HeaderMap, StatusCode},
+    routing::post,
+};
+use serde_json::{Value, json};
+use stentor_transport::grpc;
+
+use crate::{
+    api::ways::Way,
+    support::{DEADLINE, processes::Processes},
+};
+
+#[derive(Default)]
+struct Received {
+    webhook: Vec<(HeaderMap, String)>,
+    /// The `data` of each request to the webhook.
+    data: Vec<Value>,
+    hanging: usize,
+}
+
+type Shared = Arc<Mutex<Received>>;
+
+/// The token decides the response.
+async fn webhook(State(received): State<Shared>, headers: HeaderMap, body: String) -> (StatusCode, &'static str) {
+    let data = serde_json::from_str::<Value>(&body).unwrap()["data"].take();
+    let (token, mut received) = (data["token"].as_str().unwrap().to_owned(), received.lock().unwrap());
+    let is_repeat = token == "busy" && received.data.contains(&data);
+    received.webhook.push((headers, body));
+    received.data.push(data);
+    match token.as_str() {
+        "dead" => (StatusCode::OK, r#"{"deadToken": true}"#),
+        "busy" if !is_repeat => (StatusCode::TOO_MANY_REQUESTS, ""),
+        "down" => (StatusCode::SERVICE_UNAVAILABLE, ""),
+        "proxy" => (StatusCode::GONE, ""),
+        _ => (StatusCode::NO_CONTENT, ""),
+    }
+}
+
+async fn hang(State(received): State<Shared>) -> StatusCode {
+    received.lock().unwrap().hanging += 1;
+    std::future::pending().await
+}
+
+struct World {
+    cluster: Processes,
+    received: Shared,
+    /// The address of the local server.
+    url: String,
+    secret: String,
+    admin: Way,
+    broker: grpc::Channel,
+}
+
+impl World {
+    async fn start() -> Self {
+        let (received, listener) = (Shared::default(), tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let routes =
+            Router::new().route("/push", post(webhook)).route("/hang/{user}", post(hang)).with_state(received.clone());
+        tokio::spawn(async move { axum::serve(listener, routes).await });
+        let cluster = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "4"]);
+        let broker = grpc::channel(cluster.api("broker-1"), &cluster.tls).unwrap();
+        let admin = Way::Http(broker.clone(), cluster.admin_token());
+        let set = ["admin", "push", "delivery", "--delay", "0s", "--webhook", &format!("{url}/push"), "--json"];
+        let secret = cluster.run(&set, b"").well().rows()[0]["webhook_secret"].as_str().unwrap().to_owned();
+        Self { cluster, received, url, secret, admin, broker }
+    }
+
+    /// The user's device `phone`, at the broker.
+    fn user(&self, user: &str) -> Way {
+        Way::Http(self.broker.clone(), self.cluster.token(user, "phone"))
+    }
+
+    async fn call(&self, user: &str, method: &str, request: Value) -> Value {
+        must(&self.user(user), method, request).await
+    }
+
+    async fn register(&self, user: &str, token: &str) -> Value {
+        self.call(user, "Push/Register", registration(token)).await
+    }
+
+    async fn group(&self, id: &str, participants: &[&str]) {
+        let request = json!({ "conversation": id, "kind": "CONVERSATION_KIND_GROUP", "participants": participants, "historyFull": true });
+        self.call("ann", "Conversations/Create", request).await;
+    }
+
+    /// Sends as ann, and returns the seq.
+    async fn send(&self, conversation: &str, mut message: Value) -> u64 {
+        message["conversation"] = conversation.into();
+        self.call("ann", "Messages/Send", message).await["seq"].as_str().unwrap().parse().unwrap()
+    }
+
+    /// The tokens that have got a message.
+    fn notified(&self, conversation: &str, seq: u64) -> BTreeSet<String> {
+        let received = self.received.lock().unwrap();
+        let of_it =
+            |it: &&Value| it["notification"]["conversation"] == conversation && it["notification"]["seq"] == seq;
+        received.data.iter().filter(of_it).map(|it| it["token"].as_str().unwrap().to_owned()).collect()
+    }
+
+    /// Waits for the first notification of a token about a conversation, from this seq on.
+    async fn notification(&self, token: &str, conversation: &str, from_seq: u64) -> Value {
+        let is_it = |it: &&Value| {
+            let shown = &it["notification"];
+            it["token"] == token && shown["conversation"] == conversation && shown["seq"].as_u64() >= Some(from_seq)
+        };
+        let find = async || self.received.lock().unwrap().data.iter().find(is_it).map(|it| it["notification"].clone());
+        until(&format!("{token} in {conversation}"), find).await
+    }
+
+    /// The explanation for the user's first device.
+    async fn explain(&self, user: &str, conversation: &str, seq: u64) -> Value {
+        let request = json!({ "user": user, "conversation": conversation, "seq": seq });
+        must(&self.admin, "Push/Explain", request).await["devices"][0].take()
+    }
+
+    /// Waits until the user's latest attempt has this result.
+    async fn attempted(&self, user: &str, conversation: &str, result: &str) -> Value {
+        let latest =
+            async || Some(self.explain(user, conversation, 0).await).filter(|it| it["attempts"][0]["result"] == result);
+        until(&format!("{result} for {user}"), latest).await
+    }
+}
+
+fn registration(token: &str) -> Value {
+    json!({ "token": { "provider": "PUSH_PROVIDER_CUSTOM", "token": token }, "timeZone": "Asia/Tokyo" })
+}
+
+fn mention(user: &str) -> Value {
+    json!({ "text": "look", "entities": [{ "kind": "ENTITY_KIND_MENTION", "length": 4, "value": user }] })
+}
+
+fn set_of(tokens: &[&str]) -> BTreeSet<String> {
+    tokens.iter().map(ToString::to_string).collect()
+}
+
+async fn must(way: &Way, method: &str, request: Value) -> Value {
+    way.call(method, &request).await.unwrap_or_else(|reason| panic!("{method} {request}: {reason}"))
+}
+
+async fn until<T>(what: &str, find: impl AsyncFn() -> Option<T>) -> T {
+    let deadline = Instant::now() + DEADLINE;
+    loop {
+        if let Some(found) = find().await {
+            return found;
+        }
+        assert!(Instant::now() < deadline, "waited in vain: {what}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unread_messages_notify_the_right_devices() {
+    let world = World::start().await;
+    delivery::the_first_token_switches_push_on(&world).await;
+    delivery::bad_requests_are_refused(&world).await;
+    decisions::what_happens_before_the_decision_counts(&world).await;
+    delivery::failures_stay_with_their_device(&world).await;
+    delivery::commands_set_explain_and_test(&world).await;
+    delivery::a_restore_has_preferences_and_no_tokens(&world).await;
+}

@@ -1,0 +1,43 @@
+//! The decisions behind push notifications (docs/push.md): when a conversation is looked at, whom a message notifies, what the
+//! notification says, and in which order push services are called.
+
+pub mod attempts;
+pub mod decide;
+pub mod message;
+pub mod queue;
+pub mod rounds;
+pub mod schedule;
+#[cfg(test)]
+mod tests;
+
+use stentor_proto::internal::Integrations;
+
+/// The name of the feed's consumer.
+pub const CONSUMER: &str = "push";
+/// An older message notifies nobody.
+pub const MAX_AGE_MS: u64 = 3_600_000;
+/// A conversation with more participants is notified in rounds.
+pub const SMALL_PARTICIPANTS: u32 = 100;
+
+const DEFAULT_DELAY_MS: u32 = 3_000;
+const DEFAULT_ROUND_MS: u32 = 30_000;
+
+/// Whether a device of the app has ever registered a token.
+pub fn is_active(integrations: &Integrations) -> bool {
+    integrations.push_delivery.as_ref().is_some_and(|it| it.active)
+}
+
+/// How long a message must stay unread.
+pub fn delay_ms(integrations: &Integrations) -> u32 {
+    integrations.push_delivery.as_ref().and_then(|it| it.delay_ms).unwrap_or(DEFAULT_DELAY_MS)
+}
+
+/// The shortest time between two rounds of a large conversation.
+pub fn round_ms(integrations: &Integrations) -> u32 {
+    integrations.push_delivery.as_ref().and_then(|it| it.round_ms).unwrap_or(DEFAULT_ROUND_MS)
+}
+
+/// The address of the app's own sender; empty if it has none.
+pub fn webhook_url(integrations: &Integrations) -> &str {
+    integrations.push_delivery.as_ref().map_or("", |it| &it.webhook_url)
+}

@@ -1,0 +1,131 @@
+//! Holds one shard's new messages until their delay has passed, and merges them into batches by conversation. A conversation
+//! has one batch under way at a time.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// Due times are rounded up to this, so that a burst is one entry.
+const TICK_MS: u64 = 50;
+/// The pause after a conversation's batch, if the delay is not shorter.
+const PAUSE_MS: u64 = 1_000;
+/// Batches that are being decided at once.
+const RUNNING: usize = 32;
+/// At this many waiting entries, the feed is not read further.
+const WAITING: usize = 20_000;
+
+/// Messages of one conversation that are due.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Batch {
+    /// The conversation.
+    pub conversation: String,
+    /// The messages are those after this seq.
+    pub after_seq: u64,
+    /// The last message.
+    pub upto_seq: u64,
+    /// The feed's position before the first message, for [`Schedule::release`].
+    pub hold: u64,
+}
+
+impl Batch {
+    fn extend(&mut self, later: &Self) {
+        (self.after_seq, self.upto_seq) = (self.after_seq.min(later.after_seq), self.upto_seq.max(later.upto_seq));
+    }
+}
+
+/// Call [`Self::add`] or [`Self::skip`] for each entry of the feed, and [`Self::poll`] after every change and at
+/// [`Self::due_ms`]. Each batch that `poll` returns needs one [`Self::decided`] and one [`Self::release`].
+#[derive(Debug, Default)]
+pub struct Schedule {
+    position: u64,
+    /// With their due times, in the order of the feed.
+    delayed: VecDeque<(u64, Batch)>,
+    due: BTreeMap<String, Batch>,
+    /// The conversations of `due` that are not busy.
+    ready: VecDeque<String>,
+    /// Conversations whose batch is under way, or that pause after it.
+    busy: BTreeSet<String>,
+    pauses: VecDeque<(u64, String)>,
+    running: usize,
+    holds: BTreeSet<u64>,
+}
+
+impl Schedule {
+    /// Starts at this position of the feed.
+    pub fn new(position: u64) -> Self {
+        Self { position, ..Self::default() }
+    }
+
+    /// The entry before `position` is a message that is due at this time.
+    pub fn add(&mut self, position: u64, conversation: String, seq: u64, due_ms: u64) {
+        let batch = Batch { conversation, after_seq: seq.saturating_sub(1), upto_seq: seq, hold: self.position };
+        let due_ms = due_ms.div_ceil(TICK_MS).saturating_mul(TICK_MS);
+        match self.delayed.back_mut() {
+            Some((at_ms, last)) if *at_ms == due_ms && last.conversation == batch.conversation => last.extend(&batch),
+            _ => self.delayed.push_back((due_ms, batch)),
+        }
+        self.skip(position);
+    }
+
+    /// The entries up to `position` notify nobody.
+    pub fn skip(&mut self, position: u64) {
+        self.position = self.position.max(position);
+    }
+
+    /// Whether more entries may be added.
+    pub fn has_room(&self) -> bool {
+        self.delayed.len() + self.due.len() < WAITING
+    }
+
+    /// The next batch to decide.
+    pub fn poll(&mut self, now_ms: u64) -> Option<Batch> {
+        while let Some((_, conversation)) = pop_due(&mut self.pauses, now_ms) {
+            self.busy.remove(&conversation);
+            if self.due.contains_key(&conversation) {
+                self.ready.push_back(conversation);
+            }
+        }
+        while let Some((_, batch)) = pop_due(&mut self.delayed, now_ms) {
+            if let Some(earlier) = self.due.get_mut(&batch.conversation) {
+                earlier.extend(&batch);
+                continue;
+            }
+            if !self.busy.contains(&batch.conversation) {
+                self.ready.push_back(batch.conversation.clone());
+            }
+            self.holds.insert(batch.hold);
+            self.due.insert(batch.conversation.clone(), batch);
+        }
+        if self.running >= RUNNING {
+            return None;
+        }
+        let batch = self.due.remove(&self.ready.pop_front()?)?;
+        self.running += 1;
+        self.busy.insert(batch.conversation.clone());
+        Some(batch)
+    }
+
+    /// The batch's notifications are queued.
+    pub fn decided(&mut self, batch: &Batch, now_ms: u64, delay_ms: u64) {
+        self.running = self.running.saturating_sub(1);
+        self.pauses.push_back((now_ms + PAUSE_MS.min(delay_ms), batch.conversation.clone()));
+    }
+
+    /// The batch need not be repeated after a crash.
+    pub fn release(&mut self, hold: u64) {
+        self.holds.remove(&hold);
+    }
+
+    /// The position up to which all entries are done.
+    pub fn done(&self) -> u64 {
+        let delayed = self.delayed.front().map(|(_, batch)| batch.hold);
+        self.holds.first().copied().into_iter().chain(delayed).min().unwrap_or(self.position)
+    }
+
+    /// When [`Self::poll`] has something to do without another change.
+    pub fn due_ms(&self) -> Option<u64> {
+        self.delayed.front().map(|it| it.0).into_iter().chain(self.pauses.front().map(|it| it.0)).min()
+    }
+}
+
+fn pop_due<T>(timers: &mut VecDeque<(u64, T)>, now_ms: u64) -> Option<(u64, T)> {
+    if timers.front()?.0 <= now_ms { timers.pop_front() } else { None }
+}

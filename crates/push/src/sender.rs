@@ -1,0 +1,161 @@
+//! Sends the API's payload to a registered token: by its provider, or by the app's push webhook.
+
+use std::time::Duration;
+
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use jiff::Timestamp;
+use ring::digest::{SHA256, digest};
+use serde_json::{Map, Value, json};
+use stentor_engine::push::webhook_url;
+use stentor_proto::{
+    internal::{Integrations, PushRegistration},
+    reason::Reason,
+    v1::{PushPayload, PushProvider, PushToken, Refusal},
+};
+use stentor_transport::{
+    outbound::{Outbound, Request},
+    webhook,
+};
+
+use crate::{
+    Notification, Outcome, Providers, Target,
+    outcome::{describe, json_of},
+};
+
+/// How long a provider keeps a notification for a device that is offline.
+const TTL: Duration = Duration::from_secs(86_400);
+const WEBHOOK: &str = "the push webhook";
+
+/// The target of a token; `None` for a custom one. A malformed token is refused with `BAD_PUSH_TOKEN`.
+pub fn target_of(token: &PushToken) -> Result<Option<Target>, Refusal> {
+    let key = |field: &str, text: &str| {
+        let bytes = URL_SAFE_NO_PAD.decode(text.trim_end_matches('=').replace('+', "-").replace('/', "_"));
+        bytes.map_err(|_| Reason::BadPushToken.with(format!("`token.{field}` is not base64url")))
+    };
+    let text = token.token.clone();
+    let target = match token.provider() {
+        PushProvider::Web => {
+            Target::WebPush { endpoint: text, p256dh: key("p256dh", &token.p256dh)?, auth: key("auth", &token.auth)? }
+        }
+        PushProvider::Apns => Target::Apns { token: text, sandbox: token.sandbox },
+        PushProvider::Fcm => Target::Fcm { token: text },
+        PushProvider::Custom => return Ok(None),
+        PushProvider::Unspecified => return Err(Reason::BadPushToken.with("`token.provider` is missing or unknown")),
+    };
+    target.check().map_err(|refusal| Reason::BadPushToken.with(refusal.message))?;
+    Ok(Some(target))
+}
+
+/// Whether the app can send by this provider.
+pub fn is_configured(integrations: &Integrations, provider: PushProvider) -> bool {
+    match provider {
+        PushProvider::Web => integrations.vapid.is_some(),
+        PushProvider::Apns => integrations.apns.is_some(),
+        PushProvider::Fcm => integrations.fcm.is_some(),
+        PushProvider::Custom => !webhook_url(integrations).is_empty(),
+        PushProvider::Unspecified => false,
+    }
+}
+
+/// The payload as a device gets it.
+fn to_json(payload: &PushPayload) -> Map<String, Value> {
+    let members = [
+        ("app", json!(payload.app)),
+        ("user", json!(payload.user)),
+        ("conversation", json!(payload.conversation)),
+        ("seq", json!(payload.seq)),
+        ("timeMs", json!(payload.time_ms)),
+        ("sender", json!(payload.sender)),
+        ("senderName", json!(payload.sender_name)),
+        ("conversationTitle", json!(payload.conversation_title)),
+        ("kind", json!(payload.kind)),
+        ("text", json!(payload.text)),
+        ("title", json!(payload.title)),
+        ("body", json!(payload.body)),
+        ("mention", json!(payload.mention)),
+        ("tag", json!(payload.tag)),
+    ];
+    let empty = [json!(""), json!(0), json!(false)];
+    let members = members.into_iter().filter(|(_, value)| !empty.contains(value));
+    members
+        .chain(payload.badge.map(|badge| ("badge", json!(badge))))
+        .map(|(name, value)| (name.into(), value))
+        .collect()
+}
+
+/// A process keeps one, as it does of [`Providers`].
+pub struct Sender {
+    providers: Providers,
+    outbound: Outbound,
+}
+
+impl Sender {
+    /// `outbound` is the node's client.
+    pub fn new(outbound: &Outbound) -> Self {
+        Self { providers: Providers::new(outbound), outbound: outbound.clone() }
+    }
+
+    /// Makes one attempt.
+    pub async fn send(
+        &self,
+        integrations: &Integrations,
+        to: &PushRegistration,
+        payload: &PushPayload,
+        now_ms: u64,
+    ) -> Outcome {
+        let token = to.token.clone().unwrap_or_default();
+        let target = match target_of(&token) {
+            Ok(Some(target)) => target,
+            Ok(None) => return Box::pin(self.post(integrations, (&to.device, &token.token), payload, now_ms)).await,
+            Err(refusal) => return Outcome::DeadToken(refusal.message),
+        };
+        let notification = Notification {
+            title: payload.title.clone(),
+            body: payload.body.clone(),
+            data: to_json(payload),
+            collapse_key: payload.tag.clone(),
+            thread: payload.tag.clone(),
+            badge: payload.badge,
+            sound: true,
+            is_urgent: true,
+            ttl: TTL,
+        };
+        self.providers.send(integrations, &target, &notification, now_ms).await
+    }
+
+    async fn post(
+        &self,
+        integrations: &Integrations,
+        (device, token): (&str, &str),
+        payload: &PushPayload,
+        now_ms: u64,
+    ) -> Outcome {
+        let Some(delivery) = integrations.push_delivery.as_ref().filter(|it| !it.webhook_url.is_empty()) else {
+            return Outcome::BadCredentials("the app has no push webhook".into());
+        };
+        let sent = i64::try_from(payload.time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+        let data = json!({ "device": device, "token": token, "notification": to_json(payload) });
+        let body = json!({ "type": "push.notification", "timestamp": sent.map(|it| it.to_string()), "data": data })
+            .to_string();
+        let name = format!("{}/{device}/{}/{}", payload.tag, payload.seq, payload.time_ms);
+        let id = format!("push_{}", URL_SAFE_NO_PAD.encode(&digest(&SHA256, name.as_bytes()).as_ref()[..18]));
+        let mut secrets = vec![&delivery.webhook_secret[..]];
+        secrets.extend((now_ms < delivery.previous_until_ms).then_some(&delivery.previous_secret[..]));
+        let headers = webhook::headers(&id, now_ms, body.as_bytes(), &secrets);
+        let response = match self.outbound.send(Request::post(delivery.webhook_url.as_str(), headers, body)).await {
+            Ok(response) => response,
+            Err(error) => return Outcome::unreachable(WEBHOOK, &error, Outcome::BadCredentials),
+        };
+        let reason = describe(WEBHOOK, response.status, "");
+        // A 404 or 410 can come from a proxy, and must not remove the tokens of all users.
+        match response.status {
+            200..=299 if json_of(&response)["deadToken"] == true => {
+                Outcome::DeadToken(format!("{WEBHOOK} reported a dead token"))
+            }
+            200..=299 => Outcome::Sent,
+            408 | 429 | 500.. => Outcome::retry(&response, now_ms, reason),
+            401 | 403 => Outcome::BadCredentials(reason),
+            _ => Outcome::Rejected(reason),
+        }
+    }
+}
