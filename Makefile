@@ -33,6 +33,7 @@ help:
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
 	@echo "make kafka-test    run the Kafka sink against a real broker (needs Java 17 and Maven)"
+	@echo "make opensearch-test  run the search cases on a real OpenSearch, which comes from conda-forge"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
 	@echo "make chaos         kill real processes under load and judge what clients were promised"
 	@echo "                   (ARGS='brokers --json': one run, for programs; ARGS=--help: all options)"
@@ -86,6 +87,7 @@ soak: setup
 	@$(MAKE) files-test
 	@$(MAKE) kafka-test
 	@$(MAKE) push-test
+	@$(MAKE) opensearch-test
 	@. scripts/env.sh && STENTOR_BIN=$(DIST) scripts/oidc.sh keycloak
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/deploy-check.sh
 
@@ -120,6 +122,10 @@ flood-test: build
 .PHONY: kafka-test
 kafka-test: $(if $(STENTOR_BIN),,build)
 	@. scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) NODE_TIMEOUT=900 scripts/web.sh node scripts/kafka/check.mjs
+
+.PHONY: opensearch-test
+opensearch-test: setup
+	@scripts/opensearch.sh run scripts/cargo.sh test -p stentor-search --lib -- --ignored on_real_opensearch
 
 .PHONY: files-test
 files-test: $(if $(STENTOR_BIN),,build)
