@@ -164,6 +164,7 @@ fn record(cluster: &dyn Cluster, act: Act, result: &str, identity: u64) -> Optio
     let AuditRecord { action, actor, actor_app, as_user, target, seq, user, detail, .. } = entry.record.as_ref()?;
     let app = if log.1 == Ledger::Cluster { "" } else { log.0.as_str() };
     tracing::info!(
+        target: NEWS,
         event = "audit",
         app,
         action,
