@@ -6,10 +6,10 @@ import { type DescriptorProto, FileDescriptorProtoSchema } from "@bufbuild/proto
 import { defineConfig, type Plugin } from "vite";
 import { CREDIT, PAGES } from "../../web/shared/page.ts";
 
-/** The descriptor of api.proto without what only `Admin` needs. Generated code finds messages by index, so their names stay. */
+/** The descriptor of api.proto without what only `Admin` and `Feed` need. Generated code finds messages by index, so their names stay. */
 function withoutAdmin(encoded: string): string {
   const file = fromBinary(FileDescriptorProtoSchema, base64Decode(encoded));
-  for (const service of file.service) if (service.name === "Admin") service.method = [];
+  for (const service of file.service) if (["Admin", "Feed"].includes(service.name)) service.method = [];
   const typesOf = (message: DescriptorProto): string[] => [
     ...message.field.map((field) => field.typeName),
     ...message.nestedType.flatMap(typesOf),
@@ -28,7 +28,7 @@ function withoutAdmin(encoded: string): string {
   return base64Encode(toBinary(FileDescriptorProtoSchema, file));
 }
 
-/** This module does not export `Admin`. */
+/** This module exports neither `Admin` nor `Feed`. */
 const dropAdmin: Plugin = {
   name: "drop-admin",
   enforce: "pre",

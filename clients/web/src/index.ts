@@ -1,6 +1,7 @@
 // Stentor's client for browsers (docs/clients.md).
 
 export * from "./base.js";
+export * from "./feed.js";
 export * from "./files/index.js";
 export * from "./push.js";
 export * from "./stores/index.js";

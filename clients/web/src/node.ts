@@ -2,6 +2,7 @@
 
 import Socket from "ws";
 import { Client as AnyClient } from "./client.js";
+import { consumeFeed as consumeAnywhere, type FeedHandler, type FeedOptions } from "./feed.js";
 import { nodeHttp } from "./files/node.js";
 import type { ClientOptions as AnyOptions } from "./options.js";
 import { MAX_FRAME_BYTES } from "./wire/frames.js";
@@ -19,4 +20,9 @@ export class Client extends AnyClient {
       new Socket(url, { ca, maxPayload: 4 * MAX_FRAME_BYTES }) as unknown as WebSocket;
     super({ webSocket, http: nodeHttp(ca), ...options });
   }
+}
+
+/** The same as in browsers. `ca` is the cluster's certificate authority as PEM. */
+export function consumeFeed({ ca, ...options }: FeedOptions & { ca?: string }, handle: FeedHandler): Promise<void> {
+  return consumeAnywhere({ http: nodeHttp(ca), ...options }, handle);
 }

@@ -2,7 +2,7 @@
 
 import { createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
-import { Admin, Conversations, Files, Messages, Presence, Push, Users } from "@stentor/client/api";
+import { Admin, Conversations, Feed, Files, Messages, Presence, Push, Users } from "@stentor/client/api";
 import { GATEWAY } from "../../shared/gateway.js";
 import { bearer } from "./session.js";
 
@@ -20,6 +20,7 @@ const transport = createConnectTransport({
 export const admin = createClient(Admin, transport);
 export const conversations = createClient(Conversations, transport);
 export const files = createClient(Files, transport);
+export const feed = createClient(Feed, transport);
 export const messages = createClient(Messages, transport);
 export const presence = createClient(Presence, transport);
 export const push = createClient(Push, transport);

@@ -14,6 +14,7 @@ import type { Identity } from "./token.js";
 import { Apps } from "./views/apps.js";
 import { Audit } from "./views/audit.js";
 import { Conversation, Conversations } from "./views/conversations.js";
+import { FeedView } from "./views/feed.js";
 import { Filters } from "./views/filters.js";
 import { Message } from "./views/message.js";
 import { Overview } from "./views/overview.js";
@@ -31,6 +32,7 @@ const SECTIONS = {
   reports: "Reports",
   webhooks: "Webhooks",
   filters: "Filters",
+  feed: "Feed",
   push: "Push",
   audit: "Audit log",
   apps: "Apps",
@@ -51,6 +53,8 @@ function View({ path: [section, id = "", name] }: { path: string[] }): VNode {
       return id ? <DeadLetters webhook={id} /> : <Webhooks />;
     case "filters":
       return <Filters />;
+    case "feed":
+      return <FeedView />;
     case "push":
       return <PushView />;
     case "reports":

@@ -79,6 +79,7 @@ function Share<T>({ of, well }: { of: T[]; well: (one: T) => boolean }): VNode {
 function Figures(): VNode {
   const { status, totals } = useLive();
   const isUp = (node: NodeStatus): boolean => node.state === "up";
+  const workers = status.nodes.filter((node) => node.role === "worker");
   const [rate, peak] = [totals.at(-1), Math.max(1, ...totals)];
   const points = totals.map((total, place) => `${place / Math.max(1, totals.length - 1)},${1 - total / peak}`);
   return (
@@ -87,6 +88,7 @@ function Figures(): VNode {
       of={{
         "Brokers up": <Share of={status.nodes.filter((node) => node.role === "broker")} well={isUp} />,
         "Gateways up": <Share of={status.nodes.filter((node) => node.role === "gateway")} well={isUp} />,
+        ...(workers.length > 0 && { "Workers up": <Share of={workers} well={isUp} /> }),
         "Shards led": <Share of={status.shards} well={(shard) => shard.quorum} />,
         Connections: number(sum(status.nodes.filter(isUp).map((node) => node.connections))),
         "Largest lag": number(Math.max(0, ...status.nodes.map((node) => Number(node.lag)))),
@@ -118,7 +120,9 @@ function Node({ node }: { node: NodeStatus }): VNode {
         Lag: told(node.lag),
         "Entries/s": rates.size > 0 ? told(rate) : "–",
       }
-    : { Connections: told(node.connections) };
+    : node.role === "worker"
+      ? { Runs: node.consumers.filter((kind) => kind !== "group").join(", ") || "–" }
+      : { Connections: told(node.connections) };
   return (
     <article class={node.state === "up" ? "card node" : "card node down"} aria-label={name}>
       <div class="row">

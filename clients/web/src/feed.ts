@@ -1,0 +1,170 @@
+// A consumer loop for an app's change feed (docs/feed.md). It is for backends, so /stentor.js does not have it.
+
+import { create, type DescMethodUnary, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { describe, refusal, StentorError } from "./error.js";
+import type { Http } from "./files/http.js";
+import { Feed, type FeedEntry } from "./gen/stentor/v1/api_pb.js";
+
+export interface FeedOptions {
+  /** A gateway's or a broker's URL. With several, a failed call goes to the next one. */
+  url: string | string[];
+  /** The group's token or an admin's, or a function that returns one for each call. */
+  token: string | (() => string | Promise<string>);
+  group: string;
+  /** The part to read, from 0, and how many consumers share the group. */
+  part?: number;
+  parts?: number;
+  /** The most entries of one batch: up to 1,000, by default 100. */
+  maxEntries?: number;
+  /** Leaves out the text, body, entities and fields of events. */
+  withoutContent?: boolean;
+  /** Goes on at the oldest entry instead of failing with `FEED_EXPIRED`. `onError` hears of it. */
+  skipExpired?: boolean;
+  /** How often the position is acknowledged, in ms; by default 5,000. */
+  ackEveryMs?: number;
+  /** Ends the loop after the current batch, which is acknowledged. */
+  signal?: AbortSignal;
+  /** Hears of each error from which the loop recovers. */
+  onError?(error: StentorError): void;
+  /** Replaces `fetch`. */
+  http?: Http;
+}
+
+export type FeedHandler = (entries: FeedEntry[]) => void | Promise<void>;
+
+const WAIT_MS = 5_000;
+const CALL_TIMEOUT_MS = 30_000;
+const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [100, 15_000];
+const TRANSIENT = [408, 429, 502, 503, 504];
+
+const fetchHttp: Http = async ({ method, url, headers, body, signal }) => {
+  const response = await fetch(url, { method, headers, body, signal });
+  const header = (name: string): string | undefined => response.headers.get(name) ?? undefined;
+  return { status: response.status, header, body: await response.blob() };
+};
+
+/**
+ * Passes each batch of entries to `handle`, and waits for it. A batch is acknowledged only after `handle` has succeeded.
+ * Entries come at least once, and in order within each conversation; `id` identifies a repeat.
+ *
+ * It retries transient errors without a limit. It rejects with a final refusal, or with the error of `handle`.
+ */
+export async function consumeFeed(options: FeedOptions, handle: FeedHandler): Promise<void> {
+  const consumer = new Consumer(options);
+  while (!options.signal?.aborted) {
+    const pulled = await consumer.pull();
+    if (!pulled) continue;
+    try {
+      if (pulled.entries.length > 0) await handle(pulled.entries);
+    } catch (error) {
+      await consumer.ack().catch(() => {});
+      throw error;
+    }
+    consumer.position = pulled.position;
+  }
+  await consumer.ack();
+}
+
+class Consumer {
+  /** After the batches that are handled. */
+  position = "";
+  readonly #options: FeedOptions;
+  #acked = "";
+  #ackedAt = Date.now();
+  /** Since the last call that succeeded; a lost part counts until the next acknowledgement. */
+  #failures = 0;
+  #losses = 0;
+  #turn = 0;
+
+  constructor(options: FeedOptions) {
+    this.#options = options;
+  }
+
+  /** Acknowledges if that is due, and pulls. It returns nothing after an error that is worth a retry. */
+  async pull(): Promise<{ entries: FeedEntry[]; position: string } | undefined> {
+    const { group, part, parts, maxEntries, withoutContent, skipExpired, signal, ackEveryMs = 5_000 } = this.#options;
+    try {
+      if (Date.now() - this.#ackedAt >= ackEveryMs) await this.ack(signal);
+      const request = { group, part, parts, maxEntries, withoutContent, skipExpired, position: this.position };
+      const pulled = await this.#call(Feed.method.pull, { ...request, waitMs: WAIT_MS }, signal);
+      if (pulled.missed) this.#options.onError?.(new StentorError(refusal("FEED_EXPIRED", "entries were skipped")));
+      this.#failures = 0;
+      return pulled;
+    } catch (error) {
+      if (!signal?.aborted) await this.#recover(error);
+      return undefined;
+    }
+  }
+
+  async ack(signal?: AbortSignal): Promise<void> {
+    const { position } = this;
+    if (position !== this.#acked) {
+      await this.#call(Feed.method.ack, { group: this.#options.group, position }, signal);
+      [this.#acked, this.#losses] = [position, 0];
+    }
+    this.#ackedAt = Date.now();
+  }
+
+  async #recover(error: unknown): Promise<void> {
+    if (!(error instanceof StentorError)) throw error;
+    if (error.reason === "FEED_TAKEN") [this.position, this.#acked, this.#losses] = ["", "", this.#losses + 1];
+    else if (error.retryable) [this.#failures, this.#turn] = [this.#failures + 1, this.#turn + 1];
+    else throw error;
+    const { onError, signal } = this.#options;
+    onError?.(error);
+    const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** (this.#failures + this.#losses), LONGEST_PAUSE_MS);
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", end);
+        resolve();
+      };
+      const timer = setTimeout(end, signal?.aborted ? 0 : pauseMs * (0.5 + Math.random() / 2));
+      signal?.addEventListener("abort", end);
+    });
+  }
+
+  async #call<Method extends DescMethodUnary>(
+    method: Method,
+    fields: MessageInitShape<Method["input"]>,
+    stop?: AbortSignal,
+  ): Promise<ReturnType<typeof fromBinary<Method["output"]>>> {
+    const { url, token, http = fetchHttp } = this.#options;
+    const urls = [url].flat().map((base) => new URL(base.replace(/\/*$/, "/")));
+    const request = {
+      method: "POST",
+      url: new URL(`${Feed.typeName}/${method.name}`, urls[this.#turn % urls.length]).href,
+      headers: {
+        authorization: `Bearer ${typeof token === "string" ? token : await token()}`,
+        "content-type": "application/proto",
+      },
+      body: new Blob([toBinary(method.input, create(method.input, fields))]),
+      onProgress: (): void => {},
+    };
+    const cancel = new AbortController();
+    const abort = (): void => cancel.abort();
+    const timer = setTimeout(abort, stop?.aborted ? 0 : CALL_TIMEOUT_MS);
+    stop?.addEventListener("abort", abort);
+    try {
+      const { status, body } = await http({ ...request, signal: cancel.signal }).catch((error) => {
+        throw new StentorError(refusal("UNAVAILABLE", describe(error), true));
+      });
+      if (status !== 200) throw errorOf(status, await body.text());
+      return fromBinary<Method["output"]>(method.output, new Uint8Array(await body.arrayBuffer()));
+    } finally {
+      clearTimeout(timer);
+      stop?.removeEventListener("abort", abort);
+    }
+  }
+}
+
+/** An error without a reason comes from a proxy. */
+function errorOf(status: number, text: string): StentorError {
+  const isTransient = TRANSIENT.includes(status);
+  try {
+    const { message, details } = JSON.parse(text);
+    return new StentorError(refusal(details[0].debug.reason, message, isTransient));
+  } catch {
+    return new StentorError(refusal(isTransient ? "UNAVAILABLE" : "MALFORMED", `HTTP status ${status}`, isTransient));
+  }
+}
