@@ -53,6 +53,11 @@ good:
     gateway: { settings: { worker: { close_after_ms: 120000 } } }
     outbound: { allow: [10.1.0.0/16, backend.shop.svc], allowForUsers: [push.internal.example] }
     networkPolicy: { workerEgress: [{ to: [{ ipBlock: { cidr: 10.1.0.0/16 } }], ports: [{ port: 443 }] }] }
+  search beside workers: &search
+    search: { enabled: true, eraseWithin: 2h, rebuildEventsPerS: 2000000, persistence: { size: 20Gi, storageClass: ssd } }
+    worker: { replicas: 1 }
+  search in OpenSearch: &opensearch
+    search: { enabled: true, replicas: 2, opensearch: { url: "https://opensearch.data.svc:9200", username: chat, passwordSecret: os } }
   a platform: # every kind of pod
     pods:
       tolerations: [{ key: pool, operator: Exists }]
@@ -68,6 +73,7 @@ good:
     broker: { removal: always, replicas: 6, tolerations: [{ key: ssd, operator: Exists }], nodeSelector: { disk: ssd } }
     gateway: { tolerations: [{ key: edge, operator: Exists }] }
     worker: { replicas: 1, tolerations: [{ key: work, operator: Exists }] }
+    search: { enabled: true, tolerations: [{ key: index, operator: Exists }] }
     canary: { tolerations: [{ key: canary, operator: Exists }], adminApp: my-app }
     jobs: { tolerations: [{ key: spot, operator: Exists }] }
     backup: { enabled: true, url: s3://bucket/chat, encryptionSecret: key, tolerations: [{ key: batch, operator: Exists }] }
@@ -108,6 +114,15 @@ good:
     backup: { enabled: true, url: s3://bucket/chat, credentialsSecret: s3 }
 
 upgrades:
+  the embedded index has a volume:
+    values: *search
+    cluster: []
+    has: ['search.folder = "/var/lib/stentor/search"', 'search.erase_within = "2h"', 'storageClassName: "ssd"']
+  OpenSearch needs none:
+    values: *opensearch
+    cluster: []
+    has: ['search.opensearch.password_file = "/etc/stentor/opensearch/password"', '"secretName":"os"']
+    lacks: [search.folder, "name: index"]
   workers take over from the gateways:
     values: *workers
     cluster: []
@@ -283,6 +298,8 @@ wrong:
   - { values: { image: { tag: 0.2.0 }, apps: [{ name: a, issuer: "https://a.example" }] }, says: "need an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, gateway: { settings: { trusted_proxies: [10.0.0.1] } } }, says: "need an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, gateway: { settings: { pages: { oidc: { issuer: "https://a", client_id: b } } } } }, says: "needs an image of 0.3.0" }
+  - { values: { image: { tag: 0.2.0 }, search: { enabled: true } }, says: "search needs an image of 0.3.0" }
+  - { values: { search: { enabled: true, replicas: 2 } }, says: "needs search.opensearch.url" }
   - { values: { image: { tag: 0.2.0 }, worker: { replicas: 1 } }, says: "workers need an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, outbound: { allow: [a.svc] } }, says: "outbound needs an image of 0.3.0" }
   - { values: { image: { tag: 0.2.0 }, files: { enabled: true } }, says: "need an image of 0.3.0" }

@@ -39,6 +39,7 @@ MADE_BY_CHART = (
         "public_tls",
     ),
     *("peers", "brokers", "seeds", "bootstrap", "apps", "zone", "zone_file", "gossip", "development", "outbound"),
+    "search",
 )
 # Kinds that operators add to a cluster, whose schemas come with them.
 FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/", "gateway.networking.k8s.io/")
@@ -158,7 +159,7 @@ def gossip_faults(items: list[Object]) -> Iterator[str]:
     nodes = {pod["metadata"]["labels"][component] for pod in made if pod["spec"]["containers"][0]["args"][0] in ROLES}
     policies = {item["spec"]["podSelector"]["matchLabels"][component]: item["spec"] for item in items if is_policy(item)}
     for node in sorted(nodes if policies else ()):
-        for port in ["gossip", "peer"] if node == "broker" else ["gossip"]:
+        for port in {"broker": ["gossip", "peer"], "search": ["gossip", "search"]}.get(node, ["gossip"]):
             rules = [rule for rule in policies[node]["ingress"] if any(it["port"] == port for it in rule["ports"])]
             admitted = {peer["podSelector"]["matchLabels"][component] for rule in rules for peer in rule["from"]}
             yield from (f"{other} does not reach the port {port} of {node}" for other in sorted(nodes - admitted))
@@ -190,6 +191,10 @@ def config_faults(items: list[Object], stentor: str, certificates: dict[str, str
         role = container["args"][0]
         if (text := texts.get(f"{role}.toml")) is None:
             continue
+        if role == "worker":
+            # The pods of search have another file of the same name.
+            own = next(volume["configMap"]["name"] for volume in pod["spec"]["volumes"] if volume["name"] == "config")
+            text = next(it for it in items if (it["kind"], it["metadata"]["name"]) == ("ConfigMap", own))["data"]["worker.toml"]
         given = {entry["name"]: entry.get("value", f"demo-stentor-{role}-0") for entry in container["env"]}
         # Kubernetes replaces $(NAME) by the variable NAME.
         named = [(f"$({name})", value) for name, value in given.items()]

@@ -117,10 +117,10 @@ impl Runtime {
         Self { shared: Arc::new(shared), consumers }
     }
 
-    /// Adds the consumer whose names are `kind` or begin with `kind:`. With `enabled = false`, only a consumer that takes all
-    /// shards is added.
+    /// Adds the consumer whose names are `kind` or begin with `kind:`. With `enabled = false`, only search is added, which
+    /// a section of its own turns on.
     pub fn add(&mut self, kind: &'static str, consumer: Arc<dyn Consumer>) {
-        if self.shared.config.enabled || consumer.takes_all_shards() {
+        if self.shared.config.enabled || kind == stentor_api::SEARCH_CONSUMER {
             self.consumers.insert(kind, Some(consumer));
         }
     }

@@ -140,6 +140,27 @@ worker:
   settings: {} # keys of the worker's configuration file
   topologySpreadConstraints: []
 
+# Message search: one pod with the embedded index on a volume, or any number of pods in front of OpenSearch.
+search:
+  enabled: false
+  persistence:
+    size: 10Gi
+    storageClass: "" # the cluster's default
+    annotations: {}
+  eraseWithin: 24h # the deadline for removing deleted words from the volume
+  rebuildEventsPerS: 20000 # the most that a rebuild reads from the brokers
+  replicas: 1 # more need OpenSearch
+  opensearch:
+    url: "" # empty: the embedded index
+    index: "" # stentor
+    username: ""
+    passwordSecret: "" # a Secret with the key `password`
+    ca: "" # the path of further authorities to trust; mount the file with search.extraVolumes
+    shards: 4 # of a new index
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
+    limits: { memory: 1Gi }
+
 # Private addresses that webhooks, hooks and push endpoints may have. Brokers, gateways and workers all get these values.
 outbound:
   allow: [] # networks and host names that an app's admin may use: 10.1.0.0/16, backend.shop.svc

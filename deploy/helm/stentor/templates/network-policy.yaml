@@ -2,7 +2,7 @@
 {{- $full := include "stentor.fullname" . }}
 {{- $selector := include "stentor.selector" . | fromYaml }}
 {{- $nodes := list }}
-{{- range list "broker" "gateway" "worker" }}
+{{- range list "broker" "gateway" "worker" "search" }}
 {{- $nodes = append $nodes (dict "podSelector" (dict "matchLabels" (merge (dict "app.kubernetes.io/component" .) $selector))) }}
 {{- end }}
 {{- $callers := list }}
@@ -53,6 +53,24 @@ spec:
     - from: {{ toJson . }}
       ports: [{ port: http }]
     {{- end }}
+{{- if include "stentor.search" . | fromJson }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "stentor.metadata" (dict "root" . "component" "search" "name" (printf "%s-search" $full)) | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {{ merge (dict "app.kubernetes.io/component" "search") $selector | toJson }}
+  policyTypes: [Ingress]
+  ingress:
+    - from: {{ toJson $nodes }}
+      ports: [{ port: gossip, protocol: UDP }, { port: search }]
+    {{- with .Values.networkPolicy.metricsFrom }}
+    - from: {{ toJson . }}
+      ports: [{ port: http }]
+    {{- end }}
+{{- end }}
 {{- if (include "stentor.worker" . | fromJson).replicas }}
 {{- $egress := .Values.networkPolicy.workerEgress }}
 ---

@@ -231,7 +231,7 @@ function Hit({ search, hit, isFirst }: { search: MessageSearch; hit: SearchHit; 
               {brief(event.timeMs)}
             </small>
           </span>
-          <span class="excerpt">
+          <span class="snippet">
             {who !== event.sender && (
               <span class="author">
                 <bdi>{event.sender === chat.user ? t.core.you : sender}</bdi>:{" "}
