@@ -34,6 +34,7 @@ help:
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
 	@echo "make kafka-test    run the Kafka sink against a real broker (needs Java 17 and Maven)"
 	@echo "make opensearch-test  run the search cases on a real OpenSearch, which comes from conda-forge"
+	@echo "make rebuild-test  rebuild the search index after kills, imports, an expired feed and a change of cluster"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
 	@echo "make chaos         kill real processes under load and judge what clients were promised"
 	@echo "                   (ARGS='brokers --json': one run, for programs; ARGS=--help: all options)"
@@ -88,6 +89,7 @@ soak: setup
 	@$(MAKE) kafka-test
 	@$(MAKE) push-test
 	@$(MAKE) opensearch-test
+	@$(MAKE) rebuild-test
 	@. scripts/env.sh && STENTOR_BIN=$(DIST) scripts/oidc.sh keycloak
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/deploy-check.sh
 
@@ -126,6 +128,11 @@ kafka-test: $(if $(STENTOR_BIN),,build)
 .PHONY: opensearch-test
 opensearch-test: setup
 	@scripts/opensearch.sh run scripts/cargo.sh test -p stentor-search --lib -- --ignored on_real_opensearch
+	@scripts/opensearch.sh run scripts/cargo.sh test -p stentor-cli --test cli -- --ignored on_real_opensearch
+
+.PHONY: rebuild-test
+rebuild-test: setup
+	@scripts/cargo.sh test -p stentor-cli --test cli -- --ignored the_embedded_index_recovers
 
 .PHONY: files-test
 files-test: $(if $(STENTOR_BIN),,build)

@@ -1,6 +1,7 @@
 //! Message search on real processes. The first gateway holds the index, and the calls go to the second.
 
 mod access;
+mod rebuilds;
 mod upkeep;
 
 use std::{
@@ -36,7 +37,20 @@ impl Setup {
     }
 
     fn metric(&self, name: &str) -> f64 {
-        self.cluster.metrics(HOLDER)[&format!("stentor_worker_search_{name}")]
+        let of = |node| self.cluster.metrics(node).get(&format!("stentor_worker_search_{name}")).copied();
+        [HOLDER, "gateway-2"].into_iter().filter_map(of).sum()
+    }
+
+    /// Kills a node, and starts it with a changed configuration.
+    fn restart_with(&self, node: &str, change: impl Fn(String) -> String) {
+        let path = self.cluster.config(node);
+        fs::write(&path, change(fs::read_to_string(&path).unwrap())).unwrap();
+        self.run(&format!("cluster kill {node}")).well();
+        self.run(&format!("cluster start {node}")).well();
+    }
+
+    fn status(&self) -> Value {
+        self.run("admin search status --json").rows().remove(0)
     }
 
     /// Makes a call about a conversation, which must succeed.
@@ -100,40 +114,92 @@ fn texts(page: &Value) -> Vec<String> {
     page["hits"].as_array().into_iter().flatten().map(text).collect()
 }
 
-/// A cluster with history from before it had search.
-async fn setup() -> Setup {
+fn is_refused(reason: &'static str) -> impl Fn(&Answer) -> bool {
+    move |answer| answer.as_ref().is_err_and(|refused| refused == reason)
+}
+
+fn is_built(answer: &Answer) -> bool {
+    answer.as_ref().is_ok_and(|page| page["building"].is_null())
+}
+
+/// A cluster with history from before these gateways got the keys of `[search]`.
+async fn setup(gateways: &[&str], keys: &str) -> Setup {
     let cluster = Processes::with(&["--brokers", "1", "--gateways", "2", "--shards", "2", "--no-search"]);
     let setup = Setup { cluster };
-    let is_absent = |answer: &Answer| *answer == Err("NO_SEARCH_INDEX".to_owned());
-    setup.until("ann", json!({ "query": "x" }), is_absent).await.unwrap_err();
+    setup.until("ann", json!({ "query": "x" }), is_refused("NO_SEARCH_INDEX")).await.unwrap_err();
     setup.group("old", &["bob"]).await;
     let seqs = setup.say_all("old", (0..40).map(|n| format!("ancient {n}"))).await;
     setup.call("ann", "Messages/Edit", "old", json!({ "seq": seqs[0], "text": "modern" })).await;
     setup.call("ann", "Messages/Delete", "old", json!({ "seq": seqs[1] })).await;
-    let (path, within) = (setup.cluster.config(HOLDER), ERASE_WITHIN.as_secs());
-    let section = format!("folder = \"../search\"\nlisten = \"127.0.0.1:0\"\nerase_within = \"{within}s\"\n");
-    fs::write(&path, format!("{}\n[search]\n{section}", fs::read_to_string(&path).unwrap())).unwrap();
-    setup.run("cluster kill gateway-1").well();
-    setup.run("cluster start gateway-1").well();
-    setup.until("ann", json!({}), |answer| answer.as_ref().is_ok_and(|page| page["building"].is_null())).await.unwrap();
+    for gateway in gateways {
+        setup.restart_with(gateway, |config| format!("{config}\n[search]\nlisten = \"127.0.0.1:0\"\n{keys}\n"));
+    }
+    setup.until("ann", json!({}), is_built).await.unwrap();
     assert_eq!((setup.found("bob", "ancient").await.len(), setup.found("bob", "modern").await.len()), (38, 1));
     setup
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn search_obeys_access_and_changes_and_its_index_is_kept_right() {
-    let setup = setup().await;
+async fn embedded() -> Setup {
+    setup(&[HOLDER], &format!("folder = \"../search\"\nerase_within = \"{}s\"", ERASE_WITHIN.as_secs())).await
+}
+
+async fn results_are_right(setup: &Setup) {
     // On the heap: the stack of a test has no room for all of them.
     futures_util::future::join_all([
-        Box::pin(access::late_joiners(&setup)) as std::pin::Pin<Box<dyn Future<Output = ()> + '_>>,
-        Box::pin(access::outsiders(&setup)),
-        Box::pin(access::own_deletions(&setup)),
-        Box::pin(access::contents(&setup)),
-        Box::pin(access::stale_hits(&setup)),
+        Box::pin(access::late_joiners(setup)) as std::pin::Pin<Box<dyn Future<Output = ()> + '_>>,
+        Box::pin(access::outsiders(setup)),
+        Box::pin(access::own_deletions(setup)),
+        Box::pin(access::contents(setup)),
+        Box::pin(access::stale_hits(setup)),
     ])
     .await;
-    access::commands(&setup);
+    access::commands(setup);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn search_obeys_access_and_changes_and_its_index_is_kept_right() {
+    let setup = embedded().await;
+    results_are_right(&setup).await;
     Box::pin(upkeep::erasure(&setup)).await;
     Box::pin(upkeep::absence_and_damage(&setup)).await;
-    Box::pin(upkeep::switches(&setup)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "make rebuild-test"]
+async fn the_embedded_index_recovers_from_every_gap() {
+    let setup = embedded().await;
+    Box::pin(rebuilds::restart(&setup)).await;
+    Box::pin(rebuilds::switches(&setup)).await;
+    Box::pin(rebuilds::import(&setup)).await;
+    Box::pin(rebuilds::interrupted(&setup)).await;
+    Box::pin(rebuilds::expiry(&setup)).await;
+    Box::pin(rebuilds::another_cluster(&setup)).await;
+}
+
+/// Both gateways index a share of the shards, and serve searches.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "make opensearch-test"]
+async fn two_nodes_on_real_opensearch() {
+    let server = std::path::PathBuf::from(std::env::var_os("STENTOR_OPENSEARCH").unwrap());
+    let address = |file: &str| fs::read_to_string(server.join(file)).unwrap().trim().to_owned();
+    let (index, folder) = (format!("nodes-{}", std::process::id()), server.display());
+    let keys = format!(
+        "[search.opensearch]\nurl = {:?}\nindex = {index:?}\nusername = \"stentor\"\n\
+         password_file = \"{folder}/password\"\nca = \"{folder}/ca.pem\"\nshards = 2",
+        address("secure")
+    );
+    let setup = setup(&[HOLDER, "gateway-2"], &keys).await;
+    results_are_right(&setup).await;
+    Box::pin(rebuilds::switches(&setup)).await;
+    let mut curl = std::process::Command::new("curl");
+    assert!(
+        curl.args(["-sf", "-X", "DELETE", &format!("{}/{index}", address("url"))]).output().unwrap().status.success()
+    );
+    setup.until_found("admin", "merger", 62).await;
+    setup.until_found("admin", "ancient", 38).await;
+    setup.run("cluster kill gateway-1").well();
+    for conversation in ["old", "late", "plaza", "own", "kinds", "stale"] {
+        setup.say("ann", conversation, "takeover").await;
+    }
+    setup.until_found("ann", "takeover", 6).await;
 }
