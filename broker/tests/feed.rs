@@ -2,13 +2,17 @@
 
 use std::{collections::BTreeSet, pin::pin};
 
-use futures_util::{FutureExt, future::join_all};
+use futures_util::{
+    FutureExt,
+    future::{join_all, try_join_all},
+};
 use stentor_api::Handlers;
 use stentor_broker::AppConfig;
+use stentor_engine::command;
 use stentor_proto::{
     feed::event_id,
     ids::{AppId, ShardId},
-    internal::{FeedBatch, FeedEventsRead, FeedNote, FeedProgress, FeedRead},
+    internal::{FeedBatch, FeedEventsRead, FeedNote, FeedProgress, FeedRead, Propose, gateway_frame::Frame},
     v1::{
         DeleteConversationRequest, DeleteRequest, EditRequest, FeedEntry, FeedEntryKind, HoldRequest, Refusal,
         RemoveAppRequest, admin_client::AdminClient, conversations_client::ConversationsClient, event::Content,
@@ -17,7 +21,7 @@ use stentor_proto::{
 };
 use tokio::time::timeout;
 
-use crate::support::{self, APP, Cluster, DEADLINE, eventually, with_token};
+use crate::support::{self, APP, Cluster, DEADLINE, Gateway, eventually, with_token};
 
 const NAME: &str = "group:one";
 
@@ -97,10 +101,10 @@ async fn entries_have_their_events_and_never_deleted_content() {
     let (ann, admin, feed) = (cluster.caller(0, "ann"), cluster.token("ops", None, true), Feed::at(&cluster, 0, 1));
     assert_eq!(feed.after(0).await, Err("UNKNOWN_CONSUMER".into()));
     open(&cluster).await;
-    let names: Vec<String> = (0..40).map(|n| format!("{n:-<100}")).collect();
-    join_all(names.iter().map(|name| ann.create(name, &[]))).await;
+    let names: Vec<String> = (0..40).map(|n| format!("{n:-<56}")).collect();
+    try_join_all(names.iter().map(|name| ann.create(name, &[]))).await.unwrap();
     for round in ["first", "second"] {
-        join_all(names.iter().map(|name| ann.send(name, round, round))).await;
+        try_join_all(names.iter().map(|name| ann.send(name, round, round))).await.unwrap();
     }
     let all = feed.all(1_000, 0).await;
     assert_eq!((feed.all(7, 0).await, feed.all(1_000, 900).await), (all.clone(), all.clone()));
@@ -111,8 +115,23 @@ async fn entries_have_their_events_and_never_deleted_content() {
     let bare = feed.read(FeedRead { max_entries: 1_000, ..FeedRead::default() }).await.unwrap();
     assert!(bare.items.len() == 120 && bare.items.iter().all(|item| text(item.entry.as_ref().unwrap()).is_none()));
     assert_eq!(feed.after(121).await, Err("CURSOR_BEYOND_HEAD".into()));
+    timeout(DEADLINE, feed.0.feed_moved(&feed.1, feed.2, 121)).await.unwrap();
+    deletions(&cluster, &feed, &names, &all).await;
+    seq_floor(&cluster, &feed, &names[2]).await;
 
-    // An edited message is deleted under a legal hold, and another conversation is deleted and created again.
+    feed.save(0, 3, &["a", "b/1", "b/2", "b/3", "c"]).await.unwrap();
+    assert_eq!([feed.notes("b/", "", 2).await, feed.notes("b/", "a", 2).await], [["b/1", "b/2"]; 2]);
+    assert_eq!((feed.notes("b/", "b/2", 2).await, feed.notes("b/", "c", 2).await.len()), (vec!["b/3".into()], 0));
+
+    remove_app(&cluster, &admin).await;
+    assert_eq!(feed.after(0).await, Err("UNKNOWN_CONSUMER".into()));
+    drop(feed);
+    cluster.stop().await;
+}
+
+/// An edited message is deleted under a legal hold, and another conversation is deleted and created again.
+async fn deletions(cluster: &Cluster, feed: &Feed, names: &[String], all: &[FeedEntry]) {
+    let (ann, admin) = (cluster.caller(0, "ann"), cluster.token("ops", None, true));
     let (held, reused, mut messages) = (&names[0], &names[1], MessagesClient::new(ann.channel.clone()));
     let hold = |release| with_token(HoldRequest { conversation: held.clone(), release }, &admin);
     AdminClient::new(cluster.api(0)).hold(hold(false)).await.unwrap();
@@ -140,16 +159,24 @@ async fn entries_have_their_events_and_never_deleted_content() {
     );
     assert!(all.iter().zip(&later).all(|(first, again)| first.id == again.id));
     assert_eq!(later.iter().map(|entry| &entry.id).collect::<BTreeSet<_>>().len(), later.len());
-
-    feed.save(0, 3, &["a", "b/1", "b/2", "b/3", "c"]).await.unwrap();
-    assert_eq!([feed.notes("b/", "", 2).await, feed.notes("b/", "a", 2).await], [["b/1", "b/2"]; 2]);
-    assert_eq!((feed.notes("b/", "b/2", 2).await, feed.notes("b/", "c", 2).await.len()), (vec!["b/3".into()], 0));
-
     AdminClient::new(cluster.api(0)).hold(hold(true)).await.unwrap();
-    remove_app(&cluster, &admin).await;
-    assert_eq!(feed.after(0).await, Err("UNKNOWN_CONSUMER".into()));
-    drop(feed);
-    cluster.stop().await;
+}
+
+/// Positions and seqs jump, as they do after a rescue or a restore.
+async fn seq_floor(cluster: &Cluster, feed: &Feed, name: &str) {
+    const FLOOR: u64 = 1 << 32;
+    let (ann, mut gateway) = (cluster.caller(0, "ann"), Gateway::attach(cluster.dialler(0)).await.unwrap());
+    ann.send(name, "below", "below").await.unwrap();
+    let head = feed.read(FeedRead::default()).await.unwrap().head;
+    let command = command::encode(&command::raise_seq_floor(FLOOR));
+    gateway.send(vec![Frame::Propose(Propose { id: 1, shard: 1, command, ..Propose::default() })]).await;
+    gateway.next().await.unwrap();
+    assert_eq!(feed.after(head + 9).await.unwrap().next, FLOOR, "a consumer has read entries that are lost");
+    ann.send(name, "above", "above").await.unwrap();
+    let items = feed.after(head - 1).await.unwrap().items;
+    let read: Vec<_> = items.iter().map(|item| (item.position, text(item.entry.as_ref().unwrap()))).collect();
+    assert_eq!(read, [(head, Some("below")), (FLOOR + 1, Some("above"))]);
+    assert_eq!(feed.0.list_consumers(&feed.1, feed.2).await.unwrap()[0].lag_entries, head + 1);
 }
 
 /// Removes the app while its consumer is opened again and again, as a worker does.

@@ -17,7 +17,7 @@ use stentor_engine::{
 use stentor_proto::{
     bundle::Builder,
     ids::{AppId, ConversationId, DeviceId, StampMs, UserId},
-    internal::{Actor, Create, RunItem, Send, SendRun},
+    internal::{Actor, ChangeFeed, Create, RunItem, Send, SendRun},
     v1::ConversationKind,
 };
 
@@ -68,8 +68,15 @@ fn together() -> Vec<Bytes> {
 fn applying(c: &mut Criterion) {
     let mut group = c.benchmark_group("apply");
     group.throughput(Throughput::Elements(SENDS));
-    let rows = shard();
-    for (name, commands) in [("64 sends", alone()), ("a run of 64", together())] {
+    let (off, mut on) = (shard(), shard());
+    let open = ChangeFeed { open: "search".into(), ..ChangeFeed::default() };
+    apply_all(&mut on, &[command::encode(&command::change_feed(&app(), open))]);
+    for (name, rows, commands) in [
+        ("64 sends", &off, alone()),
+        ("64 sends with a feed", &on, alone()),
+        ("a run of 64", &off, together()),
+        ("a run of 64 with a feed", &on, together()),
+    ] {
         group.bench_function(name, |b| {
             let apply = |mut rows: MemoryRows| (apply_all(&mut rows, &commands), rows);
             b.iter_batched(|| rows.clone(), apply, BatchSize::SmallInput);

@@ -116,7 +116,10 @@ async fn play(seed: u64) -> (BTreeSet<FeedEntryKind>, usize) {
     for id in IDS {
         consumer.check(&world, id, before[id]).await;
     }
-    world.replicas.compare().await.unwrap_or_else(|what| panic!("seed {seed}: {what}"));
+    let report = world.replicas.reader().verify().await.unwrap();
+    for reader in world.replicas.readers() {
+        assert_eq!(reader.verify().await.unwrap(), report);
+    }
     (consumer.spans.iter().map(|span| span.kind).collect(), expired)
 }
 

@@ -23,6 +23,7 @@ use crate::{
 struct Shard {
     rows: MemoryRows,
     now_ms: u64,
+    sent: u64,
 }
 
 fn app() -> AppId {
@@ -34,7 +35,7 @@ fn keys() -> Keys {
 }
 
 fn ann() -> Option<Actor> {
-    Some(Actor { user: "ann".into(), ..Actor::default() })
+    Some(Actor { user: "ann".into(), device: "phone".into(), ..Actor::default() })
 }
 
 fn note(key: impl ToString, value: &'static str) -> FeedNote {
@@ -67,7 +68,9 @@ impl Shard {
 
     fn send(&mut self, count: usize, vanish_after_ms: u64) {
         let item = command::checked_item(RunItem { body: "secret".into(), vanish_after_ms, ..RunItem::default() }, 99);
-        let run = SendRun { actor: ann(), items: vec![item; count], ..SendRun::default() };
+        let (done_no, items) = (self.sent, vec![item; count]);
+        let run = SendRun { actor: ann(), send_no: done_no + 1, done_no, items, ..SendRun::default() };
+        self.sent += count as u64;
         self.apply("tea", Op::SendRun(run)).into_result().unwrap();
     }
 
