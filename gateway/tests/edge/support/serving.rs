@@ -95,6 +95,13 @@ impl Service for Serving {
         Err(Status::unimplemented("this broker has no meta shard"))
     }
 
+    async fn enable_push(
+        &self,
+        _: Request<stentor_proto::internal::EnablePushRequest>,
+    ) -> Result<Response<stentor_proto::v1::GetPushKeyResponse>, Status> {
+        Err(Status::unimplemented("this broker has no meta shard"))
+    }
+
     async fn commit_group(
         &self,
         _: Request<stentor_proto::internal::ChangeGroup>,
