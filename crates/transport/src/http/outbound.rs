@@ -3,6 +3,7 @@
 //! proxy and bounds the size of responses.
 
 mod allow;
+mod lookup;
 #[cfg(test)]
 mod tests;
 
@@ -296,7 +297,7 @@ impl Resolve for Resolver {
 }
 
 async fn resolve(rules: &Rules, name: &str, is_tls: bool) -> Result<Vec<SocketAddr>, OutboundError> {
-    let found = tokio::net::lookup_host((name, 0)).await.map_err(|error| OutboundError::Failed(error.to_string()))?;
+    let found = lookup::addresses(name).await.map_err(OutboundError::Failed)?.into_iter();
     let is_named = rules.allows_name(name);
     let allowed: Vec<_> = found.filter(|address| is_named || rules.allows(address.ip(), is_tls)).collect();
     if allowed.is_empty() { Err(OutboundError::Denied) } else { Ok(allowed) }

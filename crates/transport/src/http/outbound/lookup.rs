@@ -1,0 +1,56 @@
+//! DNS lookups, one at a time for each name. A lookup cannot be cancelled, and holds a thread of the pool that also serves
+//! the disks. Without this limit, requests to a name with a silent name server would take all those threads.
+
+use std::{
+    collections::BTreeMap,
+    net::{SocketAddr, ToSocketAddrs},
+};
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+type Found = Result<Vec<SocketAddr>, String>;
+type Lookup = watch::Receiver<Option<Found>>;
+
+/// By name. The channel of a finished lookup is closed.
+static RUNNING: Mutex<BTreeMap<String, Lookup>> = Mutex::new(BTreeMap::new());
+
+/// The addresses of a name, with port 0.
+pub(super) async fn addresses(name: &str) -> Found {
+    let owned = name.to_owned();
+    let ask = move || (owned.as_str(), 0_u16).to_socket_addrs().map(Vec::from_iter).map_err(|error| error.to_string());
+    let mut lookup = join(name, ask);
+    let found = lookup.wait_for(Option::is_some).await.ok().and_then(|found| Option::clone(&found));
+    found.unwrap_or_else(|| Err("the DNS lookup was cancelled".to_owned()))
+}
+
+/// The running lookup of a name, or a new one that calls `ask`.
+fn join(name: &str, ask: impl FnOnce() -> Found + Send + 'static) -> Lookup {
+    let mut running = RUNNING.lock();
+    running.retain(|_, lookup| lookup.has_changed().is_ok());
+    let start = || {
+        let (done, lookup) = watch::channel(None);
+        tokio::task::spawn_blocking(move || drop(done.send_replace(Some(ask()))));
+        lookup
+    };
+    running.entry(name.to_owned()).or_insert_with(start).clone()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_abandoned_lookup_is_joined_until_it_ends() {
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        drop(join("slow.test", move || released.recv().map(|()| Vec::new()).map_err(|error| error.to_string())));
+        let mut joined = join("slow.test", || Err("second".to_owned()));
+        let mut other = join("other.test", || Err("other".to_owned()));
+        assert_eq!(*other.wait_for(Option::is_some).await.unwrap(), Some(Err("other".to_owned())));
+        release.send(()).unwrap();
+        while joined.changed().await.is_ok() {}
+        assert_eq!(*joined.borrow(), Some(Ok(Vec::new())));
+        let mut later = join("slow.test", || Err("third".to_owned()));
+        assert_eq!(*later.wait_for(Option::is_some).await.unwrap(), Some(Err("third".to_owned())));
+    }
+}
