@@ -5,7 +5,7 @@ use stentor_api::screening::Checks;
 use stentor_engine::{command, rows::Row, task::Task};
 use stentor_proto::{
     ids::ConversationId,
-    internal::{Due, DueRow},
+    internal::{Command, Due, DueRow},
 };
 
 use super::batch::Batch;
@@ -17,22 +17,25 @@ pub(super) async fn run(batch: &Batch<'_>) -> Option<()> {
         true => batch.hosted.reader.rows(batch.tasks.iter().map(|task| task.key.clone()).collect()).await.ok()?,
         false => vec![None; batch.tasks.len()],
     };
-    let mut fired = Vec::with_capacity(rows.len());
+    let mut checked = Vec::with_capacity(rows.len());
     for (task, row) in batch.tasks.iter().zip(&rows) {
         let message = if let Some(Row::Due(due)) = row { Some(&**due).filter(|due| due.item.is_some()) } else { None };
-        fired.push(fire(batch, &conversation, (task, message), checks.as_deref()));
+        checked.push(check(batch, &conversation, (task, message), checks.as_deref()));
     }
-    join_all(fired).await;
+    // In order: a message that overtook an earlier one would stay pending, and go to the hook again.
+    let commands: Vec<Command> = join_all(checked).await.into_iter().flatten().collect();
+    let proposals: Vec<_> = commands.into_iter().map(|command| batch.propose(command)).collect();
+    join_all(proposals).await;
     Some(())
 }
 
-/// `message` is the scheduled message of the timer, if it must be checked.
-async fn fire(
+/// The command that fires a timer. `message` is its scheduled message, if that must be checked.
+async fn check(
     batch: &Batch<'_>,
     conversation: &ConversationId,
     (task, message): (&Task, Option<&DueRow>),
     checks: Option<&Checks>,
-) -> Option<()> {
+) -> Option<Command> {
     let no = u64::from_be_bytes(*task.key.as_bytes().last_chunk()?);
     let mut due = Due { at_ms: task.due_ms, no, ..Due::default() };
     if let Some(author) = message.and_then(|it| it.actor.as_ref()).and_then(|it| str::from_utf8(&it.user).ok()) {
@@ -44,5 +47,5 @@ async fn fire(
             Err(reason) => due.refused = reason as u32,
         }
     }
-    batch.propose(command::checked_due(&batch.app, conversation, due)).await.map(drop)
+    Some(command::checked_due(&batch.app, conversation, due))
 }

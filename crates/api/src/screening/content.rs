@@ -60,6 +60,10 @@ impl Content {
             }
         } else if format != Format::Opaque {
             new.mask_text(filters)?;
+            // Browsers read JSON that this parser refuses, such as 1e999, so its escapes must not hide a word.
+            if format == Format::Json && !filters.find(&unescaped(&String::from_utf8_lossy(&new.body))).is_empty() {
+                return Err(blocked("body"));
+            }
         }
         for value in new.fields.values_mut() {
             mask(filters, "fields", value)?;
@@ -112,6 +116,25 @@ fn mask(filters: &WordFilters, field: &str, text: &mut String) -> Result<Vec<Ran
         *text = text.char_indices().map(replace).collect();
     }
     Ok(found.masked)
+}
+
+/// A text with JSON's escapes resolved. Those of control characters become spaces.
+fn unescaped(text: &str) -> String {
+    let (mut units, mut rest) = (Vec::<u16>::new(), text);
+    while let Some((plain, escape)) = rest.split_once('\\') {
+        units.extend(plain.encode_utf16());
+        let code = escape.strip_prefix('u').and_then(|hex| u16::from_str_radix(hex.get(..4)?, 16).ok());
+        let (unit, bytes) = match (code, escape.bytes().next()) {
+            (Some(code), _) => (code, 5),
+            (None, Some(byte @ (b'"' | b'/' | b'\\'))) => (u16::from(byte), 1),
+            (None, Some(b'b' | b'f' | b'n' | b'r' | b't')) => (u16::from(b' '), 1),
+            _ => (u16::from(b'\\'), 0),
+        };
+        units.push(unit);
+        rest = &escape[bytes..];
+    }
+    units.extend(rest.encode_utf16());
+    String::from_utf16_lossy(&units)
 }
 
 /// Masks all string values, and returns whether any has changed. The parser has bounded the depth.

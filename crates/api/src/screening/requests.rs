@@ -12,8 +12,8 @@ use stentor_proto::{
 
 use super::{Checks, content::Content, hook::Subject};
 
-/// Sends of one run that are checked at a time.
-const AT_ONCE: usize = 8;
+/// Sends of one run that are checked at a time. A full run must end within a client's 30 s, also if the hook is silent.
+const AT_ONCE: usize = 16;
 const SEND: &str = "message.before_send";
 
 fn subject<'a>(kind: &'static str, conversation: &'a str, actor: Option<&'a Actor>, more: Value) -> Subject<'a> {

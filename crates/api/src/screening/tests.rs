@@ -51,6 +51,10 @@ fn masking_keeps_entities_on_their_text_and_covers_links_fields_and_json() {
     let poll = masked(&typed("application/vnd.stentor.poll+json", r#"{"darn":["\u0064arn"]}"#)).unwrap();
     assert_eq!(poll.body, r#"{"darn":["****"]}"#);
     assert_eq!(masked(&typed("Application/JSON; x=y", "{darn")).unwrap().body, "{****");
+    for hidden in [r#"{"n":1e999,"q":"\u0064arn"}"#, r#"["\ud800","oh\ndarn"]"#] {
+        assert_eq!(typed("application/json", hidden).filtered(&filters, 1_000).unwrap_err().reason, "WORD_BLOCKED");
+    }
+    assert_eq!(masked(&typed("application/json", r"[\\u0064arn \u00支 \支 \")), None);
     assert_eq!(masked(&typed("application/octet-stream", "darn")), None);
     let invalid = Content { body: b"\xffdarn"[..].into(), ..Content::default() };
     assert_eq!(masked(&invalid).unwrap().body, "\u{fffd}****");
