@@ -41,6 +41,10 @@ pub(super) async fn enable(api: &Api, request: EnablePushRequest) -> Result<GetP
         if new == old {
             return Ok(GetPushKeyResponse { vapid_key: new.vapid.as_ref().map(vapid_public_key).unwrap_or_default() });
         }
+        // A restore adds the backup's integrations only to an app that has none.
+        if view.restoring != 0 && old.version == 0 {
+            return Err(Reason::Unavailable.with("push is unavailable until the restore has ended"));
+        }
         new.version = old.version.saturating_add(1);
         match meta::write(&api.node, command::put_integrations(&app, new)).await {
             Err(refusal) if refusal.reason != Reason::WrongVersion.code() => return Err(refusal),

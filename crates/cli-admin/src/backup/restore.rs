@@ -168,8 +168,7 @@ impl Plan {
         let own = cluster.own_app.as_ref()?;
         let app = self.settings.iter_mut().find(|app| app.app == own.as_str())?;
         let (config, suspensions) = (std::mem::take(&mut app.config), std::mem::take(&mut app.suspensions));
-        let integrations = std::mem::take(&mut app.integrations);
-        let rules = App { app: app.app.clone(), config, suspensions, integrations, ..App::default() };
+        let rules = App { app: app.app.clone(), config, suspensions, ..App::default() };
         self.settings.retain(has_settings);
         Some(rules)
     }

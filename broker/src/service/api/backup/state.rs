@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::try_join_all;
-use stentor_engine::{command, meta::is_in_force, rescue::floor, rules::LEVEL_5};
+use stentor_engine::{command, ledger::DEFAULT_RETENTION_MS, meta::is_in_force, rescue::floor, rules::LEVEL_5};
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, META_SHARD},
@@ -116,7 +116,7 @@ pub(crate) async fn restore_settings(
     config.tokens = config.tokens.map(|rules| token_rules::restored(node, &app, rules, is_operator)).transpose()?;
     let (of_caller, suspensions): (Vec<_>, Vec<_>) =
         settings.suspensions.into_iter().partition(|it| app == admin.app && it.user == admin.user.as_str());
-    let skipped = (!api.may_set_limits(metadata) && config.limits.take().is_some()) || !of_caller.is_empty();
+    let mut skipped = (!api.may_set_limits(metadata) && config.limits.take().is_some()) || !of_caller.is_empty();
     let in_use = has_conversations(api, admin, &app).await?;
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let exists = view.apps.iter().any(|known| known.app == app.as_str());
@@ -144,8 +144,12 @@ pub(crate) async fn restore_settings(
         commands.extend(sections(config).map(|section| command::restore_app_config(&app, section)));
         if !settings.integrations.is_empty() {
             let integrations = Integrations::decode(settings.integrations);
-            let integrations =
+            let mut integrations =
                 integrations.map_err(|error| Reason::Malformed.with(format!("`integrations`: {error}")))?;
+            // An app's admin could otherwise remove the record of their own acts.
+            if !api.may_set_limits(metadata) && (1..DEFAULT_RETENTION_MS).contains(&integrations.audit_retention_ms) {
+                (integrations.audit_retention_ms, skipped) = (0, true);
+            }
             commands.push(command::restore_integrations(&app, integrations));
         }
     }
