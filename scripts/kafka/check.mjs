@@ -95,7 +95,7 @@ async function tlsAndSasl() {
   send("a", ["first"]);
   await fails("an unknown authority is refused", /certificate/i);
   stentor(["cluster", "stop", "gateway-1"]);
-  appendFileSync(join(dir, "gateway-1", "gateway.toml"), `\n[outbound]\nca = "${join(kafkaDir, "ca.pem")}"\n`);
+  appendFileSync(join(dir, "config", "gateway-1.toml"), `\n[outbound]\nca = "${join(kafkaDir, "ca.pem")}"\n`);
   stentor(["cluster", "start", "gateway-1"]);
   await fails("a wrong password is refused", /sasl|authentication/i);
   writeFileSync(file, "stentor-secret\n");

@@ -1,8 +1,9 @@
 // Webhooks from the command line and the console to receivers on loopback. The scenarios share a cluster and run concurrently.
 
-import { spawn } from "node:child_process";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "@playwright/test";
-import { Cluster, STENTOR } from "./support/cluster.js";
+import { Cluster } from "./support/cluster.js";
 import { expectAccessible, screenshot, WIDE } from "./support/pages.js";
 import { Receiver, verifies } from "./support/receiver.js";
 
@@ -124,14 +125,11 @@ async function presence(): Promise<void> {
   // A delivery shows that the workers run the webhook.
   await cluster.send("ann", "here", ["ready"]);
   await until(() => receiver.texts("here")).toEqual(["ready"]);
-  const words = ["tail", "here", "--user=eve", `--dir=${cluster.dir}`];
-  const devices = [1, 2].map(() => spawn(STENTOR, words, { stdio: "ignore" }));
+  const devices = [1, 2].map(() => cluster.run("tail", "here", "--user=eve", "--after-seq=3", "--count=1", "--timeout=60"));
   const changes = () => receiver.requests.filter(({ data }) => data.user === "eve").map(({ type }) => type);
-  try {
-    await until(changes).toEqual(["presence.online"]);
-  } finally {
-    for (const device of devices) device.kill("SIGINT");
-  }
+  await until(changes).toEqual(["presence.online"]);
+  await cluster.send("ann", "here", ["bye"]);
+  await Promise.all(devices);
   await until(changes).toEqual(["presence.online", "presence.offline"]);
   expect(receiver.requests.every((request) => verifies(secret, request))).toBe(true);
 }
@@ -144,8 +142,39 @@ async function refusals(): Promise<void> {
   await expect(admin("test", "wh_0")).rejects.toThrow("no webhook");
 }
 
+/** Outside development, loopback is a private address like any other. */
+async function privateAddresses(): Promise<void> {
+  const [own, receiver] = await Promise.all([Cluster.up({ brokers: 1, shards: 1 }), Receiver.start()]);
+  receivers.push(receiver);
+  const webhook = (...words: string[]) => own.run("admin", "webhook", ...words, "--json");
+  const allow = '\n[outbound]\nallow = ["127.0.0.1/32"]\n';
+  async function restart(edit: (config: string) => string, isNew = false): Promise<void> {
+    await own.run("cluster", "down");
+    for (const { name, data_dir } of own.file.nodes) {
+      const file = join(own.dir, "config", `${name}.toml`);
+      writeFileSync(file, edit(readFileSync(file, "utf8")));
+      if (isNew && data_dir) rmSync(data_dir, { recursive: true });
+    }
+    await own.run("cluster", "up");
+  }
+  try {
+    await restart((config) => config.replace(/^dev(elopment)? = true$/gm, "") + allow, true);
+    const { id } = JSON.parse(await webhook("add", receiver.url));
+    await webhook("test", id);
+    await restart((config) => config.replace(allow, ""));
+    await expect(webhook("add", receiver.url)).rejects.toThrow("ADDRESS_DENIED");
+    await expect(webhook("update", id, `--url=${receiver.url}other`)).rejects.toThrow("ADDRESS_DENIED");
+    await expect(webhook("test", id)).rejects.toThrow("private address");
+    await own.run("conversation", "create", "--id=tea", "--user=ann");
+    await until(() => webhook("list")).toContain("private address");
+    expect(receiver.requests.map(({ type }) => type)).toEqual(["webhook.test"]);
+  } finally {
+    await own.down();
+  }
+}
+
 test("events arrive signed and in order, through failures", async () => {
-  const scenarios = [orderFiltersAndRotation, retriesWithoutDeletedText, deadLetters, gone, presence, refusals];
+  const scenarios = [orderFiltersAndRotation, retriesWithoutDeletedText, deadLetters, gone, presence, refusals, privateAddresses];
   await Promise.all(scenarios.map((scenario) => test.step(scenario.name, scenario)));
 });
 
@@ -187,6 +216,6 @@ test("the console adds, tests, pauses and removes a webhook", async ({ page }) =
   await card.getByRole("button", { name: "Remove" }).click();
   await confirm("Remove");
   await expect(outcome).toContainText("removed");
-  await expect(page.getByRole("button", { name: "Test" }).first()).toBeVisible();
+  await expect(page.getByText("Loading…")).toHaveCount(0);
   await expect(card).toHaveCount(0);
 });

@@ -8,7 +8,6 @@ use stentor_proto::v1::{ConversationKind, DeliveryFilter, WebhookSettings};
 
 /// What to do with the app's webhooks.
 #[derive(Debug, Subcommand)]
-#[expect(missing_docs, reason = "flattened options have no help text of their own")]
 pub enum WebhookVerb {
     /// Send the app's events to a URL, and print the secret that signs them
     Add {
