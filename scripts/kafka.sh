@@ -95,7 +95,7 @@ start() {
 
 stop() {
   if is_running; then kill "$(cat "$dir/pid")"; fi
-  for _ in $(seq 300); do is_running && sleep 0.1 || break; done
+  for _ in $(seq 300); do if is_running; then sleep 0.1; else break; fi; done
   if is_running; then kill -9 "$(cat "$dir/pid")"; fi
   rm -f "$dir/pid"
 }
