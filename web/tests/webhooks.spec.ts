@@ -120,15 +120,17 @@ async function gone(): Promise<void> {
 }
 
 async function presence(): Promise<void> {
-  const { secret, receiver } = await add("--prefix=here", "--type=presence.*,message.created");
-  await cluster.run("conversation", "create", "--id=here", "--user=ann", "--participant=eve");
-  // A delivery shows that the workers run the webhook.
-  await cluster.send("ann", "here", ["ready"]);
-  await until(() => receiver.texts("here")).toEqual(["ready"]);
-  const devices = [1, 2].map(() => cluster.run("tail", "here", "--user=eve", "--after-seq=3", "--count=1", "--timeout=60"));
+  const { secret, receiver } = await add("--prefix=eve", "--type=presence.*,message.created");
+  await cluster.run("conversation", "create", "--id=eve", "--user=ann", "--participant=eve");
+  // The conversation has the user's id, and so the same shard: a delivery shows that its worker runs the webhook.
+  await cluster.send("ann", "eve", ["ready"]);
+  await until(() => receiver.texts("eve")).toEqual(["ready"]);
+  const devices = [1, 2].map(() =>
+    cluster.run("tail", "eve", "--user=eve", "--after-seq=3", "--count=1", "--timeout=60"),
+  );
   const changes = () => receiver.requests.filter(({ data }) => data.user === "eve").map(({ type }) => type);
   await until(changes).toEqual(["presence.online"]);
-  await cluster.send("ann", "here", ["bye"]);
+  await cluster.send("ann", "eve", ["bye"]);
   await Promise.all(devices);
   await until(changes).toEqual(["presence.online", "presence.offline"]);
   expect(receiver.requests.every((request) => verifies(secret, request))).toBe(true);
@@ -174,7 +176,15 @@ async function privateAddresses(): Promise<void> {
 }
 
 test("events arrive signed and in order, through failures", async () => {
-  const scenarios = [orderFiltersAndRotation, retriesWithoutDeletedText, deadLetters, gone, presence, refusals, privateAddresses];
+  const scenarios = [
+    orderFiltersAndRotation,
+    retriesWithoutDeletedText,
+    deadLetters,
+    gone,
+    presence,
+    refusals,
+    privateAddresses,
+  ];
   await Promise.all(scenarios.map((scenario) => test.step(scenario.name, scenario)));
 });
 

@@ -120,14 +120,15 @@ function Endpoint({ of: webhook }: { of: Webhook }): VNode {
   );
 }
 
-function Choices({ webhook, letters, of }: { webhook: string; letters: DeadLetter[]; of: string }): VNode {
+function Choices({ webhook, letters, of }: { webhook: string; letters: DeadLetter[]; of?: string }): VNode {
+  const all = of ? "" : " all on this page";
   const ids = letters.map(({ id }) => id);
   return (
     <div class="row">
-      <Action text="Replay" of={of}>
+      <Action text={`Replay${all}`} of={of}>
         <Resolve webhook={webhook} ids={ids} action={DeadLetterAction.REPLAY} />
       </Action>
-      <Action text="Drop" of={of}>
+      <Action text={`Drop${all}`} of={of}>
         <Resolve webhook={webhook} ids={ids} action={DeadLetterAction.DROP} />
       </Action>
     </div>
@@ -147,10 +148,7 @@ export function DeadLetters({ webhook }: { webhook: string }): VNode {
       <Title text="Dead letters" />
       <Loaded from={listed}>
         {({ deadLetters }) => (
-          <Card
-            title={webhook}
-            aside={deadLetters.length > 0 && <Choices webhook={webhook} letters={deadLetters} of="all on this page" />}
-          >
+          <Card title={webhook} aside={deadLetters.length > 0 && <Choices webhook={webhook} letters={deadLetters} />}>
             <Table
               label="Dead letters"
               rows={deadLetters}
