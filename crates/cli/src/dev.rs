@@ -58,7 +58,8 @@ pub(crate) async fn run(args: DevArgs, output: Output) -> Result<(), Failure> {
     output.news(&format!("starting a cluster in {}", home.dir().display()));
     let bar = output.progress(0, "starting");
     bar.enable_steady_tick(std::time::Duration::from_millis(200));
-    let started = DevCluster::start(&home, args.brokers, args.shards, args.file_store.clone(), !args.no_search).await;
+    let started =
+        DevCluster::start(&home, args.brokers, args.shards, args.file_store.clone(), !args.no_search, true).await;
     bar.finish_and_clear();
     let cluster = started?;
     let ended = serve(&args, plan, &cluster, output).await;

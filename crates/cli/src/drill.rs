@@ -10,7 +10,8 @@ pub(crate) fn run(drill: Drill, output: Output) -> VerbFuture<'static> {
     Box::pin(async move {
         let home = Home::open(None)?;
         output.news("starting a cluster");
-        let cluster = Box::pin(DevCluster::start(&home, Some(1), None, None, false)).await?;
+        // Without consumers: the backup names the real webhooks, Kafka brokers and push services.
+        let cluster = Box::pin(DevCluster::start(&home, Some(1), None, None, false, false)).await?;
         let restored = drill.restore(cluster.file(), output).await;
         restored.and(cluster.stop().await)
     })

@@ -40,6 +40,7 @@ impl DevCluster {
         shards: Option<u32>,
         file_store: Option<String>,
         has_search: bool,
+        has_consumers: bool,
     ) -> Result<Self, Failure> {
         let dir = home.dir();
         let before = layout::open(dir)?;
@@ -67,7 +68,8 @@ impl DevCluster {
             // It ends with Ctrl-C; nobody waits for devices to find another gateway.
             let limits = GatewayLimits { drain_ms: 0, ..config.limits };
             let search = layout::search::config_of(dir, &file, &config.name);
-            let config = GatewayConfig { limits, search, ..config };
+            let mut config = GatewayConfig { limits, search, ..config };
+            config.worker.enabled &= has_consumers;
             gateways.push(Box::pin(stentor_gateway::start(config, ASSETS)).await.map_err(Failure::failed)?);
         }
         drop(ports);
