@@ -168,17 +168,17 @@ reasons! {
     TooManyGroups = 235, "TOO_MANY_GROUPS", false, "the app has 32 consumer groups";
     UnknownWebhook = 240, "UNKNOWN_WEBHOOK", false, "the app has no such webhook";
     TooManyWebhooks = 241, "TOO_MANY_WEBHOOKS", false, "the app has 16 webhooks already";
+    BadPushToken = 245, "BAD_PUSH_TOKEN", false, "`token` is not a valid token of its push provider";
+    PushNotConfigured = 246, "PUSH_NOT_CONFIGURED", false, "the app has no credentials or webhook for this push provider";
     NoSearchIndex = 253, "NO_SEARCH_INDEX", false, "the cluster has no search index: no gateway or worker has a `[search]` section";
     SearchOff = 254, "SEARCH_OFF", false, "the app has switched search off";
     SearchUnavailable = 255, "SEARCH_UNAVAILABLE", true, "the node with the search index, or OpenSearch, cannot be reached";
-    WordBlocked = 265, "WORD_BLOCKED", false, "the text contains a word that the app does not allow";
-    HookRefused = 266, "HOOK_REFUSED", false, "the app's hook has refused the message";
-    HookFailed = 267, "HOOK_FAILED", false, "the app's hook could not check the message; send it again as a new message";
     TooManyReports = 258, "TOO_MANY_REPORTS", false, "a user can make 20 reports in 10 minutes and have 100 open, and an app can have 10,000 open";
     UnknownReport = 259, "UNKNOWN_REPORT", false, "the app has no such report";
     ReportResolved = 260, "REPORT_RESOLVED", false, "a reviewer has already made another decision about this report";
-    BadPushToken = 245, "BAD_PUSH_TOKEN", false, "`token` is not a valid token of its push provider";
-    PushNotConfigured = 246, "PUSH_NOT_CONFIGURED", false, "the app has no credentials or webhook for this push provider";
+    WordBlocked = 265, "WORD_BLOCKED", false, "the text contains a word that the app does not allow";
+    HookRefused = 266, "HOOK_REFUSED", false, "the app's hook has refused the message";
+    HookFailed = 267, "HOOK_FAILED", false, "the app's hook could not check the message; send it again as a new message";
     AddressDenied = 270, "ADDRESS_DENIED", false, "the URL is not https, or its host has a private address that `[outbound]` does not allow";
 }
 

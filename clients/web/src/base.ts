@@ -20,6 +20,7 @@ export {
   Moderation,
   Presence,
   type PublicConversation,
+  Push,
   type ReceivedInvitation,
   ReportCategory,
   Search,

@@ -12,7 +12,7 @@ const MAX_COMMANDS: u64 = 20;
 fn written(world: &World) -> (u64, u64) {
     let shards = world.cluster.run(&["admin", "shards", "--json"], b"").well().rows();
     let entries = shards.iter().map(|shard| shard["last_log_index"].as_u64().unwrap()).sum();
-    (entries, world.cluster.metrics("broker-1")["stentor_broker_commands_applied_total"] as u64)
+    (entries, world.cluster.metrics("broker-1")["stentor_store_commands_applied_total"] as u64)
 }
 
 async fn fill(world: &World, users: &[String]) {
