@@ -32,6 +32,7 @@ help:
 	@echo "make push-test     notify a group of 10,000, and count the log entries"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
+	@echo "make feed-test     kill feed consumers, workers and leaders under load; measure the feed's CPU (ARGS=--help: all options)"
 	@echo "make kafka-test    run the Kafka sink against a real broker (needs Java 17 and Maven)"
 	@echo "make opensearch-test  run the search cases on a real OpenSearch, which comes from conda-forge"
 	@echo "make rebuild-test  rebuild the search index after kills, imports, an expired feed and a change of cluster"
@@ -86,6 +87,7 @@ soak: setup
 	@scripts/fuzz.sh
 	@$(MAKE) chaos
 	@$(MAKE) files-test
+	@$(MAKE) feed-test
 	@$(MAKE) kafka-test
 	@$(MAKE) push-test
 	@$(MAKE) opensearch-test
@@ -133,6 +135,10 @@ opensearch-test: setup
 .PHONY: rebuild-test
 rebuild-test: setup
 	@scripts/cargo.sh test -p stentor-cli --test cli -- --ignored the_embedded_index_recovers
+
+.PHONY: feed-test
+feed-test: $(if $(STENTOR_BIN),,build)
+	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) scripts/feed.sh $(ARGS)
 
 .PHONY: files-test
 files-test: $(if $(STENTOR_BIN),,build)

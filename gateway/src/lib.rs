@@ -196,7 +196,7 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     tasks.spawn(stentor_api::store_audit_records(core.clone()));
     tasks.spawn(health::run(core.clone()));
     tasks.spawn(files::sweep::run(core.clone()));
-    workers::start(&core, &mut tasks)?;
+    workers::start(&core, &mut tasks);
     let accepting = tasks.spawn(accept(core.clone(), listener.clone(), Arc::new((origins, admission)))).id();
     tasks.spawn(announce(core.clone(), probes.clone(), health));
     let serving = serve_probes(http, probes.clone(), pending());

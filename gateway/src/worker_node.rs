@@ -160,7 +160,7 @@ impl WorkerNode {
         tasks.spawn(placement::watch(core.clone(), peer_tls));
         tasks.spawn(core.clone().tick());
         tasks.spawn(health::run(core.clone()));
-        workers::start(&core, &mut tasks)?;
+        workers::start(&core, &mut tasks);
         tasks.spawn(announce(core.clone(), probes.clone()));
         let serving = serve_probes(http, probes.clone(), pending());
         tasks.spawn(async move {

@@ -6,32 +6,28 @@ use prometheus_client::registry::Registry;
 use stentor_worker::Runtime;
 use tokio::task::JoinSet;
 
-use crate::{StartError, core::Core};
+use crate::core::Core;
 
-/// One line per kind of consumer: `runtime.add("kind", Arc::new(…))`. `core` is a `Cluster`, and `core.config` has the
-/// consumer's section. `registry` has the prefix `stentor_worker`. A task in `tasks` lives as long as the node, and its
-/// panic stops the node.
-fn list(core: &Arc<Core>, registry: &mut Registry, tasks: &mut JoinSet<()>) -> Result<Runtime, StartError> {
+/// The built-in consumers by kind. `registry` has the prefix `stentor_worker`.
+fn list(core: &Arc<Core>, registry: &mut Registry) -> Runtime {
     let mut runtime = Runtime::new(core.clone(), core.config.worker.clone(), registry);
     runtime.add(stentor_engine::push::CONSUMER, Arc::new(stentor_worker::Push::new(registry)));
     runtime.add("webhook", Arc::new(stentor_worker::Webhooks::new(registry)));
     runtime.add("kafka", Arc::new(stentor_worker::Kafka::new(registry)));
-    let _ = (&mut runtime, tasks);
     if let Some(search) = core.search.get() {
         runtime.add(stentor_api::SEARCH_CONSUMER, search.clone());
     }
-    Ok(runtime)
+    runtime
 }
 
 /// Runs the consumers until the node drains.
-pub(crate) fn start(core: &Arc<Core>, tasks: &mut JoinSet<()>) -> Result<(), StartError> {
-    let runtime = core.metrics.register("stentor_worker", |registry| list(core, registry, tasks))?;
+pub(crate) fn start(core: &Arc<Core>, tasks: &mut JoinSet<()>) {
+    let runtime = core.metrics.register("stentor_worker", |registry| list(core, registry));
     let mut draining = core.draining.subscribe();
     tasks.spawn(runtime.run(async move {
         // The sender lives as long as the runtime.
         let _ = draining.wait_for(|draining| *draining).await;
     }));
-    Ok(())
 }
 
 /// Whether the consumers of a draining node have saved their progress and left their shards to the others.

@@ -119,6 +119,12 @@ fn every_call_of_the_api_page_runs_as_written() {
 }
 
 #[test]
+fn the_feed_page_runs_as_written() {
+    let (cluster, folder) = (Cluster::start(), tempfile::tempdir().unwrap());
+    run_page("docs/feed.md", folder.path(), Some(cluster.dir.path()));
+}
+
+#[test]
 fn every_call_stands_on_the_api_page() {
     let (page, api) = (read("docs/api.md"), read("proto/proto/stentor/v1/api.proto"));
     let mut service = "";

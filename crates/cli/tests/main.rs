@@ -21,6 +21,7 @@ mod docs;
 mod doctor;
 mod erasure;
 mod face;
+mod feed;
 mod figure_history;
 mod figure_idle;
 mod file_http;

@@ -72,6 +72,11 @@ impl Handlers {
         Self { cluster, caller: None }
     }
 
+    /// The cluster, as this node reaches it.
+    pub fn cluster(&self) -> &Arc<dyn Cluster> {
+        &self.cluster
+    }
+
     /// The gateways that a device should try, the best first.
     pub(crate) fn locate(&self, request: &LocateRequest) -> LocateResponse {
         let found = self.cluster.gossip().locate(&request.zone, MAX_GATEWAYS, true).into_iter();

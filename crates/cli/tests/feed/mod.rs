@@ -1,0 +1,45 @@
+//! Tests consumer groups and workers on real processes. `scripts/feed.sh` tests them under load and faults.
+
+mod groups;
+mod workers;
+
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use stentor_transport::grpc;
+
+use crate::{
+    api::ways::Way,
+    support::{DEADLINE, Ended, processes::Processes},
+};
+
+/// Runs a command whose words have no blanks.
+fn run(cluster: &Processes, command: &str) -> Ended {
+    cluster.run(&command.split(' ').collect::<Vec<_>>(), b"")
+}
+
+/// Calls the first gateway by HTTP with JSON.
+fn at_gateway(cluster: &Processes, token: &str) -> Way {
+    Way::Http(grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), token.to_owned())
+}
+
+/// Sends each text to each conversation, which it creates if needed.
+async fn send(admin: &Way, conversations: &[&str], texts: &[&str]) {
+    for conversation in conversations {
+        let create = json!({ "conversation": conversation, "kind": "CONVERSATION_KIND_GROUP" });
+        let created = admin.call("Conversations/Create", &create).await;
+        assert!(created.is_ok() || created == Err("ALREADY_EXISTS".into()), "{created:?}");
+        let sends: Vec<Value> =
+            texts.iter().map(|text| json!({ "message": { "conversation": conversation, "text": text } })).collect();
+        admin.call("Messages/SendBatch", &json!({ "sends": sends })).await.unwrap();
+    }
+}
+
+/// Waits for a condition.
+async fn until(what: &str, condition: impl AsyncFn() -> bool) {
+    let deadline = Instant::now() + DEADLINE;
+    while !condition().await {
+        assert!(Instant::now() < deadline, "never: {what}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}

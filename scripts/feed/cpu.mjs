@@ -1,0 +1,49 @@
+// Measures the brokers' CPU per send with the feed off, with an idle consumer group, and with a consumer that reads.
+import assert from "node:assert/strict";
+import { until } from "./cluster.mjs";
+
+const MODES = ["off", "idle group", "reading consumer"];
+
+function median(values) {
+  const sorted = values.toSorted((a, b) => a - b);
+  return (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2;
+}
+
+/** One run of `stentor bench send`. Returns µs per send, of all brokers and of the gateway. */
+async function measure(cluster, mode, { cpuRate, seconds }) {
+  const lag = async () => (await cluster.rows("admin", "feed", "list"))[0]?.lag_entries;
+  if (mode !== "off") await cluster.stentor("admin", "feed", "create", "cost");
+  const reader = mode === "reading consumer" ? cluster.spawn(["admin", "feed", "tail", "cost"]) : undefined;
+  const counters = async () => [await cluster.metric("gateway", "stentor_gateway_sends_total"), cluster.cpuUs("broker"), cluster.cpuUs("gateway")];
+  const before = await counters();
+  await cluster.stentor("bench", "send", "--rate", cpuRate, "--seconds", seconds, "--warm-up", 1, "--repeats", 1, "--json");
+  if (reader) await until("the consumer has read everything", async () => (await lag()) === 0, 250);
+  const [sends, brokers, gateway] = (await counters()).map((value, at) => value - before[at]);
+  if (mode === "off") assert.equal(await lag(), undefined, "the app has no consumer");
+  if (mode === "idle group") assert((await lag()) >= sends, "the feed has every send");
+  reader?.kill("SIGTERM");
+  await reader?.ended;
+  await cluster.stentor("admin", "feed", "delete", "cost");
+  return { brokers: brokers / sends, gateway: gateway / sends };
+}
+
+export async function cpu(cluster, options) {
+  await cluster.stentor("cluster", "up", "--no-search");
+  await measure(cluster, "off", options);
+  const runs = new Map(MODES.map((mode) => [mode, []]));
+  for (let round = 0; round < options.rounds; round += 1) {
+    // The order rotates, since the cluster's data grows.
+    for (const mode of MODES.map((_, at) => MODES[(at + round) % MODES.length])) {
+      runs.get(mode).push(await measure(cluster, mode, options));
+    }
+  }
+  console.log(`CPU per send at ${options.cpuRate} sends/s, medians of ${options.rounds} runs of ${options.seconds} s:`);
+  const of = (mode, role) => runs.get(mode).map((run) => run[role]);
+  const percent = (mode) => (median(of(mode, "brokers")) / median(of("off", "brokers")) - 1) * 100;
+  for (const mode of MODES) {
+    const [brokers, change] = [of(mode, "brokers"), mode === "off" ? "" : `, ${percent(mode).toFixed(1)} % against off`];
+    const range = `${Math.min(...brokers).toFixed(2)} to ${Math.max(...brokers).toFixed(2)}`;
+    console.log(`  ${mode}: brokers ${median(brokers).toFixed(2)} µs (${range})${change}; gateway ${median(of(mode, "gateway")).toFixed(2)} µs`);
+  }
+  assert(percent("idle group") <= options.maxPercent, `the feed costs more than ${options.maxPercent} % of the brokers' CPU per send`);
+}
