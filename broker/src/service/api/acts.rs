@@ -25,8 +25,8 @@ use crate::status;
 const TARGETS: [&str; 9] = ["conversation", "shard", "broker", "app", "id", "name", "group", "webhook", "provider"];
 /// Other texts that are recorded.
 const NAMES: [&str; 3] = ["from", "to", "confirmLost"];
-/// Fields that differ between the steps or attempts of one act.
-const IGNORED: [&str; 5] = ["after", "at", "local", "minAgeMs", "clientId"];
+/// Fields that differ between the steps or attempts of one act, or that tell a reader nothing.
+const IGNORED: [&str; 6] = ["after", "at", "local", "minAgeMs", "clientId", "lineage"];
 /// Fields of one record, and how deep they are nested.
 const MAX_FIELDS: usize = 64;
 const MAX_DEPTH: usize = 4;

@@ -7,7 +7,7 @@ use stentor_transport::grpc;
 
 use super::{
     refused,
-    reports::{Caller, Scene},
+    reports::{Caller, Scene, admin_token},
     run, token_of, until,
 };
 use crate::api::ways::{Answer, Way};
@@ -47,10 +47,7 @@ async fn moderate(scene: &Scene) {
         let batch = json!({ "messages": [{ "conversation": "tea", "seq": first }], "clientId": "batch" });
         root.ok("Messages/DeleteBatch", batch).await;
     }
-    let as_ann = Caller(super::way(
-        &scene.cluster,
-        format!("{}/demo/ann", token_of(&scene.cluster, "demo", "--admin --user root")),
-    ));
+    let as_ann = Caller(super::way(&scene.cluster, format!("{}/demo/ann", admin_token(&scene.cluster, "root"))));
     as_ann
         .in_tea("Conversations/Restrict", json!({ "user": "bob", "restriction": "RESTRICTION_MUTE", "lift": true }))
         .await;
@@ -67,7 +64,7 @@ async fn moderate(scene: &Scene) {
 
 pub(super) async fn acts_are_recorded_once(scene: &Scene) {
     let Scene { cluster, root, operator, .. } = scene;
-    let (before, token) = (lines(root, json!({})).await.len(), token_of(cluster, "demo", "--admin --user root"));
+    let (before, token) = (lines(root, json!({})).await.len(), admin_token(cluster, "root"));
     moderate(scene).await;
     // Two of the brokers forward these calls.
     let operators = token_of(cluster, "operator", "--admin --user root");

@@ -70,8 +70,13 @@ impl Scene {
     }
 
     fn admin(&self, name: &str) -> Caller {
-        Caller(way(&self.cluster, token_of(&self.cluster, "demo", &format!("--admin --user {name}"))))
+        Caller(way(&self.cluster, admin_token(&self.cluster, name)))
     }
+}
+
+/// An admin token of the app `demo`.
+pub(super) fn admin_token(cluster: &Processes, name: &str) -> String {
+    run(cluster, &format!("token --admin --user {name}")).well().stdout.trim().to_owned()
 }
 
 fn column(rows: &Value, field: &str) -> Value {
@@ -244,9 +249,9 @@ async fn another_app_sees_nothing_and_its_removal_leaves_nothing(scene: &Scene) 
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_are_reviewed_and_acts_are_audited() {
     let cluster = isolated("3");
-    let admin = |app: &str| Caller(way(&cluster, token_of(&cluster, app, "--admin --user root")));
+    let operator = Caller(way(&cluster, token_of(&cluster, "operator", "--admin --user root")));
     let [ann, bob] = ["ann", "bob"].map(|name| Caller(way(&cluster, cluster.token(name, "phone"))));
-    let (root, operator) = (admin("demo"), admin("operator"));
+    let root = Caller(way(&cluster, admin_token(&cluster, "root")));
     operator.ok("Admin/SetSafeguards", json!({ "peopleRates": false })).await;
     let create = json!({ "kind": "CONVERSATION_KIND_GROUP", "participants": ["bob", "mallory"] });
     ann.in_tea("Conversations/Create", create).await;
