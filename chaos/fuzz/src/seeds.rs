@@ -211,10 +211,10 @@ fn group() -> Vec<Op> {
         op!(Create { actor: ann(), kind: v1::ConversationKind::Group as i32, participants: vec!["bob".into()] }),
         op!(Send { actor: actor("bob"), send_no: 1, kind: kind, body: "hi".into(), client_key: key }),
         op!(SendRun { actor: ann(), send_no: 1, items: vec![RunItem { reply_to: 3, vanish_after_ms: 5_000, ..item() }, item()] }),
-        op!(Schedule { actor: ann(), item: Some(item()), at_ms: 4_500, no: 1 }),
-        op!(Due { at_ms: 4_500, no: 1 }),
-        op!(Due { at_ms: 4_500, no: 1, suspended: true }),
-        op!(Due { at_ms: 4_500, no: 1, refused: 265, rewritten: Some(Box::default()) }),
+        op!(Schedule { actor: ann(), item: Some(item()), at_ms: 5_500, no: 1 }),
+        op!(Due { at_ms: 5_500, no: 1 }),
+        op!(Due { at_ms: 5_500, no: 1, suspended: true }),
+        op!(Due { at_ms: 5_500, no: 1, refused: 265, rewritten: Some(Box::default()) }),
         op!(Relate { actor: ann(), seq: 3, relation: v1::Relation::ReactionAdded as i32, reaction: "+".into(), author: "bob".into() }),
         op!(ReadThread { actor: actor("bob"), seq: 3, upto_seq: 4 }),
         op!(Receive { positions: vec![message!(Position { user: "bob".into(), delivered: 4, read: 4 })] }),
@@ -274,6 +274,7 @@ fn files() -> Vec<Op> {
     let file = |no| Some(Box::new(message!(v1::File { id: id(no), name: "a.png".into(), size: 9, kind: 1, width: 4, height: 3 })));
     let create = |no| op!(CreateFile { actor: ann(), file: file(no), key: vec![7; 32].into() });
     let item = |no| message!(RunItem { files: vec![id(no)] });
+    let key = || Some(message!(ClientKey { client_id: "screened".into() }));
     let hashes = Some(RequestHashes { released: 1, whole: 2, ignored: 0 });
     let screened = |refused| Some(Box::new(Screened { by_key: hashes, by_number: hashes, refused }));
     vec![
@@ -285,10 +286,11 @@ fn files() -> Vec<Op> {
         create(2),
         op!(CompleteFile { actor: ann(), file: file(2) }),
         op!(Schedule { actor: ann(), item: Some(item(2)), at_ms: 900_000, no: 7 }),
-        op!(SendRun { actor: ann(), items: vec![message!(RunItem { body: "**".into(), body_crc: 4111013633, screened: screened(0) })] }),
-        op!(SendRun { actor: ann(), items: vec![message!(RunItem { refused: 265, screened: screened(0) })] }),
-        op!(Relate { actor: ann(), seq: 2, relation: v1::Relation::Edit as i32, screened: screened(266) }),
-        op!(Schedule { actor: ann(), item: Some(RunItem::default()), at_ms: 900_000, no: 8, screened: screened(267) }),
+        op!(SendRun { actor: ann(), items: vec![message!(RunItem { body: "**".into(), body_crc: crc32fast::hash(b"**"), client_key: key(), screened: screened(0) })] }),
+        // Refused retries of that request get its first result.
+        op!(SendRun { actor: ann(), items: vec![message!(RunItem { refused: 265, client_key: key(), screened: screened(0) })] }),
+        op!(Relate { actor: ann(), seq: 2, relation: v1::Relation::Edit as i32, client_key: key(), screened: screened(266) }),
+        op!(Schedule { actor: ann(), item: Some(RunItem::default()), at_ms: 900_000, no: 8, client_key: key(), screened: screened(267) }),
         create(3),
         op!(RemoveUpload { actor: ann(), id: id(3) }),
         op!(ExpireUpload { at_ms: 1, no: 0 }),
@@ -393,7 +395,7 @@ fn meta() -> Vec<Op> {
         op!(SetRestoreState { source: 1 }),
         op!(PutAppConfig { app: "a".into(), config: Some(Box::default()) }),
         op!(PutAppConfig { app: "b".into(), config: Some(Box::default()), restored: true }),
-        op!(PutIntegrations { app: "a".into(), integrations: Some(Box::default()) }),
+        op!(PutIntegrations { app: "a".into(), integrations: Some(Box::new(message!(Integrations { version: 1 }))) }),
         op!(PutIntegrations { app: "b".into(), integrations: Some(Box::default()), restored: true }),
         op!(PutSafeguards { isolate_apps: Some(true) }),
         op!(Suspend { app: "a".into(), suspension: Some(stentor_proto::v1::Suspension { user: "bob".into(), since_ms: 1, until_ms: 0 }) }),
