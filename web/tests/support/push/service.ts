@@ -2,7 +2,7 @@
 
 import { type KeyObject, verify } from "node:crypto";
 import { once } from "node:events";
-import { createSecureServer, type Http2SecureServer, type Http2ServerRequest } from "node:http2";
+import { createSecureServer, type Http2SecureServer, type Http2ServerRequest, type Http2Session } from "node:http2";
 import type { AddressInfo, Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 
@@ -39,6 +39,7 @@ export abstract class Service {
   readonly #attempts = new Map<string, Attempt[]>();
   readonly #planned = new Map<string, Answer[]>();
   readonly #sockets = new Set<Socket>();
+  readonly #sessions = new Set<Http2Session>();
   readonly #server: Http2SecureServer;
 
   constructor(tls: Tls, allowHTTP1: boolean) {
@@ -52,6 +53,7 @@ export abstract class Service {
       response.writeHead(answer.status, answer.headers).end(answer.body ? JSON.stringify(answer.body) : "");
     });
     this.#server.on("connection", (socket) => this.#sockets.add(socket));
+    this.#server.on("session", (session) => this.#sessions.add(session));
   }
 
   protected abstract handle(request: Http2ServerRequest, body: Buffer): Answer;
@@ -64,6 +66,11 @@ export abstract class Service {
   stop(): void {
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  /** Ends the connections by GOAWAY, as the real services do from time to time. */
+  goAway(): void {
+    for (const session of this.#sessions) session.close();
   }
 
   get url(): string {
