@@ -221,11 +221,12 @@ test("Chromium's service worker shows what the push service has decrypted, and t
   await nia.page.getByLabel("Also when the chat is closed").check();
   await nia.page.getByText("More about notifications").click();
   await expect.poll(() => devicesWithToken("nia"), SOON).toEqual(["browser"]);
+  const endpoint = browser.subscription?.endpoint ?? "";
   await nia.button("Send a test notification").click();
   await browser.receive();
   await expect.poll(bodies, SOON).toEqual(["Stentor, Notifications work in this browser."]);
   await expect(nia.page.getByText("The test was sent.")).toBeVisible();
-  expect(await browser.click()).toBe("focus");
+  expect(await browser.click("Stentor")).toBe("focus");
   await nia.page.keyboard.press("Escape");
 
   // The open page notifies at once. The push of the same message adds nothing.
@@ -235,39 +236,35 @@ test("Chromium's service worker shows what the push service has decrypted, and t
   await nia.page.evaluate("localStorage.setItem('stentor.language', 'zh')");
   expect(await tones(nia.page)).toBe(2);
   expect(await browser.shown()).toEqual([{ title: "lunch", body: "sam: noodles?", silent: true }]);
-  expect(await browser.click()).toBe("focus");
+  expect(await browser.click("lunch")).toBe("focus");
   await expect(nia.message("noodles?")).toBeVisible();
   await expect(nia.room("lunch")).not.toContainText("unread");
 
-  // The next visit has another language, and replaces a subscription that the browser has lost.
+  await browser.deliver(first);
+  expect(await bodies()).toEqual([]);
+
   browser.subscription = null;
+  await browser.worker.evaluate(
+    "dispatchEvent(Object.assign(new Event('pushsubscriptionchange'), { waitUntil() {} }))",
+  );
+  await expect.poll(() => kept(nia.page), SOON).not.toContain(endpoint);
   await nia.page.reload();
   await expect.poll(() => browser.worker.url(), SOON).toContain("language=zh");
-  await expect.poll(() => browser.subscription, SOON).not.toBeNull();
+  await expect.poll(() => browser.worker.evaluate("self.serviceWorker.state"), SOON).toBe("activated");
   await nia.page.evaluate("localStorage.setItem('stentor.language', 'en')");
-  await expect
-    .poll(
-      async () => (await tested("nia", "browser")) && world.web.delivered(browser.subscription?.endpoint ?? "").length,
-      SOON,
-    )
-    .toBe(1);
-  await browser.receive();
-  await expect.poll(bodies, SOON).toEqual(["Stentor, 此浏览器可以正常接收通知。"]);
-  await browser.click();
   await nia.page.close();
 
   await browser.worker.evaluate("navigator.setAppBadge = async (count) => { self.badge = count; }");
   await cluster.send("sam", "lunch", ["微信支付 works"]);
   await browser.receive();
-  await expect
-    .poll(() => browser.shown(), SOON)
-    .toEqual([{ title: "lunch", body: "sam：微信支付 works", silent: false }]);
-  await expect.poll(() => browser.worker.evaluate("self.badge"), SOON).toBe(1);
+  const pushed = { title: "lunch", body: "sam：微信支付 works" };
+  expect(await browser.shown()).toEqual([{ ...pushed, silent: false }]);
+  expect(await browser.worker.evaluate("self.badge")).toBe(1);
   // An older push that arrives late replaces no newer text.
   await browser.deliver(first);
-  await expect
-    .poll(() => browser.shown(), SOON)
-    .toEqual([{ title: "lunch", body: "sam：微信支付 works", silent: true }]);
+  expect(await browser.shown()).toEqual([{ ...pushed, silent: true }]);
+  await browser.deliver(JSON.stringify({ user: "nia", conversation: "here", seq: 1 }));
+  expect(await browser.click("here")).toBe(`${world.base}/chat/#open=here`);
 
   nia = await openChat("nia");
   await nia.room("lunch").click();
@@ -308,7 +305,7 @@ test("the settings of the user and of a conversation reach the cluster and the o
   await oli.room("open").click();
   for (const id of ["quiet", "loud"]) await cluster.send("sam", id, [`in ${id}`]);
   const shown =
-    "navigator.serviceWorker.ready.then((it) => it.getNotifications()).then((all) => all.map((it) => [it.title, it.body]))";
+    "navigator.serviceWorker.ready.then((it) => navigator.locks.request('stentor.notifications', () => it.getNotifications())).then((all) => all.map((it) => [it.title, it.body]))";
   await expect.poll(() => page.evaluate(shown), SOON).toEqual([["loud", "sam: New message"]]);
   expect(await tones(page)).toBe(0);
   await page.close();

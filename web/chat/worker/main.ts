@@ -3,6 +3,7 @@
 
 import {
   type Notice,
+  onScreen,
   type PageAnswer,
   present,
   type Subject,
@@ -43,7 +44,7 @@ async function onPush(payload: Payload): Promise<void> {
   const subject = { user, conversation, seq };
   const answers = conversation ? await Promise.all((await pages()).map((page) => ask(page, subject))) : [];
   const isHandled = answers.some((answer) => answer?.user === user && answer.isHandled);
-  const before = await self.registration.getNotifications();
+  const before = await onScreen(self.registration);
   const isSilent = isHandled || settings.get("sound") === "off";
   const notice: Notice = { ...subject, ...wordsOf(payload, settings.get("language") ?? ""), timeMs, isSilent };
   await present(self.registration, notice);

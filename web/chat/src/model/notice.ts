@@ -38,9 +38,13 @@ export function tagOf({ user, conversation }: Omit<Subject, "seq">): string {
   return `${user}/${conversation}`;
 }
 
-/** Runs `work` while no other tab and no service worker has the lock. */
-function locked<T>(name: string, work: () => Promise<T>): Promise<T> {
-  return navigator.locks ? navigator.locks.request(name, work) : work();
+/** Tabs and the service worker take turns: Chromium can lose a notification that is listed while it is being shown. */
+function locked<T>(work: () => Promise<T>): Promise<T> {
+  return navigator.locks ? navigator.locks.request("stentor.notifications", work) : work();
+}
+
+export async function onScreen(registration: ServiceWorkerRegistration | undefined): Promise<Notification[]> {
+  return registration ? locked(() => registration.getNotifications()) : [];
 }
 
 /**
@@ -49,7 +53,7 @@ function locked<T>(name: string, work: () => Promise<T>): Promise<T> {
  */
 export function present(registration: ServiceWorkerRegistration, notice: Notice): Promise<void> {
   const tag = tagOf(notice);
-  return locked(`stentor.notification.${tag}`, async () => {
+  return locked(async () => {
     const shown = await registration.getNotifications({ tag });
     const newer = shown.find(({ data }) => notice.conversation && data?.seq >= notice.seq);
     const { user, conversation, seq, timeMs } = notice;
@@ -76,8 +80,11 @@ export async function withdraw(
   of: Omit<Subject, "seq">,
   isOver: (seq: number) => boolean,
 ): Promise<void> {
-  const shown = await registration?.getNotifications({ tag: tagOf(of) });
-  for (const notification of shown ?? []) if (isOver(Number(notification.data?.seq))) notification.close();
+  const close = async (): Promise<void> => {
+    const shown = await registration?.getNotifications({ tag: tagOf(of) });
+    for (const notification of shown ?? []) if (isOver(Number(notification.data?.seq))) notification.close();
+  };
+  if (registration) await locked(close);
 }
 
 /** The number on the icon of the installed app; 0 removes it. */

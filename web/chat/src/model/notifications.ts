@@ -9,7 +9,7 @@ import { t } from "../texts/index.js";
 import { sound } from "./account.js";
 import { isAttended } from "./attention.js";
 import type { Chat } from "./chat.js";
-import { type PageAnswer, present, type Subject, setBadge, type WorkerMessage, withdraw } from "./notice.js";
+import { onScreen, type PageAnswer, present, type Subject, setBadge, type WorkerMessage, withdraw } from "./notice.js";
 import { notifies, showsPreview } from "./preferences.js";
 import { mentions } from "./room.js";
 import { canChime, chime } from "./sound.js";
@@ -137,7 +137,7 @@ export function notifyOf(chat: Chat): void {
   effect(() => void (isNotifying() && startWorker().catch(ignore)));
   const adopt = async (): Promise<void> => {
     await chat.client.ready;
-    for (const { data } of (await (await existingWorker())?.getNotifications()) ?? []) notifier.closeWhenRead(data);
+    for (const { data } of await onScreen(await existingWorker())) notifier.closeWhenRead(data);
   };
   adopt().catch(ignore);
 }

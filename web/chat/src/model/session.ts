@@ -11,7 +11,7 @@ import { readJson, write } from "../../../shared/storage.js";
 import { t } from "../texts/index.js";
 import * as account from "./account.js";
 import { applyClaims, type Claimed, claimed } from "./claims.js";
-import { setBadge } from "./notice.js";
+import { onScreen, setBadge } from "./notice.js";
 import { endPush } from "./push.js";
 
 /** A conversation that is further behind is read from history instead of being streamed. */
@@ -127,8 +127,8 @@ async function leave(name: string): Promise<void> {
 }
 
 async function closeNotifications(user: string | undefined): Promise<void> {
-  const shown = await (await navigator.serviceWorker?.getRegistration())?.getNotifications();
-  for (const notification of shown ?? []) if (notification.tag.startsWith(`${user}/`)) notification.close();
+  const shown = await onScreen(await navigator.serviceWorker?.getRegistration());
+  for (const notification of shown) if (notification.tag.startsWith(`${user}/`)) notification.close();
 }
 
 /** The tab's history names the conversations that were open. Pushing an entry drops all that follow it. */

@@ -5,7 +5,10 @@ test("a payload is worded in the user's language", () => {
   const photo = { kind: "picture", text: "the view", senderName: "Ann", conversationTitle: "Team" };
   expect(wordsOf(photo, "en")).toEqual({ title: "Team", body: "Ann: Photo · the view" });
   expect(wordsOf(photo, "zh")).toEqual({ title: "Team", body: "Ann：图片 · the view" });
-  expect(wordsOf({ kind: "hidden", senderName: "Ann" }, "zh")).toEqual({ title: "Ann", body: "新消息" });
+  expect(wordsOf({ conversation: "direct/ann/bob", kind: "hidden", senderName: "Ann" }, "zh")).toEqual({
+    title: "Ann",
+    body: "新消息",
+  });
   expect(wordsOf({ kind: "constructor", text: "hi", senderName: "Ann" }, "fr")).toEqual({ title: "Ann", body: "hi" });
 });
 

@@ -28,7 +28,9 @@ export function parsePayload(json = ""): Payload {
 
 export function wordsOf(payload: Payload, language: string): { title: string; body: string } {
   const texts = language === "zh" ? zh : en;
-  const { kind = "hidden", text = "", senderName: sender = "", conversationTitle: group = "" } = payload;
+  const { kind = "hidden", text = "", senderName: sender = "", conversation = "" } = payload;
+  // As in the chat's list, a group without a title is named by its id.
+  const group = payload.conversationTitle || (conversation.startsWith("direct/") ? "" : conversation);
   if (kind === "test") return { title: "Stentor", body: texts.test };
   const what = Object.hasOwn(texts.kinds, kind) ? texts.kinds[kind] : "";
   const words = [what, text].filter(Boolean).join(" · ") || texts.newMessage;

@@ -86,26 +86,31 @@ export class PushBrowser {
     return next() ?? "";
   }
 
+  /** Returns when the worker has handled the push. */
   async deliver(data: string): Promise<void> {
+    await this.worker.evaluate(`void (self.handled = new Promise((resolve) => {
+      PushEvent.prototype.waitUntil = function (work) { ExtendableEvent.prototype.waitUntil.call(this, work); resolve(work); };
+    }))`);
     const { origin } = new URL(this.world.base);
     await this.#devTools.send("ServiceWorker.deliverPushMessage", {
       origin,
       registrationId: this.#registrationId,
       data,
     });
+    await this.worker.evaluate("self.handled");
   }
 
   shown(): Promise<Shown[]> {
-    const all = "registration.getNotifications()";
+    const all = "navigator.locks.request('stentor.notifications', () => registration.getNotifications())";
     return this.worker.evaluate(
       `${all}.then((all) => all.map(({ title, body, silent }) => ({ title, body, silent })))`,
     );
   }
 
-  /** Clicks the first notification. Only a real click may focus or open a window, so it returns what the worker tried. */
-  click(): Promise<string> {
+  /** Clicks a notification. Only a real click may focus or open a window, so it returns what the worker tried. */
+  click(title: string): Promise<string> {
     return this.worker.evaluate(`(async () => {
-      const [notification] = await registration.getNotifications();
+      const notification = (await registration.getNotifications()).find(({ title }) => title === ${JSON.stringify(title)});
       WindowClient.prototype.focus = async () => "focus";
       clients.openWindow = async (url) => new URL(url, location.href).href;
       return new Promise((waitUntil) =>
