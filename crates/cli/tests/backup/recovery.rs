@@ -58,6 +58,7 @@ fn settings_and_due_timers_come_back_and_erased_content_does_not() {
     first(&before, "admin retention 52w");
     let token = before.run(&["token", "--user", "eve", "--device", "phone"], b"").well().stdout.trim().to_owned();
     first(&before, &format!("admin revoke --revoked-token {token}"));
+    tries(&before, "admin feed create audit").well();
     first(&before, "message schedule tea later --in 8s --user bob");
     create(&before, place);
     eventually("the timer is due", || bodies(&before, "tea").iter().any(|(_, body)| body == "later").then_some(()));
@@ -79,6 +80,8 @@ fn settings_and_due_timers_come_back_and_erased_content_does_not() {
         Some(tries(&after, "history tea --user bob").well().stdout).filter(|history| history.contains("later"))
     });
     assert!(history.contains("stays") && !history.contains("forget-me") && !history.contains("mallory"), "{history}");
+    let feed = tries(&after, "admin feed tail audit --drain").well().stdout;
+    assert!(feed.contains("later") && !feed.contains("stays"), "the feed starts when the restore ends: {feed}");
     assert_eq!(first(&after, "conversation show tea --user bob")["role"], "owner");
     assert_eq!(first(&after, "admin retention")["retention_ms"], 52 * 7 * 86_400_000_u64);
     assert_eq!(first(&after, &format!("admin restore {place} --dry-run"))["settings"], json!([]));

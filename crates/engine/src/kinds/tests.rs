@@ -95,6 +95,15 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::PushTokens => internal::PushTokensRow { registrations: vec![Default::default()] }.into(),
         Kind::PushPreferences => internal::PushPreferencesRow { user: Some(Default::default()), ..Default::default() }.into(),
         Kind::PushOwners => internal::PushOwnersRow { owners: vec![Default::default()] }.into(),
+        _ => sample_of_other_class(kind),
+    })
+}
+
+/// The same for the kinds that belong to neither a conversation nor a user.
+#[rustfmt::skip]
+fn sample_of_other_class(kind: Kind) -> Row {
+    let user = Bytes::from(USER);
+    match kind {
         Kind::Cluster => ClusterRow::default().into(),
         Kind::App => AppRow::default().into(),
         Kind::Broker => BrokerRow::default().into(),
@@ -118,7 +127,8 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::FeedPage => page().into(),
         Kind::FeedNote => internal::FeedNoteRow { value: [USER.as_bytes(), &[OLD as u8]].concat().into() }.into(),
         Kind::Scrub => ScrubRow { blocks: vec![user], ..Default::default() }.into(),
-    })
+        _ => panic!("{kind:?} has no sample"),
+    }
 }
 
 fn page() -> internal::FeedPageRow {

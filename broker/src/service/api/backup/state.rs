@@ -4,8 +4,11 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use futures_util::future::try_join_all;
-use stentor_engine::{command, ledger::DEFAULT_RETENTION_MS, meta::is_in_force, rescue::floor, rules::LEVEL_5};
+use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
+use stentor_engine::{
+    command, consumer_groups, ledger::DEFAULT_RETENTION_MS, meta::is_in_force, push, rescue::floor, rules::LEVEL_5,
+    webhook,
+};
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, META_SHARD},
@@ -30,6 +33,8 @@ use crate::{
 
 /// Revocations of one call, and suspensions.
 const MAX_REVOCATIONS: usize = 256;
+/// Consumers that the end of a restore opens together.
+const CONSUMERS_AT_ONCE: usize = 16;
 
 pub(super) fn stored(BackupLineage { id, series, inherited_ms }: BackupLineage) -> Lineage {
     Lineage { id, series, inherited_ms }
@@ -84,8 +89,27 @@ pub(crate) async fn set_restore(
     if request.skip_seqs {
         skip_seqs(&api.node, &view).await?;
     }
+    if request.source == 0 && view.restoring != 0 {
+        Box::pin(open_consumers(api, &view)).await?;
+    }
     propose(&api.node, command::set_restore_state(request.source, request.lineage.map(stored))).await?;
     Ok(SetRestoreStateResponse {})
+}
+
+/// Opens the feed's consumers that the restored settings name. Workers would open them only seconds after the first timers
+/// and devices have added events. The search index needs none of those entries: it is rebuilt from history.
+async fn open_consumers(api: &Api, view: &MetaView) -> Result<(), Refusal> {
+    let (handlers, mut wanted) = (api.handlers(), Vec::new());
+    for (app, settings) in &view.integrations {
+        let app = AppId::from_field("app", &text(app))?;
+        let mut names: Vec<String> = settings.groups.iter().map(|it| consumer_groups::consumer(&it.name)).collect();
+        names.extend(settings.webhooks.iter().map(|it| webhook::consumer_name(&it.id)));
+        names.extend(settings.kafka.is_some().then(|| webhook::kafka::CONSUMER.to_owned()));
+        names.extend(push::is_active(settings).then(|| push::CONSUMER.to_owned()));
+        wanted.extend(names.into_iter().map(|name| (app.clone(), name)));
+    }
+    let opened: Vec<_> = wanted.iter().map(|(app, name)| handlers.open_consumer(app, name)).collect();
+    stream::iter(opened).buffer_unordered(CONSUMERS_AT_ONCE).try_collect::<()>().await
 }
 
 /// Raises the seq floor of all shards. It returns in a later second, so that the next restore has a higher floor.
