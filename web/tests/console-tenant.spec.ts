@@ -12,12 +12,20 @@ test("an app's admin sees the app and nothing of the cluster", async ({ page }) 
     await expect(page.getByRole("navigation", { name: "Views" }).getByRole("link")).toHaveText([
       "Conversations",
       "Users",
+      "Reports",
+      "Webhooks",
+      "Filters",
+      "Feed",
+      "Push",
+      "Audit log",
       "Apps",
     ]);
     for (const [link, shown] of [
       ["tea", "bob"],
       ["Event 1", "Accepted"],
       ["ann", "Devices and sessions"],
+      ["Reports", "Nothing to review."],
+      ["Audit log", "No record matches."],
       ["Apps", "EdDSA"],
     ] as const) {
       await page.getByRole("link", { name: link, exact: true }).first().click();
