@@ -9,6 +9,7 @@ use stentor_api::{Cluster, Handlers};
 use stentor_proto::{
     ids::{AppId, ShardId},
     internal::{FeedBatch, FeedItem, FeedNote, FeedRead, Integrations},
+    reason::Reason,
     v1::Refusal,
 };
 use tokio::time::{Instant, sleep, sleep_until};
@@ -170,7 +171,13 @@ impl ShardFeed {
             with_content: self.with_content,
             ..FeedRead::default()
         };
-        retried(|| handlers.read_feed(app, *shard, read.clone())).await
+        let batch = retried(|| handlers.read_feed(app, *shard, read.clone())).await?;
+        // A new leader accepts an old lease, and an earlier holder's last save can follow a claim. The saved position then
+        // relies on notes that this holder does not know, and could overwrite.
+        if *holder != 0 && batch.saved > self.progress.position() {
+            return Err(Reason::FeedTaken.with("another holder has saved a later position"));
+        }
+        Ok(batch)
     }
 }
 

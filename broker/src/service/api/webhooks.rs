@@ -148,6 +148,9 @@ pub(super) async fn update(api: &Api, app: &AppId, request: UpdateWebhookRequest
     // A caller may send back the URL of a response.
     change.url.take_if(|url| *url == masked(&old_url));
     if let Some(url) = &change.url {
+        if Url::parse(url).is_ok_and(|url| url.password() == Some(MASK)) {
+            return Err(Reason::Malformed.with("`url` has the masked password; a changed URL needs the real one"));
+        }
         api.outbound().check("url", url).await?;
     }
     let updated = integrations::change(api, app, |all| {

@@ -70,6 +70,11 @@ impl Progress {
         Ok(())
     }
 
+    /// The highest position that this holder has found saved, or can have saved.
+    pub(super) fn position(&self) -> u64 {
+        self.0.pending.lock().done
+    }
+
     /// The entries from `from` to `to` needed no work.
     pub(super) fn skip(&self, from: u64, to: u64) {
         let mut pending = self.0.pending.lock();

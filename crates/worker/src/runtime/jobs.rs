@@ -94,8 +94,11 @@ impl Consuming<'_> {
             }
         };
         let ended = until(stop, both).await;
-        // If this fails, the next holder repeats the entries.
-        let _ = timeout(LAST_SAVE, progress.flush()).await;
+        // Without the lease, the notes could replace newer ones.
+        if !matches!(&ended, Some(Err(refusal)) if refusal.reason == Reason::FeedTaken.code()) {
+            // If this fails, the next holder repeats the entries.
+            let _ = timeout(LAST_SAVE, progress.flush()).await;
+        }
         ended
     }
 

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -26,8 +26,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{Webhooks, metrics::Labels};
 
-/// Requests of one worker, besides one per webhook. Dead receivers can use up these, but not another webhook's own one.
-const WORKER_REQUESTS: usize = 512;
+/// Requests of one worker to fast receivers, and as many to slow ones. Each webhook also has one of its own.
+const POOL_REQUESTS: usize = 256;
+/// A receiver is slow if its last request took this long, in ms.
+const SLOW_MS: u64 = 1_000;
 
 /// A webhook's stored settings.
 #[derive(Debug, Default, PartialEq)]
@@ -50,12 +52,13 @@ impl Config {
 pub(super) struct Endpoints {
     /// Each with the number of its handles.
     all: Mutex<BTreeMap<Labels, (usize, Arc<Shared>)>>,
-    requests: Arc<Semaphore>,
+    /// For fast receivers, and for slow ones.
+    pools: [Arc<Semaphore>; 2],
 }
 
 impl Endpoints {
     pub(super) fn new() -> Self {
-        Self { all: Mutex::default(), requests: Arc::new(Semaphore::new(WORKER_REQUESTS)) }
+        Self { all: Mutex::default(), pools: [POOL_REQUESTS; 2].map(|size| Arc::new(Semaphore::new(size))) }
     }
 }
 
@@ -63,6 +66,7 @@ struct Shared {
     /// `max_in_flight`, and a semaphore of that size.
     requests: Mutex<(u32, Arc<Semaphore>)>,
     own_request: Arc<Semaphore>,
+    is_slow: AtomicBool,
     /// The failing conversations come first.
     gauges: [Gauge; 3],
     /// The `resumed_ms` at which the receiver answered 410.
@@ -100,6 +104,7 @@ impl Endpoint {
         let new = || Shared {
             requests: Mutex::new((0, Arc::new(Semaphore::new(0)))),
             own_request: Arc::new(Semaphore::new(1)),
+            is_slow: AtomicBool::new(false),
             gauges: webhooks.metrics.gauges.each_ref().map(|family| family.get_or_create(&labels).clone()),
             gone_at_resume: Mutex::default(),
             hold_until_ms: AtomicU64::new(0),
@@ -165,10 +170,11 @@ impl Endpoint {
             requests.1.clone()
         };
         let of_webhook = requests.acquire_owned().await;
+        let pool = self.webhooks.endpoints.pools[usize::from(self.shared.is_slow.load(Relaxed))].clone();
         let of_worker = tokio::select! {
             biased;
             own = self.shared.own_request.clone().acquire_owned() => own,
-            shared = self.webhooks.endpoints.requests.clone().acquire_owned() => shared,
+            shared = pool.acquire_owned() => shared,
         };
         [of_webhook.ok(), of_worker.ok()]
     }
@@ -202,6 +208,7 @@ impl Endpoint {
             Err(error @ OutboundError::Denied) => ("denied", failed(error.to_string(), 0)),
             Err(error) => ("unreachable", failed(error.to_string(), 0)),
         };
+        self.shared.is_slow.store(self.now_ms() >= now_ms + SLOW_MS, Relaxed);
         self.webhooks.metrics.count_request(result);
         sent
     }
