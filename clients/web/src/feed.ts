@@ -98,11 +98,14 @@ class Consumer {
 
   async ack(signal?: AbortSignal): Promise<void> {
     const { position } = this;
-    if (position !== this.#acked) {
+    try {
+      if (position === this.#acked) return;
       await this.#call(Feed.method.ack, { group: this.#options.group, position }, signal);
       [this.#acked, this.#losses] = [position, 0];
+    } finally {
+      // Also after a failure, so that one unavailable shard does not stop the pulls from the others.
+      this.#ackedAt = Date.now();
     }
-    this.#ackedAt = Date.now();
   }
 
   async #recover(error: unknown): Promise<void> {

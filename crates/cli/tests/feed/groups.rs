@@ -116,12 +116,17 @@ async fn parts_and_takeovers(cluster: &Processes, admin: &Way, token: &str) {
     let (pulled, ()) = tokio::join!(whole.pull(), send(admin, &["a"], &["news"]));
     assert_eq!(pulled.unwrap()["entries"][0]["event"]["text"], "news");
 
+    // A wait that is too short for a hint still finds an entry.
+    whole.request["waitMs"] = 1.into();
+    send(admin, &["a"], &["more news"]).await;
+    assert_eq!(whole.pull().await.unwrap()["entries"][0]["event"]["text"], "more news");
+
     run(cluster, "admin feed reset audit --to oldest").well();
     whole.request["waitMs"] = 0.into();
     assert_eq!(whole.pull().await, refused("FEED_TAKEN"));
     let mut again = Reader::new(cluster, token, json!({ "group": "audit", "withoutContent": true }));
     let entries = again.drain().await;
-    assert_eq!((entries.len(), texts(&entries, "a").len()), (37, 0));
+    assert_eq!((entries.len(), texts(&entries, "a").len()), (38, 0));
     run(cluster, "admin feed reset audit --to newest").well();
     assert_eq!(lag(cluster, "audit")["lag_entries"], 0);
 }

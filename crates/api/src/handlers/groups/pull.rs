@@ -24,6 +24,8 @@ use crate::Handlers;
 const DEFAULT_ENTRIES: u32 = 100;
 const MAX_ENTRIES: u32 = 1_000;
 const MAX_WAIT_MS: u32 = 30_000;
+/// A shorter wait may end before a leader's hint arrives, so its call reads every shard.
+const MIN_HINTED_WAIT_MS: u32 = 250;
 const MAX_PARTS: u32 = 4_096;
 /// The bytes of a response's entries. Its first entry is returned whatever its size.
 const MAX_BYTES: usize = 1024 * 1024;
@@ -145,8 +147,7 @@ impl<'a> Pull<'a> {
         };
         for ShardId(shard) in shards {
             let mut cursor = known.remove(&shard).unwrap_or(ShardCursor { shard, behind: true, ..Default::default() });
-            // A call that does not wait has no time for hints.
-            cursor.behind |= request.wait_ms == 0;
+            cursor.behind |= request.wait_ms < MIN_HINTED_WAIT_MS;
             match cursor.behind {
                 true => pull.due.push_back(shard),
                 false => pull.watch(shard, cursor.position, Duration::ZERO),
@@ -238,7 +239,6 @@ impl<'a> Pull<'a> {
                 max_entries: (self.entries_left / count) as u32,
                 max_bytes: (self.bytes_left / count).max(1) as u32,
                 with_content: !self.request.without_content,
-                ..FeedRead::default()
             };
             let (handlers, app, skip_expired) = (self.handlers, self.app, self.request.skip_expired);
             self.reads.push(Box::pin(async move {
