@@ -172,10 +172,11 @@ export async function faults(cluster, { kills, rate, kafka }) {
   assert(ok, "the replicas are equal");
 }
 
-/** All replicas stay parked while the consumers wait, and a message then reaches them. */
+/** All data shards stay parked while the consumers wait, and a message then reaches them. */
 async function checkParking(cluster, live) {
   const metric = (name) => cluster.metric("broker", `stentor_broker_${name}`);
-  const hosted = await metric("hosted_replicas");
+  // The meta shard never parks.
+  const hosted = (await metric("hosted_replicas")) - cluster.nodes("broker").length;
   // Rebalancing after the last kill, and the workers' one look for unused consumers, wake shards for a while.
   let since = Date.now();
   await until("all shards stay parked", async () => {
@@ -185,6 +186,6 @@ async function checkParking(cluster, live) {
   const [before, began] = [live.map((ledger) => ledger.count), Date.now()];
   await cluster.stentor("send", CONVERSATIONS[0], "awake");
   await until("a parked shard's message arrives", () => live.every((ledger, at) => ledger.count > before[at]), 10);
-  const parked = `${hosted} of ${hosted} replicas stayed parked for ${PARKED_FOR_MS / 1_000} s with consumers attached`;
+  const parked = `all ${hosted} replicas of data shards stayed parked for ${PARKED_FOR_MS / 1_000} s with consumers attached`;
   console.log(`parking: ${parked}; the next message took ${Date.now() - began} ms, its sender's start included`);
 }
