@@ -249,7 +249,7 @@ fn the_table_of_events_is_that_of_the_code() {
     for folder in ["broker", "gateway", "raft-store"] {
         files(&root().join(folder).join("src"), "rs", &mut sources);
     }
-    for name in ["api", "files", "gossip", "telemetry", "transport", "worker"] {
+    for name in ["api", "files", "gossip", "search", "telemetry", "transport", "worker"] {
         files(&root().join("crates").join(name).join("src"), "rs", &mut sources);
     }
     sources.extend(
