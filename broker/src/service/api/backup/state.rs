@@ -101,7 +101,7 @@ pub(crate) async fn set_restore(
 async fn open_consumers(api: &Api, view: &MetaView) -> Result<(), Refusal> {
     let (handlers, mut wanted) = (api.handlers(), Vec::new());
     for (app, settings) in &view.integrations {
-        let app = AppId::from_field("app", &text(app))?;
+        let app = AppId::from_field("app", text(app))?;
         let mut names: Vec<String> = settings.groups.iter().map(|it| consumer_groups::consumer(&it.name)).collect();
         names.extend(settings.webhooks.iter().map(|it| webhook::consumer_name(&it.id)));
         names.extend(settings.kafka.is_some().then(|| webhook::kafka::CONSUMER.to_owned()));
