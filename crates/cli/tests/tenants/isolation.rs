@@ -24,6 +24,21 @@ fn of_app_admins(cluster: &Processes, method: &str) -> Option<(Value, Option<&'s
         "GetSearchStatus" => (json!({}), None),
         "ChangeSearch" => (json!({ "rebuild": true }), None),
         "GetAppUsage" => (json!({}), None),
+        "GetContentChecks" | "SetSendHook" | "GetPushDelivery" | "GetPushProviders" | "ListWebhooks"
+        | "GetKafkaSink" => (json!({}), None),
+        "PutWordFilter" => (json!({ "filter": { "name": "rude", "words": ["darn"] } }), None),
+        "SetPushDelivery" => (json!({ "delayMs": 1_000 }), None),
+        "SetPushProviders" => (json!({ "vapid": { "subject": "ops@example.com" } }), None),
+        "CreateWebhook" => (json!({}), Some("MALFORMED")),
+        "RemoveWebhook" => (json!({ "webhook": "wh_1" }), None),
+        "UpdateWebhook" | "RotateWebhookSecret" | "TestWebhook" | "ListDeadLetters" => {
+            (json!({ "webhook": "wh_1" }), Some("UNKNOWN_WEBHOOK"))
+        }
+        "ResolveDeadLetters" => {
+            (json!({ "webhook": "wh_1", "ids": ["1-1"], "action": "DEAD_LETTER_ACTION_DROP" }), Some("UNKNOWN_WEBHOOK"))
+        }
+        "SetKafkaSink" => (json!({ "remove": true }), Some("OPERATOR_ONLY")),
+        "SetAuditRetention" => (json!({ "retentionMs": 5_000 }), Some("OPERATOR_ONLY")),
         "ListReports" | "CountReports" => (json!({}), None),
         "GetReport" => (json!({ "id": 1 }), Some("UNKNOWN_REPORT")),
         "ResolveReport" => (json!({ "id": 1, "dismiss": true }), Some("UNKNOWN_REPORT")),

@@ -169,7 +169,8 @@ async fn reconcile_once(shared: &Shared, job: &Job, names: &[String], must_open:
     sleep(half).await;
     for name in unnamed {
         shared.handlers.close_consumer(&job.app, &name).await?;
-        tracing::info!(event = "consumer_closed", app = job.app.as_str(), consumer = name, "no setting names it");
+        let app = job.app.as_str();
+        tracing::info!(target: stentor_engine::health::NEWS, event = "consumer_closed", app, consumer = name, "no setting names it");
     }
     Ok(())
 }
