@@ -8,11 +8,21 @@ const LANE_ITEMS: usize = 30_000;
 const ITEMS: usize = 100_000;
 /// Users choose the origins of Web Push.
 const LANES: usize = 256;
+/// These lanes always have room, so that origins which users invent cannot displace them. The empty name is the push webhook.
+const RESERVED: [&str; 7] = [
+    "",
+    "apns",
+    "apns-sandbox",
+    "fcm",
+    "https://fcm.googleapis.com",
+    "https://updates.push.services.mozilla.com",
+    "https://web.push.apple.com",
+];
 /// A lane's requests in flight. The window grows with successes and halves with failures.
 const WINDOW: (usize, usize) = (4, 128);
 /// Attempts of one notification.
 const ATTEMPTS: u32 = 8;
-/// A lane pauses after failures for this many devices in a row. One device's failures say nothing about the service.
+/// A lane pauses after failures for this many users in a row. One user's failures say nothing about the service.
 const FAILURES_TO_PAUSE: u32 = 3;
 const FIRST_BACKOFF_MS: u64 = 1_000;
 const MAX_PAUSE_MS: u64 = 60_000;
@@ -60,7 +70,7 @@ struct Lane<T> {
     in_flight: usize,
     window: usize,
     failures: u32,
-    last_failed: Option<(String, String)>,
+    last_failed: Option<String>,
     paused_until_ms: u64,
 }
 
@@ -124,12 +134,12 @@ impl<T> Lane<T> {
 
     fn fail(&mut self, key: &Key, retry_after_ms: u64, now_ms: u64) {
         self.window = (self.window / 2).max(WINDOW.0);
-        let device = Some((key.user.clone(), key.device.clone()));
+        let user = Some(key.user.clone());
         // Requests that were in flight together count once.
-        if self.last_failed == device || self.paused_until_ms > now_ms {
+        if self.last_failed == user || self.paused_until_ms > now_ms {
             return;
         }
-        (self.last_failed, self.failures) = (device, self.failures.saturating_add(1));
+        (self.last_failed, self.failures) = (user, self.failures.saturating_add(1));
         if let Some(pauses) = self.failures.checked_sub(FAILURES_TO_PAUSE) {
             self.paused_until_ms = now_ms + backoff_ms(pauses).max(retry_after_ms).min(MAX_PAUSE_MS);
         }
@@ -184,8 +194,8 @@ impl<T> Queue<T> {
     /// Adds a notification. Returns those that are dropped for lack of room.
     pub fn push(&mut self, name: &str, key: Key, mut is_bulk: bool, item: T) -> Vec<T> {
         let mut dropped = Vec::new();
-        if self.lanes.len() >= LANES && !self.lanes.contains_key(name) {
-            let idle = self.lanes.iter().filter(|(_, lane)| lane.in_flight == 0);
+        if self.lanes.len() >= LANES && !self.lanes.contains_key(name) && !RESERVED.contains(&name) {
+            let idle = self.lanes.iter().filter(|(id, lane)| lane.in_flight == 0 && !RESERVED.contains(&id.as_str()));
             let worst = idle.max_by_key(|(_, lane)| (lane.entries.is_empty(), lane.failures)).map(|it| it.0.clone());
             let Some(worst) = worst.and_then(|name| self.lanes.remove(&name)) else { return vec![item] };
             dropped.extend(worst.entries.into_values().map(|entry| entry.item));

@@ -304,6 +304,30 @@ fn one_device_backs_off_alone_and_several_pause_their_lane() {
 }
 
 #[test]
+fn origins_of_users_do_not_displace_a_provider() {
+    let mut queue = Queue::default();
+    for n in 0..300 {
+        queue.push(&format!("origin {n}"), key(n), false, n);
+        queue.pop(0);
+    }
+    assert!(queue.push("fcm", key(0), false, 1_000).is_empty());
+    assert_eq!(queue.push("another origin", key(0), false, 1_001), [1_001]);
+    assert_eq!(queue.pop(0).map(|it| it.1), Some(1_000));
+}
+
+#[test]
+fn the_devices_of_one_user_do_not_pause_their_lane() {
+    let mut queue = Queue::default();
+    for n in 0..5_u32 {
+        queue.push("fcm", Key { device: n.to_string(), ..key(0) }, false, n);
+        let (ticket, item) = queue.pop(0).unwrap();
+        queue.finish(ticket, Finish::Retry(item, 60_000), 0, 0);
+    }
+    queue.push("fcm", key(1), false, 9);
+    assert_eq!(queue.pop(0).map(|it| it.1), Some(9));
+}
+
+#[test]
 fn attempts_are_found_only_by_their_app_and_user() {
     let record = |seq| PushRecord {
         user: "ann".into(),
