@@ -163,6 +163,16 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{alertname="StentorFeedExpired"}', value: 1}]}
 
+  - name: a broker and a gateway lose audit records
+    interval: 1m
+    input_series:
+      - {series: 'stentor_broker_audit_records_lost_total{namespace="chat",job="broker",instance="b1"}', values: "0x10 3x80"}
+      - {series: 'stentor_gateway_audit_records_lost_total{namespace="chat",job="gateway",instance="g1"}', values: "0x10 1x80"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 5m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{alertname="StentorAuditRecordsLost"}', value: 2}]}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 80m, exp_samples: []}
+
   - name: backups have stopped
     interval: 30s
     input_series:

@@ -280,6 +280,17 @@ groups:
           description: "Entries have expired before `{{ $labels.consumer }}` of the app `{{ $labels.app }}` read them, in {{ $value }} shards."
           runbook_url: docs/operations/runbook.md#stentorfeedexpired
 
+      - alert: StentorAuditRecordsLost
+        expr: >
+          increase(stentor_broker_audit_records_lost_total[1h]) > 0
+          or increase(stentor_gateway_audit_records_lost_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Acts are missing from the audit log
+          description: "{{ $labels.instance }} could not store {{ $value | humanize }} audit records within the last hour."
+          runbook_url: docs/operations/runbook.md#stentorauditrecordslost
+
       - alert: StentorConnectionsNearLimit
         expr: stentor_gateway_connections / stentor_gateway_connections_limit > 0.85
         for: 5m
