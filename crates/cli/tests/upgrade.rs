@@ -144,6 +144,11 @@ fn the_second_release_is_upgraded_and_serves_its_calls_in_every_mix() {
             cluster.run(Build::This, &args).well();
         }
     });
+    // The act leaves an audit record, which the released backup job does not know.
+    old("admin revoke --user carol");
+    let place = cluster.folder.path().join("backups").display().to_string();
+    old(&format!("admin backup create {place}"));
+    cluster.run(Build::This, &["admin", "backup", "drill", &place]).well();
 }
 
 /// Upgrades a cluster from `level`, rolls it back, and upgrades it for good. `check` runs after each replaced node.

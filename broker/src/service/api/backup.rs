@@ -10,11 +10,12 @@ use stentor_api::Answers;
 use stentor_engine::{
     command,
     effect::Outcome,
-    key::Class,
+    key::{Class, Parts},
     ledger::{Ledger, upkeep},
     limits,
 };
 use stentor_proto::{
+    Bytes,
     ids::{AppId, ConversationId, META_SHARD, ShardId, UserId},
     internal::{self, Command, RestoredRow},
     reason::Reason,
@@ -23,6 +24,7 @@ use stentor_proto::{
 use stentor_raft_store::{
     ReadError, SnapshotRows,
     changes::{Changes, Position},
+    snapshot::{put_row, rows_of},
 };
 use tokio::time::Instant;
 
@@ -62,25 +64,38 @@ pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, 
     let class = if asked.users { Class::User } else { Class::Conversation };
     let rows = as_of_now(&hosted, class).await?;
     // A position that cannot be used is no error: the caller gets all rows.
-    if let Some(since) = Position::decode(&asked.since) {
+    if let Some(since) = Position::decode(&asked.since).filter(|_| asked.with_ledgers) {
         let changes = hosted.reader.changes(class, since, asked.whole.clone()).await;
         if let Some(changes) = changes.map_err(|error| Reason::Unavailable.with(error.to_string()))? {
             return Ok(incremental(changes));
         }
     }
-    let position = Position::of(rows.applied());
+    let (position, with_ledgers) = (Position::of(rows.applied()), asked.with_ledgers);
     // Rows that end without a last chunk were cut short.
     Ok(Box::pin(stream::unfold(Some(rows), move |rows| async move {
         let mut rows = rows?;
         let cut_short = || ReadError::Stopped;
         match rows.next_chunk().await.and_then(|chunk| chunk.ok_or_else(cut_short)) {
             Ok(chunk) => {
-                let page = ReadShardResponse { rows: chunk.rows, position: position.encode(), ..Default::default() };
+                let sent = if with_ledgers { chunk.rows } else { without_ledgers(chunk.rows) };
+                let page = ReadShardResponse { rows: sent, position: position.encode(), ..Default::default() };
                 Some((Ok(page), Some(rows).filter(|_| !chunk.last)))
             }
             Err(error) => Some((Err(refused(Reason::Unavailable.with(error.to_string()))), None)),
         }
     })))
+}
+
+/// Leaves out reports and audit records. A damaged chunk stays as it is, for the caller to refuse.
+fn without_ledgers(chunk: Bytes) -> Bytes {
+    let mut kept = Vec::with_capacity(chunk.len());
+    for row in rows_of(&chunk) {
+        let Ok((key, value)) = row else { return chunk.clone() };
+        if Parts::of(key).is_none_or(|parts| parts.kind.class() != Some(Class::Ledger)) {
+            put_row(key, value, &mut kept);
+        }
+    }
+    kept.into()
 }
 
 fn incremental(changes: Changes) -> Rows {

@@ -91,7 +91,8 @@ impl Source for Cluster {
     type Rows = Pin<Box<dyn Stream<Item = Result<Bytes, BackupError>> + Send>>;
 
     async fn rows(&self, shard: u32, users: bool) -> Result<Self::Rows, BackupError> {
-        let pages = self.read(ReadShardRequest { shard, users, ..ReadShardRequest::default() }).await?;
+        let pages =
+            self.read(ReadShardRequest { shard, users, with_ledgers: true, ..ReadShardRequest::default() }).await?;
         Ok(Box::pin(pages.map_ok(|page| page.rows)))
     }
 }
