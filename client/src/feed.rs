@@ -22,7 +22,7 @@ use stentor_proto::{
     method::{Method, feed},
     reason::Reason,
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 pub use crate::rpc::{FeedEntry, FeedEntryKind};
 use crate::{
@@ -37,6 +37,8 @@ use crate::{
 
 /// How often the position is acknowledged. It is also the length of a long poll.
 const ACK_EVERY: Duration = Duration::from_secs(5);
+/// How long a due acknowledgement may delay the next pull.
+const ACK_PATIENCE: Duration = Duration::from_secs(5);
 /// The wait before a part is taken back from another consumer.
 const TAKE_BACK: Backoff = Backoff { first_ms: 250, max_ms: 30_000 };
 const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
@@ -133,7 +135,15 @@ impl Consumer {
 
     async fn step(&mut self) -> Result<Vec<FeedEntry>> {
         if self.acked_at.elapsed() >= ACK_EVERY {
-            self.ack().await?;
+            // One unavailable shard must not stop the pulls from the others. The next acknowledgement covers this one.
+            let acked = timeout(ACK_PATIENCE, Box::pin(self.ack())).await;
+            match acked {
+                Err(_) | Ok(Err(ClientError::Unreachable(_))) => {
+                    tracing::warn!(group = self.pull.group, "the acknowledgement has failed, and is tried again later");
+                    self.acked_at = Instant::now();
+                }
+                Ok(other) => other?,
+            }
         }
         let response = self.call(feed::Pull::PATH, self.pull.encode_to_vec().into()).await?;
         let pulled = PullResponse::decode(response).map_err(|error| ClientError::Damaged(error.to_string()))?;
