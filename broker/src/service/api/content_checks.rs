@@ -12,7 +12,7 @@ use stentor_proto::{
 };
 use stentor_transport::webhook;
 
-use super::{Api, integrations};
+use super::{Api, integrations, url_password::{masked, unmasked}};
 
 const MAX_FILTERS: usize = 32;
 /// All filters of an app together.
@@ -22,6 +22,7 @@ const OVERLAP_MS: u64 = 24 * 60 * 60 * 1_000;
 
 fn shown(stored: &Integrations) -> ContentChecks {
     let hook = stored.send_hook.as_ref().and_then(|it| it.hook.clone());
+    let hook = hook.map(|hook| SendHook { url: masked(&hook.url), ..hook });
     ContentChecks { filters: stored.word_filters.clone(), hook }
 }
 
@@ -64,7 +65,7 @@ pub(super) async fn set_hook(
         ClientId::check_field("clientId", client_id.as_bytes())?;
     }
     let hook = match hook {
-        Some(hook) => Some(checked(api, hook).await?),
+        Some(hook) => Some(checked(api, app, hook).await?),
         None => None,
     };
     let (fresh, now_ms) = (webhook::new_secret(&api.node.host), api.node.wall_ms());
@@ -90,13 +91,15 @@ pub(super) async fn set_hook(
 }
 
 /// Validates a hook, and fills in its defaults.
-async fn checked(api: &Api, SendHook { url, timeout_ms, on_failure }: SendHook) -> Result<SendHook, Refusal> {
+async fn checked(api: &Api, app: &AppId, SendHook { url, timeout_ms, on_failure }: SendHook) -> Result<SendHook, Refusal> {
     Reason::Malformed.at_most("timeoutMs", timeout_ms as usize, MAX_TIMEOUT_MS as usize, "ms")?;
     let on_failure = match HookFailure::try_from(on_failure) {
         Ok(HookFailure::Unspecified) => HookFailure::Refuse,
         Ok(known) => known,
         Err(_) => return Err(Reason::Malformed.invalid("onFailure", on_failure, "HOOK_FAILURE_REFUSE or _ALLOW")),
     };
+    let stored = integrations::get(api, app).await?.send_hook.and_then(|it| it.hook).unwrap_or_default();
+    let url = unmasked("url", &url, &stored.url)?;
     api.node.outbound.check("url", &url).await?;
     let timeout_ms = if timeout_ms == 0 { DEFAULT_TIMEOUT_MS } else { timeout_ms };
     Ok(SendHook { url, timeout_ms, on_failure: on_failure.into() })

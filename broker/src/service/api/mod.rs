@@ -28,6 +28,7 @@ mod settings_budget;
 mod status;
 mod suspend;
 mod token_rules;
+mod url_password;
 mod webhooks;
 
 use std::{ops::RangeInclusive, sync::Arc};

@@ -14,7 +14,7 @@ use stentor_push::{generate_vapid_key, vapid_public_key};
 use stentor_transport::{token::Claims, webhook};
 use tokio::time::timeout;
 
-use super::{Api, integrations, meta};
+use super::{Api, integrations, meta, url_password::{masked, unmasked}};
 
 /// How often a change is tried while this broker's copy of the meta shard is behind, and the wait for that copy.
 const ATTEMPTS: usize = 8;
@@ -59,7 +59,7 @@ fn describe(all: &Integrations) -> PushDelivery {
         active: push::is_active(all),
         delay_ms: push::delay_ms(all),
         round_ms: push::round_ms(all),
-        webhook_url: push::webhook_url(all).into(),
+        webhook_url: masked(push::webhook_url(all)),
         webhook_secret: String::new(),
     }
 }
@@ -69,15 +69,17 @@ pub(super) async fn get(api: &Api, app: &AppId) -> Result<PushDelivery, Refusal>
 }
 
 pub(super) async fn set(api: &Api, app: &AppId, request: SetPushDeliveryRequest) -> Result<PushDelivery, Refusal> {
-    let SetPushDeliveryRequest { delay_ms, round_ms, webhook_url } = request;
+    let SetPushDeliveryRequest { delay_ms, round_ms, mut webhook_url } = request;
     for (field, value, least) in [("delayMs", delay_ms, 0), ("roundMs", round_ms, MIN_ROUND_MS)] {
         if let Some(value) = value.filter(|value| !(least..=MAX_DELAY_MS).contains(value)) {
             return Err(Reason::BadTime.invalid(field, value, format!("{least} to {MAX_DELAY_MS}")));
         }
     }
     let mut secret = Bytes::new();
-    if let Some(url) = webhook_url.as_deref().filter(|url| !url.is_empty()) {
-        api.node.outbound.check("webhookUrl", url).await?;
+    if let Some(url) = webhook_url.as_mut().filter(|url| !url.is_empty()) {
+        let stored = integrations::get(api, app).await?;
+        *url = unmasked("webhookUrl", url.as_str(), push::webhook_url(&stored))?;
+        api.node.outbound.check("webhookUrl", url.as_str()).await?;
         secret = webhook::new_secret(&api.node.host);
     }
     let now_ms = api.node.wall_ms();

@@ -22,19 +22,17 @@ use stentor_proto::{
 };
 use stentor_transport::{
     join_token::hash,
-    outbound::{Request, Url},
+    outbound::Request,
     webhook::{headers, new_secret, secret_text},
 };
 use tokio::time::Instant;
 
-use super::{Api, integrations};
+use super::{Api, integrations, url_password::{masked, unmasked}};
 
 /// A repeat of a request gets its secret for this long, in ms.
 const REPEAT_MS: u64 = 600_000;
 /// A test ends before the deadline of its caller.
 const MAX_TEST_TIMEOUT_MS: u32 = 5_000;
-/// Stands for the password of a URL in responses.
-const MASK: &str = "***";
 
 fn find<'a>(all: &'a mut Integrations, id: &str) -> Result<&'a mut WebhookEndpoint, Refusal> {
     let found = all.webhooks.iter_mut().find(|it| it.id == id);
@@ -49,12 +47,6 @@ async fn get(api: &Api, app: &AppId, id: &str) -> Result<WebhookEndpoint, Refusa
 async fn wake(api: &Api, app: &AppId, id: &str) -> Result<(), Refusal> {
     let now_ms = api.node.wall_ms();
     integrations::change(api, app, |all| find(all, id).map(|it| it.woken_ms = now_ms.max(it.woken_ms + 1))).await
-}
-
-fn masked(url: &str) -> String {
-    let Some(mut parsed) = Url::parse(url).ok().filter(|url| url.password().is_some()) else { return url.into() };
-    let _ = parsed.set_password(Some(MASK));
-    parsed.into()
 }
 
 fn shown(endpoint: &WebhookEndpoint, now_ms: u64) -> Webhook {
@@ -148,10 +140,8 @@ pub(super) async fn update(api: &Api, app: &AppId, request: UpdateWebhookRequest
     // A caller may send back the URL of a response.
     change.url.take_if(|url| *url == masked(&old_url));
     if let Some(url) = &change.url {
-        if Url::parse(url).is_ok_and(|url| url.password() == Some(MASK)) {
-            return Err(Reason::Malformed.with("`url` has the masked password; a changed URL needs the real one"));
-        }
-        api.outbound().check("url", url).await?;
+        let url = unmasked("url", url, &old_url)?;
+        api.outbound().check("url", &url).await?;
     }
     let updated = integrations::change(api, app, |all| {
         let endpoint = find(all, &request.webhook)?;
