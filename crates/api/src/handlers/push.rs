@@ -4,7 +4,7 @@ mod explain;
 mod owners;
 mod reads;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use stentor_engine::{
     push::{CONSUMER, is_active},
@@ -23,10 +23,14 @@ use stentor_proto::{
 };
 use stentor_push::{check_time_zone, is_configured, target_of, vapid_public_key};
 use stentor_transport::token::{Caller, Claims};
+use tokio::time::timeout;
 use twox_hash::XxHash3_64;
 
 pub use self::explain::push_result;
 use super::{Handlers, conversation_id, users::on_behalf};
+
+/// How long a revocation waits for the user's shard, which has the push tokens.
+const REVOKE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The device that a request names, or else the caller's own.
 fn device_of(claims: &Claims, named: &str) -> Result<DeviceId, Refusal> {
@@ -217,7 +221,7 @@ impl Handlers {
         let device = owner.device.as_ref().or(named).map_or("", |device| device.as_str());
         let is_its =
             |it: &PushRegistration| it.credential == credential || it.device == device && it.issued_ms <= issued_ms;
-        self.remove_push_tokens(&owner.app, &owner.user, is_its).await
+        self.revoke_push_tokens(&owner.app, &owner.user, is_its).await
     }
 
     /// Removes the push tokens that were registered with access tokens issued up to a time. An empty `device` means all.
@@ -228,7 +232,7 @@ impl Handlers {
         device: &str,
         issued_upto_ms: u64,
     ) -> Result<(), Refusal> {
-        self.remove_push_tokens(app, user, |it| {
+        self.revoke_push_tokens(app, user, |it| {
             (device.is_empty() || it.device == device) && it.issued_ms <= issued_upto_ms
         })
         .await
@@ -237,6 +241,20 @@ impl Handlers {
     /// Removes a token that its provider no longer knows, unless the device has registered another one since.
     pub async fn remove_dead_push_token(&self, app: &AppId, user: &UserId, id: u64) -> Result<(), Refusal> {
         self.change_push(app, user, Change::Remove(PushRemoval { ids: vec![id] })).await
+    }
+
+    /// The caller passes a refusal on only after the revocation is committed.
+    async fn revoke_push_tokens(
+        &self,
+        app: &AppId,
+        user: &UserId,
+        is_chosen: impl Fn(&PushRegistration) -> bool + Send,
+    ) -> Result<(), Refusal> {
+        let removed = timeout(REVOKE_TIMEOUT, Box::pin(self.remove_push_tokens(app, user, is_chosen))).await;
+        removed.unwrap_or_else(|_| Err(Reason::Unavailable.refusal())).map_err(|refusal| {
+            let message = format!("access is revoked, but the push tokens are not removed yet: {}", refusal.message);
+            Refusal { message, ..refusal }
+        })
     }
 
     async fn remove_push_tokens(

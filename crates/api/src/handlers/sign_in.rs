@@ -1,8 +1,11 @@
 //! One-time sign-in codes, and sign-out. A code or a token never enters a command: only hashes and ciphertext do.
 
+use std::time::Duration;
+
 use stentor_engine::{rules::LEVEL_5, user::sign_in_code as codes};
 use stentor_proto::{
     Bytes,
+    ids::DeviceId,
     internal::{PutSignInCode, UseSignInCode},
     method::gateways::RedeemSignInCode,
     reason::Reason,
@@ -15,7 +18,7 @@ use stentor_transport::{
     sign_in_code, sign_out,
     token::{Caller, Claims},
 };
-use tokio::sync::Semaphore;
+use tokio::{sync::Semaphore, time::sleep};
 
 use super::{Handlers, fresh_id};
 
@@ -23,6 +26,11 @@ const DEFAULT_LIFETIME_S: u32 = 600;
 
 /// Redemptions under way in this process. They need no token, so no user's rate bounds them.
 static REDEMPTIONS: Semaphore = Semaphore::const_new(32);
+
+/// Sign-outs in this process whose push tokens wait for the user's shard; how often each is tried, and the wait before that.
+static LATE_REMOVALS: Semaphore = Semaphore::const_new(1_024);
+const LATE_ATTEMPTS: usize = 360;
+const LATE_PAUSE: Duration = Duration::from_secs(10);
 
 impl Handlers {
     /// Precedes the encrypted token in a broker's response if the asking redeemer has already used the code.
@@ -34,10 +42,32 @@ impl Handlers {
         if let Some(owner) = self.own_token(claims, &request.token)? {
             // First, since a retry with the revoked token would be refused.
             let caller = self.caller.as_deref().filter(|caller| caller.token_digest() == owner.token_digest());
-            Box::pin(self.revoke_push_of_token(&owner, caller.and(claims.device.as_ref()))).await?;
+            let device = caller.and(claims.device.as_ref());
+            let removed = Box::pin(self.revoke_push_of_token(&owner, device)).await;
+            // The revocation does not depend on the user's shard.
             self.cluster.record_sign_out(sign_out::revocation(&owner)).await?;
+            if removed.as_ref().is_err_and(|refusal| refusal.retryable) {
+                self.revoke_push_later(owner, device.cloned());
+            }
+            removed?;
         }
         Ok(SignOutResponse {})
+    }
+
+    /// Goes on trying to remove the push tokens of a sign-out, which its caller can no longer do.
+    fn revoke_push_later(&self, owner: Caller, device: Option<DeviceId>) {
+        let Ok(permit) = LATE_REMOVALS.try_acquire() else { return };
+        let handlers = self.clone();
+        tokio::spawn(async move {
+            for _ in 0..LATE_ATTEMPTS {
+                sleep(LATE_PAUSE).await;
+                let removed = Box::pin(handlers.revoke_push_of_token(&owner, device.as_ref())).await;
+                if !matches!(removed, Err(Refusal { retryable: true, .. })) {
+                    break;
+                }
+            }
+            drop(permit);
+        });
     }
 
     /// Stores a code for a token of the caller.
