@@ -1,6 +1,7 @@
 //! Removes an app. Passes over all shards remove its conversations and users, and a pass that finds none removes its keys.
 //! The keys go last, so that the app's admin can continue an interrupted removal. The operator does not need them, and
-//! withdraws them first, which stops the app's writers.
+//! withdraws them first, which stops the app's writers. The feed goes just before the keys, so that its consumers lose
+//! nothing if a removal stops and the app is kept.
 
 use std::time::Duration;
 
@@ -62,6 +63,8 @@ pub(super) async fn run(
     // The caller keeps `after`, which may be stale. Data without keys would belong to whoever creates the app again.
     place.found = place.found || has_data(node, admin, &shards).await?;
     if !place.found {
+        let removals: Vec<_> = shards.iter().map(|&shard| remove_feed(node, admin, shard)).collect();
+        try_join_all(removals).await?;
         propose(node, META_SHARD, command::encode(&command::remove_app(&admin.app))).await?;
     }
     Ok(RemoveAppResponse { removed: !place.found, ..response })
@@ -96,10 +99,17 @@ async fn withdraw_keys(node: &Node, app: &AppId) -> Result<bool, Refusal> {
     Ok(has_keys)
 }
 
+/// Whether the app has rows other than those of its feed.
 async fn has_data(node: &Node, admin: &Claims, shards: &[u32]) -> Result<bool, Refusal> {
     let probe = |shard| async move {
-        let page = read_page(node, admin, &AppRemovalPlace { shard, ..AppRemovalPlace::default() }).await?;
-        Ok::<_, Refusal>(!page.commands.is_empty() || !page.next.is_empty())
+        let mut place = AppRemovalPlace { shard, ..AppRemovalPlace::default() };
+        loop {
+            let page = read_page(node, admin, &place).await?;
+            if !page.commands.is_empty() || page.next.is_empty() {
+                return Ok::<bool, Refusal>(!page.commands.is_empty());
+            }
+            place.after = page.next;
+        }
     };
     let found = try_join_all(shards.iter().copied().map(probe).collect::<Vec<_>>()).await?;
     Ok(found.contains(&true))
@@ -117,12 +127,23 @@ async fn read_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Resu
 
 async fn remove_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Result<AppData, Refusal> {
     let data = read_page(node, admin, place).await?;
-    if !data.feed_command.is_empty() {
-        propose(node, ShardId(place.shard), data.feed_command.clone()).await?;
-    }
     let proposals = stream::iter(data.commands.clone()).map(|command| propose(node, ShardId(place.shard), command));
     proposals.buffer_unordered(MAX_IN_FLIGHT).try_collect::<()>().await?;
     Ok(data)
+}
+
+async fn remove_feed(node: &Node, admin: &Claims, shard: u32) -> Result<(), Refusal> {
+    let mut place = AppRemovalPlace { shard, ..AppRemovalPlace::default() };
+    loop {
+        let page = read_page(node, admin, &place).await?;
+        if !page.feed_command.is_empty() {
+            propose(node, ShardId(shard), page.feed_command).await?;
+        }
+        if page.next.is_empty() {
+            return Ok(());
+        }
+        place.after = page.next;
+    }
 }
 
 async fn propose(node: &Node, shard: ShardId, command: Bytes) -> Result<(), Refusal> {
