@@ -264,6 +264,12 @@ pub(super) async fn all(
             "the backup's cluster had the safeguard {name}, and this one has not: see `admin safeguards`"
         ));
     }
+    for app in plan.state.other_integrations(manifest) {
+        output.notice(&format!(
+            "the app `{app}` keeps its integrations (webhooks, consumer groups, push, filters); the backup's differ, and \
+             are not restored"
+        ));
+    }
     for user in &plan.additions.erased {
         output.notice(&format!("{user} was erased and is left out, but added conversations keep their messages"));
     }

@@ -85,6 +85,15 @@ impl State {
         })
     }
 
+    /// The apps of a backup that have other integrations in the cluster. A restore keeps those.
+    pub(super) fn other_integrations<'a>(&self, backup: &'a Manifest) -> Vec<&'a str> {
+        let differs = |app: &App| {
+            let known = self.app(&app.app).filter(|known| !known.integrations.is_empty());
+            !app.integrations.0.is_empty() && known.is_some_and(|known| known.integrations[..] != app.integrations.0[..])
+        };
+        backup.apps.iter().filter(|&app| differs(app)).map(|app| app.app.as_str()).collect()
+    }
+
     /// Whether the cluster has erased a user since a backup, as far as its revocations remember.
     pub(super) fn has_erased_since(&self, backup: &Manifest, app: &str, user: &str) -> bool {
         self.app(app).filter(|known| !known.revocations.is_empty()).is_some_and(|known| {
