@@ -35,7 +35,7 @@ class Notifier {
     // What a page finds when it is opened is no news.
     const isNews = chat.isListed.value && (document.hidden || (status.state === "online" && status.upToDate));
     const isAudible = sound.value === "on" && canChime();
-    const isSuppressed = event.silent || (event.fields["push.silent"] ?? "false") !== "false";
+    const isSuppressed = event.silent || (event.fields["stentor.push_silent"] ?? "false") !== "false";
     if (!isNews || isSuppressed || event.sender === chat.user || !(isAudible || isNotifying())) return;
     if (isAttended.value && chat.current.value?.id === conversation) return chime(false);
     const [item, settings] = await Promise.all([
@@ -60,7 +60,7 @@ class Notifier {
     const { label: name } = chat.people;
     // The system may keep a notification for longer than a vanishing message lives.
     const hasText = !event.vanishesMs && !event.vanishAfterReadMs && showsPreview(settings, chat.pushes.device);
-    const words = hasText ? event.fields["push.text"] || summary(event, name) : t.pushed.newMessage;
+    const words = hasText ? event.fields["stentor.push_text"] || summary(event, name) : t.pushed.newMessage;
     const body = room.partner ? words : t.pushed.from(name(event.sender), words);
     const isSilent = isAudible || sound.value !== "on";
     this.#noteHandled(subject);
