@@ -24,7 +24,8 @@ help:
 	@echo "make compose-test  build the Dockerfile's image from a binary, start it with Compose and send messages (needs Docker)"
 	@echo "make release       check security advisories; write binary, image, chart and SDK archives with checksums into dist/"
 	@echo "                   (these three take a prebuilt binary as STENTOR_BIN=PATH)"
-	@echo "make soak          what takes too long for every change: 1,000 simulated seeds, fuzzing, make chaos"
+	@echo "make soak          what takes too long for every change: 1,000 simulated seeds, fuzzing, make chaos,"
+	@echo "                   and the targets for files, feed, Kafka, push and search"
 	@echo "make scale-test    check that costs do not grow with the data; needs 30 GB of disk (ARGS=--help: all options)"
 	@echo "make inbox-test    measure the server CPU of the first inbox page of 5,000 conversations (ARGS=--help: all options)"
 	@echo "make directory-test  measure directory searches at 10,000 and 100,000 users (ARGS=--help: all options)"
@@ -92,6 +93,7 @@ soak: setup
 	@$(MAKE) push-test
 	@$(MAKE) opensearch-test
 	@$(MAKE) rebuild-test
+	@$(MAKE) search-test
 	@. scripts/env.sh && STENTOR_BIN=$(DIST) scripts/oidc.sh keycloak
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/deploy-check.sh
 

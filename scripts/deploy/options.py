@@ -13,7 +13,9 @@ def pod_option_faults(pods: list[Object], values: Object) -> Iterator[str]:
     for pod in pods:
         spec, component = pod["spec"], pod["metadata"]["labels"][COMPONENT]
         key = component.removesuffix("-worker")
-        own = values.get(key if key in ("broker", "gateway", "worker", "search", "canary", "backup", "bench") else "jobs", {})
+        own = values.get(
+            key if key in ("broker", "gateway", "worker", "search", "canary", "backup", "bench") else "jobs", {}
+        )
         main, security = spec["containers"][0], spec["securityContext"]
         holds = {
             "tolerations": spec.get("tolerations") == common["tolerations"] + own.get("tolerations", []),

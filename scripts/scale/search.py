@@ -169,7 +169,12 @@ def search(cluster: Cluster, queries: list[tuple[Object, int]], own: list[int]) 
             raise Failure(f"{request} has a foreign hit, or one without a highlight")
         full += len(hits) == PAGE
     ranks = statistics.quantiles(times, n=100, method="inclusive")
-    return {"p50_ms": round(ranks[49], 1), "p99_ms": round(ranks[98], 1), "max_ms": round(max(times), 1), "full_pages": full}
+    return {
+        "p50_ms": round(ranks[49], 1),
+        "p99_ms": round(ranks[98], 1),
+        "max_ms": round(max(times), 1),
+        "full_pages": full,
+    }
 
 
 def time_until_found(cluster: Cluster, own: list[int], word: str, count: int) -> float:

@@ -12,7 +12,10 @@ use stentor_proto::{
 };
 use stentor_transport::webhook;
 
-use super::{Api, integrations, url_password::{masked, unmasked}};
+use super::{
+    Api, integrations,
+    url_password::{masked, unmasked},
+};
 
 const MAX_FILTERS: usize = 32;
 /// All filters of an app together.
@@ -91,7 +94,11 @@ pub(super) async fn set_hook(
 }
 
 /// Validates a hook, and fills in its defaults.
-async fn checked(api: &Api, app: &AppId, SendHook { url, timeout_ms, on_failure }: SendHook) -> Result<SendHook, Refusal> {
+async fn checked(
+    api: &Api,
+    app: &AppId,
+    SendHook { url, timeout_ms, on_failure }: SendHook,
+) -> Result<SendHook, Refusal> {
     Reason::Malformed.at_most("timeoutMs", timeout_ms as usize, MAX_TIMEOUT_MS as usize, "ms")?;
     let on_failure = match HookFailure::try_from(on_failure) {
         Ok(HookFailure::Unspecified) => HookFailure::Refuse,

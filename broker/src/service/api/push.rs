@@ -14,7 +14,10 @@ use stentor_push::{generate_vapid_key, vapid_public_key};
 use stentor_transport::{token::Claims, webhook};
 use tokio::time::timeout;
 
-use super::{Api, integrations, meta, url_password::{masked, unmasked}};
+use super::{
+    Api, integrations, meta,
+    url_password::{masked, unmasked},
+};
 
 /// How often a change is tried while this broker's copy of the meta shard is behind, and the wait for that copy.
 const ATTEMPTS: usize = 8;

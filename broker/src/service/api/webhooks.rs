@@ -27,7 +27,10 @@ use stentor_transport::{
 };
 use tokio::time::Instant;
 
-use super::{Api, integrations, url_password::{masked, unmasked}};
+use super::{
+    Api, integrations,
+    url_password::{masked, unmasked},
+};
 
 /// A repeat of a request gets its secret for this long, in ms.
 const REPEAT_MS: u64 = 600_000;

@@ -89,7 +89,8 @@ impl State {
     pub(super) fn other_integrations<'a>(&self, backup: &'a Manifest) -> Vec<&'a str> {
         let differs = |app: &App| {
             let known = self.app(&app.app).filter(|known| !known.integrations.is_empty());
-            !app.integrations.0.is_empty() && known.is_some_and(|known| known.integrations[..] != app.integrations.0[..])
+            !app.integrations.0.is_empty()
+                && known.is_some_and(|known| known.integrations[..] != app.integrations.0[..])
         };
         backup.apps.iter().filter(|&app| differs(app)).map(|app| app.app.as_str()).collect()
     }
