@@ -234,6 +234,7 @@ async fn shards_park_while_consumers_wait_and_a_new_leader_goes_on() {
     assert!(again.saved == 2 && ![old.holder, new.holder].contains(&again.holder));
     drop(survivor);
     cluster.start_one(leader).await;
+    cluster.ready().await;
     support::agree(&cluster).await;
     cluster.stop().await;
 }

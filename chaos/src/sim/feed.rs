@@ -10,6 +10,7 @@ use stentor_gateway::Handlers;
 use stentor_proto::{
     ids::{AppId, ShardId},
     internal::{FeedItem, FeedProgress, FeedRead},
+    reason::Reason,
     v1::{FeedEntryKind, Refusal},
 };
 use tokio::{
@@ -99,13 +100,18 @@ async fn run(cluster: Cluster, (app, shard): (AppId, ShardId), delivered: Arc<Mu
         if let Some(handlers) = cluster.handlers(attempt % cluster.gateways()) {
             tokio::select! {
                 _ = crashes.changed() => {}
-                Err(refusal) = Box::pin(consume(&handlers, &app, shard, &delivered)) => if !refusal.retryable {
+                Err(refusal) = Box::pin(consume(&handlers, &app, shard, &delivered)) => if is_final(&refusal) {
                     return delivered.lock().violations.push(format!("feed: shard {shard}: {}", refusal.reason));
                 },
             }
         }
         sleep(RETRY_DELAY).await;
     }
+}
+
+/// A restarted gateway can get its first view from a broker that has not yet applied the present level again.
+fn is_final(refusal: &Refusal) -> bool {
+    !refusal.retryable && refusal.reason != Reason::NotBuilt.code()
 }
 
 async fn consume(
