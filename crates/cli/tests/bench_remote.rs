@@ -6,7 +6,11 @@ use std::{
 };
 
 use serde_json::Value;
-use stentor_proto::v1::{App, ListAppsRequest, PutAppRequest, RemoveAppRequest, admin_client::AdminClient};
+use stentor_engine::key::{Class, Parts};
+use stentor_proto::v1::{
+    App, ListAppsRequest, PutAppRequest, ReadShardRequest, RemoveAppRequest, admin_client::AdminClient,
+};
+use stentor_raft_store::snapshot::rows_of;
 use stentor_transport::{Address, grpc, status, tls::ClientTls, token};
 
 use crate::support::{
@@ -15,8 +19,8 @@ use crate::support::{
 };
 
 const SHARDS: u32 = 2;
-/// The events and rows of a new cluster: the sign-in codes of the three links that `cluster up` prints.
-const UNUSED: (u64, u64) = (0, 3);
+/// The events and rows of a new cluster.
+const UNUSED: (u64, usize) = (0, 0);
 
 struct Remote {
     cluster: Brokers,
@@ -82,14 +86,29 @@ impl Remote {
         (worker, serde_json::from_str::<Value>(&line).unwrap()["listening"].as_str().unwrap().to_owned())
     }
 
-    /// The events and rows that a replica of each shard holds, summed over all shards.
-    fn stored(&self) -> (u64, u64) {
+    /// The events and the rows of all shards. The cluster's audit log and the feed of `demo` grow by themselves, so only the
+    /// rows that a backup reads count.
+    fn stored(&self) -> (u64, usize) {
         self.cluster.verified(u64::from(SHARDS) + 1);
         let replicas = self.admin(async |mut admin, bearer| {
             admin.verify_local(request(Default::default(), &bearer)).await.unwrap().into_inner().replicas
         });
-        let data = replicas.iter().filter(|replica| replica.shard > 0);
-        data.fold((0, 0), |(events, rows), replica| (events + replica.events, rows + replica.rows))
+        let parts = (1..=SHARDS).flat_map(|shard| [(shard, false), (shard, true)]);
+        let rows = parts.map(|part| eventually("a leader responds", || (0..3).find_map(|n| self.rows_at(n, part))));
+        (replicas.iter().map(|replica| replica.events).sum(), rows.sum())
+    }
+
+    /// The rows of a shard's conversations or users, if this broker leads it.
+    fn rows_at(&self, broker: usize, (shard, users): (u32, bool)) -> Option<usize> {
+        self.admin_at(broker, async |mut admin, bearer| {
+            let read = ReadShardRequest { shard, users, with_ledgers: true, ..Default::default() };
+            let (mut pages, mut count) = (admin.read_shard(request(read, &bearer)).await.ok()?.into_inner(), 0);
+            while let Some(page) = pages.message().await.ok()? {
+                let keys = rows_of(&page.rows).map(|row| Parts::of(row.unwrap().0).unwrap());
+                count += keys.filter(|key| key.app != b"demo" || key.kind.class() != Some(Class::Ledger)).count();
+            }
+            Some(count)
+        })
     }
 
     fn apps(&self) -> Vec<App> {
@@ -99,10 +118,14 @@ impl Remote {
     }
 
     fn admin<T>(&self, call: impl AsyncFnOnce(AdminClient<grpc::Channel>, String) -> T) -> T {
+        self.admin_at(0, call)
+    }
+
+    fn admin_at<T>(&self, broker: usize, call: impl AsyncFnOnce(AdminClient<grpc::Channel>, String) -> T) -> T {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let tls = ClientTls::public(self.file["ca"].as_str().unwrap().as_ref()).unwrap();
-            let channel = grpc::channel(self.addresses("api")[0].parse::<Address>().unwrap(), &tls).unwrap();
+            let channel = grpc::channel(self.addresses("api")[broker].parse::<Address>().unwrap(), &tls).unwrap();
             call(AdminClient::new(channel), format!("Bearer {}", self.file["admin_token"].as_str().unwrap())).await
         })
     }

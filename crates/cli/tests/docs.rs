@@ -230,7 +230,7 @@ fn the_table_of_frames_is_that_of_the_code() {
 
 /// What a call of a log macro says, in the code of nodes: everything above `info`, and what operators must know.
 fn events(text: &str) -> Vec<Result<String, String>> {
-    let code = text.split("\n#[cfg(test)]\nmod ").next().unwrap();
+    let code = text.split("\n#[cfg(test)]\nmod tests {").next().unwrap();
     let calls = code.split("tracing::").skip(1).filter_map(|call| call.split_once("!("));
     let told = calls.filter(|(level, rest)| {
         ["warn", "error"].contains(level) || *level == "info" && rest.trim_start().starts_with("target: NEWS")

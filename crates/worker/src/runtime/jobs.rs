@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use stentor_engine::workers::Backoff;
+use stentor_engine::{health::NEWS, workers::Backoff};
 use stentor_proto::{
     ids::{META_SHARD, ShardId},
     internal::FeedRead,
@@ -170,7 +170,7 @@ async fn reconcile_once(shared: &Shared, job: &Job, names: &[String], must_open:
     for name in unnamed {
         shared.handlers.close_consumer(&job.app, &name).await?;
         let app = job.app.as_str();
-        tracing::info!(target: stentor_engine::health::NEWS, event = "consumer_closed", app, consumer = name, "no setting names it");
+        tracing::info!(target: NEWS, event = "consumer_closed", app, consumer = name, "no setting names it");
     }
     Ok(())
 }
