@@ -59,6 +59,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "backup",
             "broker",
             "gateway",
+            "worker",
             "client",
             "bench",
         ],
