@@ -109,9 +109,10 @@ async fn run(cluster: Cluster, (app, shard): (AppId, ShardId), delivered: Arc<Mu
     }
 }
 
-/// A restarted gateway can get its first view from a broker that has not yet applied the present level again.
+/// A restarted gateway can get its first view from a broker that has not yet applied the present level again. A late claim
+/// of this consumer's earlier attempt can take its lease. Both end with the next claim.
 fn is_final(refusal: &Refusal) -> bool {
-    !refusal.retryable && refusal.reason != Reason::NotBuilt.code()
+    !refusal.retryable && ![Reason::NotBuilt.code(), Reason::FeedTaken.code()].contains(&refusal.reason.as_str())
 }
 
 async fn consume(
