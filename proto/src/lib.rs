@@ -25,6 +25,7 @@ pub mod reason;
 pub mod record;
 #[cfg(feature = "server")]
 pub mod released_lookups;
+#[cfg(feature = "server")]
 pub mod search_queries;
 pub mod text;
 
