@@ -42,7 +42,8 @@ async fn fill(world: &World, users: &[String]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_large_group_costs_no_log_entry_per_participant() {
-    let size: usize = std::env::var("STENTOR_PUSH_GROUP").map_or(150, |size| size.parse().unwrap());
+    // The sender is a participant too.
+    let size = std::env::var("STENTOR_PUSH_GROUP").map_or(150, |size| size.parse::<usize>().unwrap()) - 1;
     let (world, users) = (World::start().await, (0..size).map(|n| format!("u{n}")).collect::<Vec<_>>());
     must(&world.admin, "Admin/SetPushDelivery", json!({ "roundMs": 100 })).await;
     fill(&world, &users).await;
