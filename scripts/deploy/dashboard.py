@@ -33,6 +33,12 @@ TARGET_LABELS = {"namespace", "job", "instance", "pod", "container", "endpoint",
 OWN_METRICS = {"up", "ALERTS"}
 # Metrics of kube-state-metrics begin with this.
 OF_KUBERNETES = "kube_"
+# Families that have no series before a webhook, a notification or a failure. The worker's source must register them.
+ON_FIRST_USE = {
+    "stentor_worker_": ["restarts_total"],
+    "stentor_worker_push_": ["attempts_total", "skipped_total"],
+    "stentor_worker_webhook_": ["requests_total", "dead_letters", "failing_conversations", "pending_conversations"],
+}
 
 LABEL_LISTS = {"by", "without", "on", "ignoring", "group_left", "group_right"}
 WORDS = {"and", "or", "unless", "bool", "offset", "inf", "nan"}
@@ -196,6 +202,9 @@ def check_docs(metrics: Metrics) -> Iterator[str]:
     known = documented(DOCS / "monitoring.md")
     for name in sorted(families - known):
         yield f"docs/operations/monitoring.md lacks {name}"
+    source = "".join(path.read_text() for path in (ROOT / "crates/worker/src").rglob("*.rs"))
+    for prefix, names in ON_FIRST_USE.items():
+        families.update(prefix + name for name in names if re.search(rf'"(\w+_)?{name.removesuffix("_total")}",', source))
     for name in sorted(known - families):
         yield f"docs/operations/monitoring.md has {name}, which no node exposes"
 
@@ -220,7 +229,7 @@ def cluster(stentor: str) -> Iterator[list[str]]:
     """The `/metrics` addresses of a cluster and a canary, which run meanwhile."""
     with tempfile.TemporaryDirectory() as folder:
         # Three brokers: fewer do not know whose clock is right.
-        up = [stentor, "cluster", "up", "--dir", folder, "--brokers", "3", "--gateways", "1", "--shards", "4"]
+        up = [stentor, "cluster", "up", "--dir", folder, "--brokers", "3", "--gateways", "1", "--workers", "1", "--shards", "4"]
         port = free_port()
         canary = None
         try:
@@ -229,6 +238,8 @@ def cluster(stentor: str) -> Iterator[list[str]]:
             nodes = json.loads((Path(folder) / "cluster.json").read_text())["nodes"]
             pages = [f"http://{address}/metrics" for address in [*(node["http"] for node in nodes), f"127.0.0.1:{port}"]]
             wait_for(pages[-1], 'stentor_canary_messages_total{result="delivered"} 1')
+            gateway = next(node["http"] for node in nodes if node["name"] == "gateway-1")
+            wait_for(f"http://{gateway}/metrics", 'stentor_worker_shards{consumer="search"}')
             yield pages
         finally:
             if canary:
