@@ -19,8 +19,8 @@ use crate::support::{
 };
 
 const SHARDS: u32 = 2;
-/// The events and rows of a new cluster.
-const UNUSED: (u64, usize) = (0, 0);
+/// The events and rows of a new cluster: the sign-in codes of the three links that `cluster up` prints.
+const UNUSED: (u64, usize) = (0, 3);
 
 struct Remote {
     cluster: Brokers,
@@ -87,7 +87,7 @@ impl Remote {
     }
 
     /// The events and the rows of all shards. The cluster's audit log and the feed of `demo` grow by themselves, so only the
-    /// rows that a backup reads count.
+    /// rows that `ReadShard` returns count.
     fn stored(&self) -> (u64, usize) {
         self.cluster.verified(u64::from(SHARDS) + 1);
         let replicas = self.admin(async |mut admin, bearer| {

@@ -148,7 +148,7 @@ fn the_second_release_is_upgraded_and_serves_its_calls_in_every_mix() {
     old("admin revoke --user carol");
     let place = cluster.folder.path().join("backups").display().to_string();
     old(&format!("admin backup create {place}"));
-    cluster.run(Build::This, &["admin", "backup", "drill", &place]).well();
+    crate::support::run(&["admin", "backup", "drill", &place], b"").well();
 }
 
 /// Upgrades a cluster from `level`, rolls it back, and upgrades it for good. `check` runs after each replaced node.
