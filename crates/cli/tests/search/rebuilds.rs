@@ -60,6 +60,9 @@ pub(super) async fn import(setup: &Setup) {
 
 /// A slow rebuild lets new messages in, brings no deleted one back, and continues after a kill.
 pub(super) async fn interrupted(setup: &Setup) {
+    // A rebuild repeats the feed from the saved position, which must lie behind the import.
+    let lag = || setup.run("admin feed list --json").well().rows()[0]["lag_entries"].as_u64().unwrap();
+    eventually("the position is saved", || (lag() == 0).then_some(()));
     setup.restart_with(HOLDER, |config| format!("{config}rebuild_events_per_s = 200\n"));
     setup.until("ann", json!({}), is_built).await.unwrap();
     let mut doomed = Vec::new();
@@ -78,7 +81,8 @@ pub(super) async fn interrupted(setup: &Setup) {
     setup.restart_with(HOLDER, |config| config.replace("rebuild_events_per_s = 200\n", ""));
     setup.until("ann", json!({}), is_built).await.unwrap();
     assert_eq!(setup.metric("rebuilds_total") as u64, 0);
-    assert!(setup.metric("indexed_total") < 2_200.0, "the first third is not read again");
+    let indexed = setup.metric("indexed_total");
+    assert!(indexed < 2_200.0, "the first third is not read again: {indexed}");
     assert_eq!(setup.found("bob", "long5x499").await.len(), 1);
     // A word is a term with an underscore after it; without one, it is also a prefix of others.
     ["long0x1_", "long5x498_"].iter().for_each(|word| until_gone(setup, word));
