@@ -103,13 +103,12 @@ pub(super) async fn expiry(setup: &Setup) {
     let seq = setup.say("ann", "old", "missed").await;
     setup.until_found("bob", "missed", 1).await;
     setup.run("cluster kill gateway-1").well();
+    // The indexer's saved position may be older than the index's. This group has exactly the entries that it misses.
+    setup.run("admin feed create probe").well();
     setup.call("ann", "Messages/Delete", "old", json!({ "seq": seq })).await;
     setup.say("ann", "old", "unseen").await;
-    let expired = "stentor_broker_feed_expired_shards{app=\"demo\",consumer=\"search\"}";
+    let expired = "stentor_broker_feed_expired_shards{app=\"demo\",consumer=\"group:probe\"}";
     setup.cluster.until("broker-1", expired, |shards| shards > 0.0).await;
-    // Its saved position may be older than the index's, so the latest entries get the same time to expire.
-    let lag = "stentor_broker_feed_lag_seconds{app=\"demo\",consumer=\"search\"}";
-    setup.cluster.until("broker-1", lag, |seconds| seconds == 0.0 || seconds > 10.0).await;
     setup.run("cluster start gateway-1").well();
     setup.until_found("bob", "unseen", 1).await;
     until_gone(setup, "missed");
