@@ -209,8 +209,8 @@ impl Gossip {
         self.own.len() + self.copies.values().map(Copy::len).sum::<usize>()
     }
 
-    /// From now on [`Self::take_changed`] names this user when he has changed. An [`app_key`] watches all users of the app,
-    /// and those who are known now count as changed.
+    /// Makes [`Self::take_changed`] report changes of this user. An [`app_key`] watches all users of the app, and marks those
+    /// that are already known as changed.
     pub fn watch(&mut self, key: &str) {
         if !self.watched.contains(key) {
             self.watched.insert(key.into());
