@@ -180,6 +180,8 @@ reasons! {
     HookRefused = 266, "HOOK_REFUSED", false, "the app's hook has refused the message";
     HookFailed = 267, "HOOK_FAILED", false, "the app's hook could not check the message; send it again as a new message";
     AddressDenied = 270, "ADDRESS_DENIED", false, "the URL is not https, or its host has a private address that `[outbound]` does not allow";
+    WrongShard = 275, "WRONG_SHARD", true, "the shard was split, and the placement that the node has used is out of date";
+    CannotSplit = 276, "CANNOT_SPLIT", false, "the shard has a single slot, or the cluster has 4,096 shards";
 }
 
 impl Reason {

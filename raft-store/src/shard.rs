@@ -59,6 +59,7 @@ impl Progress {
             events: self.events,
             seq_floor: self.seqs.floor,
             highest_seq: self.seqs.highest,
+            splits: Vec::new(),
             membership_logged: logged.is_some(),
             applied_any: self.applied.is_some(),
         }

@@ -54,7 +54,7 @@ pub(crate) async fn open(
 ) -> Result<Arc<HostedShard>, HostError> {
     let effects = ShardEffects::new(shard, node.watched.clone());
     node.hook.add(shard, effects.clone());
-    let mut parts = node.store.shard(shard, slots.clone()).await.map_err(|e| match e {
+    let mut parts = node.store.shard(shard, slots).await.map_err(|e| match e {
         StoreError::Damaged { what, .. } => HostError::Damaged(shard, what),
         other => HostError::Store(shard, other),
     })?;
@@ -94,7 +94,6 @@ pub(crate) async fn open(
         own,
         raft,
         reader,
-        slots,
         voted_before,
         leadership,
         proposer,

@@ -48,7 +48,7 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     }
     let hosted = node.replicas.get(shard).ok_or(Unfit::NotHere)?;
     let fits = match command::target_shard_slot(&decoded) {
-        Some(slot) => hosted.slots.contains(&slot.0),
+        Some(slot) => hosted.slots().contains(&slot.0),
         None if command::is_for_feed(&decoded) => shard != META_SHARD,
         None => shard == META_SHARD || matches!(decoded.op, Some(Op::RaiseSeqFloor(_))),
     };

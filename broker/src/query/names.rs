@@ -22,7 +22,7 @@ impl Query for NamesRequest {
     async fn run(&self, cx: Context<'_>, _: Caller) -> Result<NamesResponse, NotRead> {
         let (reader, app, id) = (&cx.hosted.reader, cx.lookup.app.as_str(), &self.query);
         let mut found = NamesResponse::default();
-        let is_here = UserId::check(id.as_bytes()).is_ok() && cx.hosted.slots.contains(&Slot::of(app, id).0);
+        let is_here = UserId::check(id.as_bytes()).is_ok() && cx.hosted.slots().contains(&Slot::of(app, id).0);
         if is_here && self.after.is_none() && names::read(reader, app, std::slice::from_ref(id)).await? != [None] {
             found.matches.push(NameMatch { rank: Rank::ExactId as u32, key: String::new(), user: id.clone() });
         }

@@ -18,7 +18,6 @@ pub(crate) struct HostedShard {
     pub(crate) own: ReplicaId,
     pub(crate) raft: Raft,
     pub(crate) reader: ShardReader,
-    pub(crate) slots: Range<u16>,
     /// It had a stored vote when this process started.
     pub(crate) voted_before: bool,
     pub(crate) leadership: watch::Receiver<Leadership>,
@@ -34,6 +33,11 @@ pub(crate) struct HostedShard {
 }
 
 impl HostedShard {
+    /// Its slots. Their end moves down when a split is applied, before the placement lists the child.
+    pub(crate) fn slots(&self) -> Range<u16> {
+        self.reader.slots()
+    }
+
     /// Who leads now.
     pub(crate) fn leadership(&self) -> Leadership {
         *self.leadership.borrow()

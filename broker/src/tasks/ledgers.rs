@@ -21,7 +21,7 @@ pub(super) async fn expire(node: &Node, hosted: &HostedShard) {
             view.integrations.get(known.app.as_bytes()).map_or(DEFAULT_RETENTION_MS, ledger::retention_ms);
         ledgers.extend(Ledger::OF_APP.map(|ledger| (known.app.as_str(), ledger, retention_ms)));
     }
-    ledgers.retain(|(app, ledger, _)| hosted.slots.contains(&Slot::of(app, ledger.id()).0));
+    ledgers.retain(|(app, ledger, _)| hosted.slots().contains(&Slot::of(app, ledger.id()).0));
     for (app, ledger, retention_ms) in ledgers {
         let Ok(app) = AppId::new(app) else { continue };
         if let Err(why) = expire_one(node, hosted, (&app, ledger), node.wall_ms().saturating_sub(retention_ms)).await {

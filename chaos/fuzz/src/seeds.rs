@@ -152,7 +152,7 @@ pub fn commands() -> Vec<Command> {
         ("a", "/reports", reports()),
         ("a", "/audit", audit()),
         ("", "", meta()),
-        ("", "", vec![op!(RaiseSeqFloor { floor: 1 << 32 })]),
+        ("", "", vec![op!(RaiseSeqFloor { floor: 1 << 32 }), op!(Split { child: 2, slot: 8_192 })]),
         ("a", "c", vec![op!(Hold { actor: actor("admin") })]),
     ];
     let commands = all.into_iter().flat_map(|(app, target, ops)| {
@@ -383,6 +383,7 @@ fn meta() -> Vec<Op> {
         op!(PutBroker { broker: 1, name: "b".into(), peer: "b:1".into(), api: "b:2".into(), incarnation: 1 }),
         op!(PutPlacement { shards: vec![shard(0, 0), shard(1, 16_384)] }),
         op!(MarkInitialized { shard: 1 }),
+        op!(FinishSplit { shard: 1, split: Some(Split { child: 2, slot: 8_192 }) }),
         op!(JoinBroker { broker: 2, cluster_id: "x".into() }),
         op!(ChangeBroker { broker: 1, zone: Some("z".into()) }),
         op!(RaiseLevel { level: LEVEL.0, is_new_cluster: true }),

@@ -104,6 +104,11 @@ pub fn apply_command(
         out.outcomes.extend(refused(refusal.into()));
         return Ok(());
     }
+    // The leader has accepted it before it applied the split.
+    if rows.split_slot().is_some_and(|end| command::target_shard_slot(&command).is_some_and(|slot| slot.0 >= end)) {
+        out.outcomes.extend(refused(Reason::WrongShard));
+        return Ok(());
+    }
     #[cfg(feature = "planted")]
     if let Some(outcome) = crate::planted::dropped(rows, &command) {
         out.outcomes.push(outcome);

@@ -180,7 +180,7 @@ pub fn plan(brokers: &[ReplicaId], shards: u32, replication: usize) -> Result<Ve
         replicas: replicas.into_iter().map(ReplicaId::to_u64).collect(),
         first_slot: first,
         end_slot: end,
-        initialized: false,
+        ..ShardPlacement::default()
     };
     let mut plan = vec![place(META_SHARD, brokers[..replication].to_vec(), 0, 0)];
     let mut spread = Spread { held: vec![0; brokers.len()], led: vec![0; brokers.len()] };

@@ -209,6 +209,12 @@ pub trait Rows {
     fn first_slot(&self) -> u16 {
         0
     }
+    /// The slot at which the shard was last split. It and the higher ones belong to other shards.
+    fn split_slot(&self) -> Option<u16> {
+        None
+    }
+    /// Splits the shard, unless the slot is not inside it or the entry has split it already.
+    fn split(&mut self, _: internal::Split) {}
 }
 
 /// Rows in a map: tests, models and the simulation's twin. Everything is always loaded.

@@ -219,6 +219,11 @@ impl ShardReader {
         SnapshotRows::open(&self.core, &self.parts, Some(class)).await
     }
 
+    /// The shard's slots. Their end moves down when a split is applied.
+    pub fn slots(&self) -> std::ops::Range<u16> {
+        self.core.slots.clone()
+    }
+
     /// The last applied entry, as it moves.
     pub fn applied(&self) -> watch::Receiver<Option<RaftLogId>> {
         self.core.applied.subscribe()

@@ -40,7 +40,7 @@ pub(crate) struct Feed<'a> {
 impl<'a> Feed<'a> {
     /// Reads it without waking the shard.
     pub(crate) async fn open(hosted: &'a HostedShard, app: &str) -> Result<Feed<'a>, NotRead> {
-        let keys = Keys::new(hosted.slots.start, AppId::check(app.as_bytes()).map_err(bad_id)?);
+        let keys = Keys::new(hosted.slots().start, AppId::check(app.as_bytes()).map_err(bad_id)?);
         // A floor that is newer than the rows would skip the entries between the two.
         let floor = hosted.reader.seq_floor();
         let mut rows = hosted.reader.rows(vec![keys.head(), keys.consumers()]).await?.into_iter();

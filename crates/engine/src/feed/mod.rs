@@ -6,6 +6,7 @@
 pub(crate) mod change;
 mod lease;
 mod page;
+pub mod split;
 pub(crate) mod trim;
 pub(crate) mod write;
 

@@ -1,7 +1,7 @@
 //! Replaces the placement by compare-and-set on its version. An initialized shard stays initialized.
 
 use stentor_proto::{
-    ids::PlacementVersion,
+    ids::{ApplyLevel, PlacementVersion},
     internal::{Command, PlacementRow, PutPlacement, ShardPlacement, command::Op},
     reason::Reason,
 };
@@ -24,6 +24,11 @@ pub fn put_placement(shards: Vec<ShardPlacement>, expect_version: u64) -> Comman
 
 impl Operation for PutPlacement {
     const SCOPE: Scope = Scope::Meta;
+
+    fn since(&self) -> ApplyLevel {
+        let has_split = self.shards.iter().any(|placed| placed.parent > 0 || placed.split.is_some());
+        if has_split { crate::split::SINCE } else { Self::SINCE }
+    }
 
     /// Replaces the placement if nobody has since `expect_version`. A shard that was initialized stays so.
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {

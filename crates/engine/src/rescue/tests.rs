@@ -37,7 +37,7 @@ fn ids(brokers: &[u32]) -> Vec<u64> {
 
 fn placed(shard: u32, brokers: &[u32]) -> ShardPlacement {
     let end_slot = if shard == 0 { 0 } else { 16_384 };
-    ShardPlacement { shard, replicas: ids(brokers), first_slot: 0, end_slot, initialized: true }
+    ShardPlacement { shard, replicas: ids(brokers), end_slot, initialized: true, ..ShardPlacement::default() }
 }
 
 fn replica(shard: u32, broker: u32, (term, index): (u64, u64), configs: &[&[u32]]) -> ReplicaSurvey {

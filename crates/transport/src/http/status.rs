@@ -135,6 +135,8 @@ fn code(reason: Reason) -> Code {
         }
         FeedExpired => Code::OutOfRange,
         FeedTaken => Code::Aborted,
+        WrongShard => Code::Unavailable,
+        CannotSplit => Code::FailedPrecondition,
         TooManyConsumers | TooManyNotes => Code::ResourceExhausted,
         TooManyGroups => Code::ResourceExhausted,
         UnknownConsumer => Code::NotFound,

@@ -343,6 +343,7 @@ impl World {
             first_slot,
             end_slot,
             initialized: true,
+            ..Default::default()
         };
         let key = SigningKey {
             kid: "kid-1".into(),
