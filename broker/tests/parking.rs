@@ -1,9 +1,15 @@
-//! Tests that idle shards park, and wake transparently for a send, a read, a leader transfer or the loss of a leader.
+//! Tests that stable shards park, serve sends and reads while parked, and wake for a leader transfer or the loss of a leader.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use crate::support;
 
+use std::{
+    sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
+};
+
+use futures_util::future::join_all;
 use stentor_proto::{
     internal::{Interest, broker_frame::Frame as In, gateway_frame::Frame as Out, interest_state},
     v1::{TransferLeaderRequest, admin_client::AdminClient},
@@ -11,6 +17,7 @@ use stentor_proto::{
 use support::{Cluster, Gateway, bodies, eventually, with_token};
 
 const SHARDS: u32 = 4;
+const EMPTY_APPENDS: &str = "stentor_broker_empty_appends_total";
 const PARKED: &str = "stentor_broker_parked_replicas";
 
 /// Returns when all replicas of these brokers are parked.
@@ -56,6 +63,40 @@ async fn idle_shards_park_and_wake_for_whatever_comes() {
     all_parked(&cluster, &others).await;
     cluster.start_one(leader).await;
     all_parked(&cluster, &[0, 1, 2]).await;
+    support::agree(&cluster).await;
+    cluster.stop().await;
+}
+
+async fn total(cluster: &Cluster, name: &str) -> u64 {
+    join_all((0..3).map(|n| cluster.metric(n, name))).await.into_iter().sum()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn traffic_starts_no_ticks_and_no_heartbeats() {
+    const SENDS: u64 = 20;
+    let cluster = Cluster::start(3, SHARDS).await;
+    let ann = cluster.caller(0, "ann");
+    ann.create("a", &[]).await.unwrap();
+    all_parked(&cluster, &[0, 1, 2]).await;
+    // A slow disk can wake the shard, so one of several attempts must show it.
+    let attempts = AtomicU64::new(0);
+    eventually("sends and reads leave all shards parked", || async {
+        let attempt = attempts.fetch_add(1, Ordering::Relaxed);
+        let before = total(&cluster, EMPTY_APPENDS).await;
+        for n in 0..SENDS {
+            ann.send("a", &format!("{attempt}-{n}"), "text").await.unwrap();
+            let items = ann.all("a", false).await.unwrap();
+            assert_eq!(bodies("a", &items).last().unwrap().0, 1 + attempt * SENDS + n + 1);
+            // Longer than an awake shard holds a commit notice.
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        // An awake shard sends two notices for each entry.
+        let is_quiet = total(&cluster, EMPTY_APPENDS).await - before < SENDS;
+        let is_parked = total(&cluster, PARKED).await == 3 * u64::from(SHARDS);
+        (is_quiet && is_parked && total(&cluster, "stentor_broker_ticking_replicas").await == 0).then_some(())
+    })
+    .await;
+    // The followers learn of the last commit without another entry.
     support::agree(&cluster).await;
     cluster.stop().await;
 }

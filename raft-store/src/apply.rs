@@ -1,17 +1,20 @@
 //! The broker's apply thread: passes the commands of all shards to the engine and returns the outcomes. It never reads
-//! the disk: a shard whose rows are not in memory waits for the loader.
+//! the disk: a shard whose rows are not in memory waits for the loader. While it is idle, small jobs run on their caller's
+//! thread instead.
 
 use std::{
     collections::VecDeque,
     io,
+    panic::{AssertUnwindSafe, catch_unwind},
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
 };
 
 use bytes::{Bytes, BytesMut};
 use openraft::{EntryPayload, storage::ApplyResponder};
+use parking_lot::Mutex;
 use stentor_engine::{
     apply::{self, ApplyError, Context},
     effect::Applied,
@@ -29,7 +32,7 @@ use crate::{
     exec::{Exec, Worker},
     loader::{LoadRequest, Loader},
     shard::{ShardCore, ShardState},
-    store::ApplyHook,
+    store::{ApplyHook, StoreError},
     types::{Answers, RaftLogEntry, RaftLogId, StoredMembership, TypeConfig},
 };
 
@@ -89,18 +92,69 @@ enum Step {
 /// Starts the thread.
 pub(crate) fn start(
     exec: Exec,
-    rx: mpsc::Receiver<Job>,
+    (queue, rx): (mpsc::Sender<Job>, mpsc::Receiver<Job>),
     loader: Loader,
     hook: Arc<dyn ApplyHook>,
     stats: Arc<ApplyStats>,
     epoch: Instant,
-) -> io::Result<Worker> {
-    let thread = ApplyThread { rx, loader, hook, stats, epoch, parked: Map::default(), records: BytesMut::new() };
-    exec.spawn("apply", thread.run())
+) -> io::Result<(Applier, Worker)> {
+    let thread = ApplyThread { loader, hook, stats, epoch, parked: Map::default(), records: BytesMut::new() };
+    let thread = Arc::new(Mutex::new(thread));
+    let applier = Applier { queue, thread: Arc::downgrade(&thread) };
+    Ok((applier, exec.spawn("apply", serve(rx, thread))?))
+}
+
+/// The way to the apply thread; cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Applier {
+    queue: mpsc::Sender<Job>,
+    thread: Weak<Mutex<ApplyThread>>,
+}
+
+impl Applier {
+    /// Queues a job, or runs it at once. A shard has one job at a time, so its entries stay in order either way.
+    pub(crate) async fn send(&self, job: Job) -> Result<(), StoreError> {
+        match self.run_inline(job) {
+            Some(job) => self.queue.send(job).await.map_err(|_| StoreError::Closed),
+            None => Ok(()),
+        }
+    }
+
+    /// Runs a small job if the thread is idle: waking it, and being woken by it, costs more than such a job. Returns other jobs.
+    fn run_inline(&self, job: Job) -> Option<Job> {
+        let Job::Apply(job) = job else { return Some(job) };
+        let bytes = |(entry, _): &Item| match &entry.payload {
+            EntryPayload::Normal(bundle) => bundle.bundle.len(),
+            _ => 0,
+        };
+        let is_small = job.entries.iter().map(bytes).sum::<usize>() <= limits::APPLY_INLINE_BYTES;
+        let is_idle = self.queue.capacity() == self.queue.max_capacity() && !self.queue.is_closed();
+        let thread = self.thread.upgrade().filter(|_| is_small && is_idle);
+        let Some(mut thread) = thread.as_ref().and_then(|thread| thread.try_lock()) else {
+            return Some(Job::Apply(job));
+        };
+        // A panic drops the job. Its caller then fails, which stops the broker.
+        let _ = catch_unwind(AssertUnwindSafe(|| thread.entries(job, None)));
+        None
+    }
+}
+
+async fn serve(mut rx: mpsc::Receiver<Job>, thread: Arc<Mutex<ApplyThread>>) {
+    while let Some(job) = rx.recv().await {
+        let mut thread = thread.lock();
+        match job {
+            Job::Apply(job) => thread.entries(job, None),
+            Job::Loaded(shard) => thread.resume(shard),
+            Job::Close(done) => {
+                rx.close();
+                // Whoever asked may have given up waiting.
+                let _ = done.send(());
+            }
+        }
+    }
 }
 
 struct ApplyThread {
-    rx: mpsc::Receiver<Job>,
     loader: Loader,
     hook: Arc<dyn ApplyHook>,
     stats: Arc<ApplyStats>,
@@ -111,20 +165,6 @@ struct ApplyThread {
 }
 
 impl ApplyThread {
-    async fn run(mut self) {
-        while let Some(job) = self.rx.recv().await {
-            match job {
-                Job::Apply(job) => self.entries(job, None),
-                Job::Loaded(shard) => self.resume(shard),
-                Job::Close(done) => {
-                    self.rx.close();
-                    // Whoever asked may have given up waiting.
-                    let _ = done.send(());
-                }
-            }
-        }
-    }
-
     fn resume(&mut self, shard: ShardId) {
         let Some(parked) = self.parked.remove(&shard) else { return };
         self.entries(parked.job, Some(*parked.run));

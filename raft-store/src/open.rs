@@ -133,7 +133,8 @@ fn start(
     let (apply, apply_rx) = mpsc::channel(limits::APPLY_QUEUE_JOBS);
     let (loader, load_worker) = Loader::start(exec, state_db.clone(), apply.downgrade())?;
     let apply_stats = Arc::new(ApplyStats::default());
-    let apply_worker = apply::start(exec, apply_rx, loader.clone(), hook, apply_stats.clone(), epoch)?;
+    let (apply, apply_worker) =
+        apply::start(exec, (apply, apply_rx), loader.clone(), hook, apply_stats.clone(), epoch)?;
     let space = Arc::new(Space::open(&disk, &config, (&log_db, &state_db), wal.stats.clone()));
     let parts = Parts {
         disk,

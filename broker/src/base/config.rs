@@ -70,7 +70,7 @@ pub struct BrokerConfig {
     /// How a cluster is made the first time. Ignored by a directory that belongs to a cluster already.
     #[serde(default)]
     pub bootstrap: Option<Bootstrap>,
-    /// A shard in which nothing happened for so long parks, in ms; 0: none ever does.
+    /// A shard whose leader and members are stable for so long parks, in ms; 0: none ever does.
     #[serde(default = "park_after_ms")]
     pub park_after_ms: u64,
     /// Replicas of a shard, as far as there are brokers for them: 1, 3 or 5.

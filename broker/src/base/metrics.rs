@@ -56,6 +56,10 @@ pub(crate) struct Metrics {
     pub(crate) replicas: Gauge,
     /// Replicas that are parked.
     pub(crate) parked: Gauge,
+    /// Replicas whose election timer runs.
+    pub(crate) ticking: Gauge,
+    /// Heartbeats and commit notices that replicas of data shards have received.
+    pub(crate) empty_appends: Counter,
     /// Entries committed and not yet applied, the worst of all replicas.
     pub(crate) apply_lag: Gauge,
     /// Entries that the slowest replica of any shard led here lacks.
@@ -135,6 +139,9 @@ impl Metrics {
         broker.register("under_replicated_shards", help, self.under_replicated.clone());
         broker.register("hosted_replicas", "Replicas hosted here", self.replicas.clone());
         broker.register("parked_replicas", "Replicas that are parked", self.parked.clone());
+        broker.register("ticking_replicas", "Replicas whose election timer runs", self.ticking.clone());
+        let help = "Heartbeats and commit notices that replicas of data shards have received";
+        broker.register("empty_appends", help, self.empty_appends.clone());
         broker.register("apply_lag_entries", "Entries committed and not applied", self.apply_lag.clone());
         let help = "Entries that the slowest replica of a shard led here lacks";
         broker.register("replication_lag_entries", help, self.replication_lag.clone());

@@ -14,8 +14,8 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_millis(150);
 /// A follower that acknowledged entries less than this long ago needs no heartbeat, in ms. Less than [`HEARTBEAT`], so
 /// that one never falls to the jitter of the one before.
 const HEARTBEAT_MIN_MS: u64 = 100;
-/// After this long openraft sends one by itself, in ms, should ours have been left out. Each replica ticks at 13/64 of
-/// it: more often costs CPU when nobody talks, less often makes elections begin later.
+/// The timeout of a heartbeat, in ms. A replica that ticks does so at 13/64 of it: more often costs CPU, less often makes
+/// elections begin later.
 const HEARTBEAT_SPARE_MS: u64 = 300;
 /// The shortest wait of a follower that stands for election by itself, in ms. It begins when the leader's lease has ended. It is
 /// also how long a vote may take, with its fsync.

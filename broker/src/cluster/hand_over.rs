@@ -1,5 +1,7 @@
 //! Transfers leadership to replicas that responded recently. It does not wait for the transfer; callers set a timeout.
 
+use std::sync::Arc;
+
 use openraft::{Instant as _, alias::SerdeInstantOf, async_runtime::WatchReceiver};
 use stentor_engine::membership::caught_up;
 use stentor_proto::ids::ReplicaId;
@@ -11,7 +13,8 @@ use crate::{base::raft::LEASE, node::Node, replica::shard::HostedShard};
 /// Asks a successor for each of them; where there is none, this broker goes on leading.
 pub(crate) async fn all(node: &Node) {
     let led = node.replicas.leaders();
-    parking::settle(&node.links.parking, led.iter().map(|hosted| &**hosted)).await;
+    let shards: Vec<&HostedShard> = led.iter().map(Arc::as_ref).collect();
+    parking::settle(&node.links.parking, &shards).await;
     for hosted in led {
         if let Some(successor) = successor(&hosted, |_| true) {
             // An error means that the replica has stopped.
@@ -33,7 +36,7 @@ pub(crate) async fn to(node: &Node, hosted: &HostedShard, successor: ReplicaId) 
     if !is_near(hosted, &successor) {
         return;
     }
-    parking::settle(&node.links.parking, [hosted]).await;
+    parking::settle(&node.links.parking, &[hosted]).await;
     // An error means that the replica has stopped.
     let _ = hosted.raft.trigger().transfer_leader(successor).await;
 }

@@ -46,12 +46,16 @@ pub(crate) async fn run(node: Arc<Node>) {
             parking.led(&node.replicas).iter().filter(|led| !is_settled(&view, led)).for_each(|led| led.idle.wake());
         }
         for hosted in parking.ticking(&node.replicas).iter() {
-            if !hosted.ready() || under_way.contains(&hosted.shard) {
-                continue;
-            }
-            if let Some((step, seen)) = due(&view, hosted) {
+            if !under_way.contains(&hosted.shard)
+                && hosted.ready()
+                && let Some((step, seen)) = due(&view, hosted)
+            {
                 under_way.insert(hosted.shard);
                 steps.spawn(take(node.clone(), hosted.clone(), step, seen));
+            }
+            if under_way.contains(&hosted.shard) {
+                // The lease of a parked shard counts on the members that it had when it parked.
+                hosted.idle.wake();
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Parks idle shards: their replicas stop ticking, and one message per pair of brokers replaces their heartbeats
+//! Parks the shards whose leader and members are stable: one message per pair of brokers replaces their heartbeats
 //! (docs/internals/architecture.md, "Parking"). A parked follower does not vote while its leader's lease relies on it.
 
 use std::{
@@ -9,12 +9,15 @@ use std::{
 use futures_util::{FutureExt, StreamExt, stream};
 use hashbrown::HashMap;
 use openraft::{Instant as _, ServerState, async_runtime::WatchReceiver, metrics::RaftMetrics};
-use stentor_engine::parking::{Confirmed, Park, Told};
+use stentor_engine::{
+    membership::caught_up,
+    parking::{Confirmed, Park, Told},
+};
 use stentor_proto::{
     ids::{BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{self, peer_frame::Message},
 };
-use stentor_raft_store::types::{TypeConfig, Vote};
+use stentor_raft_store::types::{RaftLogId, TypeConfig, Vote};
 
 use super::membership;
 use crate::{
@@ -25,17 +28,18 @@ use crate::{
     },
     node::{Node, meta_view::MetaView},
     replica::{
-        parked::{Parking, Quiet, Tables},
+        parked::{Parking, Stable, Tables},
         replicas::Replicas,
         shard::HostedShard,
     },
 };
 
-/// A shard in which nothing was done since its leader leads parks after so long at the latest: thousands that begin or
-/// change their leader at once would keep each other from it by their ticks.
-const UNTOUCHED: Duration = Duration::from_secs(1);
-/// A shard that could not be parked is tried again so much later: a peer may be of an older version.
-const RETRY_DELAY: Duration = Duration::from_secs(10);
+/// A shard without traffic parks after this long at the latest: thousands that begin or change their leader at once would
+/// keep each other from it by their heartbeats.
+const UNUSED: Duration = Duration::from_secs(1);
+/// Bounds of the wait after a failed attempt to park. A peer of an older release wakes a shard at every entry.
+const RETRY_LEAST: Duration = Duration::from_millis(500);
+const RETRY_MOST: Duration = Duration::from_secs(10);
 /// All parked replicas are looked at every so many pulses, about ten seconds.
 const AUDIT_ROUNDS: u32 = 66;
 /// Replicas that are looked at at a time.
@@ -56,7 +60,7 @@ pub(crate) fn round(node: &Node) {
         bring_up_to_date(parking, &mut tables);
         let mut must = tables.leads.lapsed(now);
         for &shard in &must {
-            tables.quiet.insert(shard, Quiet { term: 0, last_index: 0, since: now + RETRY_DELAY, touched: true });
+            postpone(tables.stable.entry(shard).or_default(), now);
         }
         must.extend(tables.follows.silent(now));
         must.append(&mut parking.must_wake.lock());
@@ -70,8 +74,15 @@ pub(crate) fn round(node: &Node) {
     for hosted in parking.ticking(&node.replicas).iter().filter(|hosted| hosted.shard != META_SHARD) {
         // Read for each: a placement that changes after this is seen by whoever looks for shards that are not settled.
         let Some(view) = node.meta.view() else { return };
-        park_if_quiet(&node.links, &view, hosted, (now, after));
+        park_if_stable(&node.links, &view, hosted, (now, after));
     }
+}
+
+/// Delays the next attempt to park a shard that had to wake. The delay doubles while attempts fail.
+fn postpone(stable: &mut Stable, now: Duration) {
+    let has_lasted = now.saturating_sub(stable.since) > RETRY_MOST;
+    stable.retry_delay = if has_lasted { RETRY_LEAST } else { (stable.retry_delay * 2).clamp(RETRY_LEAST, RETRY_MOST) };
+    stable.since = now + stable.retry_delay;
 }
 
 /// A replica that does not tick although nobody keeps it parked would never stand for election again. None should be found.
@@ -93,71 +104,77 @@ fn bring_up_to_date(parking: &Parking, tables: &mut Tables) {
     }
 }
 
-fn park_if_quiet(links: &Links, view: &MetaView, hosted: &HostedShard, (now, after): (Duration, Duration)) {
-    let parking = &links.parking;
+fn park_if_stable(links: &Links, view: &MetaView, hosted: &HostedShard, (now, after): (Duration, Duration)) {
     let leadership = hosted.leadership();
     if !leadership.ready {
         return;
     }
-    let used = hosted.idle.used.swap(false, Ordering::Relaxed);
+    let disturbed = hosted.idle.take_disturbed();
     let metrics = hosted.raft.metrics();
     let metrics = metrics.borrow_watched();
-    let here =
-        Quiet { term: leadership.term, last_index: metrics.last_log_index.unwrap_or(0), since: now, touched: used };
-    let mut tables = parking.tables.lock();
-    let known = tables.quiet.entry(hosted.shard).or_insert(here);
-    let same = known.term == here.term && known.last_index == here.last_index;
-    if used || !same {
-        let touched = used || known.touched && known.term == here.term;
-        *known = Quiet { since: known.since.max(now), touched, ..here };
+    let mut tables = links.parking.tables.lock();
+    let known = tables.stable.entry(hosted.shard).or_default();
+    let members = *metrics.membership_config.log_id();
+    if disturbed || known.members != members || known.term != leadership.term || known.since > now {
+        let committed = metrics.local_committed.map_or(0, |id| id.index);
+        *known = Stable { term: leadership.term, members, committed, since: known.since.max(now), ..*known };
         return;
     }
-    let after = if known.touched { after } else { after.min(UNTOUCHED) };
-    if now.saturating_sub(known.since) < after || known.since > now {
+    let after = if hosted.idle.is_used_within(now, after) { after } else { after.min(UNUSED) };
+    let stable_for = now.saturating_sub(known.since);
+    if stable_for < after {
         return;
     }
-    let Some((park, others, away)) = fit(links, hosted, &metrics, here) else { return };
+    let park = Park { shard: hosted.shard, term: known.term, last_index: known.committed };
+    // A leader that is handing over sends no heartbeats, so earlier answers do not count.
+    let heard_within = stable_for.saturating_sub(HEARTBEAT).min(LEASE);
+    let Some((others, away)) = fit(links, hosted, &metrics, park, heard_within) else { return };
     drop(metrics);
-    if membership::is_settled(view, hosted) {
+    if membership::is_settled(view, hosted) && !is_splitting(view, hosted.shard) && hosted.idle.park_if_undisturbed() {
         known.since = now;
-        hosted.idle.park();
         tables.leads.park(now, park, others, away);
     }
 }
 
-/// Whether every replica has everything that was ever written, and has been heard of lately: the brokers of the others. Last
-/// those that cannot be reached, which are fewer than half: they would keep everything that they share awake for as long as
-/// they are away. To be called with the tables locked, so that whoever comes back meanwhile wakes the shard.
+/// A shard stays awake during a split, so that its followers learn at once of the commit.
+fn is_splitting(view: &MetaView, shard: ShardId) -> bool {
+    view.placement.shards.iter().any(|placement| placement.shard == shard.0 && placement.split.is_some())
+}
+
+/// Whether every replica keeps up and has been heard of lately: the brokers of the others. Last those that cannot be reached,
+/// which are fewer than half: they would keep everything that they share awake for as long as they are away. To be called with
+/// the tables locked, so that whoever comes back meanwhile wakes the shard.
 fn fit(
     links: &Links,
     hosted: &HostedShard,
     metrics: &RaftMetrics<TypeConfig>,
-    here: Quiet,
-) -> Option<(Park, Vec<BrokerId>, Vec<BrokerId>)> {
+    park: Park,
+    heard_within: Duration,
+) -> Option<(Vec<BrokerId>, Vec<BrokerId>)> {
     let last = metrics.last_log_index?;
-    let leads = metrics.state.is_leader() && metrics.vote.leader_id.term == here.term;
-    let applied = metrics.last_applied.is_some_and(|id| id.index == last);
-    let committed = metrics.local_committed.is_some_and(|id| id.index == last);
+    let leads = metrics.state.is_leader() && metrics.vote.leader_id.term == park.term;
     let membership = metrics.membership_config.membership();
     let one_config = membership.get_joint_config().len() == 1 && membership.learner_ids().next().is_none();
-    if !(leads && applied && committed && one_config) {
+    let is_committed = metrics.committed_membership_config.log_id() == metrics.membership_config.log_id();
+    if !(leads && one_config && is_committed) {
         return None;
     }
     let voters: Vec<ReplicaId> = membership.voter_ids().collect();
     let (matched, heard) = (metrics.replication.as_ref()?, metrics.heartbeat.as_ref()?);
-    let has_all = |id: &ReplicaId| {
-        matched.get(id).copied().flatten().is_some_and(|id| id.index == last)
-            && heard.get(id).cloned().flatten().is_some_and(|at| at.elapsed() < LEASE)
+    let keeps_up = |id: &ReplicaId| {
+        let matched = matched.get(id).copied().flatten().map(|id| id.index);
+        matched >= Some(park.last_index)
+            && caught_up(matched, last)
+            && heard.get(id).cloned().flatten().is_some_and(|at| at.elapsed() < heard_within)
     };
     let others: Vec<ReplicaId> = voters.iter().filter(|id| **id != hosted.own).copied().collect();
     let (there, away): (Vec<_>, Vec<_>) = others.iter().partition(|id| links.reaches(id.broker));
     let quorum = there.len() + 1 > voters.len() / 2;
-    if others.len() + 1 != voters.len() || !quorum || !there.iter().all(has_all) {
+    if others.len() + 1 != voters.len() || !quorum || !there.iter().all(keeps_up) {
         return None;
     }
-    let park = Park { shard: hosted.shard, term: here.term, last_index: last };
     let brokers = |ids: Vec<ReplicaId>| ids.into_iter().map(|id| id.broker).collect();
-    Some((park, brokers(there), brokers(away)))
+    Some((brokers(there), brokers(away)))
 }
 
 /// Tells every peer which shards it is to keep parked, if there are any. After [`round`].
@@ -250,8 +267,7 @@ async fn follow(replicas: &Replicas, park: Park, leader: Option<ReplicaId>) -> b
     let (Some(hosted), Some(leader)) = (replicas.get(park.shard), leader) else { return false };
     hosted.idle.park();
     let follows = hosted.raft.with_raft_state(move |state| {
-        let index =
-            |id: Option<&stentor_raft_store::types::RaftLogId>| id.is_some_and(|id| id.index == park.last_index);
+        let index = |id: Option<&RaftLogId>| id.is_some_and(|id| id.index >= park.last_index);
         let Vote { leader_id, committed } = state.vote_ref();
         let of_leader = *committed && leader_id.term == park.term && leader_id.voted_for == leader;
         let follower = state.server_state == ServerState::Follower;
@@ -264,12 +280,28 @@ async fn follow(replicas: &Replicas, park: Park, leader: Option<ReplicaId>) -> b
 
 /// For whoever takes the leadership away on purpose: returns when the others have heard that the shards are awake, and none
 /// of them parks in the next moments. One that has woken by itself a moment ago is not known to be awake either.
-pub(crate) async fn settle(parking: &Parking, hosted: impl IntoIterator<Item = &HostedShard>) {
-    for hosted in hosted {
-        hosted.idle.wake();
-        hosted.idle.used.store(true, Ordering::Relaxed);
-    }
+pub(crate) async fn settle(parking: &Parking, hosted: &[&HostedShard]) {
+    hosted.iter().for_each(|hosted| hosted.idle.wake());
     if parking.after.is_some() {
         tokio::time::sleep(2 * HEARTBEAT).await;
+    }
+    // The wait for the next parking begins with the transfer.
+    hosted.iter().for_each(|hosted| hosted.idle.wake());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_wait_to_park_again_doubles_until_a_parking_lasts() {
+        let mut stable = Stable::default();
+        let mut parked_for = |span: Duration| {
+            let now = stable.since + span;
+            postpone(&mut stable, now);
+            (stable.since - now).as_millis()
+        };
+        assert_eq!([HEARTBEAT; 7].map(&mut parked_for), [500, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000]);
+        assert_eq!(parked_for(RETRY_MOST + HEARTBEAT), 500);
     }
 }

@@ -10,6 +10,8 @@ use crate::node::Node;
 
 /// The time from a failed compaction to its retry.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
+/// A replica that is behind delays a batch only in shards with traffic within this time.
+const ACTIVE: Duration = Duration::from_secs(10);
 
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
@@ -41,7 +43,7 @@ pub(crate) fn within_ms(node: &Node) -> u64 {
 
 fn policy(node: &Node) -> Policy {
     let tuning = &node.config.store;
-    let ticking = node.links.parking.ticking(&node.replicas);
+    let active = || node.links.parking.active(&node.replicas, ACTIVE);
     let has_backlog = node.store.scrub_stats().backlog_age_ms.is_some();
     let policy = Policy {
         after_ms: tuning.erase_after_ms,
@@ -49,7 +51,7 @@ fn policy(node: &Node) -> Policy {
         checkpoint_ms: tuning.checkpoint_interval_ms,
         bytes_per_s: tuning.erase_bytes_per_s.map_or(scrub::BYTES_PER_S, u64::from),
         is_replica_behind: has_backlog
-            && ticking.iter().any(|hosted| log_retention::lag(node, hosted) != Lag::default()),
+            && active().iter().any(|hosted| log_retention::lag(node, hosted) != Lag::default()),
     };
     // Deleted and expired content frees its space only in a batch.
     if node.store.is_low_on_space() { policy.unbatched() } else { policy }

@@ -20,7 +20,9 @@ use crate::{node::Node, replica::shard::HostedShard};
 
 /// How often logs are purged, lag is measured and new shards are noted as initialized.
 const ROUND: Duration = Duration::from_secs(1);
-/// Parked replicas are looked at every so many rounds.
+/// A parked replica is looked at in every round for this long after its last traffic.
+const ACTIVE: Duration = ROUND.saturating_mul(3);
+/// The other parked replicas are looked at every so many rounds.
 const PARKED_ROUNDS: u64 = 10;
 /// Unused tables of names are dropped every so many rounds.
 const NAMES_ROUNDS: u64 = 60;
@@ -47,8 +49,7 @@ pub(crate) async fn rounds(node: Arc<Node>) {
     let mut every = tokio::time::interval(ROUND);
     every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut purged: BTreeMap<ShardId, u64> = BTreeMap::new();
-    // Parked, checkpointed and purged. One that wakes is looked at again among those that tick, which it does for a round
-    // at least.
+    // Parked, checkpointed and purged. One that wakes or has traffic is looked at again among the active ones.
     let mut at_rest: BTreeSet<ShardId> = BTreeSet::new();
     let mut retention = LogRetention::default();
     for round in 0u64.. {
@@ -61,11 +62,12 @@ pub(crate) async fn rounds(node: Arc<Node>) {
             expire_names(&node);
         }
         let (mut worst_lag, mut worst_follower) = (0, 0);
-        // What is parked may be checkpointed yet, and changes no more after that.
-        let all = match round.is_multiple_of(PARKED_ROUNDS) {
-            true => node.replicas.all().iter().filter(|hosted| !at_rest.contains(&hosted.shard)).cloned().collect(),
-            false => node.links.parking.ticking(&node.replicas),
-        };
+        let mut all = node.links.parking.active(&node.replicas, ACTIVE);
+        all.iter().for_each(|hosted| _ = at_rest.remove(&hosted.shard));
+        // A shard without traffic may be checkpointed yet, and changes no more after that.
+        if round.is_multiple_of(PARKED_ROUNDS) {
+            all = node.replicas.all().iter().filter(|hosted| !at_rest.contains(&hosted.shard)).cloned().collect();
+        }
         let may_keep_log = node.store.may_keep_log();
         for hosted in &all {
             let Progress { lag, follower_lag, purged: purged_here } = look(&node, hosted);
@@ -74,10 +76,9 @@ pub(crate) async fn rounds(node: Arc<Node>) {
             purged.insert(hosted.shard, purged_here.map_or(0, |id| id.index + 1));
             let others_lag = if may_keep_log { log_retention::lag(&node, hosted) } else { Lag::default() };
             let done = purge(&node.store, hosted, purged_here, (&mut retention, others_lag)).await;
-            match done && hosted.idle.is_parked() {
-                true => at_rest.insert(hosted.shard),
-                false => at_rest.remove(&hosted.shard),
-            };
+            if done && lag == 0 && hosted.idle.is_parked() {
+                at_rest.insert(hosted.shard);
+            }
         }
         let backup_ms = node.meta.view().map_or(0, |view| view.backup_ms);
         node.metrics.last_backup.set((backup_ms / 1_000) as i64);

@@ -43,6 +43,8 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 /// its answer the leader, once more for each entry. Whoever follows applies so much later at most; what waits for that there
 /// (the picture of the cluster, parking, `verify`) does so for hundreds of milliseconds.
 const COMMIT_NEWS: Duration = Duration::from_millis(5);
+/// In a parked shard, such news waits for every so many rounds of the broker, where that of all shards shares one message.
+const PARKED_NEWS_ROUNDS: u32 = 2;
 /// By so much openraft may count a lease from a later moment than that from which the follower keeps it; whoever rests on
 /// a lease takes it for shorter ([`crate::base::raft::READ_LEASE`]). As long as fsyncs take less, no answer waits for it.
 const LEASE_SLACK: Duration = Duration::from_millis(crate::base::raft::LEASE.as_millis() as u64 / 10);
@@ -106,6 +108,14 @@ impl Way {
         match tokio::time::timeout(timeout, link.ask(self.route, message)).await {
             Ok(answer) => answer.map_err(rpc_error),
             Err(_) => Err(self.timed_out(action, timeout)),
+        }
+    }
+
+    /// Wakes the shard after a failed append: news of a commit may be lost, and heartbeats repeat it. A peer that is away wakes
+    /// the shard when it returns.
+    fn failed(&self) {
+        if self.lane == Lane::Append && self.links.reaches(self.route.to.broker) {
+            self.links.parking.must_wake.lock().push(self.route.shard);
         }
     }
 
@@ -257,6 +267,8 @@ struct Replication<'s, S> {
     in_flight: VecDeque<InFlight>,
     /// News of commits without entries, and when they were made.
     held: VecDeque<(AppendEntriesRequest<TypeConfig>, Instant)>,
+    /// When they are sent alone at the latest.
+    held_until: Instant,
     in_flight_bytes: usize,
     /// Nothing else goes out before it.
     unsent: Option<Unsent>,
@@ -280,6 +292,7 @@ where
             input_ended: false,
             in_flight: VecDeque::new(),
             held: VecDeque::new(),
+            held_until: Instant::now(),
             in_flight_bytes: 0,
             unsent: None,
             sender,
@@ -294,6 +307,9 @@ where
             return None;
         }
         let step = self.step().await?;
+        if step.is_err() {
+            self.way.failed();
+        }
         self.ended = match &step {
             Ok((Ok(_), cut)) => *cut,
             _ => true,
@@ -325,7 +341,7 @@ where
                 && !self.in_flight.back().is_some_and(|back| back.cut);
             let waiting = self.in_flight.iter().find(|request| request.answer.is_none()).map(|request| request.sent);
             let deadline = waiting.map(|sent| sent + self.patience);
-            let held_until = self.held.front().filter(|_| unsent.is_none()).map(|(_, made)| *made + COMMIT_NEWS);
+            let held_until = self.news_due().filter(|_| unsent.is_none());
             let mut sent = Ok(());
             tokio::select! {
                 biased;
@@ -357,8 +373,21 @@ where
         if !news_only {
             return self.send(request, made);
         }
+        let parking = &self.way.links.parking;
+        let is_awake = parking.is_awake(self.way.route.shard);
+        let until = if is_awake { made + COMMIT_NEWS } else { parking.next_round(made, PARKED_NEWS_ROUNDS) };
+        self.held_until = if self.held.is_empty() { until } else { until.min(self.held_until) };
         self.held.push_back((request, made));
         Ok(())
+    }
+
+    /// When the held news must be sent. It waits no longer than in an awake shard if an answer waits for it ([`Self::due`]), or
+    /// if it takes the room of entries.
+    fn news_due(&self) -> Option<Instant> {
+        let (_, made) = self.held.front()?;
+        let is_in_the_way = self.in_flight.front().is_some_and(|request| request.answer.is_some())
+            || self.held.len() >= limits::APPENDS_IN_FLIGHT / 2;
+        Some(if is_in_the_way { self.held_until.min(*made + COMMIT_NEWS) } else { self.held_until })
     }
 
     /// Sends the newest of what was held, if there is any, for all of it.

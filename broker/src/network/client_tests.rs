@@ -57,11 +57,18 @@ struct Peer {
 impl Peer {
     fn new(lane: Lane) -> (Self, Batches<PeerFrame>) {
         let parking = Arc::new(Parking::new(None, 1));
+        parking.ticking.lock().insert(ShardId(1));
         let links = Links::new(parking, 0);
         let route = Route { shard: ShardId(1), from: replica(1), to: replica(2) };
         let (link, queue) = (Link::new(BrokerId(2), &links.replaced), FrameQueue::new(LINE_BYTES));
         link.connected(queue.clone());
         (Self { way: Way { route, lane, links }, link }, Batches::of(queue))
+    }
+
+    fn of_parked_shard() -> (Self, Batches<PeerFrame>) {
+        let (peer, frames) = Self::new(Lane::Append);
+        peer.way.links.parking.ticking.lock().clear();
+        (peer, frames)
     }
 
     fn session(&self) -> (Requests, Answers<'_>) {
@@ -146,6 +153,40 @@ async fn news_comes_alone_when_nothing_carries_it() {
     assert_eq!((told.len(), told[0].1, told[0].2), (1, 0, Some(7)), "the newest tells for those before it");
     answer(&peer.link, told[0].0, R::Success(true));
     assert_eq!(turn(&mut answers).await, [Some(6)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn news_of_a_parked_shard_waits_for_the_round() {
+    let (peer, mut frames) = Peer::of_parked_shard();
+    let (requests, mut answers) = peer.session();
+    advance(LATER).await;
+    requests.send(request(6, 6, 6)).unwrap();
+    turn(&mut answers).await;
+    advance(crate::base::raft::HEARTBEAT * PARKED_NEWS_ROUNDS - LATER - COMMIT_NEWS).await;
+    turn(&mut answers).await;
+    assert_eq!(Peer::heard(&mut frames).await, []);
+    advance(COMMIT_NEWS).await;
+    turn(&mut answers).await;
+    let told = Peer::heard(&mut frames).await;
+    assert_eq!((told.len(), told[0].1, told[0].2), (1, 0, Some(6)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn news_of_a_parked_shard_holds_up_no_answer_and_no_entry() {
+    let (peer, mut frames) = Peer::of_parked_shard();
+    let (requests, mut answers) = peer.session();
+    entry_and_late_news(&requests, &mut answers).await;
+    answer(&peer.link, Peer::heard(&mut frames).await[0].0, R::Success(true));
+    advance(COMMIT_NEWS).await;
+    assert_eq!(turn(&mut answers).await, []);
+    answer(&peer.link, Peer::heard(&mut frames).await[0].0, R::Success(true));
+    assert_eq!(turn(&mut answers).await, [Some(6)]);
+
+    (0..limits::APPENDS_IN_FLIGHT).for_each(|_| requests.send(request(6, 6, 6)).unwrap());
+    turn(&mut answers).await;
+    advance(COMMIT_NEWS).await;
+    turn(&mut answers).await;
+    assert_eq!(Peer::heard(&mut frames).await.len(), 1, "news that fills the window is sent");
 }
 
 /// Two entries are under way when the first is committed: the second, answered, waits neither for news of that nor for

@@ -83,17 +83,24 @@ pub(crate) async fn may_answer(hosted: &HostedShard, linearizable: bool) -> Resu
     if linearizable && stentor_engine::planted::is_planted(stentor_engine::planted::Bug::StaleRead) {
         return Ok(());
     }
-    hosted.idle.in_use().await;
+    if !linearizable {
+        // Whatever was acknowledged is applied here, so the lease is all that a read needs.
+        if hosted.idle.has_parked_lease() {
+            return Ok(());
+        }
+        hosted.idle.renew_lease().await;
+    }
     let quorum = match linearizable {
         true => ReadPolicy::ReadIndex.into(),
         false => LinearizerOption::new(Some(READ_LEASE), false).with_wait_timeout(Duration::ZERO),
     };
-    let linearizer = match hosted.raft.get_read_linearizer(quorum).await {
+    let linearizer = match hosted.idle.watch(hosted.raft.get_read_linearizer(quorum)).await {
         Ok(linearizer) => linearizer,
         Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => {
             let NotProposed::NotLeader { leader, retry_here } = forwarded(&forward) else {
                 return Err(Reason::Unavailable.into());
             };
+            hosted.idle.wake();
             // A lease that ran out comes back with the next heartbeat's answer, or another leader does.
             let retry_here = retry_here || leader.is_none() && leadership.leads;
             return Err(NotRead::NotLeader { leader, retry_here });

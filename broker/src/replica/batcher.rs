@@ -38,7 +38,11 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{idle::Idle, interest::Attached, leadership::Leadership};
+use super::{
+    idle::{Idle, STALLED},
+    interest::Attached,
+    leadership::Leadership,
+};
 use crate::base::{clocks::Clocks, levels::Levels, metrics::Metrics, raft::Raft};
 
 /// Why a command has no outcome.
@@ -222,6 +226,7 @@ pub(crate) fn start(parts: Parts, stop: CancellationToken) -> (Proposer, impl Fu
         level: ApplyLevel(0),
         held: None,
         in_flight: FuturesOrdered::new(),
+        progressed: Instant::now(),
         stamps: None,
         origin: Instant::now(),
     };
@@ -260,6 +265,8 @@ struct Batcher {
     /// Did not fit into the open bundle; begins the next one.
     held: Option<Waiting>,
     in_flight: FuturesOrdered<Ending>,
+    /// Since when the oldest bundle in flight is awaited.
+    progressed: Instant,
     /// The stamps of the term in which they began.
     stamps: Option<(u64, StampClock)>,
     origin: Instant,
@@ -287,12 +294,19 @@ impl Batcher {
             }
             tokio::select! {
                 biased;
-                Some(proposal) = self.in_flight.next(), if !self.in_flight.is_empty() => self.answer(proposal),
+                Some(proposal) = self.in_flight.next(), if !self.in_flight.is_empty() => {
+                    self.progressed = Instant::now();
+                    self.answer(proposal);
+                }
                 waiting = self.receiver.recv(), if self.held.is_none() => match waiting {
                     Some(waiting) => self.admit(waiting),
                     None => return,
                 },
                 () = tokio::time::sleep_until(deadline.unwrap_or(self.origin)), if deadline.is_some() => {}
+                () = tokio::time::sleep_until(self.progressed + STALLED), if !self.in_flight.is_empty() => {
+                    self.progressed = Instant::now();
+                    self.parts.idle.wake();
+                }
                 () = stop.cancelled() => return,
             }
         }
@@ -352,7 +366,8 @@ impl Batcher {
         if !leadership.ready {
             return refuse(replies, not_leader);
         }
-        self.parts.idle.in_use().await;
+        self.parts.idle.note_use();
+        self.parts.idle.renew_lease().await;
         let wall_ms = self.parts.clocks.wall_ms(self.parts.host.wall_ms(), Instant::now());
         let stamp = self.stamp(leadership.term, wall_ms);
         let (metrics, at) = (&self.parts.metrics, Instant::now());
@@ -367,11 +382,17 @@ impl Batcher {
         if write.await.is_err() {
             return refuse(replies, NotProposed::Unknown { leader: None });
         }
+        if self.in_flight.is_empty() {
+            self.progressed = at;
+        }
         self.in_flight.push_back(Box::pin(async move { Proposal { replies, at, result: result.await.ok() } }));
     }
 
     /// Hands the answers of a bundle over, and notes how long they took.
     fn answer(&self, Proposal { replies, at, result }: Proposal) {
+        if !matches!(result, Some(Ok(_))) {
+            self.parts.idle.wake();
+        }
         let committed = result.as_ref().and_then(|result| result.as_ref().ok()?.data.committed);
         let sends = replies.iter().map(|waiting| waiting.outcomes).sum();
         let traces = self.parts.traces.as_ref();

@@ -1,4 +1,4 @@
-//! The hook on the apply thread: fans events out to gateways and wakes background work. It must not block, and acts
+//! The hook of `apply`: fans events out to gateways and wakes background work. It must not block, and acts
 //! only on entries of the term that this replica leads.
 
 use std::{

@@ -2,10 +2,8 @@
 //! while its leader's lease relies on it. `cluster/parking.rs` runs the protocol.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU8, AtomicU32},
-    },
+    collections::BTreeSet,
+    sync::{Arc, atomic::AtomicU32},
     time::Duration,
 };
 
@@ -13,14 +11,11 @@ use hashbrown::HashMap;
 use parking_lot::Mutex;
 use stentor_engine::parking::{Follows, Leads, Rules};
 use stentor_proto::ids::{BrokerId, ShardId};
+use stentor_raft_store::types::RaftLogId;
 use tokio::time::Instant;
 
-use super::{
-    idle::{AWAKE, Idle, Ticking, Woken},
-    replicas::Replicas,
-    shard::HostedShard,
-};
-use crate::base::raft::{LEASE, Raft};
+use super::{idle::Idle, replicas::Replicas, shard::HostedShard};
+use crate::base::raft::{HEARTBEAT, LEASE, Raft};
 
 /// Four heartbeats, and less than a follower's shortest election time-out.
 const SILENCE: Duration = Duration::from_millis(590);
@@ -37,8 +32,10 @@ pub(crate) struct Parking {
     /// `None`: nothing parks.
     pub(crate) after: Option<Duration>,
     pub(crate) tables: Mutex<Tables>,
-    pub(crate) woken: Woken,
-    ticking: Ticking,
+    /// What has woken since the tables were last brought up to date.
+    pub(crate) woken: Mutex<Vec<ShardId>>,
+    /// The shards of the replicas that are awake.
+    pub(crate) ticking: Mutex<BTreeSet<ShardId>>,
     /// What must wake with the next heartbeat.
     pub(crate) must_wake: Mutex<Vec<ShardId>>,
     pub(crate) rounds: AtomicU32,
@@ -47,17 +44,21 @@ pub(crate) struct Parking {
 pub(crate) struct Tables {
     pub(crate) leads: Leads,
     pub(crate) follows: Follows,
-    pub(crate) quiet: HashMap<ShardId, Quiet>,
+    pub(crate) stable: HashMap<ShardId, Stable>,
 }
 
-/// Since when nothing has happened in a shard that is led here.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) struct Quiet {
+/// Since when a shard that is led here has not been woken.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Stable {
     pub(crate) term: u64,
-    pub(crate) last_index: u64,
+    /// The entry that brought its members.
+    pub(crate) members: Option<RaftLogId>,
+    /// Its commit index at `since`.
+    pub(crate) committed: u64,
+    /// In the future while a failed attempt to park is not repeated. While the shard is parked: when it parked.
     pub(crate) since: Duration,
-    /// Somebody used it in this term.
-    pub(crate) touched: bool,
+    /// The wait after the last failed attempt.
+    pub(crate) retry_delay: Duration,
 }
 
 impl Parking {
@@ -66,23 +67,28 @@ impl Parking {
         let follows = Rules { lease: LEASE, answer: ANSWER, silence: SILENCE, repeat: REPEAT };
         let leads = Rules { lease: LEASE - LEASE / DRIFT, ..follows };
         let tables =
-            Tables { leads: Leads::new(leads, first_list), follows: Follows::new(follows), quiet: HashMap::new() };
+            Tables { leads: Leads::new(leads, first_list), follows: Follows::new(follows), stable: HashMap::new() };
         Self {
             origin: Instant::now(),
             after,
             tables: Mutex::new(tables),
-            woken: Woken::default(),
-            ticking: Ticking::default(),
+            woken: Mutex::default(),
+            ticking: Mutex::default(),
             must_wake: Mutex::default(),
             rounds: AtomicU32::new(0),
         }
     }
 
-    pub(crate) fn idle(&self, shard: ShardId, raft: Raft) -> Arc<Idle> {
-        let (state, used) = (AtomicU8::new(AWAKE), AtomicBool::new(false));
-        let (woken, ticking) = (self.woken.clone(), self.ticking.clone());
-        ticking.lock().insert(shard);
-        Arc::new(Idle { shard, raft, state, change: Mutex::default(), used, woken, ticking })
+    pub(crate) fn idle(self: &Arc<Self>, shard: ShardId, raft: Raft) -> Arc<Idle> {
+        self.ticking.lock().insert(shard);
+        Arc::new(Idle::new(shard, raft, self.clone()))
+    }
+
+    /// The first round after `now`, of every `nth` round. Work that waits for the same round shares its wake-up.
+    pub(crate) fn next_round(&self, now: Instant, nth: u32) -> Instant {
+        let period = HEARTBEAT * nth;
+        let past = now.saturating_duration_since(self.origin).as_nanos() % period.as_nanos();
+        now + (period - Duration::from_nanos(past as u64))
     }
 
     pub(crate) fn now(&self) -> Duration {
@@ -107,7 +113,19 @@ impl Parking {
         asked.refused || leads
     }
 
-    /// The replicas that tick, ascending.
+    /// Whether a replica is awake. One that is not hosted here is not.
+    pub(crate) fn is_awake(&self, shard: ShardId) -> bool {
+        self.ticking.lock().contains(&shard)
+    }
+
+    /// The replicas that are awake, or had traffic within `span`, ascending.
+    pub(crate) fn active(&self, replicas: &Replicas, span: Duration) -> Vec<Arc<HostedShard>> {
+        let now = self.now();
+        let is_active = |hosted: &&Arc<HostedShard>| !hosted.idle.is_parked() || hosted.idle.is_used_within(now, span);
+        replicas.all().iter().filter(is_active).cloned().collect()
+    }
+
+    /// The replicas that are awake, ascending.
     pub(crate) fn ticking(&self, replicas: &Replicas) -> Vec<Arc<HostedShard>> {
         let shards: Vec<ShardId> = self.ticking.lock().iter().copied().collect();
         shards.into_iter().filter_map(|shard| replicas.get(shard)).collect()
@@ -134,7 +152,7 @@ impl Parking {
     pub(crate) fn forget(&self, shard: ShardId) {
         self.ticking.lock().remove(&shard);
         self.woken.lock().push(shard);
-        self.tables.lock().quiet.remove(&shard);
+        self.tables.lock().stable.remove(&shard);
     }
 
     /// A stream to a peer is new: what was on the way to it may be lost.

@@ -7,7 +7,11 @@ use std::{
 };
 
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
-use openraft::{errors::RaftError, raft::VoteResponse};
+use openraft::{
+    EntryPayload,
+    errors::RaftError,
+    raft::{AppendEntriesRequest, AppendEntriesResponse, VoteResponse},
+};
 use stentor_engine::{limits, parking::PARKS_AT_ONCE};
 use stentor_proto::{
     Bytes,
@@ -271,17 +275,13 @@ fn error(reason: &str, message: impl Into<String>) -> Message {
 fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Result<Work, Message> {
     let bad = |e: codec::BadMessage| error("MALFORMED", e.to_string());
     let silent = hosted.voted_before && node.within_first_lease();
-    let raft = hosted.raft.clone();
     let promised = |message: &Message| {
         matches!(message, Message::Vote(_) | Message::PreVote(_) | Message::Transfer(_))
             && node.links.parking.refuses(hosted.shard)
     };
-    // What was on its way when the shard was parked wakes nobody.
-    let parked = hosted.idle.is_parked();
     Ok(match message {
         message if promised(&message) => {
             hosted.idle.wake();
-            let _ = message;
             return Err(error("PARKED", PARKED));
         }
         Message::Append(request) if !fits(node, hosted.shard, &request.entries) => {
@@ -289,17 +289,10 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
         }
         Message::Append(request) => {
             let request = codec::decode_append(hosted.shard, request).map_err(bad)?;
-            Box::pin(async move {
-                let appended = raft.append_entries(request).await;
-                if parked {
-                    // Not before: a tick that comes first would find a leader who has been silent for long.
-                    hosted.idle.wake();
-                }
-                match appended {
-                    Ok(response) => Message::AppendResponse(codec::encode_append_response(&response)),
-                    Err(fatal) => error("STOPPED", fatal.to_string()),
-                }
-            })
+            if request.entries.is_empty() && hosted.shard != META_SHARD {
+                node.metrics.empty_appends.inc();
+            }
+            Box::pin(append(hosted, request))
         }
         Message::Vote(_) | Message::PreVote(_) | Message::Transfer(_) if silent => {
             return Err(error("FIRST_LEASE", "this broker started less than one lease ago"));
@@ -311,7 +304,7 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
             let request = codec::decode_vote(&request).map_err(bad)?;
             let (links, shard) = (node.links.clone(), hosted.shard);
             Box::pin(async move {
-                let voted = raft.vote(request).await;
+                let voted = hosted.raft.vote(request).await;
                 // Parked for its leader since it was asked: nobody may count on the vote.
                 if voted.as_ref().is_ok_and(|vote| vote.vote_granted) && links.parking.refuses(shard) {
                     return error("PARKED", PARKED);
@@ -321,12 +314,12 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
         }
         Message::PreVote(request) => {
             let request = codec::decode_vote(&request).map_err(bad)?;
-            Box::pin(async move { vote_answer(raft.pre_vote(request).await) })
+            Box::pin(async move { vote_answer(hosted.raft.pre_vote(request).await) })
         }
         Message::Transfer(request) => {
             let request = codec::decode_transfer(&request).map_err(bad)?;
             Box::pin(async move {
-                match raft.handle_transfer_leader(request).await {
+                match hosted.raft.handle_transfer_leader(request).await {
                     Ok(response) => Message::TransferResponse(codec::encode_transfer_response(&response)),
                     Err(fatal) => error("STOPPED", fatal.to_string()),
                 }
@@ -334,6 +327,23 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
         }
         _ => return Err(error("UNEXPECTED", "this is no request")),
     })
+}
+
+/// An append wakes no parked replica, unless it changes the members. Another leader does so through `cluster/leadership.rs`.
+async fn append(hosted: Arc<HostedShard>, request: AppendEntriesRequest<TypeConfig>) -> Message {
+    let changes_members = request.entries.iter().any(|entry| matches!(entry.payload, EntryPayload::Membership(_)));
+    if changes_members {
+        hosted.idle.wake();
+    }
+    match hosted.raft.append_entries(request).await {
+        Ok(response) => {
+            if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+                hosted.idle.note_use();
+            }
+            Message::AppendResponse(codec::encode_append_response(&response))
+        }
+        Err(fatal) => error("STOPPED", fatal.to_string()),
+    }
 }
 
 fn vote_answer(result: Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>>) -> Message {

@@ -20,7 +20,7 @@ fn all_mistakes_of_a_file_are_told_and_so_are_those_of_its_certificates() {
         run(&["config", "check", file.to_str().unwrap(), "--json"], b"")
     };
     check(&own).well();
-    let wrong = own.replace("replicas = 3", "replica = 3").replace("park_after_ms = 10000", "park_after_ms = \"10s\"");
+    let wrong = own.replace("replicas = 3", "replica = 3").replace("park_after_ms = 1000", "park_after_ms = \"10s\"");
     let ended = check(&wrong);
     let told = ended.rows()[0]["mistakes"].to_string();
     assert!(ended.code == 2 && told.contains("did you mean `replicas`") && told.contains("`park_after_ms`"), "{told}");

@@ -110,6 +110,8 @@ pub const APPLY_QUEUE_JOBS: usize = 4_096;
 pub const APPLY_JOB_ENTRIES: usize = 64;
 /// Bytes of entries in one job.
 pub const APPLY_JOB_BYTES: usize = 512 * 1024;
+/// Committed entries of at most this many bytes are applied without the apply thread while it is idle.
+pub const APPLY_INLINE_BYTES: usize = 4 * 1024;
 /// Rows per load for a waiting shard.
 pub const LOAD_KEYS: usize = 4_096;
 /// Prefetch hints queued for the loader; further ones are dropped.
@@ -254,9 +256,8 @@ pub const PAGE_ITEMS: usize = 4_096;
 pub const BEAT_HEADS: usize = 32_000;
 /// The interval of a leader's heartbeats to a gateway.
 pub const SHARD_BEAT_MS: u64 = 500;
-/// A shard parks after this long without traffic. Waking adds a round trip between brokers to the first command, so a
-/// shard with a message every few seconds should stay awake.
-pub const PARK_AFTER_MS: u64 = 10_000;
+/// A shard parks after its leader and its members have been stable for this long.
+pub const PARK_AFTER_MS: u64 = 1_000;
 
 // Calls of the public API.
 

@@ -1,4 +1,4 @@
-//! Parking: the replicas of an idle shard stop ticking. A leader must never rely on a follower that may have voted for
+//! Parking: the replicas of a stable shard stop ticking. A leader must never rely on a follower that may have voted for
 //! another candidate within the last lease.
 //!
 //! With the single heartbeat between two brokers, a leader sends the changes to its list of shards parked at the peer,
@@ -32,14 +32,14 @@ pub struct Rules {
     pub repeat: Duration,
 }
 
-/// A shard that is to be parked under a leader whose log ends there, committed and applied.
+/// A shard that is to be parked under a leader that has committed so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Park {
     /// The shard.
     pub shard: ShardId,
     /// The leader's term.
     pub term: u64,
-    /// The last entry of its log.
+    /// An entry that all followers have had time to commit. For release 0.2.0 it must be the last one.
     pub last_index: u64,
 }
 

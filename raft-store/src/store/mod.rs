@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use stentor_engine::{effect::Applied, key::META_AREA, limits};
 use stentor_proto::ids::{BrokerId, Incarnation, ShardId};
 use tokio::{
-    sync::{mpsc, oneshot, watch},
+    sync::{oneshot, watch},
     time::Instant,
 };
 
@@ -30,7 +30,7 @@ pub use self::{
     error::{Failure, OpenError, REBUILD, StoreError},
 };
 use crate::{
-    apply::{ApplyStats, Job},
+    apply::{Applier, ApplyStats, Job},
     checkpoint::{self, Checkpoints},
     db::{Db, DbError, KeyRange},
     disk::{Disk, Lock},
@@ -66,7 +66,7 @@ pub struct Identity {
 
 /// Called on the store's threads: what it does, every shard waits for.
 pub trait ApplyHook: Send + Sync {
-    /// After each entry, on the apply thread, before its answers are sent.
+    /// After each entry, before its answers are sent. One call at a time, on the apply thread or on the replica's task.
     ///
     /// `applied.effects` may be taken; `applied.outcomes` are sent to the proposer afterwards. Called for re-applied
     /// entries too: only the leader of the current term may carry effects out.
@@ -141,7 +141,7 @@ pub struct Shard {
 pub(crate) struct Parts {
     pub(crate) disk: Disk,
     pub(crate) state_db: Arc<Db>,
-    pub(crate) apply: mpsc::Sender<Job>,
+    pub(crate) apply: Applier,
     pub(crate) loader: Loader,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) scrubs: Arc<Scrubs>,

@@ -333,7 +333,7 @@ async fn transfer(node: &Node, hosted: &HostedShard, target: ReplicaId) -> Resul
     if target == hosted.own {
         return Ok(());
     }
-    parking::settle(&node.links.parking, [hosted]).await;
+    parking::settle(&node.links.parking, &[hosted]).await;
     hosted.raft.trigger().transfer_leader(target).await.map_err(|_| because(Reason::Unavailable))?;
     let mut leadership = hosted.leadership.clone();
     let moved = leadership.wait_for(|known| known.leader == Some(target));
