@@ -7,6 +7,7 @@ pub mod body;
 mod error;
 pub mod fsyncs;
 pub mod histogram;
+pub mod hold;
 pub mod max_rate;
 pub mod measure;
 pub mod meter;

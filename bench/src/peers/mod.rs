@@ -99,6 +99,15 @@ pub enum Load {
         /// Messages per second; `None`: as many as go with [`FLOOD_WINDOW`] under way.
         rate_per_s: Option<f64>,
     },
+    /// A trickle over many conversations, each with one connected reader whose position is durable.
+    Steady {
+        /// Conversations, which get messages in turn.
+        conversations: usize,
+        /// The devices that share them.
+        readers: usize,
+        /// Messages per second.
+        rate_per_s: f64,
+    },
     /// Two people each, one message under way per pair until the other one has it.
     Chat {
         /// How many twos.

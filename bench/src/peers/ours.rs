@@ -24,6 +24,7 @@ use crate::{
         fanout::{FanoutLoad, FanoutSettings},
         idle::{IdleLoad, IdleSettings},
         send::{SendLoad, SendSettings},
+        steady::{SteadyLoad, SteadySettings},
     },
     workers::{self, Rhythm, Stage},
 };
@@ -269,6 +270,13 @@ impl Peer for Ours {
                     let settings = FanoutSettings { devices, window: FLOOD_WINDOW, ..one };
                     let pace = rate_per_s.map_or(Pace::Closed, |rate_per_s| Pace::Open { rate_per_s });
                     self.fanout(settings, pace, timing).await?
+                }
+                Load::Steady { conversations, readers, rate_per_s } => {
+                    let settings = SteadySettings { conversations, readers, body: one.body };
+                    let mut load = SteadyLoad::prepare(&self.target, &settings, Self::bodies()).await?;
+                    let outcomes = self.measure(&mut load, Pace::Open { rate_per_s }, timing).await?;
+                    load.close().await;
+                    outcomes
                 }
                 Load::Chat { pairs } => self.chat(pairs, timing).await?,
                 Load::Idle { connections } => self.idle(connections, timing).await?,

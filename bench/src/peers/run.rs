@@ -35,6 +35,12 @@ pub struct Settings {
     pub only: Vec<String>,
     /// Only the first peer of each work.
     pub first_peer: bool,
+    /// Only NATS with our durability.
+    pub nats: bool,
+    /// Only the works and peers that have limits.
+    pub targets: bool,
+    /// Our data shards, where a work has no number of its own.
+    pub shards: u32,
 }
 
 /// Beside the time that is measured, a peer that takes longer has lost answers: preparing and counting take seconds.
@@ -73,14 +79,23 @@ pub async fn run(settings: &Settings, tell: Tell<'_>) -> Result<Table, BenchErro
 }
 
 fn chosen(settings: &Settings) -> Result<Vec<Work>, BenchError> {
-    let mut works = works::all();
-    let known = |name: &str| works.iter().any(|work| work.name == name);
+    let mut works = works::all(settings.shards);
+    let known = |name: &str| works.iter().any(|work| work.is_named(name));
     if let Some(unknown) = settings.only.iter().find(|name| !known(name)) {
         return Err(BenchError::Settings(format!("there is no work {unknown} (see --list)")));
     }
     if !settings.only.is_empty() {
-        works.retain(|work| settings.only.iter().any(|name| name == work.name));
+        works.retain(|work| settings.only.iter().any(|name| work.is_named(name)));
     }
+    for work in &mut works {
+        work.sides.retain(|side| !settings.nats || side.against == Against::NatsAlways);
+        work.sides.retain(|side| !settings.targets || !side.limits.is_empty());
+    }
+    if let Some(work) = works.iter().find(|work| work.sides.is_empty() && !settings.only.is_empty()) {
+        let lacks = if settings.targets { "limit" } else { "NATS" };
+        return Err(BenchError::Settings(format!("the work {} has no {lacks}", work.name)));
+    }
+    works.retain(|work| !work.sides.is_empty());
     if settings.first_peer {
         works.iter_mut().for_each(|work| work.sides.truncate(1));
     }
@@ -91,7 +106,7 @@ fn chosen(settings: &Settings) -> Result<Vec<Work>, BenchError> {
 #[derive(Default)]
 struct Pool {
     binary: PathBuf,
-    ours: Option<(u32, Door, Ours)>,
+    ours: Option<Ours>,
     peers: BTreeMap<&'static str, Result<Box<dyn Peer>, String>>,
     /// They hold idle connections.
     idle: bool,
@@ -105,6 +120,8 @@ impl Pool {
         // are started for that.
         let was_idle = std::mem::replace(&mut self.idle, matches!(work.load, Load::Idle { .. }));
         self.peers.retain(|_, peer| peer.is_ok() && !was_idle && !self.idle);
+        // Each work gets a new cluster, since an earlier load may have split shards.
+        self.ours = None;
         self.start(work).await;
         let mut pairs: Vec<Pairs> = work
             .sides
@@ -157,22 +174,19 @@ impl Pool {
         self.peers.retain(|name, _| needed.iter().any(|needed| needed.name() == *name));
         for against in needed {
             if !self.peers.contains_key(against.name()) {
-                let started = start(against, &work.load, &self.binary).await.map_err(|error| why(&error));
+                let started = start(against, work, &self.binary).await.map_err(|error| why(&error));
                 self.peers.insert(against.name(), started);
             }
         }
     }
 
     async fn ours(&mut self, work: &Work, timing: Timing) -> Result<Outcome, PeerError> {
-        let key = (work.shards, work.door);
-        if self.ours.as_ref().is_none_or(|(shards, door, _)| (*shards, *door) != key) {
-            // The old one ends before the new one begins.
-            self.ours = None;
-            self.ours = Some((key.0, key.1, Ours::start(&self.binary, key.0, key.1).await?));
+        if self.ours.is_none() {
+            self.ours = Some(Ours::start(&self.binary, work.shards, work.door).await?);
         }
         written_out().await;
         match &mut self.ours {
-            Some((_, _, ours)) => match timeout(OURS_ENDS_WITHIN, ours.run(&work.load, timing)).await {
+            Some(ours) => match timeout(OURS_ENDS_WITHIN, ours.run(&work.load, timing)).await {
                 Ok(outcome) => outcome,
                 Err(_) => Err(PeerError::failed("measure our cluster", "it had not ended in time")),
             },
@@ -218,7 +232,7 @@ fn servers(against: Against) -> Against {
     if against == Against::NatsCore { Against::NatsAlways } else { against }
 }
 
-async fn start(against: Against, load: &Load, binary: &Path) -> Result<Box<dyn Peer>, PeerError> {
+async fn start(against: Against, work: &Work, binary: &Path) -> Result<Box<dyn Peer>, PeerError> {
     Ok(match against {
         Against::NatsAlways | Against::NatsCore => Box::new(Nats::start(Durability::Always).await?),
         Against::NatsDefault => Box::new(Nats::start(Durability::Default).await?),
@@ -227,9 +241,9 @@ async fn start(against: Against, load: &Load, binary: &Path) -> Result<Box<dyn P
         Against::Mosquitto => Box::new(Mosquitto::start().await?),
         Against::EjabberdArchive => Box::new(Ejabberd::start(true).await?),
         Against::Ejabberd => Box::new(Ejabberd::start(false).await?),
-        Against::BareQuic => Box::new(Bare::start(binary, matches!(load, Load::Idle { .. })).await?),
+        Against::BareQuic => Box::new(Bare::start(binary, matches!(work.load, Load::Idle { .. })).await?),
         Against::RawRocks => Box::new(Raw::start(binary)?),
-        Against::OursSmall => Box::new(Ours::start(binary, works::SHARDS, Door::Sessions).await?),
+        Against::OursSmall => Box::new(Ours::start(binary, work.shards, Door::Sessions).await?),
         Against::OneCore => Box::new(OneCore),
     })
 }
@@ -241,7 +255,15 @@ mod tests {
     fn settings(only: &[&str], first_peer: bool) -> Settings {
         let timing = Timing { warm_up_s: 0.0, seconds: 0.1, repeats: 3 };
         let only = only.iter().map(|name| (*name).to_owned()).collect();
-        Settings { binary: "/nowhere/stentor".into(), timing, only, first_peer }
+        Settings {
+            binary: "/nowhere/stentor".into(),
+            timing,
+            only,
+            first_peer,
+            nats: false,
+            targets: false,
+            shards: 16,
+        }
     }
 
     #[test]
@@ -251,6 +273,18 @@ mod tests {
         let works = chosen(&settings(&["one-64"], true)).unwrap();
         assert_eq!(works[0].sides.len(), 1);
         assert!(matches!(chosen(&settings(&["one"], false)), Err(BenchError::Settings(_))));
+    }
+
+    #[test]
+    fn targets_and_nats_select_works_and_peers() {
+        let works = chosen(&Settings { targets: true, shards: 4, ..settings(&[], false) }).unwrap();
+        let names: Vec<_> = works.iter().map(|work| work.name).collect();
+        assert_eq!(names, ["one-1", "many-1000", "steady-100", "steady-1000", "fanout-100", "fanout-1000"]);
+        assert!(works.iter().all(|work| work.shards == 4 && work.sides.len() == 1));
+        let nats = |only| chosen(&Settings { nats: true, ..settings(only, false) });
+        let sides: Vec<_> = nats(&["steady", "one-64"]).unwrap().iter().map(|work| work.sides.len()).collect();
+        assert_eq!(sides, [1, 1, 1]);
+        assert_eq!(nats(&["parked"]).unwrap_err().to_string(), "the work parked has no NATS");
     }
 
     #[tokio::test]
@@ -268,7 +302,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_cluster_of_ours_that_does_not_start_is_told() {
-        let work = Work { sides: vec![], ..works::all().remove(0) };
+        let work = Work { sides: vec![], ..works::all(16).remove(0) };
         let mut pool = Pool { binary: "/nowhere/stentor".into(), ..Pool::default() };
         let error = pool.ours(&work, settings(&[], false).timing).await.unwrap_err();
         assert!(why(&error).contains("/nowhere/stentor"), "{error}");

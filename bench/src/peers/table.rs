@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     idle, parked,
-    works::{Metric, Side, Work},
+    works::{Limit, Metric, Side, Work},
 };
 use crate::{Outcome, report::median};
 
@@ -26,6 +26,12 @@ pub struct Row {
     pub theirs: Option<f64>,
     /// Median of ours by theirs, repeat by repeat.
     pub ratio: Option<f64>,
+    /// The bound for the ratio, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit: Option<Limit>,
+    /// Whether the ratio was measured without errors and is within that bound.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<bool>,
     /// How many repeats.
     pub repeats: usize,
     /// Why there are no figures, or what is wrong with them.
@@ -48,6 +54,7 @@ pub fn value(outcome: &Outcome, metric: Metric) -> Option<f64> {
     match metric {
         Metric::Rate => Some(outcome.rate_per_s),
         Metric::Cpu => outcome.cpu_us(),
+        Metric::ServerCpu => outcome.server_cpu_us,
         Metric::P50 => Some(outcome.latency.p50_ms),
         Metric::P99 => Some(outcome.latency.p99_ms),
         Metric::Flushes => outcome.flushes_per_message,
@@ -73,14 +80,17 @@ fn per_core(cpu_us: f64) -> Option<f64> {
 /// The rows of one peer of a work. `pairs` are ours and theirs of each repeat; an error says why there are none.
 pub fn rows(work: &Work, side: &Side, pairs: &Result<Vec<(Outcome, Outcome)>, String>) -> Vec<Row> {
     let row = |&metric: &Metric| {
+        let limit = side.limits.iter().find(|(limited, _)| *limited == metric).map(|(_, limit)| *limit);
         let empty = Row {
             work: work.name.into(),
-            what: work.what.into(),
+            what: format!("{}, on {} shards", work.what, work.shards),
             against: side.against.name().into(),
             metric: metric.name().into(),
             ours: None,
             theirs: None,
             ratio: None,
+            limit,
+            held: limit.map(|_| false),
             repeats: 0,
             note: None,
         };
@@ -103,7 +113,9 @@ fn filled(empty: Row, metric: Metric, pairs: &[(Outcome, Outcome)]) -> Row {
     let (ours, theirs, ratio) = (median(&mine), median(&other), median(&ratios));
     // One core has no replicas that could lack a figure.
     let has_theirs = theirs.is_some() || metric == Metric::ReplicaBytes;
-    Row { ours, theirs, ratio, repeats: pairs.len(), note: note(pairs, ours.is_some(), has_theirs), ..empty }
+    let note = note(pairs, ours.is_some(), has_theirs);
+    let held = empty.limit.map(|limit| note.is_none() && ratio.is_some_and(|ratio| limit.holds(ratio)));
+    Row { ours, theirs, ratio, held, repeats: pairs.len(), note, ..empty }
 }
 
 fn note(pairs: &[(Outcome, Outcome)], ours: bool, theirs: bool) -> Option<String> {
@@ -132,16 +144,27 @@ impl Table {
         self.rows.iter().filter(|row| row.ours.is_none()).count()
     }
 
+    /// How many rows miss their limits.
+    pub fn missed(&self) -> usize {
+        self.rows.iter().filter(|row| row.held == Some(false)).count()
+    }
+
     /// For people, in Markdown.
     pub fn text(&self) -> String {
-        let mut text = String::from("| work | against | metric | ours | theirs | ratio | note |\n");
-        text.push_str("|---|---|---|---|---|---|---|\n");
+        let mut text = String::from("| work | against | metric | ours | theirs | ratio | limit | note |\n");
+        text.push_str("|---|---|---|---|---|---|---|---|\n");
         for row in &self.rows {
             let [ours, theirs, ratio] = [row.ours, row.theirs, row.ratio].map(figure);
             let note = row.note.as_deref().unwrap_or("");
+            let verdict = if row.held == Some(true) { "held" } else { "MISSED" };
+            let limit = match row.limit {
+                Some(Limit::AtLeast(least)) => format!("at least {least}: {verdict}"),
+                Some(Limit::AtMost(most)) => format!("at most {most}: {verdict}"),
+                None => String::new(),
+            };
             let Row { work, what, against, metric, .. } = row;
             text.push_str(&format!(
-                "| `{work}` {what} | {against} | {metric} | {ours} | {theirs} | {ratio} | {note} |\n"
+                "| `{work}` {what} | {against} | {metric} | {ours} | {theirs} | {ratio} | {limit} | {note} |\n"
             ));
         }
         text
@@ -190,7 +213,7 @@ mod tests {
     }
 
     fn one() -> (Work, Side) {
-        let work = works::all().into_iter().find(|work| work.name == "one-1024").unwrap();
+        let work = works::all(16).into_iter().find(|work| work.name == "one-1024").unwrap();
         let side = work.sides[0].clone();
         (work, side)
     }
@@ -258,10 +281,20 @@ mod tests {
         let rows = rows(&work, &side, &Ok(vec![(outcome(30.0, 10.0), outcome(10.0, 50.0))]));
         let json = serde_json::to_value(Table { rows: rows[..1].to_vec() }).unwrap();
         let expected = serde_json::json!({"rows": [{
-            "work": "one-1024", "what": work.what, "against": "NATS JetStream R3, sync always", "metric": "rate/s",
+            "work": "one-1024", "what": "one conversation, window 1,024, on 16 shards", "against": "NATS JetStream R3, sync always", "metric": "rate/s",
             "ours": 30.0, "theirs": 10.0, "ratio": 3.0, "repeats": 1,
         }]});
         assert_eq!(json, expected);
+    }
+
+    #[test]
+    fn a_limit_holds_only_for_a_ratio_that_was_measured_without_errors() {
+        let work = works::all(16).into_iter().find(|work| work.name == "many-1000").unwrap();
+        let table = |pairs| Table { rows: rows(&work, &work.sides[0], &pairs) };
+        let at = |rate, errors| table(Ok(vec![(Outcome { errors, ..outcome(rate, 1.0) }, outcome(100.0, 1.0))]));
+        assert_eq!([at(250.0, 0), at(249.0, 0), at(250.0, 1)].map(|table| table.missed()), [0, 1, 1]);
+        assert!(at(250.0, 0).text().contains("| 2.50 | at least 2.5: held |"));
+        assert_eq!(table(Err("missing".into())).missed(), 1);
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! The workloads, and the servers that each is compared with (docs/bench.md, "Other servers").
 
+use serde::{Deserialize, Serialize};
+
 use super::{Load, ours::Door};
 
 /// A server beside us, with its settings.
@@ -58,6 +60,8 @@ pub enum Metric {
     Rate,
     /// CPU of servers and clients, µs per message or delivery.
     Cpu,
+    /// CPU of the servers alone, µs per message or delivery.
+    ServerCpu,
     /// Half took at most this, ms.
     P50,
     /// 99 of 100 took at most this, ms.
@@ -82,6 +86,7 @@ impl Metric {
         match self {
             Self::Rate => "rate/s",
             Self::Cpu => "CPU µs",
+            Self::ServerCpu => "server CPU µs",
             Self::P50 => "p50 ms",
             Self::P99 => "p99 ms",
             Self::Flushes => "flushes/message",
@@ -90,6 +95,26 @@ impl Metric {
             Self::GatewayPerCore => "per gateway core and s",
             Self::CorePercent => "% of a core, the busiest broker",
             Self::ReplicaBytes => "bytes/parked replica",
+        }
+    }
+}
+
+/// A bound for a ratio of our figure to the peer's.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Limit {
+    /// For rates.
+    AtLeast(f64),
+    /// For costs and latencies.
+    AtMost(f64),
+}
+
+impl Limit {
+    /// Whether a ratio is within it.
+    pub fn holds(self, ratio: f64) -> bool {
+        match self {
+            Self::AtLeast(least) => ratio >= least,
+            Self::AtMost(most) => ratio <= most,
         }
     }
 }
@@ -103,6 +128,8 @@ pub struct Side {
     pub load: Load,
     /// The rows.
     pub rows: Vec<Metric>,
+    /// The rows that have a limit.
+    pub limits: Vec<(Metric, Limit)>,
 }
 
 /// One work.
@@ -110,7 +137,7 @@ pub struct Side {
 pub struct Work {
     /// For `--only`.
     pub name: &'static str,
-    /// What it is, with our shard count.
+    /// What it is.
     pub what: &'static str,
     /// Our data shards.
     pub shards: u32,
@@ -124,15 +151,17 @@ pub struct Work {
 
 /// Shards of the work that shows what parked ones cost.
 const PARKED_SHARDS: u32 = 4_096;
-/// Data shards where the work does not say otherwise.
-pub(super) const SHARDS: u32 = 16;
+/// The shards of a work without a number of its own, until [`all`] sets them.
+const UNSET: u32 = 0;
+/// The limits of the works in which we must be no worse than NATS.
+const NO_WORSE: [(Metric, Limit); 2] = [(Metric::P50, Limit::AtMost(1.0)), (Metric::Cpu, Limit::AtMost(1.0))];
 
 fn append(conversations: usize, window: usize) -> Load {
     Load::Append { conversations, window }
 }
 
 fn work(name: &'static str, what: &'static str, load: Load) -> Work {
-    Work { name, what, shards: SHARDS, door: Door::Sessions, load, sides: Vec::new() }
+    Work { name, what, shards: UNSET, door: Door::Sessions, load, sides: Vec::new() }
 }
 
 impl Work {
@@ -144,28 +173,46 @@ impl Work {
 
     /// Adds a peer that gets another load.
     fn beside_under(mut self, against: Against, load: Load, rows: &[Metric]) -> Self {
-        self.sides.push(Side { against, load, rows: rows.to_vec() });
+        self.sides.push(Side { against, load, rows: rows.to_vec(), limits: Vec::new() });
         self
+    }
+
+    /// Sets the limits beside the peer that was added last.
+    fn within(mut self, limits: &[(Metric, Limit)]) -> Self {
+        if let Some(side) = self.sides.last_mut() {
+            side.limits = limits.to_vec();
+        }
+        self
+    }
+
+    /// Whether `--only` selects it with this name.
+    pub(super) fn is_named(&self, name: &str) -> bool {
+        self.name == name || name == "steady" && matches!(self.load, Load::Steady { .. })
     }
 }
 
-/// All works, in the order of the table.
-pub fn all() -> Vec<Work> {
-    [one_conversation(), many_conversations(), deliveries(), baselines(), ourselves()].concat()
+/// All works, in the order of the table. `shards` is for those without a number of their own.
+pub fn all(shards: u32) -> Vec<Work> {
+    let mut works =
+        [one_conversation(), many_conversations(), steady(), deliveries(), baselines(), ourselves()].concat();
+    works.iter_mut().filter(|work| work.shards == UNSET).for_each(|work| work.shards = shards);
+    works
 }
 
 fn one_conversation() -> Vec<Work> {
     use Against::{NatsAlways, NatsDefault, Rabbit, Redis};
-    use Metric::{Cpu, Flushes, P50, P99, Rate};
+    use Metric::{Cpu, Flushes, P50, P99, Rate, ServerCpu};
     vec![
-        work("one-1024", "one conversation, window 1,024 (1 shard of 16)", append(1, 1_024))
+        work("one-1024", "one conversation, window 1,024", append(1, 1_024))
             .beside(NatsAlways, &[Rate, Cpu, P99, Flushes])
             .beside(Rabbit, &[Rate, Cpu, P99]),
-        work("one-64", "one conversation, window 64 (1 shard of 16)", append(1, 64))
+        work("one-64", "one conversation, window 64", append(1, 64))
             .beside(NatsAlways, &[Rate, P99, Cpu])
             .beside(NatsDefault, &[Rate])
             .beside(Redis, &[Rate, Cpu, P99]),
-        work("one-1", "one conversation, window 1 (1 shard of 16)", append(1, 1)).beside(NatsAlways, &[P50, P99, Cpu]),
+        work("one-1", "one conversation, window 1", append(1, 1))
+            .beside(NatsAlways, &[P50, P99, Cpu, ServerCpu])
+            .within(&NO_WORSE),
     ]
 }
 
@@ -174,27 +221,42 @@ fn many_conversations() -> Vec<Work> {
     use Metric::{Cpu, Flushes, P99, Rate};
     let many = [Rate, Cpu, Flushes, P99];
     vec![
-        work("many-64", "64 conversations, window 1,024 (16 shards)", append(64, 1_024))
+        work("many-64", "64 conversations, window 1,024", append(64, 1_024))
             .beside(NatsAlways, &many)
             .beside(Rabbit, &[Rate, Cpu]),
-        work("many-1000", "1,000 conversations, window 1,024 (16 shards; 64 streams)", append(1_000, 1_024))
+        work("many-1000", "1,000 conversations, window 1,024 (64 streams)", append(1_000, 1_024))
+            .beside(NatsAlways, &many)
+            .within(&[(Rate, Limit::AtLeast(2.5))]),
+        work("many-10000", "10,000 conversations, window 1,024 (64 streams)", append(10_000, 1_024))
             .beside(NatsAlways, &many),
-        work("many-10000", "10,000 conversations, window 1,024 (16 shards; 64 streams)", append(10_000, 1_024))
-            .beside(NatsAlways, &many),
-        work("many-1", "64 conversations, 1 outstanding each (16 shards)", append(64, 64))
+        work("many-1", "64 conversations, 1 outstanding each", append(64, 64))
             .beside(NatsAlways, &[Rate, Flushes, Cpu, P99]),
+    ]
+}
+
+fn steady() -> Vec<Work> {
+    use Metric::{Cpu, P50, P99, Rate, ServerCpu};
+    let at = |rate_per_s: f64, name, what| {
+        work(name, what, Load::Steady { conversations: 10_000, readers: 100, rate_per_s })
+            .beside(Against::NatsAlways, &[ServerCpu, Cpu, P50, P99, Rate])
+            .within(&[(ServerCpu, Limit::AtMost(0.7))])
+    };
+    vec![
+        at(100.0, "steady-100", "10,000 conversations, 100 readers with durable cursors, 100 messages/s"),
+        at(1_000.0, "steady-1000", "10,000 conversations, 100 readers with durable cursors, 1,000 messages/s"),
     ]
 }
 
 fn deliveries() -> Vec<Work> {
     use Against::{Ejabberd, EjabberdArchive, NatsAlways, NatsCore, Redis};
-    use Metric::{Cpu, P50, P99, Rate};
+    use Metric::{Cpu, P50, P99, Rate, ServerCpu};
     let cursors = Load::Cursors { devices: 100, window: 256 };
     let online = |devices: usize, rate_per_s: f64, name, what| {
         let rate_per_s = Some(rate_per_s);
         let (log, no_log) = (Load::Fanout { devices, rate_per_s }, Load::Broadcast { devices, rate_per_s });
         work(name, what, log)
-            .beside(NatsAlways, &[Cpu, P50, P99])
+            .beside(NatsAlways, &[Cpu, ServerCpu, P50, P99])
+            .within(&NO_WORSE)
             .beside_under(NatsCore, no_log, &[Cpu, P50, P99])
             .beside_under(Redis, no_log, &[Cpu])
     };
@@ -205,13 +267,12 @@ fn deliveries() -> Vec<Work> {
         work(name, what, log).beside(NatsAlways, &rows).beside_under(NatsCore, no_log, &rows)
     };
     vec![
-        work("cursors", "deliveries that move durable cursors, 100 devices (1 shard of 16)", cursors)
-            .beside(NatsAlways, &[Rate, Cpu]),
-        online(100, 200.0, "fanout-100", "online fan-out, 100 devices, 200 messages/s (1 shard of 16)"),
-        online(1_000, 20.0, "fanout-1000", "online fan-out, 1,000 devices, 20 messages/s (1 shard of 16)"),
-        flood(100, "flood-100", "online fan-out, 100 devices, as fast as it goes, window 16 (1 shard of 16)"),
-        flood(1_000, "flood-1000", "online fan-out, 1,000 devices, as fast as it goes, window 16 (1 shard of 16)"),
-        work("chat", "archived 1:1 chat, 100 pairs (16 shards)", Load::Chat { pairs: 100 })
+        work("cursors", "deliveries that move durable cursors, 100 devices", cursors).beside(NatsAlways, &[Rate, Cpu]),
+        online(100, 200.0, "fanout-100", "online fan-out, 100 devices, 200 messages/s"),
+        online(1_000, 20.0, "fanout-1000", "online fan-out, 1,000 devices, 20 messages/s"),
+        flood(100, "flood-100", "online fan-out, 100 devices, as fast as it goes, window 16"),
+        flood(1_000, "flood-1000", "online fan-out, 1,000 devices, as fast as it goes, window 16"),
+        work("chat", "archived 1:1 chat, 100 pairs", Load::Chat { pairs: 100 })
             .beside(EjabberdArchive, &[Rate, Cpu, P99])
             .beside(Ejabberd, &[Rate, Cpu, P99]),
     ]
@@ -241,7 +302,7 @@ fn baselines() -> Vec<Work> {
         .beside_under(BareQuic, Load::Echo, &[GatewayPerCore, P50]),
         work(
             "committed",
-            "message through the gateway to one device, one in flight, committed on the way (1 shard of 16)",
+            "message through the gateway to one device, one in flight, committed on the way",
             Load::Chat { pairs: 1 },
         )
         .beside_under(BareQuic, Load::Echo, &[GatewayPerCore, P50]),
@@ -250,7 +311,7 @@ fn baselines() -> Vec<Work> {
             door: Door::Api,
             ..work(
                 "raw-api",
-                "committed messages through the gRPC send stream, 256 conversations, 64 outstanding each (64 shards)",
+                "committed messages through the gRPC send stream, 256 conversations, 64 outstanding each",
                 raw,
             )
             .beside_under(RawRocks, Load::Raw, &[Rate])
@@ -259,7 +320,7 @@ fn baselines() -> Vec<Work> {
             shards: 64,
             ..work(
                 "raw-sdk",
-                "committed messages through the SDK with TLS, 256 conversations, 64 outstanding each (64 shards)",
+                "committed messages through the SDK with TLS, 256 conversations, 64 outstanding each",
                 raw,
             )
             .beside_under(RawRocks, Load::Raw, &[Rate])
@@ -274,14 +335,14 @@ fn ourselves() -> Vec<Work> {
     let spread = |conversations| Load::Spread { conversations, devices: 200, window: 1_024 };
     let (large, small) = (spread(1_000_000), spread(1_000));
     vec![
-        work("growth", "1,000,000 conversations of 200 devices, window 1,024 (16 shards)", large).beside_under(
+        work("growth", "1,000,000 conversations of 200 devices, window 1,024", large).beside_under(
             OursSmall,
             small,
             &[P99, Cpu, Rate],
         ),
         Work {
             shards: PARKED_SHARDS,
-            ..work("parked", "a cluster in which nothing happens, all its 4,096 shards parked", Load::Parked)
+            ..work("parked", "a cluster in which nothing happens, all its shards parked", Load::Parked)
                 .beside(OneCore, &[CorePercent, ReplicaBytes])
         },
     ]
@@ -293,11 +354,18 @@ mod tests {
 
     #[test]
     fn names_are_short_and_each_its_own() {
-        let mut names: Vec<_> = all().iter().map(|work| work.name).collect();
+        let mut names: Vec<_> = all(16).iter().map(|work| work.name).collect();
         assert!(names.iter().all(|name| name.len() <= 12 && !name.contains(' ')));
         let count = names.len();
         names.sort_unstable();
         names.dedup();
         assert_eq!(names.len(), count);
+    }
+
+    #[test]
+    fn each_limit_has_a_row() {
+        for side in all(16).iter().flat_map(|work| &work.sides) {
+            assert!(side.limits.iter().all(|(metric, _)| side.rows.contains(metric)), "{side:?}");
+        }
     }
 }

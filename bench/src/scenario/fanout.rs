@@ -112,13 +112,13 @@ struct Reader {
 
 /// What one device has got.
 #[derive(Debug, Default)]
-struct Seen {
+pub(super) struct Seen {
     /// Messages.
-    received: AtomicU64,
+    pub(super) received: AtomicU64,
     /// Where its durable cursor stands, as the server said.
-    cursor: AtomicU64,
+    pub(super) cursor: AtomicU64,
     /// The last seq that it got.
-    last: AtomicU64,
+    pub(super) last: AtomicU64,
 }
 
 /// Devices that read and devices that send, connected.
@@ -286,7 +286,7 @@ impl Load for FanoutLoad {
 const DELIVERY: &str = "delivery";
 
 impl Seen {
-    fn is_complete(&self, messages: u64, with_cursor: bool) -> bool {
+    pub(super) fn is_complete(&self, messages: u64, with_cursor: bool) -> bool {
         let cursor_done = !with_cursor || self.cursor.load(Ordering::Relaxed) >= self.last.load(Ordering::Relaxed);
         self.received.load(Ordering::Relaxed) >= messages && cursor_done
     }
@@ -385,7 +385,7 @@ impl Users<'_> {
 }
 
 /// Waits until the device's streams have begun.
-async fn up_to_date(client: &Client) -> Result<(), BenchError> {
+pub(super) async fn up_to_date(client: &Client) -> Result<(), BenchError> {
     loop {
         match client.next().await {
             Some(Incoming::UpToDate) => return Ok(()),

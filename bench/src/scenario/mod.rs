@@ -13,7 +13,8 @@ pub mod presence;
 pub mod resume;
 pub mod send;
 mod spread;
-mod talk;
+pub mod steady;
+pub(crate) mod talk;
 mod work;
 
 use std::{

@@ -13,6 +13,7 @@ use super::{
     presence::{PresenceLoad, PresenceSettings},
     resume::{ResumeLoad, ResumeSettings},
     send::{SendLoad, SendSettings},
+    steady::{SteadyLoad, SteadySettings},
 };
 use crate::{
     BenchError, Pace, Target,
@@ -71,6 +72,13 @@ pub enum Work {
         /// Open or closed.
         pace: Pace,
     },
+    /// A trickle over many conversations.
+    Steady {
+        /// Conversations and readers.
+        load: SteadySettings,
+        /// Always open.
+        pace: Pace,
+    },
 }
 
 /// Its users and conversations, ready.
@@ -94,6 +102,8 @@ pub enum Prepared {
     Mixed(Box<MixedLoad>),
     /// Those who change, and those who watch them.
     Presence(PresenceLoad),
+    /// Writers, and readers with cursors.
+    Steady(SteadyLoad),
 }
 
 impl Work {
@@ -109,6 +119,7 @@ impl Work {
             Self::History { .. } => "history",
             Self::Mixed(_) => "mixed",
             Self::Presence { .. } => "presence",
+            Self::Steady { .. } => "steady",
         }
     }
 
@@ -136,7 +147,8 @@ impl Work {
             | Self::Fanout { pace, .. }
             | Self::Connect { pace, .. }
             | Self::History { pace, .. }
-            | Self::Presence { pace, .. } => *pace,
+            | Self::Presence { pace, .. }
+            | Self::Steady { pace, .. } => *pace,
             Self::Mixed(load) => Pace::Open { rate_per_s: load.rate_per_s },
             Self::Idle(_) | Self::Resume(_) => Pace::Closed,
         }
@@ -169,6 +181,7 @@ impl Work {
             }
             Self::Mixed(load) => Prepared::Mixed(Box::new(MixedLoad::prepare(target, load, bodies(load.body)).await?)),
             Self::Presence { load, .. } => Prepared::Presence(PresenceLoad::prepare(target, load).await?),
+            Self::Steady { load, .. } => Prepared::Steady(SteadyLoad::prepare(target, load, bodies(load.body)).await?),
         })
     }
 }
@@ -184,6 +197,7 @@ impl Load for Prepared {
             Self::Resume(load) => Box::pin(load.run(pace, stage)).await,
             Self::History(load) => Box::pin(load.run(pace, stage)).await,
             Self::Mixed(load) => Box::pin(load.run(pace, stage)).await,
+            Self::Steady(load) => Box::pin(load.run(pace, stage)).await,
             Self::Presence(load) => Box::pin(load.run(pace, stage)).await,
         }
     }
@@ -200,6 +214,7 @@ impl Prepared {
             Self::History(load) => load.close().await,
             Self::Mixed(load) => load.close().await,
             Self::Presence(load) => load.close().await,
+            Self::Steady(load) => load.close().await,
             // Streams end with their run, and nobody stays connected.
             Self::Api(_) | Self::Connect(_) => {}
         }

@@ -84,6 +84,10 @@ impl Share {
                 load.sessions = self.at_least_one(load.sessions, "sessions")?;
             }
             Work::Presence { load, .. } => load.pairs = self.at_least_one(load.pairs, "pairs of users")?,
+            Work::Steady { load, .. } => {
+                load.conversations = self.conversations(load.conversations)?;
+                load.readers = self.at_least_one(load.readers, "readers")?;
+            }
             Work::Mixed(_) => {
                 return Err(BenchError::Settings(
                     "`mixed` cannot be split among workers: one day is drawn over all users, readers of a conversation \
@@ -109,7 +113,7 @@ mod tests {
         body::BodySize,
         scenario::{
             connect::ConnectSettings, fanout::FanoutSettings, history::HistorySettings, idle::IdleSettings,
-            mixed::MixedSettings, resume::ResumeSettings, send::SendSettings,
+            mixed::MixedSettings, resume::ResumeSettings, send::SendSettings, steady::SteadySettings,
         },
     };
 
@@ -146,6 +150,7 @@ mod tests {
                 Work::History { load, .. } => (load.conversations, load.sessions),
                 Work::Mixed(load) => (load.conversations, load.users),
                 Work::Presence { load, .. } => (load.pairs, 0),
+                Work::Steady { load, .. } => (load.conversations, load.readers),
             };
             let fanout = FanoutSettings { conversations, stuck: 7, ..FanoutSettings::default() };
             let (sessions, body) = (window.min(conversations), BodySize::Bytes(120));
@@ -156,6 +161,7 @@ mod tests {
                 Work::Connect { load: ConnectSettings { concurrency: devices, resumed: false, back: false }, pace: Pace::Closed },
                 Work::Idle(IdleSettings { devices, conversations: 2 }),
                 resume(devices),
+                Work::Steady { load: SteadySettings { conversations, readers: sessions, body }, pace: Pace::Closed },
                 Work::History { load: history, pace: Pace::Closed },
             ] {
                 // What is too small for so many workers is refused as a whole.

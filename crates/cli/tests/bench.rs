@@ -63,6 +63,18 @@ fn figure(phase: &Value, name: &str) -> f64 {
     phase["median"]["figures"][name].as_f64().unwrap_or_else(|| panic!("no {name} in {phase}"))
 }
 
+/// `bench hold` counts its devices, and ends with a message to each.
+fn holds_devices(cluster: &Brokers) {
+    let mut command = support::stentor(&["bench", "hold", "--devices", "7", "--group", "3", "--json", "--dir"]);
+    let mut child = command.arg(cluster.dir()).stdout(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    let mut counts = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
+    assert!(counts.any(|counts| counts["connected"]["gateway-1"] == 7 && counts["delivered"] == 0));
+    assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
+    assert_eq!(counts.last().unwrap()["delivered"], 7);
+    assert!(child.wait().unwrap().success());
+}
+
 #[test]
 fn every_scenario_runs_and_its_counts_are_right() {
     let cluster = Brokers::start(4);
@@ -78,6 +90,9 @@ fn every_scenario_runs_and_its_counts_are_right() {
     bench(&cluster, "fanout --devices 3 --offline 5 --receipts --typing --rate 20");
     let cursors = bench(&cluster, "cursors --devices 4 --window 8");
     assert!(figure(&cursors, "delivery_count") > 0.0);
+    let steady = bench(&cluster, "steady --conversations 20 --readers 3 --rate 100");
+    assert!(figure(&steady, "sent_count") > 0.0);
+    holds_devices(&cluster);
     bench(&cluster, "connect --concurrency 2");
     bench(&cluster, "connect --concurrency 2 --resumed --rate 40");
     bench(&cluster, "connect --concurrency 2 --back");
@@ -229,7 +244,7 @@ fn the_baselines_are_measured_beside_us() {
         let positive = |key: &str| row[key].as_f64().is_some_and(|figure| figure > 0.0);
         assert!(["ours", "theirs", "ratio"].into_iter().all(positive) && row["note"].is_null(), "{row}");
     }
-    let measured = |work: &str| rows.iter().any(|row| row["work"] == work && row["held"].is_boolean());
+    let measured = |work: &str| rows.iter().any(|row| row["work"] == work);
     assert!(works.into_iter().all(measured), "{table}");
 }
 

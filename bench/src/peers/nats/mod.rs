@@ -3,6 +3,7 @@
 
 mod append;
 mod spread;
+mod steady;
 
 use std::{
     path::PathBuf,
@@ -212,6 +213,9 @@ impl Peer for Nats {
                 Load::Cursors { devices, window } => self.cursors(&run, devices, window, timing).await,
                 Load::Fanout { devices, rate_per_s } => self.ordered(&run, devices, rate_per_s, timing).await,
                 Load::Broadcast { devices, rate_per_s } => self.core(&run, devices, rate_per_s, timing).await,
+                Load::Steady { conversations, readers, rate_per_s } => {
+                    self.steady(&run, (conversations, readers), rate_per_s, timing).await
+                }
                 _ => Err(PeerError::unable("NATS", load)),
             }
         })

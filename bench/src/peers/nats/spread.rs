@@ -20,19 +20,19 @@ use crate::{
 };
 
 /// Connections that are made at the same time.
-const CONNECTING: usize = 16;
+pub(super) const CONNECTING: usize = 16;
 /// Deliveries that a device takes at once, as long as they are there.
 const AT_ONCE: usize = 64;
 
 /// A device's task, which is aborted when this is dropped.
-type Device = JoinSet<()>;
+pub(super) type Device = JoinSet<()>;
 
-fn failed(what: &str) -> impl Fn(&dyn std::fmt::Display) -> PeerError + '_ {
+pub(super) fn failed(what: &str) -> impl Fn(&dyn std::fmt::Display) -> PeerError + '_ {
     move |error| PeerError::failed(what, error)
 }
 
 /// Sends the next body; the errors of an acknowledgement that nobody waits for show as missing deliveries.
-type Publish = Box<dyn FnMut(Bytes) -> BoxFuture<'static, Result<(), String>> + Send>;
+pub(super) type Publish = Box<dyn FnMut(Bytes) -> BoxFuture<'static, Result<(), String>> + Send>;
 
 impl Nats {
     /// Durable push consumers with explicit acknowledgements, on all three servers each.
@@ -127,7 +127,7 @@ impl Nats {
 
     /// The consumer as a device has it that is connected to the server which leads it, on whichever of the three that is:
     /// what comes is not passed on.
-    async fn at_its_leader<C: IntoConsumerConfig>(
+    pub(super) async fn at_its_leader<C: IntoConsumerConfig>(
         &self,
         made: Consumer<C>,
         config: C,
@@ -146,7 +146,7 @@ impl Nats {
         }
     }
 
-    async fn one_stream(&self, run: &str) -> Result<Led, PeerError> {
+    pub(super) async fn one_stream(&self, run: &str) -> Result<Led, PeerError> {
         self.streams(run, 1).await?.pop().ok_or_else(|| PeerError::failed("make a stream", "none"))
     }
 
@@ -161,15 +161,30 @@ impl Nats {
         })
     }
 
-    /// Sends while it is measured, and until everybody has everything.
+    /// Measures deliveries, and then removes the devices and the stream.
     async fn spread(
+        &self,
+        spread: &Spread,
+        publish: Publish,
+        rate_per_s: Option<f64>,
+        timing: Timing,
+        connected: Vec<Device>,
+        run: &str,
+    ) -> Result<Outcome, PeerError> {
+        let outcome = self.deliver(spread, publish, rate_per_s, timing).await?;
+        drop(connected);
+        // There is none without a log.
+        let _ = self.remove(run, 1).await;
+        Ok(outcome)
+    }
+
+    /// Sends while it is measured, and waits until everybody has everything.
+    pub(super) async fn deliver(
         &self,
         spread: &Spread,
         mut publish: Publish,
         rate_per_s: Option<f64>,
         timing: Timing,
-        connected: Vec<Device>,
-        run: &str,
     ) -> Result<Outcome, PeerError> {
         let stop = Stop::default();
         let (sending, stopped) = (spread.clone(), stop.clone());
@@ -186,9 +201,6 @@ impl Nats {
         stop.now();
         sender.await.map_err(|error| PeerError::failed("send", error))?;
         spread.arrived().await?;
-        drop(connected);
-        // There is none without a log.
-        let _ = self.remove(run, 1).await;
         outcome
     }
 }
@@ -206,7 +218,7 @@ async fn receiving(n: usize, bodies: impl Stream<Item = Bytes> + Send, spread: S
     }
 }
 
-async fn acknowledging(n: usize, messages: consumer::push::Messages, spread: Spread) {
+pub(super) async fn acknowledging(n: usize, messages: consumer::push::Messages, spread: Spread) {
     let mut messages = messages.ready_chunks(AT_ONCE);
     let mut noted = Vec::new();
     while let Some(came) = messages.next().await {

@@ -4,13 +4,16 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
 use stentor_bench::{
+    hold::HoldSettings,
     parse::{rate, seconds},
     scenario::{
         connect::ConnectSettings, fanout::FanoutSettings, history::HistorySettings, idle::IdleSettings,
         mixed::MixedSettings, presence::PresenceSettings, resume::ResumeSettings, send::SendSettings,
+        steady::SteadySettings,
     },
 };
 use stentor_cli_core::args::duration;
+use stentor_engine::limits;
 use stentor_transport::Address;
 
 /// What to measure.
@@ -22,6 +25,18 @@ pub(crate) enum BenchVerb {
     Fanout(FanoutBenchArgs),
     /// Messages until every device's durable cursor has passed them
     Cursors(FanoutBenchArgs),
+    /// A trickle over many conversations, whose connected readers keep durable cursors
+    Steady {
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        load: SteadySettings,
+        /// Messages per second, all conversations together
+        #[arg(long, value_name = "N", default_value_t = 100.0, value_parser = rate)]
+        rate: f64,
+    },
+    /// Keep devices connected and count them by gateway; after Ctrl-C, check that each receives a message
+    Hold(HoldArgs),
     /// Devices that connect, are authenticated and go away again
     Connect {
         #[command(flatten)]
@@ -154,6 +169,19 @@ pub(crate) struct RemoteArgs {
     pub(crate) issuer: Option<String>,
 }
 
+/// Options of `bench hold`.
+#[derive(Debug, Args)]
+pub(crate) struct HoldArgs {
+    /// Use the cluster of this folder
+    #[arg(long, env = "STENTOR_DIR")]
+    pub(crate) dir: PathBuf,
+    #[command(flatten)]
+    pub(crate) load: HoldSettings,
+    /// Print the counts as lines of JSON
+    #[arg(id = "json", long = "json")]
+    _json: bool,
+}
+
 /// Options of `bench clean`.
 #[derive(Debug, Args)]
 pub(crate) struct CleanArgs {
@@ -206,9 +234,18 @@ pub(crate) struct WorkerBenchArgs {
 /// Options of `bench peers`. `make peers` installs the servers; each is started and stopped here, on free ports.
 #[derive(Debug, Args)]
 pub(crate) struct PeersBenchArgs {
-    /// Only this work (--list names them); may be given again
-    #[arg(long, value_name = "WORK")]
+    /// Only these works (--list names them); `steady` stands for both of its rates
+    #[arg(long, value_name = "WORK,…", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
+    /// Only beside NATS JetStream with the same durability; the other servers need not be installed
+    #[arg(long)]
+    pub(crate) nats: bool,
+    /// Only the works whose ratios to NATS have limits; ends with 1 when one is missed
+    #[arg(long)]
+    pub(crate) targets: bool,
+    /// Our data shards, where a work has no number of its own; by default those of a new cluster
+    #[arg(long, value_name = "N", default_value_t = limits::SHARDS, value_parser = clap::value_parser!(u32).range(1..=4096))]
+    pub(crate) shards: u32,
     /// Shorter repeats, and only the first peer of each work: one work in less than a
     /// minute (growth in a quarter of an hour: it creates a million conversations)
     #[arg(long)]

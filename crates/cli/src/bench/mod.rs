@@ -2,6 +2,7 @@
 //! started, removes any app that it created, and prints no figures for a run with wrong counts.
 
 pub(crate) mod args;
+mod hold;
 #[cfg(feature = "peers")]
 mod peers;
 mod print;
@@ -55,6 +56,8 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
         }
         BenchVerb::Mixed { run, load } => (run, Work::Mixed(load)),
         BenchVerb::Presence { run, load, rate } => (run, Work::Presence { load, pace: pace(rate) }),
+        BenchVerb::Steady { run, load, rate } => (run, Work::Steady { load, pace: pace(Some(rate)) }),
+        BenchVerb::Hold(args) => return Box::pin(hold::run(&args, output)).await,
         BenchVerb::Worker(args) => return Box::pin(worker::run(&args, output)).await,
         BenchVerb::Clean(args) => return Box::pin(temporary::clean(&args, output)).await,
         BenchVerb::Compare(args) => return compare(&args, output),

@@ -26,7 +26,7 @@ const WHOLE: (f64, f64) = (3.0, 10.0);
 /// Runs them and prints the table.
 pub(super) async fn run(args: &PeersBenchArgs, output: Output) -> Result<(), Failure> {
     if args.list {
-        return list(output);
+        return list(args.shards, output);
     }
     let (warm_up_s, seconds) = if args.quick { QUICK } else { WHOLE };
     let settings = run::Settings {
@@ -34,6 +34,9 @@ pub(super) async fn run(args: &PeersBenchArgs, output: Output) -> Result<(), Fai
         timing: Timing { warm_up_s, seconds: args.seconds.unwrap_or(seconds), repeats: args.repeats },
         only: args.only.clone(),
         first_peer: args.quick,
+        nats: args.nats,
+        targets: args.targets,
+        shards: args.shards,
     };
     let bar = output.progress(0, "");
     if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed})") {
@@ -60,20 +63,23 @@ pub(super) async fn run(args: &PeersBenchArgs, output: Output) -> Result<(), Fai
     output.result(&table, table.text().trim_end())?;
     match table.lacking() {
         _ if !whole => Err(Failure::failed("stopped before everything was measured")),
+        0 if args.targets && table.missed() > 0 => {
+            Err(Failure::failed(format_args!("{} ratios missed their limits", table.missed())))
+        }
         0 => Ok(()),
         lacking => Err(Failure::failed(format_args!("{lacking} of {} rows were not measured", table.rows.len()))),
     }
 }
 
-fn list(output: Output) -> Result<(), Failure> {
+fn list(shards: u32, output: Output) -> Result<(), Failure> {
     if output.json() {
-        let works = works::all().into_iter().map(|work| {
+        let works = works::all(shards).into_iter().map(|work| {
             let beside: Vec<_> = work.sides.iter().map(|side| side.against.name()).collect();
             serde_json::json!({ "work": work.name, "what": work.what, "beside": beside })
         });
         return output.value(&serde_json::json!({ "works": works.collect::<Vec<_>>() }));
     }
-    let rows = works::all().into_iter().map(|work| {
+    let rows = works::all(shards).into_iter().map(|work| {
         let beside: Vec<_> = work.sides.iter().map(|side| side.against.name()).collect();
         vec![work.name.to_owned(), work.what.to_owned(), beside.join("; ")]
     });

@@ -1,0 +1,95 @@
+//! The work `steady` on NATS, in its cheapest mapping with durable positions: a subject per conversation, and one
+//! consumer per reader instead of one per conversation. Each consumer is a Raft group with heartbeats of its own.
+
+use std::time::Instant;
+
+use async_nats::{
+    Subject,
+    jetstream::consumer::{self, Consumer, push},
+};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use tokio::time::sleep;
+
+use super::{
+    LOOK_EVERY, Led, Nats, READY_WITHIN, SERVERS,
+    spread::{CONNECTING, Device, Publish, acknowledging, failed},
+};
+use crate::{
+    BenchError, Outcome, Timing,
+    peers::{PeerError, spread::Spread},
+};
+
+impl Nats {
+    /// Publishes to the conversations in turn, and checks that every message was delivered and acknowledged.
+    pub(super) async fn steady(
+        &self,
+        run: &str,
+        (conversations, readers): (usize, usize),
+        rate_per_s: f64,
+        timing: Timing,
+    ) -> Result<Outcome, PeerError> {
+        // More streams cost NATS more CPU, since they share no fsync.
+        let stream = self.one_stream(run).await?;
+        let spread = Spread::at(Some(rate_per_s), 1);
+        let connecting = stream::iter(0..readers).map(|n| self.reader(&stream, n, spread.clone()));
+        let connected: Vec<_> = connecting.buffer_unordered(CONNECTING).try_collect().await?;
+        let subjects: Vec<Subject> =
+            (0..conversations).map(|n| format!("{}.{}.{n}", stream.name, n % readers).into()).collect();
+        let (context, mut sent) = (self.context(stream.server), 0);
+        let publish: Publish = Box::new(move |body| {
+            let (context, subject) = (context.clone(), subjects[sent % subjects.len()].clone());
+            sent += 1;
+            Box::pin(async move { context.publish(subject, body).await.map(drop).map_err(|error| error.to_string()) })
+        });
+        let outcome = self.deliver(&spread, publish, Some(rate_per_s), timing).await?;
+        let (deadline, mut acknowledged) = (Instant::now() + READY_WITHIN, 0);
+        for (consumer, _) in &connected {
+            acknowledged += acknowledged_by(consumer, deadline).await?;
+        }
+        let stored = self.messages(&stream.name).await?;
+        if acknowledged != stored {
+            let wrong = format!("{} has {stored} messages, and its readers acknowledged {acknowledged}", stream.name);
+            return Err(BenchError::Wrong(wrong).into());
+        }
+        drop(connected);
+        self.remove(run, 1).await?;
+        Ok(outcome)
+    }
+
+    /// A durable consumer of one reader's conversations, and its device. A single wildcard is the cheapest filter.
+    async fn reader(
+        &self,
+        stream: &Led,
+        n: usize,
+        spread: Spread,
+    ) -> Result<(Consumer<push::Config>, Device), PeerError> {
+        let config = push::Config {
+            durable_name: Some(format!("reader-{n}")),
+            deliver_subject: format!("to.{}.{n}", stream.name),
+            filter_subject: format!("{}.{n}.*", stream.name),
+            ack_policy: consumer::AckPolicy::Explicit,
+            num_replicas: SERVERS,
+            ..Default::default()
+        };
+        let context = self.context(stream.server);
+        let made = context.create_consumer_on_stream(config.clone(), stream.name.as_str()).await;
+        let made = made.map_err(|e| failed("make a durable consumer")(&e))?;
+        let consumer = self.at_its_leader(made, config).await?;
+        let messages = consumer.messages().await.map_err(|e| failed("subscribe")(&e))?;
+        Ok((consumer, Device::from_iter([acknowledging(n, messages, spread)])))
+    }
+}
+
+/// Waits until a consumer has nothing pending, and returns its number of acknowledged deliveries.
+async fn acknowledged_by(consumer: &Consumer<push::Config>, deadline: Instant) -> Result<u64, PeerError> {
+    loop {
+        let info = consumer.get_info().await.map_err(|e| failed("look at a consumer")(&e))?;
+        if info.num_pending == 0 && info.num_ack_pending == 0 {
+            return Ok(info.ack_floor.consumer_sequence);
+        }
+        if Instant::now() > deadline {
+            return Err(BenchError::Late(format!("the last acknowledgement of {}", info.name)).into());
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
