@@ -188,6 +188,7 @@ fn begin(
     node.run(app_keys::run(node.clone()));
     node.run(moves::run(node.clone()));
     node.run(remove_replicas::run(node.clone()));
+    node.run(crate::cluster::split::run(node.clone()));
     node.run(upkeep::checkpoints(node.clone()));
     node.run(upkeep::rounds(node.clone()));
     node.run(scrub::run(node.clone()));

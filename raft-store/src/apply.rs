@@ -8,7 +8,10 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
         Arc, Weak,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{
+            AtomicU64,
+            Ordering::{Relaxed, Release},
+        },
     },
 };
 
@@ -44,7 +47,8 @@ pub(crate) struct ApplyJob {
     pub(crate) core: Arc<ShardCore>,
     pub(crate) entries: VecDeque<Item>,
     pub(crate) committed: Instant,
-    pub(crate) done: oneshot::Sender<io::Result<()>>,
+    /// After the entry of a split, it gets the entries that are left: the split must be written before them.
+    pub(crate) done: oneshot::Sender<io::Result<Option<VecDeque<Item>>>>,
 }
 
 /// What the apply thread is asked to do.
@@ -84,6 +88,8 @@ struct Parked {
 
 enum Step {
     Done,
+    /// The entry is done, and has split the shard.
+    Split,
     /// The entry waits for this row.
     Park(Box<EntryRun>, RowKey),
     Stop(String),
@@ -171,7 +177,7 @@ impl ApplyThread {
     }
 
     fn entries(&mut self, mut job: ApplyJob, mut half: Option<EntryRun>) {
-        let core = job.core.clone();
+        let (core, mut left) = (job.core.clone(), None);
         loop {
             let step = match half.take() {
                 Some(run) => self.commands(&core, run),
@@ -182,6 +188,7 @@ impl ApplyThread {
             };
             match step {
                 Step::Done => {}
+                Step::Split => left = Some(std::mem::take(&mut job.entries)),
                 Step::Park(run, key) => {
                     self.stats.loads.fetch_add(1, Relaxed);
                     core.prefetch.missed();
@@ -208,7 +215,7 @@ impl ApplyThread {
             core.count_rows(&state);
         }
         // Whoever asked may be gone already.
-        let _ = job.done.send(Ok(()));
+        let _ = job.done.send(Ok(left));
     }
 
     fn entry(&mut self, core: &Arc<ShardCore>, entry: RaftLogEntry, asked: Asked) -> Step {
@@ -266,13 +273,19 @@ impl ApplyThread {
         state.is_mid_entry = false;
         let appended = state.cache.take_appended();
         state.progress.seqs = state.cache.seqs;
+        let split = state.cache.bounds.pending_split();
         let progress = &mut state.progress;
         progress.applied = Some(run.log_id);
         progress.chain = apply::chain(progress.chain, &run.bundle);
         progress.events = progress.events.saturating_add_signed(appended);
+        if let Some(split) = split {
+            (progress.end_slot, progress.is_uncounted) = (split.slot as u16, true);
+            progress.splits.push(split);
+            core.end_slot.store(progress.end_slot, Release);
+        }
         drop(state);
         self.finish(core, run.log_id, ENTRY_BYTES + run.bundle.len() as u64, run.out, run.asked);
-        Step::Done
+        if split.is_some() { Step::Split } else { Step::Done }
     }
 
     fn finish(

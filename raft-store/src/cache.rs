@@ -17,9 +17,10 @@ use stentor_engine::{
     rows::{NotLoaded, Row, Rows},
     task::{Task, TaskKind},
 };
-use stentor_proto::ids::Seq;
+use stentor_proto::{ids::Seq, internal::Split};
 
 use crate::{
+    bounds::Bounds,
     changed_users::ChangedUsers,
     conversation_index::{Change, Changes},
     event_blocks::EventRun,
@@ -144,7 +145,7 @@ pub(crate) struct Cache {
     appended: i64,
     /// A working copy of `Progress::seqs` while an entry is applied.
     pub(crate) seqs: Seqs,
-    pub(crate) first_slot: u16,
+    pub(crate) bounds: Bounds,
     pub(crate) changed_users: ChangedUsers,
     /// A write that broke the contract of [`Rows`]: the replica must stop.
     broken: Option<String>,
@@ -163,7 +164,7 @@ impl Cache {
             generation: 0,
             appended: 0,
             seqs: Seqs::default(),
-            first_slot: 0,
+            bounds: Bounds::default(),
             changed_users: ChangedUsers::default(),
             broken: None,
         }
@@ -339,12 +340,19 @@ impl Cache {
     /// Forgets everything: a snapshot takes its place.
     pub(crate) fn clear(&mut self) {
         let generation = self.generation + 1;
-        *self = Self { generation, first_slot: self.first_slot, ..Self::new(self.budget.clone()) };
+        *self = Self { generation, bounds: self.bounds.clone(), ..Self::new(self.budget.clone()) };
     }
 
     /// Takes over what is always in memory from a cache that was loaded beside this one.
     pub(crate) fn adopt(&mut self, loaded: Self) {
-        self.tasks = loaded.tasks;
+        (self.tasks, self.bounds) = (loaded.tasks, loaded.bounds);
+    }
+
+    /// The task index was rebuilt for the last checkpoint.
+    pub(crate) fn indexed(&mut self, rebuilt: Summary) {
+        self.generation += 1;
+        self.tasks.first = rebuilt.first;
+        self.tasks.backlog = std::array::from_fn(|kind| rebuilt.backlog[kind] + self.tasks.since_cut[kind]);
     }
 
     fn write(&mut self, key: RowKey, row: Option<Row>) {
@@ -423,7 +431,15 @@ impl Rows for Cache {
     }
 
     fn first_slot(&self) -> u16 {
-        self.first_slot
+        self.bounds.slots.start
+    }
+
+    fn split_slot(&self) -> Option<u16> {
+        self.bounds.was_split.then_some(self.bounds.slots.end)
+    }
+
+    fn split(&mut self, split: Split) {
+        self.bounds.split(split);
     }
 
     fn scrub(&mut self, entity: &Entity) {
@@ -457,59 +473,5 @@ impl Rows for Cache {
 }
 
 #[cfg(test)]
-mod tests {
-    use stentor_proto::internal::{ClientOrderRow, DueRow, SendStateRow};
-
-    use super::*;
-
-    fn keys(count: usize) -> Vec<RowKey> {
-        let conversation = Entity::conversation("a", "c");
-        (0..count).map(|n| conversation.send_state("ann", &format!("device-{n}"))).collect()
-    }
-
-    #[test]
-    fn rows_that_a_command_waits_for_stay_until_it_has_them_all() {
-        let mut cache = Cache::new(Arc::new(AtomicUsize::new(0)));
-        cache.wait(true);
-        let wanted = keys(100);
-        for key in &wanted {
-            assert!(cache.loaded(key.clone(), None, cache.generation()));
-            cache.trim();
-        }
-        assert!(wanted.iter().all(|key| cache.peek(key) == Some(None)));
-        cache.wait(false);
-        cache.trim();
-        assert!(wanted.iter().all(|key| cache.peek(key).is_none()));
-    }
-
-    #[test]
-    fn a_read_that_overlaps_a_checkpoint_does_not_skip_its_tasks() {
-        let mut cache = Cache::new(Arc::new(AtomicUsize::new(0)));
-        cache.put(Entity::conversation("a", "c").due(5, 1), DueRow::default().into());
-        let before = cache.settled_generation();
-        drop(cache.freeze());
-        cache.written(Counts::default());
-        let during = cache.settled_generation();
-        assert!(matches!(cache.drain(10), Drained::All(_)));
-        for (began, is_kept) in [(before, true), (during, true), (cache.settled_generation(), false)] {
-            cache.advance_tasks(TaskKind::Timer, None, began);
-            assert_eq!(cache.tasks.first[TaskKind::Timer as usize].is_some(), is_kept);
-        }
-    }
-
-    #[test]
-    fn after_a_checkpoint_only_rows_that_are_asked_for_again_are_kept() {
-        let mut cache = Cache::new(Arc::new(AtomicUsize::new(1 << 20)));
-        let kept = keys(1).remove(0);
-        let left = Entity::conversation("a", "c").key(Kind::ClientOrder, &[&[1], b"u", &1u64.to_be_bytes()]);
-        // Known not to exist before: that must not be believed afterwards.
-        assert!(cache.loaded(left.clone(), None, cache.generation()));
-        cache.put(kept.clone(), SendStateRow { last: 1, ..SendStateRow::default() }.into());
-        cache.put(left.clone(), ClientOrderRow::default().into());
-        drop(cache.freeze());
-        cache.written(Counts::default());
-        assert!(matches!(cache.drain(10), Drained::All(_)));
-        assert!(cache.peek(&kept).is_some_and(|row| row.is_some()));
-        assert_eq!(cache.peek(&left), None, "only the disk can tell");
-    }
-}
+#[path = "cache_tests.rs"]
+mod tests;

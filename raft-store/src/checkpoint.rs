@@ -3,6 +3,7 @@
 
 use std::{
     io,
+    ops::Range,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -34,6 +35,7 @@ use crate::{
     quarantine::Quarantine,
     scrub::Scrubs,
     shard::{ShardCore, Undurable},
+    split::Division,
     store::{Failure, StoreConfig, StoreError},
     task_index::{self, Counts},
     wal, wire,
@@ -44,7 +46,17 @@ pub(crate) struct WriteJob {
     pub(crate) core: Arc<ShardCore>,
     pub(crate) layer: Arc<Layer>,
     pub(crate) row: AppliedRow,
+    /// Set if the last entry has split the shard.
+    pub(crate) division: Option<Division>,
     pub(crate) done: oneshot::Sender<Result<(), Failure>>,
+}
+
+impl WriteJob {
+    /// The slots in which its rows lie.
+    fn slots(&self) -> Range<u16> {
+        let end = self.division.as_ref().map_or(self.row.end_slot as u16, |division| division.slots.end);
+        self.core.slots().start..end
+    }
 }
 
 enum FlushJob {
@@ -181,9 +193,7 @@ impl Writer {
                 None => batch.delete(key.as_bytes()),
             }
         }
-        let tasks = task_index::update(&self.db, (job.core.shard, &job.row), &job.layer, &mut batch)?;
-        changes::record(&self.db, (job.core.shard, &job.core.slots), &job.row, &job.layer, &mut batch)?;
-        conversation_index::update(&self.db, (job.core.shard, &job.row), &job.layer, &mut batch)?;
+        let tasks = if job.division.is_none() { self.indexes(job, &mut batch)? } else { Counts::default() };
         let erasing = Erasing::of(&self.db, &job.layer)?;
         // Before the new blocks: the conversation may have been created again.
         for entity in &job.layer.removed {
@@ -199,6 +209,8 @@ impl Writer {
         if self.scrubs.covers_replaced() {
             stale.extend(job.layer.replaced.iter().map(Vec::from));
         }
+        // The child's erasures do not reach the parent's log and indexes, so these are cleaned like erased data.
+        stale.extend(job.division.iter().map(|division| division.slots.start.to_be_bytes().to_vec()));
         let is_less = erasing.is_any() || !stale.is_empty();
         if is_less {
             // Before the rows that say so: whoever stops in between applies them again.
@@ -208,6 +220,9 @@ impl Writer {
         for (entity, first) in job.layer.expired.iter().filter(|(entity, _)| !job.layer.removed.contains(entity)) {
             expired::remove(&self.db, entity, *first, &mut batch)?;
         }
+        if let Some(division) = &job.division {
+            division.write(job.core.shard, &mut batch);
+        }
         let key = RowKey::applied(job.core.shard);
         batch.put(key.as_bytes(), Row::from(job.row.clone()).encode(&key));
         self.stats.unflushed.fetch_add(batch.size_in_bytes() as u64, Relaxed);
@@ -215,6 +230,16 @@ impl Writer {
         if is_less {
             self.scrubs.written(job.core.shard, self.db.sequence());
         }
+        if let Some(division) = job.division.as_ref().filter(|division| division.is_dropped()) {
+            self.scrubs.removed(&self.db, job.core.shard, &division.slots)?;
+        }
+        Ok(tasks)
+    }
+
+    fn indexes(&self, job: &WriteJob, batch: &mut Batch) -> Result<Counts, DbError> {
+        let tasks = task_index::update(&self.db, (job.core.shard, &job.row), &job.layer, batch)?;
+        changes::record(&self.db, (job.core.shard, &job.slots()), &job.row, &job.layer, batch)?;
+        conversation_index::update(&self.db, (job.core.shard, &job.row), &job.layer, batch)?;
         Ok(tasks)
     }
 
@@ -229,7 +254,7 @@ impl Writer {
 
     fn note(&self, job: &WriteJob, keys: Vec<Vec<u8>>, batch: &mut Batch) {
         let log = job.row.applied_any.then(|| wire::log_id(job.row.term, job.row.index));
-        self.scrubs.erased((job.core.shard, &job.core.slots), log, keys, batch);
+        self.scrubs.erased((job.core.shard, &job.slots()), log, keys, batch);
     }
 }
 

@@ -9,7 +9,7 @@ use stentor_engine::key::RowKey;
 use stentor_proto::{ids::ShardId, internal};
 
 use crate::{
-    changes, conversation_index,
+    bounds, changes, conversation_index,
     db::{Db, DbError},
     install,
     logkey::{self, LogKind},
@@ -67,14 +67,16 @@ impl Store {
         let _staging = core.staging.clone().lock_owned().await;
         let closed = core.gate.clone().write_owned().await;
         install::quiesce(&core, &self.parts).await?;
+        let slots = bounds::settle(&core, &self.parts).await?;
         core.log.give_up();
         core.state.lock().stopped.get_or_insert_with(|| "the replica is removed".into());
+        core.thawed.notify_waiters();
         // A note of what is committed must not be written behind the end of the log.
         core.log.send_and_wait(|done| Op::Barrier { done }).await?;
         let had = core.log.last().max(*core.applied.borrow());
         let before = noted(&self.log_db, shard).map_err(|error| self.parts.refused(shard, "giving up", error))?;
         core.log.send_and_wait(|done| Op::GiveUp { had: had.max(before), done }).await?;
-        let (db, slots) = (self.parts.state_db.clone(), core.slots.clone());
+        let db = self.parts.state_db.clone();
         let parts = self.parts.clone();
         let wiped = self.parts.disk.exec().run(move || {
             let _closed = closed;

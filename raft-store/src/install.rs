@@ -8,7 +8,10 @@ pub(crate) mod staging;
 use std::{
     io,
     path::Path,
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::Ordering::{Relaxed, Release},
+    },
 };
 
 use stentor_engine::{key::RowKey, rows::Row};
@@ -19,6 +22,7 @@ use self::{
     staging::{SnapshotReceiver, Staged, Transfer},
 };
 use crate::{
+    bounds,
     db::{Db, DbError, KeyRange},
     disk::Disk,
     giveup,
@@ -44,9 +48,14 @@ pub(crate) async fn install(
     if snapshot.meta().map_err(|e| damaged(e.to_string()))?.last_log_id != meta.last_log_id {
         return Err(damaged("a snapshot is not the one that it was announced as".into()));
     }
-    let Staged { manifest, claim } = *stage(core, parts, snapshot).await?;
+    let Staged { mut manifest, claim } = *stage(core, parts, snapshot).await?;
     let closed = core.gate.clone().write_owned().await;
     quiesce(core, parts).await?;
+    // The replica may have applied a split since the transfer began: the child's rows must stay.
+    manifest.end_slot = bounds::settle(core, parts).await?.end.into();
+    if manifest.applied.end_slot > manifest.end_slot {
+        return Err(damaged("a snapshot is older than the replica's last split".into()));
+    }
     // Truncations and votes that were queued before must not come after.
     core.log.send_and_wait(|done| Op::Barrier { done }).await?;
     let (work, target, had_rows) = (parts.clone(), core.clone(), core.applied.borrow().is_some());
@@ -70,6 +79,7 @@ pub(crate) async fn install(
     let result = replaced.await.map_err(|_| StoreError::Closed)?;
     core.installing.store(false, Relaxed);
     core.thawed.notify_waiters();
+    parts.ranges.notify();
     result
 }
 
@@ -142,11 +152,12 @@ fn finish(disk: &Disk, dir: &Path, shard: ShardId) -> io::Result<()> {
 }
 
 fn reload(core: &ShardCore, parts: &Parts) -> Result<(), DbError> {
-    let loaded = ShardState::load(core.shard, &core.slots, &parts.state_db, parts.clean_budget.clone())?;
+    let loaded = ShardState::load(core.shard, &core.slots(), &parts.state_db, parts.clean_budget.clone(), false)?;
     let applied = loaded.progress.applied;
     let mut state = core.state.lock();
     state.cache.clear();
     state.cache.adopt(loaded.cache);
+    core.end_slot.store(loaded.progress.end_slot, Release);
     state.progress = loaded.progress;
     core.log_cut();
     core.log_durable();

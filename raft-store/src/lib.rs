@@ -6,6 +6,7 @@
 mod apply;
 pub mod baseline;
 pub mod blocks;
+mod bounds;
 mod cache;
 mod changed_users;
 pub mod changes;
@@ -40,6 +41,7 @@ mod shard;
 mod sieve;
 pub mod snapshot;
 mod space;
+mod split;
 pub mod store;
 mod synced;
 mod tail;

@@ -22,6 +22,7 @@ use crate::{
     install,
     shard::ShardCore,
     snapshot::SnapshotRows,
+    split,
     store::{Parts, StoreError},
     types::{RaftLogId, SnapshotMeta, StoredMembership, TypeConfig},
     wire,
@@ -36,7 +37,16 @@ pub struct ShardMachine {
 }
 
 impl ShardMachine {
-    async fn send(&self, entries: VecDeque<Item>) -> io::Result<()> {
+    async fn send(&self, mut entries: VecDeque<Item>) -> io::Result<()> {
+        while let Some(left) = self.apply_until_split(entries).await? {
+            // Boxed, so that the future of every apply stays small.
+            Box::pin(split::carry_out(&self.core, &self.parts)).await.map_err(io::Error::other)?;
+            entries = left;
+        }
+        Ok(())
+    }
+
+    async fn apply_until_split(&self, entries: VecDeque<Item>) -> io::Result<Option<VecDeque<Item>>> {
         let (done, wait) = oneshot::channel();
         let job = Job::Apply(ApplyJob { core: self.core.clone(), entries, committed: Instant::now(), done });
         let closed = |_| io::Error::other(StoreError::Closed);
@@ -54,7 +64,7 @@ impl ShardMachine {
             drop(state);
             return Some(Checkpoint { core, parts, cut: Some(Err(what)) });
         }
-        if core.installing.load(Relaxed) {
+        if core.installing.load(Relaxed) || state.is_splitting() {
             return None;
         }
         let layer = state.cache.freeze()?;
@@ -111,7 +121,13 @@ impl Checkpoint {
         };
         let meta = wire::snapshot_meta(&cut.row).map_err(io::Error::other)?;
         let core = self.core.clone();
-        let written = self.parts.checkpoints.written(|done| WriteJob { core, layer: cut.layer, row: cut.row, done });
+        let written = self.parts.checkpoints.written(|done| WriteJob {
+            core,
+            layer: cut.layer,
+            row: cut.row,
+            division: None,
+            done,
+        });
         written.await.map_err(io::Error::other)?;
         self.parts.checkpoints.flushed(false).await.map_err(io::Error::other)?;
         self.core.log_durable();

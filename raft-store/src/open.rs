@@ -148,6 +148,7 @@ fn start(
         install_dir: config.dir.join("install"),
         staging,
         space,
+        ranges: Arc::default(),
         clean_budget: Arc::new(AtomicUsize::new(config.cache_bytes - config.dirty_bytes())),
         epoch,
         identity: Arc::new(Mutex::new(identity)),

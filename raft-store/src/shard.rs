@@ -5,8 +5,8 @@ use std::{
     sync::{
         Arc,
         atomic::{
-            AtomicBool, AtomicU64, AtomicUsize,
-            Ordering::{AcqRel, Relaxed, Release},
+            AtomicBool, AtomicU16, AtomicU64, AtomicUsize,
+            Ordering::{AcqRel, Acquire, Relaxed, Release},
         },
     },
 };
@@ -18,11 +18,12 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{ShardId, StampMs},
-    internal::AppliedRow,
+    internal::{AppliedRow, Split},
 };
 use tokio::sync::{Notify, watch};
 
 use crate::{
+    bounds::Bounds,
     cache::Cache,
     conversation_index,
     db::{Db, DbError},
@@ -42,7 +43,11 @@ pub(crate) struct Progress {
     pub(crate) stamp: StampMs,
     pub(crate) chain: u64,
     pub(crate) events: u64,
+    /// `events` includes those of the other half of a split, until `verify` has counted.
+    pub(crate) is_uncounted: bool,
     pub(crate) seqs: Seqs,
+    pub(crate) end_slot: u16,
+    pub(crate) splits: Vec<Split>,
 }
 
 impl Progress {
@@ -59,7 +64,9 @@ impl Progress {
             events: self.events,
             seq_floor: self.seqs.floor,
             highest_seq: self.seqs.highest,
-            splits: Vec::new(),
+            splits: self.splits.clone(),
+            end_slot: self.end_slot.into(),
+            is_uncounted: self.is_uncounted,
             membership_logged: logged.is_some(),
             applied_any: self.applied.is_some(),
         }
@@ -73,6 +80,9 @@ impl Progress {
             chain: row.chain_hash,
             events: row.events,
             seqs: Seqs { floor: row.seq_floor, highest: row.highest_seq },
+            is_uncounted: row.is_uncounted,
+            end_slot: row.end_slot.try_into().map_err(|_| BadWire::Undecodable("a slot"))?,
+            splits: row.splits.clone(),
         })
     }
 }
@@ -83,21 +93,39 @@ pub(crate) struct ShardState {
     pub(crate) progress: Progress,
     /// An entry waits for rows after some of its commands, so the rows are ahead of `progress`.
     pub(crate) is_mid_entry: bool,
+    /// The indexes are being rebuilt after a split: no checkpoint may begin, and their readers wait.
+    pub(crate) is_indexing: bool,
     /// Why this replica must not go on.
     pub(crate) stopped: Option<String>,
 }
 
 impl ShardState {
-    /// As the last checkpoint left it.
-    pub(crate) fn load(shard: ShardId, slots: &Range<u16>, db: &Db, budget: Arc<AtomicUsize>) -> Result<Self, DbError> {
-        let (mut cache, mut progress) = (Cache::new(budget), Progress::default());
-        cache.first_slot = slots.start;
-        if let Some(row) = applied_row(db, shard)? {
-            progress = Progress::from_row(&row).map_err(|e| DbError::Corrupt(format!("the applied row: {e}")))?;
-            cache.tasks = task_index::open(db, shard, slots, &row)?;
-            conversation_index::open(db, shard, slots, &row)?;
+    /// As the last checkpoint left it. With `is_indexing`, the caller rebuilds the indexes.
+    pub(crate) fn load(
+        shard: ShardId,
+        slots: &Range<u16>,
+        db: &Db,
+        budget: Arc<AtomicUsize>,
+        is_indexing: bool,
+    ) -> Result<Self, DbError> {
+        let (mut cache, row) = (Cache::new(budget), applied_row(db, shard)?);
+        let progress = row.as_ref().map(Progress::from_row).transpose();
+        let mut progress = progress.map_err(|e| DbError::Corrupt(format!("the applied row: {e}")))?.unwrap_or_default();
+        if progress.end_slot == 0 {
+            progress.end_slot = slots.end;
         }
-        Ok(Self { cache, progress, is_mid_entry: false, stopped: None })
+        let slots = slots.start..progress.end_slot;
+        if let Some(row) = row.filter(|_| !is_indexing) {
+            cache.tasks = task_index::open(db, shard, &slots, &row)?;
+            conversation_index::open(db, shard, &slots, &row)?;
+        }
+        cache.bounds = Bounds { slots, was_split: !progress.splits.is_empty(), pending: None };
+        Ok(Self { cache, progress, is_mid_entry: false, is_indexing, stopped: None })
+    }
+
+    /// From the entry of a split until its indexes are rebuilt.
+    pub(crate) fn is_splitting(&self) -> bool {
+        self.is_indexing || self.cache.bounds.pending.is_some()
     }
 }
 
@@ -131,7 +159,10 @@ pub(crate) fn entity_prefix(key: &[u8]) -> Option<&[u8]> {
 /// One open shard.
 pub(crate) struct ShardCore {
     pub(crate) shard: ShardId,
-    pub(crate) slots: Range<u16>,
+    /// The slots with which it was opened.
+    pub(crate) opened_slots: Range<u16>,
+    /// The end of the slots as of the last applied entry.
+    pub(crate) end_slot: AtomicU16,
     pub(crate) log: Arc<LogCore>,
     pub(crate) state: Mutex<ShardState>,
     pub(crate) applied: watch::Sender<Option<RaftLogId>>,
@@ -174,17 +205,12 @@ pub(crate) struct Undurable {
 
 impl ShardCore {
     /// A shard that was applied up to `state`, all of it durable.
-    pub(crate) fn new(
-        shard: ShardId,
-        slots: Range<u16>,
-        log: Arc<LogCore>,
-        state: ShardState,
-        undurable: Arc<Undurable>,
-    ) -> Self {
-        let applied = state.progress.applied;
+    pub(crate) fn new(shard: ShardId, log: Arc<LogCore>, state: ShardState, undurable: Arc<Undurable>) -> Self {
+        let (applied, slots) = (state.progress.applied, state.cache.bounds.slots.clone());
         Self {
             shard,
-            slots,
+            end_slot: AtomicU16::new(slots.end),
+            opened_slots: slots,
             log,
             state: Mutex::new(state),
             applied: watch::Sender::new(applied),
@@ -203,6 +229,11 @@ impl ShardCore {
             thawed: Notify::new(),
             prefetch: Prefetch::default(),
         }
+    }
+
+    /// Its present slots.
+    pub(crate) fn slots(&self) -> Range<u16> {
+        self.opened_slots.start..self.end_slot.load(Acquire)
     }
 
     /// Counts again what only a checkpoint frees. To be called under the shard's lock.

@@ -79,7 +79,7 @@ impl SnapshotRows {
         let (head, head_rx) = oneshot::channel();
         // One pass for each attempt to send it.
         let (passes, mut passes_rx) = mpsc::unbounded_channel::<(ResumePoint, Chunks)>();
-        let (db, log, shard, slots) = (parts.state_db.clone(), core.log.clone(), core.shard, core.slots.clone());
+        let (db, log, shard, slots) = (parts.state_db.clone(), core.log.clone(), core.shard, core.opened_slots.clone());
         // Nobody waits for it: it ends with whoever holds the other end.
         let _worker = parts.disk.exec().spawn("snapshot", async move {
             let snapshot = db.snapshot();
@@ -91,8 +91,14 @@ impl SnapshotRows {
                 }
                 Err(error) => Err(io_error(error)),
             };
-            let row = row.inspect_err(|error| log.report(error));
+            let mut row = row.inspect_err(|error| log.report(error));
             let none = !matches!(row, Ok(Some(_)));
+            let mut slots = slots;
+            match &mut row {
+                Ok(Some(row)) if row.end_slot > 0 => slots.end = row.end_slot as u16,
+                Ok(Some(row)) => row.end_slot = slots.end.into(),
+                _ => {}
+            }
             let (from, end) = shard::key_range(&slots);
             // Nobody waits, or nobody wants the rows: done.
             if head.send((row, db.size_of(&from, &end))).is_err() || none {

@@ -266,7 +266,7 @@ impl Store {
     /// The estimated size on disk of each replica that has applied anything.
     pub async fn replica_sizes(&self) -> BTreeMap<ShardId, u64> {
         let with_data = self.cores().into_iter().filter(|core| core.applied.borrow().is_some());
-        let ranges: Vec<_> = with_data.map(|core| (core.shard, key_range(&core.slots))).collect();
+        let ranges: Vec<_> = with_data.map(|core| (core.shard, key_range(&core.slots()))).collect();
         let db = self.parts.state_db.clone();
         let work = move || ranges.iter().map(|(shard, (from, end))| (*shard, db.size_of(from, end))).collect();
         self.parts.disk.exec().run(work).await.unwrap_or_default()

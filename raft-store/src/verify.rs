@@ -1,7 +1,10 @@
 //! Reads a whole replica, checks checksums and seq density, and computes a hash that is independent of event block and
 //! checkpoint boundaries. It does not hold the shard's lock while reading the disk.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use stentor_engine::{
     key::{Kind, Parts, RowKey},
@@ -20,7 +23,7 @@ use crate::{
     erased::{self, Erased},
     event_blocks::{EventBlock, EventRun},
     reader::{ReadError, io_error},
-    shard::{ShardCore, entity_prefix, key_range},
+    shard::{Progress, ShardCore, entity_prefix, key_range},
     task_index,
     types::RaftLogId,
 };
@@ -145,14 +148,14 @@ struct Memory {
     removed: BTreeSet<Vec<u8>>,
 }
 
-/// Reads all rows and events; `None` while an entry is half applied. Blocks on the disk.
+/// Reads all rows and events; `None` while an entry is half applied or the shard splits. Blocks on the disk.
 pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<Option<ReplicaReport>, ReadError> {
     let (snapshot, memory, progress) = {
         let state = core.state.lock();
         if state.stopped.is_some() {
             return Err(ReadError::Stopped);
         }
-        if state.is_mid_entry {
+        if state.is_mid_entry || state.is_splitting() {
             return Ok(None);
         }
         let mut memory = Memory::default();
@@ -178,7 +181,8 @@ pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<Option<ReplicaReport>,
             totals.head(entity, row);
         }
     }
-    read_disk(&snapshot, core, &memory, &mut totals)?;
+    let slots = core.slots().start..progress.end_slot;
+    read_disk(&snapshot, (core.shard, &slots), &memory, &mut totals)?;
     if indexed_tasks(&snapshot, core.shard)? != totals.tasks {
         return Err(contradiction("the task index does not match the rows"));
     }
@@ -196,10 +200,8 @@ pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<Option<ReplicaReport>,
     }
     let left: Vec<Vec<u8>> = totals.spans.keys().cloned().collect();
     left.iter().try_for_each(|entity| totals.judge(entity))?;
-    if totals.events != progress.events {
-        return Err(contradiction(format!("{} events are stored, {} were applied", totals.events, progress.events)));
-    }
-    if !conversation_index::matches_rows(&snapshot, core.shard, &core.slots).map_err(io_error)? {
+    check_count(core, &progress, totals.events)?;
+    if !conversation_index::matches_rows(&snapshot, core.shard, &slots).map_err(io_error)? {
         return Err(contradiction("the conversation index does not match the rows"));
     }
     Ok(Some(ReplicaReport {
@@ -209,6 +211,19 @@ pub(crate) fn verify(core: &ShardCore, db: &Db) -> Result<Option<ReplicaReport>,
         chain_hash: progress.chain,
         state_hash: totals.hash,
     }))
+}
+
+/// Compares the stored events with the applied ones. The first count after a split corrects the number instead.
+fn check_count(core: &ShardCore, at: &Progress, stored: u64) -> Result<(), ReadError> {
+    if at.is_uncounted {
+        let now = &mut core.state.lock().progress;
+        if now.is_uncounted && now.end_slot == at.end_slot {
+            (now.events, now.is_uncounted) = ((now.events + stored).saturating_sub(at.events), false);
+        }
+    } else if stored != at.events {
+        return Err(contradiction(format!("{stored} events are stored, {} were applied", at.events)));
+    }
+    Ok(())
 }
 
 fn indexed_tasks(snapshot: &Snapshot<'_>, shard: ShardId) -> Result<u64, ReadError> {
@@ -223,8 +238,13 @@ fn indexed_tasks(snapshot: &Snapshot<'_>, shard: ShardId) -> Result<u64, ReadErr
     Ok(sum)
 }
 
-fn read_disk(snapshot: &Snapshot<'_>, core: &ShardCore, memory: &Memory, totals: &mut Totals) -> Result<(), ReadError> {
-    let (from, end) = key_range(&core.slots);
+fn read_disk(
+    snapshot: &Snapshot<'_>,
+    (shard, slots): (ShardId, &Range<u16>),
+    memory: &Memory,
+    totals: &mut Totals,
+) -> Result<(), ReadError> {
+    let (from, end) = key_range(slots);
     let (mut iter, mut current, mut erased) = (snapshot.iter(KeyRange::new(from, end).once()), Vec::new(), None);
     iter.seek_to_first();
     while let Some((key, value)) = iter.item() {
@@ -243,7 +263,7 @@ fn read_disk(snapshot: &Snapshot<'_>, core: &ShardCore, memory: &Memory, totals:
             block(key, value, entity, (memory, erased), totals)?;
         } else {
             let row = Row::decode(key, value).map_err(|e| damaged(format!("row {}: {e}", key.escape_ascii())))?;
-            if let Some((_, entry)) = task_index::entry_of(core.shard, key, &row) {
+            if let Some((_, entry)) = task_index::entry_of(shard, key, &row) {
                 totals.tasks = totals.tasks.wrapping_add(hash(&entry, &[]));
             }
             if !memory.rows.contains_key(key) {

@@ -15,7 +15,7 @@ use openraft::storage::IOFlushed;
 use stentor_engine::limits;
 #[cfg(feature = "planted")]
 use stentor_engine::planted::{Bug, is_planted};
-use stentor_proto::Message;
+use stentor_proto::{Message, ids::ShardId};
 use tokio::{
     sync::{Semaphore, mpsc, oneshot, watch},
     time::Instant,
@@ -40,6 +40,8 @@ pub(crate) type Done = oneshot::Sender<Result<(), Failure>>;
 pub(crate) enum Op {
     /// The shard exists here.
     Slots { slots: Range<u16>, done: Done },
+    /// The shard has committed the split that creates this child.
+    Child { child: ShardId, slots: Range<u16>, committed: RaftLogId, done: Done },
     /// Encoded entries with their indexes.
     Append { entries: Vec<(u64, Bytes)>, bytes: usize, callback: IOFlushed<TypeConfig> },
     /// A vote.
@@ -314,6 +316,12 @@ impl Queued {
                 let key = logkey::small(shard, LogKind::Slots);
                 batch.put(key, logkey::seal(&key, &logkey::slots_bytes(slots)));
             }
+            Op::Child { child, slots, committed, .. } => {
+                let key = logkey::small(*child, LogKind::Slots);
+                batch.put(key, logkey::seal(&key, &logkey::slots_bytes(slots)));
+                let key = logkey::small(shard, LogKind::Committed);
+                batch.put(key, logkey::seal(&key, &wire::log_id_to_proto(committed).encode_to_vec()));
+            }
             Op::Append { entries, .. } => {
                 for (index, value) in entries {
                     batch.put(logkey::entry(shard, *index), value);
@@ -352,6 +360,7 @@ impl Queued {
         match self.op {
             Op::Append { callback, .. } => callback.io_completed(result.clone().map_err(io::Error::other)),
             Op::Slots { done, .. }
+            | Op::Child { done, .. }
             | Op::Vote { done, .. }
             | Op::GiveUp { done, .. }
             | Op::Forget { done }

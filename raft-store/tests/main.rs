@@ -16,6 +16,7 @@ mod quarantine;
 mod removal;
 mod scrub;
 mod snapshots;
+mod split;
 mod state;
 mod support;
 mod tasks;

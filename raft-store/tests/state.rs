@@ -331,7 +331,9 @@ async fn directories_are_refused_for_stated_reasons() {
     drop((_shard, store));
     let store = open_quiet(dir.path());
     assert_eq!(store.identity(), Some(identity));
-    assert!(matches!(store.shard(ShardId(1), 0..6).await, Err(StoreError::OtherSlots { .. })));
+    assert!(matches!(store.shard(ShardId(1), 1..5).await, Err(StoreError::OtherSlots { .. })));
+    let slots = store.shard(ShardId(1), 0..6).await.unwrap().reader.slots();
+    assert_eq!(slots, 0..5, "a placement from before a split does not widen a replica");
     store.close().await;
     drop(store);
     let path = dir.path().join("identity");

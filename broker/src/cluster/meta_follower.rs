@@ -170,7 +170,7 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
     // Moved by every entry, and by a snapshot that takes the place of many.
     let mut applied = reader.applied();
     // One at a time, beside this: thousands of replicas take long to open, and meanwhile the picture changes.
-    let (mut opening, mut behind, mut at_start) = (FuturesUnordered::new(), false, true);
+    let (mut opening, mut behind, mut slots) = (FuturesUnordered::new(), false, node.store.slots_changed());
     loop {
         applied.mark_unchanged();
         match load(&reader, &node.config).await {
@@ -190,7 +190,7 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
         }
         loop {
             if behind && opening.is_empty() {
-                opening.push(open_replicas(&node, own, std::mem::take(&mut at_start)));
+                opening.push(open_replicas(&node, own));
                 behind = false;
             }
             tokio::select! {
@@ -198,6 +198,7 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
                     Ok(()) => break,
                     Err(_) => return,
                 },
+                Ok(()) = slots.changed() => behind = true,
                 Some(opened) = opening.next(), if !opening.is_empty() => match opened {
                     Ok(()) => {}
                     Err(_) if node.stop.is_cancelled() => return,
@@ -261,9 +262,9 @@ fn warn_of_bootstrap(node: &Node, view: &MetaView) {
     }
 }
 
-async fn open_replicas(node: &Arc<Node>, own: ReplicaId, at_start: bool) -> Result<(), HostError> {
+async fn open_replicas(node: &Arc<Node>, own: ReplicaId) -> Result<(), HostError> {
     match node.meta.view() {
-        Some(view) => open_replicas::reconcile(node, &view, own, at_start).await,
+        Some(view) => open_replicas::reconcile(node, &view, own).await,
         None => Ok(()),
     }
 }

@@ -24,6 +24,7 @@ pub(crate) mod rescue;
 pub(crate) mod retire;
 pub(crate) mod scrub;
 pub(crate) mod space;
+pub(crate) mod split;
 pub(crate) mod succession;
 pub(crate) mod upgrade;
 pub(crate) mod upkeep;

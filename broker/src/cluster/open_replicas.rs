@@ -1,7 +1,7 @@
 //! Opens the replicas that the placement assigns to this broker. A shard that has ever committed is not initialized
 //! again, because an empty log could elect a leader without its history.
 
-use std::{collections::BTreeSet, ops::Range, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use openraft::{RaftLogReader, storage::RaftLogStorage};
@@ -10,7 +10,7 @@ use stentor_proto::{
     ids::{META_SHARD, ReplicaId, ShardId},
     internal::ShardPlacement,
 };
-use stentor_raft_store::{REBUILD, StoreError};
+use stentor_raft_store::{REBUILD, Shard, StoreError};
 use thiserror::Error;
 use tokio::sync::watch;
 
@@ -52,12 +52,30 @@ pub(crate) async fn open(
     slots: Range<u16>,
     own: ReplicaId,
 ) -> Result<Arc<HostedShard>, HostError> {
-    let effects = ShardEffects::new(shard, node.watched.clone());
-    node.hook.add(shard, effects.clone());
-    let mut parts = node.store.shard(shard, slots).await.map_err(|e| match e {
+    start(node, shard, node.store.shard(shard, slots).await, own).await
+}
+
+/// The same for the child that a split has just created.
+pub(crate) async fn open_child(
+    node: &Arc<Node>,
+    shard: ShardId,
+    own: ReplicaId,
+) -> Result<Arc<HostedShard>, HostError> {
+    start(node, shard, node.store.child(shard).await, own).await
+}
+
+async fn start(
+    node: &Arc<Node>,
+    shard: ShardId,
+    opened: Result<Shard, StoreError>,
+    own: ReplicaId,
+) -> Result<Arc<HostedShard>, HostError> {
+    let mut parts = opened.map_err(|e| match e {
         StoreError::Damaged { what, .. } => HostError::Damaged(shard, what),
         other => HostError::Store(shard, other),
     })?;
+    let effects = ShardEffects::new(shard, node.watched.clone());
+    node.hook.add(shard, effects.clone());
     let vote = parts.log.get_log_reader().await.read_vote().await.map_err(|e| HostError::Log(shard, e))?;
     let voted_before = vote.is_some();
     let silent = voted_before && node.within_first_lease();
@@ -132,41 +150,39 @@ async fn stand_later(node: Arc<Node>, hosted: Arc<HostedShard>) {
     }
 }
 
-/// Opens what the placement gives to this directory and is not open yet. `at_start`: and what is on disk besides. It votes
-/// there until its vote is taken over, shard by shard, by another broker or by a newer directory.
-pub(crate) async fn reconcile(
-    node: &Arc<Node>,
-    view: &MetaView,
-    own: ReplicaId,
-    at_start: bool,
-) -> Result<(), HostError> {
-    let held = if at_start { held(node).await? } else { BTreeSet::new() };
-    let is_ours = |placement: &&ShardPlacement| {
-        let shard = ShardId(placement.shard);
-        shard != META_SHARD && (placement.replicas.contains(&own.to_u64()) || held.contains(&shard))
-    };
-    let ours: Vec<ShardPlacement> = view.placement.shards.iter().filter(is_ours).cloned().collect();
+/// Opens what the placement gives to this directory and what is on disk besides. It votes there until its vote is taken
+/// over, shard by shard, by another broker or by a newer directory.
+pub(crate) async fn reconcile(node: &Arc<Node>, view: &MetaView, own: ReplicaId) -> Result<(), HostError> {
+    let is_ours = |placed: &&ShardPlacement| placed.replicas.contains(&own.to_u64());
+    let mut ours: BTreeMap<_, _> = node.store.unopened().into_iter().map(|shard| (shard, None)).collect();
+    ours.extend(view.placement.shards.iter().filter(is_ours).map(|it| (ShardId(it.shard), Some(it.clone()))));
+    ours.remove(&META_SHARD);
     // Each waits for fsyncs and for nothing else.
-    let opened = stream::iter(ours).map(|placement| reconcile_one(node, placement, own));
+    let opened = stream::iter(ours).map(|(shard, placed)| reconcile_one(node, shard, placed, own));
     opened.buffer_unordered(OPENED_AT_ONCE).try_for_each(async |()| Ok(())).await
 }
 
-async fn reconcile_one(node: &Arc<Node>, placement: ShardPlacement, own: ReplicaId) -> Result<(), HostError> {
-    let shard = ShardId(placement.shard);
+async fn reconcile_one(
+    node: &Arc<Node>,
+    shard: ShardId,
+    placed: Option<ShardPlacement>,
+    own: ReplicaId,
+) -> Result<(), HostError> {
     let _stays = node.removing.read().await;
-    let hosted = match node.replicas.get(shard) {
-        Some(hosted) => hosted,
-        None => open(node, shard, placement.first_slot as u16..placement.end_slot as u16, own).await?,
+    let slots = placed.as_ref().map(|placed| placed.first_slot as u16..placed.end_slot as u16);
+    let hosted = match (node.replicas.get(shard), slots.or_else(|| node.store.recorded_slots(shard))) {
+        (Some(hosted), _) => hosted,
+        (None, None) => return Ok(()),
+        (None, Some(slots)) => match open(node, shard, slots, own).await {
+            // A child opens when its parent has applied the split, or has received a later snapshot.
+            Err(HostError::Store(_, StoreError::Overlap { .. } | StoreError::Open(_))) => return Ok(()),
+            opened => opened?,
+        },
     };
-    initialize(&hosted, &placement, own).await
-}
-
-/// The shards of this directory.
-async fn held(node: &Node) -> Result<BTreeSet<ShardId>, HostError> {
-    let store = node.store.clone();
-    let held = node.environment.blocking(move || store.shards_on_disk()).await;
-    let held = held.map_err(|e| HostError::Raft(META_SHARD, e))?.map_err(|e| HostError::Store(META_SHARD, e))?;
-    Ok(held.into_iter().map(|(shard, _)| shard).collect())
+    match placed {
+        Some(placed) => initialize(&hosted, &placed, own).await,
+        None => Ok(()),
+    }
 }
 
 /// Begins a new shard, if it is this replica's to begin.
@@ -187,7 +203,7 @@ pub(crate) async fn begin(
     if hosted.raft.is_initialized().await.map_err(|e| failed(e.to_string()))? {
         return Ok(());
     }
-    let voters: std::collections::BTreeMap<_, _> = voters.map(|id| (id, openraft::EmptyNode {})).collect();
+    let voters: BTreeMap<_, _> = voters.map(|id| (id, openraft::EmptyNode {})).collect();
     match hosted.raft.initialize(voters).await {
         Ok(()) => Ok(()),
         // Somebody's append came in between: it is initialized all the same.

@@ -9,6 +9,7 @@ use std::{
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use openraft::{
     EntryPayload,
+    async_runtime::WatchReceiver,
     errors::RaftError,
     raft::{AppendEntriesRequest, AppendEntriesResponse, VoteResponse},
 };
@@ -17,12 +18,12 @@ use stentor_proto::{
     Bytes,
     ids::{BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{
-        AnnounceRequest, DiskUsageRequest, DiskUsageResponse, EnrolRequest, EnrolResponse, HoldUpgradeRequest,
-        HoldUpgradeResponse, IdentifyRequest, IdentifyResponse, JoinRequest, JoinResponse, PeerBatch, PeerError,
-        PeerFrame, ReleaseRequest, ReleaseResponse, ReportSpaceRequest, ReportSpaceResponse, RescueDone, RescueOrder,
-        ResignRequest, ResignResponse, ResumeSnapshotResponse, SettledRequest, SettledResponse, SnapshotAnswer,
-        SnapshotChunk, SnapshotHead, SpareRequest, SpareResponse, SurveyRequest, SurveyResponse, join_response,
-        peer_frame::Message, peer_server::Peer,
+        AnnounceRequest, AppendRequest, DiskUsageRequest, DiskUsageResponse, EnrolRequest, EnrolResponse,
+        HoldUpgradeRequest, HoldUpgradeResponse, IdentifyRequest, IdentifyResponse, JoinRequest, JoinResponse,
+        PeerBatch, PeerError, PeerFrame, ReleaseRequest, ReleaseResponse, ReportSpaceRequest, ReportSpaceResponse,
+        RescueDone, RescueOrder, ResignRequest, ResignResponse, ResumeSnapshotResponse, SettledRequest,
+        SettledResponse, SnapshotAnswer, SnapshotChunk, SnapshotHead, SpareRequest, SpareResponse, SurveyRequest,
+        SurveyResponse, join_response, peer_frame::Message, peer_server::Peer,
     },
     v1::Refusal,
 };
@@ -36,7 +37,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
     base::queue::{FrameQueue, next_batch},
-    cluster::{enrol, join, moves, parking, remove_replicas, replication, rescue, upgrade, usage},
+    cluster::{enrol, join, moves, parking, remove_replicas, replication, rescue, split, upgrade, usage},
     network::{
         codec,
         link::{Lane, batches},
@@ -268,6 +269,14 @@ fn fits(node: &Node, shard: ShardId, entries: &[Bytes]) -> bool {
     entries.is_empty() || shard == META_SHARD || node.store.has_space_for_entries(entries.iter().map(Bytes::len).sum())
 }
 
+/// Whether the request would give an empty replica entries from before a split.
+fn needs_snapshot(node: &Node, hosted: &HostedShard, request: &AppendRequest) -> bool {
+    request.prev.is_none()
+        && !request.entries.is_empty()
+        && hosted.raft.metrics().borrow_watched().last_log_index.is_none()
+        && node.meta.view().is_some_and(|view| split::refuses_first_entries(&view, hosted))
+}
+
 fn error(reason: &str, message: impl Into<String>) -> Message {
     Message::Error(PeerError { reason: reason.into(), message: message.into() })
 }
@@ -286,6 +295,9 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
         }
         Message::Append(request) if !fits(node, hosted.shard, &request.entries) => {
             return Err(error("DISK_FULL", "this broker has no space for the entries"));
+        }
+        Message::Append(request) if needs_snapshot(node, &hosted, &request) => {
+            return Err(error("SPLIT", "an empty replica of a shard that was split begins with a snapshot"));
         }
         Message::Append(request) => {
             let request = codec::decode_append(hosted.shard, request).map_err(bad)?;

@@ -1,7 +1,10 @@
 //! The placement: maps slots to shards and shards to replicas, for routing, and plans a new cluster. Every slot belongs
 //! to exactly one shard.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use stentor_proto::{
     ids::{META_SHARD, PlacementVersion, ReplicaId, SLOTS, ShardId, Slot},
@@ -51,6 +54,10 @@ pub struct ShardInfo {
     pub replicas: Vec<ReplicaId>,
     /// It has committed before: nobody initializes it again.
     pub initialized: bool,
+    /// Its slots; none for the meta shard.
+    pub slots: Range<u16>,
+    /// Another shard was split off it.
+    pub was_split: bool,
 }
 
 /// The whole placement, ready to route by.
@@ -87,11 +94,17 @@ impl SlotMap {
         if placements.len() > usize::from(SLOTS) + 1 {
             return Err(BadPlacement::TooMany);
         }
+        let parents: BTreeSet<u32> = placements.iter().map(|placement| placement.parent).collect();
         let mut shards = BTreeMap::new();
         let mut spans = Vec::with_capacity(placements.len());
         for placement in placements {
             let shard = ShardId(placement.shard);
-            let info = ShardInfo { replicas: replicas(placement)?, initialized: placement.initialized };
+            let info = ShardInfo {
+                replicas: replicas(placement)?,
+                initialized: placement.initialized,
+                slots: placement.first_slot as u16..placement.end_slot as u16,
+                was_split: shard != META_SHARD && parents.contains(&placement.shard),
+            };
             if shards.insert(shard, info).is_some() {
                 return Err(BadPlacement::Twice(shard));
             }

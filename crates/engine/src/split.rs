@@ -61,6 +61,42 @@ pub fn finish_split(shard: ShardId, split: Split) -> Command {
     command::of_meta(Op::FinishSplit(FinishSplit { shard: shard.0, split: Some(split) }))
 }
 
+/// What the leader of a shard knows about its own replica.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct State<'a> {
+    /// The end of its slots.
+    pub end_slot: u16,
+    /// The splits that it has applied and written, the oldest first.
+    pub splits: &'a [Split],
+    /// It is still writing a split, or rebuilding its indexes after one.
+    pub is_busy: bool,
+    /// The shard was split, and the log still has its first entry.
+    pub replays_too_much: bool,
+}
+
+/// What the leader of a shard does next.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Step {
+    /// Proposes the split in the shard's own log.
+    Propose(Split),
+    /// Proposes to the meta shard that it lists the child.
+    Finish(Split),
+    /// Purges the first entries of the log, so that an empty replica gets a snapshot.
+    Purge,
+}
+
+/// Decides the leader's next step.
+pub fn next_step(placed: &ShardPlacement, state: &State<'_>) -> Option<Step> {
+    if let Some(unlisted) = state.splits.iter().find(|split| split.child > 0 && split.slot < placed.end_slot) {
+        return Some(Step::Finish(*unlisted));
+    }
+    if state.is_busy {
+        return None;
+    }
+    let asked = placed.split.filter(|split| split.slot < state.end_slot.into());
+    asked.map(Step::Propose).or(state.replays_too_much.then_some(Step::Purge))
+}
+
 fn is_valid(split: &Split) -> bool {
     (1..u32::from(SLOTS)).contains(&split.slot) && split.child <= limits::MAX_SHARDS
 }
@@ -109,5 +145,78 @@ impl Operation for FinishSplit {
         row.version += 1;
         txn.rows.put(key, row.into());
         Ok(Outcome::Done)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::ids::{PlacementVersion, ReplicaId, Slot, StampMs};
+
+    use super::*;
+    use crate::{
+        apply::{Context, apply_command},
+        effect::Applied,
+        placement::{SlotMap, plan},
+        rows::MemoryRows,
+    };
+
+    fn started(shards: u32) -> Vec<ShardPlacement> {
+        let planned = plan(&[ReplicaId::from_u64(1 << 32 | 1)], shards, 1).unwrap();
+        planned.into_iter().map(|placed| ShardPlacement { initialized: true, ..placed }).collect()
+    }
+
+    fn apply(rows: &mut MemoryRows, level: ApplyLevel, command: &Command) -> Outcome {
+        let (ctx, mut out) = (Context { stamp: StampMs(1), level, time_ms: 0 }, Applied::default());
+        apply_command(rows, &ctx, &command::encode(command), &mut bytes::BytesMut::new(), &mut out).unwrap();
+        out.outcomes.remove(0)
+    }
+
+    fn placement(rows: &mut MemoryRows) -> PlacementRow {
+        state::read::<PlacementRow>(rows, &placement_key()).unwrap().unwrap().clone()
+    }
+
+    #[test]
+    fn a_shard_halves_until_it_has_a_single_slot() {
+        let (mut rows, mut shards, mut version) = (MemoryRows::default(), started(1), 0);
+        for child in 2..=15 {
+            let begun = begin(&shards, ShardId(1)).unwrap();
+            assert_eq!(Reason::from(begin(&begun, ShardId(1)).unwrap_err()), Reason::MoveUnderWay);
+            let split = begun[1].split.unwrap();
+            assert_eq!(apply(&mut rows, SINCE, &command::put_placement(begun, version)), Outcome::Done);
+            for _ in 0..2 {
+                assert_eq!(apply(&mut rows, SINCE, &finish_split(ShardId(1), split)), Outcome::Done);
+            }
+            let row = placement(&mut rows);
+            assert_eq!(row.version, version + 2, "a repeat changes nothing");
+            let map = SlotMap::new(PlacementVersion(row.version), &row.shards).unwrap();
+            let slot = split.slot as u16;
+            assert_eq!([slot - 1, slot].map(|it| map.shard_of(Slot(it))), [1, child].map(|it| Some(ShardId(it))));
+            (shards, version) = (row.shards, row.version);
+        }
+        let refused = |shard| Reason::from(begin(&shards, ShardId(shard)).unwrap_err());
+        assert_eq!([0, 1, 99].map(refused), [Reason::CannotSplit, Reason::CannotSplit, Reason::UnknownShard]);
+    }
+
+    #[test]
+    fn splits_at_the_same_time_get_different_children_and_need_level_5() {
+        let both = begin(&begin(&started(2), ShardId(2)).unwrap(), ShardId(1)).unwrap();
+        assert_eq!([1, 2].map(|shard| both[shard].split.unwrap().child), [4, 3]);
+        let outcome = apply(&mut MemoryRows::default(), ApplyLevel(4), &command::put_placement(both, 0));
+        assert_eq!(outcome, Outcome::refused(Reason::Malformed));
+        assert_eq!(Reason::from(begin(&started(limits::MAX_SHARDS), ShardId(1)).unwrap_err()), Reason::CannotSplit);
+    }
+
+    #[test]
+    fn a_leader_continues_wherever_the_last_one_stopped() {
+        let placed = begin(&started(1), ShardId(1)).unwrap().remove(1);
+        let (split, whole) = (placed.split.unwrap(), State { end_slot: SLOTS, ..State::default() });
+        assert_eq!(next_step(&placed, &whole), Some(Step::Propose(split)));
+        assert_eq!(next_step(&placed, &State { is_busy: true, ..whole }), None);
+        let written = State { end_slot: 8_192, splits: &[split], is_busy: true, replays_too_much: true };
+        assert_eq!(next_step(&placed, &written), Some(Step::Finish(split)));
+        let forgotten = ShardPlacement { split: None, ..placed };
+        assert_eq!(next_step(&forgotten, &written), Some(Step::Finish(split)));
+        let listed = ShardPlacement { end_slot: 8_192, ..forgotten };
+        assert_eq!(next_step(&listed, &State { is_busy: false, ..written }), Some(Step::Purge));
     }
 }

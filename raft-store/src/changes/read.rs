@@ -66,7 +66,7 @@ impl ShardReader {
         let _open = self.core.gate.clone().read_owned().await;
         let ((found, found_rx), (pages, pages_rx)) = (oneshot::channel(), mpsc::channel(2));
         let (db, log, shard) = (self.parts.state_db.clone(), self.core.log.clone(), self.core.shard);
-        let (from, end) = shard::key_range(&self.core.slots);
+        let (from, end) = shard::key_range(&self.core.slots());
         let read = async move {
             let snapshot = db.snapshot();
             let (position, mut entries) = match entries_since(&snapshot, shard, class, since) {

@@ -128,17 +128,21 @@ impl SnapshotReceiver {
     ) -> Result<Self, StoreError> {
         let (shard, lock) = (core.shard, core.staging.clone().lock_owned().await);
         parts.check()?;
+        let slots = core.slots();
+        if applied.end_slot > slots.end.into() {
+            return Err(StoreError::BeforeSplit(shard));
+        }
         let manifest = Manifest {
             shard: shard.0,
             incarnation: parts.incarnation().0,
-            first_slot: core.slots.start.into(),
-            end_slot: core.slots.end.into(),
+            first_slot: slots.start.into(),
+            end_slot: if applied.end_slot > 0 { applied.end_slot } else { slots.end.into() },
             applied: applied.clone(),
             sender: transfer.sender,
             transfer: transfer.id,
             ..Manifest::default()
         };
-        let replaces = core.applied.borrow().is_some() || core.slots == META_SLOTS;
+        let replaces = core.applied.borrow().is_some() || slots == META_SLOTS;
         let claim = Claim { shard, parts: parts.clone(), _lock: lock };
         let mut staging = Box::new(Staging { manifest, table: None, expected_bytes: transfer.bytes, replaces, claim });
         let work = move || staging.begin().map(|()| staging);

@@ -29,7 +29,7 @@ impl ShardReader {
 }
 
 fn app_bytes(core: &ShardCore, db: &Db, app: &[u8], exact_bytes: u64) -> Result<u64, ReadError> {
-    let (start, end) = key_range(&core.slots);
+    let (start, end) = key_range(&core.slots());
     let app_start = |slot: u16| [&slot.to_be_bytes()[..], &[app.len() as u8], app].concat();
     let (mut iter, mut bytes) = (db.iter(KeyRange::new(start, end).once()), 0);
     iter.seek_to_first();
@@ -71,7 +71,7 @@ fn file_bytes(core: &ShardCore, db: &Db, app: &[u8]) -> Result<u64, ReadError> {
         changed.map(|key| (key.clone(), size_of_file(state.cache.peek(key).flatten()))).collect();
     let snapshot = db.snapshot();
     drop(state);
-    let (start, end) = key_range(&core.slots);
+    let (start, end) = key_range(&core.slots());
     let app_start = |slot: u16| [&slot.to_be_bytes()[..], &[app.len() as u8], app].concat();
     let mut bytes = changed.values().fold(0, |sum: u64, size| sum.saturating_add(*size));
     let mut iter = snapshot.iter(KeyRange::new(start, end).once());

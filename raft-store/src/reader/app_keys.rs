@@ -19,7 +19,7 @@ impl ShardReader {
 }
 
 fn app_keys(core: &ShardCore, db: &Db, app: &[u8], from: Vec<u8>, limit: usize) -> Result<Vec<RowKey>, ReadError> {
-    let (start, end) = key_range(&core.slots);
+    let (start, end) = key_range(&core.slots());
     let from = from.max(start);
     if from >= end {
         return Ok(Vec::new());

@@ -26,7 +26,16 @@ impl ShardReader {
         if range.is_empty() || limit == 0 {
             return Ok(Vec::new());
         }
-        self.blocking(move |core, db| entries(core, db, &range.start..&range.end, limit)).await
+        // It repeats once for each split that begins meanwhile.
+        loop {
+            self.indexed().await?;
+            let range = range.clone();
+            if let Some(found) =
+                self.blocking(move |core, db| entries(core, db, &range.start..&range.end, limit)).await?
+            {
+                return Ok(found);
+            }
+        }
     }
 
     /// The first `limit` of an app's conversations whose ids begin with `prefix` and follow `after`, in byte order.
@@ -142,10 +151,13 @@ fn bad_entry(entry: &[u8]) -> ReadError {
     ReadError::Contradiction(format!("the index entry {} names no conversation", entry.escape_ascii()))
 }
 
-/// The first `limit` entries in a range that is not empty.
-fn entries(core: &ShardCore, db: &Db, range: Range<&[u8]>, limit: usize) -> Result<Vec<Vec<u8>>, ReadError> {
+/// The first `limit` entries in a range that is not empty; `None` during a split.
+fn entries(core: &ShardCore, db: &Db, range: Range<&[u8]>, limit: usize) -> Result<Option<Vec<Vec<u8>>>, ReadError> {
     let mut merged = BTreeMap::new();
     let state = core.state.lock();
+    if state.is_splitting() {
+        return Ok(None);
+    }
     for layer in state.cache.layers() {
         let changed = layer.index.entries.range::<[u8], _>((Bound::Included(range.start), Bound::Excluded(range.end)));
         let mut found = 0;
@@ -166,5 +178,5 @@ fn entries(core: &ShardCore, db: &Db, range: Range<&[u8]>, limit: usize) -> Resu
         found < limit
     };
     conversation_index::read(&snapshot, core.shard, range, visit).map_err(io_error)?;
-    Ok(merged.into_iter().filter_map(|(entry, exists)| exists.then_some(entry)).take(limit).collect())
+    Ok(Some(merged.into_iter().filter_map(|(entry, exists)| exists.then_some(entry)).take(limit).collect()))
 }

@@ -17,13 +17,13 @@ impl ShardReader {
     }
 }
 
-fn feed_apps(core: &ShardCore, db: &Db) -> Result<BTreeSet<Vec<u8>>, ReadError> {
+pub(crate) fn feed_apps(core: &ShardCore, db: &Db) -> Result<BTreeSet<Vec<u8>>, ReadError> {
     let app_of = |key: &[u8]| Parts::of(key).filter(|it| it.kind == Kind::Feed).map(|it| it.app.to_vec());
     let state = core.state.lock();
     let mut apps: BTreeSet<Vec<u8>> = state.cache.changed_keys().filter_map(|key| app_of(key.as_bytes())).collect();
     let snapshot = db.snapshot();
     drop(state);
-    let slot = core.slots.start.to_be_bytes();
+    let slot = core.slots().start.to_be_bytes();
     let mut iter = snapshot.iter(KeyRange::new(slot.to_vec(), prefix_end(&slot)).once());
     iter.seek_to_first();
     while let Some(key) = iter.key() {

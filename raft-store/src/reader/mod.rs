@@ -32,6 +32,7 @@ use tokio::sync::watch;
 
 pub use self::conversations::Expiring;
 use self::events::{Last, Want, events, from_memory, last_events, last_from_memory};
+pub(crate) use self::feeds::feed_apps;
 use crate::{
     db::{Db, DbError, KeyRange},
     loader::LoadRequest,
@@ -221,7 +222,7 @@ impl ShardReader {
 
     /// The shard's slots. Their end moves down when a split is applied.
     pub fn slots(&self) -> std::ops::Range<u16> {
-        self.core.slots.clone()
+        self.core.slots()
     }
 
     /// The last applied entry, as it moves.
@@ -266,6 +267,7 @@ impl ShardReader {
         self.blocking(|core, _| core.log.verify()).await?;
         let mut applied = self.applied();
         for _ in 0..VERIFY_ATTEMPTS {
+            self.indexed().await?;
             if let Some(report) = self.blocking(verify::verify).await? {
                 return Ok(report);
             }

@@ -29,6 +29,7 @@ impl ShardReader {
         now_ms: u64,
         limit: usize,
     ) -> Result<BTreeSet<Task>, ReadError> {
+        self.indexed().await?;
         let is_due = |task: &&Task| task.due_ms <= now_ms;
         let (mut due, is_on_disk) = {
             let cache = &self.core.state.lock().cache;

@@ -33,7 +33,7 @@ fn is_code(key: &[u8]) -> bool {
 }
 
 fn users(core: &ShardCore, db: &Db, app: &str, from: Vec<u8>, limit: usize) -> Result<Vec<String>, ReadError> {
-    let (start, end) = key_range(&core.slots);
+    let (start, end) = key_range(&core.slots());
     let from = from.max(start);
     if from >= end {
         return Ok(Vec::new());

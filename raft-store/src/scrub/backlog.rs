@@ -62,6 +62,7 @@ impl Stale {
     }
 
     fn add(&mut self, other: Self) {
+        self.slots = self.slots.start.min(other.slots.start)..self.slots.end.max(other.slots.end);
         self.log = self.log.max(other.log);
         self.keys.extend(other.keys);
         self.everything |= other.everything || self.keys.len() > KEYS;

@@ -68,6 +68,17 @@ pub enum StoreError {
         /// Asked for.
         asked: Range<u16>,
     },
+    /// Another replica still has some of the slots, since it has not applied its split; nothing changed.
+    #[error("shard {other} still has slots of shard {shard} on this broker")]
+    Overlap {
+        /// The shard.
+        shard: ShardId,
+        /// The replica in its way.
+        other: ShardId,
+    },
+    /// A snapshot is from before a split that this replica has been opened after; nothing changed.
+    #[error("a snapshot of shard {0} is older than its last split")]
+    BeforeSplit(ShardId),
     /// Stored bytes are not what was written; the replica must not be used.
     #[error("shard {shard} is damaged: {what}")]
     Damaged {

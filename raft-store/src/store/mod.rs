@@ -3,6 +3,7 @@
 
 mod config;
 mod error;
+mod shards;
 
 use std::{
     collections::BTreeMap,
@@ -31,20 +32,20 @@ pub use self::{
 };
 use crate::{
     apply::{Applier, ApplyStats, Job},
+    bounds::Ranges,
     checkpoint::{self, Checkpoints},
-    db::{Db, DbError, KeyRange},
+    db::{Db, DbError},
     disk::{Disk, Lock},
     exec::Worker,
-    giveup, hold, identity,
+    hold, identity,
     install::staging::StagingArea,
     loader::Loader,
-    log::{LogCore, ShardLog},
-    logkey::{self, LogKind},
+    log::ShardLog,
     machine::ShardMachine,
     quarantine::Quarantine,
     reader::ShardReader,
     scrub::{Scrubber, Scrubs},
-    shard::{ShardCore, ShardState, Undurable},
+    shard::{ShardCore, Undurable},
     space::Space,
     types::RaftLogId,
     wal::{Op, Wal},
@@ -150,6 +151,7 @@ pub(crate) struct Parts {
     pub(crate) install_dir: PathBuf,
     pub(crate) staging: Arc<StagingArea>,
     pub(crate) space: Arc<Space>,
+    pub(crate) ranges: Arc<Ranges>,
     /// Bytes of clean rows that one shard may keep.
     pub(crate) clean_budget: Arc<AtomicUsize>,
     pub(crate) epoch: Instant,
@@ -277,97 +279,15 @@ impl Store {
         hold::set(&self.parts.disk, &self.config.dir, held)
     }
 
-    /// A shard's handles; made when it is not on disk yet. `slots` are those of its placement ([`META_SLOTS`] for the
-    /// meta shard) and are remembered.
-    ///
-    /// # Errors
-    /// After [`StoreError::Failed`] and [`StoreError::Damaged`] the broker must stop; of damage the directory keeps a
-    /// note. Otherwise nothing changed.
-    pub async fn shard(&self, shard: ShardId, slots: Range<u16>) -> Result<Shard, StoreError> {
-        let _one = self.opening.lock().await;
-        self.parts.check()?;
-        if self.shards.lock().contains_key(&shard) {
-            return Err(StoreError::Open(shard));
-        }
-        let damaged = |what: String| StoreError::Damaged { shard, what };
-        let refused = |error| self.parts.refused(shard, "opening the shard", error);
-        let found = self.slots_on_disk(shard).map_err(refused)?;
-        if let Some(found) = found.clone().filter(|found| *found != slots) {
-            return Err(StoreError::OtherSlots { shard, found, asked: slots });
-        }
-        let open = self.shards.lock().len() + 1;
-        let clean = self.config.cache_bytes - self.config.dirty_bytes();
-        self.parts.clean_budget.store(clean / open, Relaxed);
-        let (log_db, wal, tail_bytes) = (self.log_db.clone(), self.wal.clone(), self.config.tail_bytes);
-        let (state_db, budget, range) = (self.parts.state_db.clone(), self.parts.clean_budget.clone(), slots.clone());
-        let exec = self.parts.disk.exec();
-        let owed = giveup::noted(&self.log_db, shard).map_err(refused)?;
-        let load = move || {
-            if owed.is_some() {
-                giveup::finish_wiping(&state_db, shard, &range)?;
-            }
-            let state = ShardState::load(shard, &range, &state_db, budget)?;
-            Ok((LogCore::open(shard, log_db, (exec, wal), tail_bytes, state.progress.applied)?, state))
-        };
-        let loaded = exec.run(load).await.map_err(|_| StoreError::Closed)?;
-        let (log, state) = loaded.map_err(refused)?;
-        let log = Arc::new(log);
-        if found.is_none() {
-            log.send_and_wait(|done| Op::Slots { slots: slots.clone(), done }).await?;
-        }
-        let applied = state.progress.applied;
-        if log.purged() > applied {
-            // What lies between is in neither: a flush that was acknowledged is gone.
-            let purged = log.purged().map_or(0, |id| id.index);
-            return Err(damaged(format!("the log is purged up to {purged}, the state was applied up to {applied:?}")));
-        }
-        log.applied_to(applied.map_or(0, |id| id.index));
-        let core = Arc::new(ShardCore::new(shard, slots, log.clone(), state, self.undurable.clone()));
-        self.shards.lock().insert(shard, core.clone());
-        let parts = self.parts.clone();
-        Ok(Shard {
-            log: ShardLog { core: log },
-            machine: ShardMachine { core: core.clone(), parts: parts.clone() },
-            reader: ShardReader { core, parts },
-            owed,
-        })
-    }
-
     pub(crate) fn core(&self, shard: ShardId) -> Option<Arc<ShardCore>> {
         self.shards.lock().get(&shard).cloned()
     }
 
     /// The shard is open here no more.
     pub(crate) fn remove(&self, shard: ShardId) {
+        // In this order: a replica that is recorded and not open would be opened again.
+        self.parts.ranges.forget(shard);
         self.shards.lock().remove(&shard);
-    }
-
-    fn slots_on_disk(&self, shard: ShardId) -> Result<Option<Range<u16>>, DbError> {
-        let key = logkey::small(shard, LogKind::Slots);
-        let value = self.log_db.get(key)?;
-        let slots = value.map(|value| logkey::slots_from(logkey::unseal(&key, &value)?)).transpose();
-        slots.map_err(DbError::Corrupt)
-    }
-
-    /// The shards of this directory with their slots, ascending. Blocks on the disk.
-    ///
-    /// # Errors
-    /// [`StoreError::Damaged`] when what stands there is not what was written; [`StoreError::Failed`] when the disk
-    /// refuses. Either way the broker must stop.
-    pub fn shards_on_disk(&self) -> Result<Vec<(ShardId, Range<u16>)>, StoreError> {
-        let mut shards = Vec::new();
-        let mut iter = self.log_db.iter(KeyRange::default());
-        let mut next = Some(ShardId(0));
-        let refused = |error| self.parts.refused(ShardId(0), "listing the shards", error);
-        while let Some(at) = next {
-            iter.seek(logkey::small(at, LogKind::Slots));
-            let Some(shard) = iter.key().and_then(logkey::shard_of) else { break };
-            let slots = self.slots_on_disk(shard).map_err(refused)?;
-            shards.extend(slots.map(|slots| (shard, slots)));
-            next = shard.0.checked_add(1).map(ShardId);
-        }
-        iter.status().map_err(refused)?;
-        Ok(shards)
     }
 
     /// Becomes `Some` when a write or an fsync fails: the broker must stop.

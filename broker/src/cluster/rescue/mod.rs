@@ -115,15 +115,15 @@ fn check_view(view: &MetaView, peer: BrokerId, report: &SurveyResponse) -> Resul
 async fn carry_out(node: &Arc<Node>, view: &MetaView, plan: &Plan) -> Result<(), Refusal> {
     let is_meta = |rescued: &&Rescued| ShardId(rescued.takeover.shard) == META_SHARD;
     let mut by_holder: BTreeMap<BrokerId, Vec<Takeover>> = BTreeMap::new();
-    for rescued in plan.shards.iter().filter(|rescued| !is_meta(rescued)) {
-        by_holder.entry(rescued.holder.broker).or_default().push(rescued.takeover);
+    for rescued in plan.shards.iter().filter(|rescued| !is_meta(rescued) && !rescued.is_split_off) {
+        by_holder.entry(rescued.holder.broker).or_default().push(rescued.takeover.clone());
     }
     let orders = by_holder.into_iter().map(|(holder, takeovers)| (holder, RescueOrder { takeovers, finish: None }));
     try_join_all(orders.map(|(holder, it)| order(node, view, holder, it))).await?;
     let meta = plan.shards.iter().find(is_meta);
     let leader = || Some(node.replicas.get(META_SHARD)?.leadership().leader?.broker);
     let last = meta.map(|meta| meta.holder.broker).or_else(leader).ok_or_else(|| Reason::Unavailable.refusal())?;
-    let takeovers = meta.map(|meta| meta.takeover).into_iter().collect();
+    let takeovers = meta.map(|meta| meta.takeover.clone()).into_iter().collect();
     order(node, view, last, RescueOrder { takeovers, finish: Some(plan.finish.clone()) }).await
 }
 

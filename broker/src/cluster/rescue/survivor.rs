@@ -10,7 +10,7 @@ use openraft::{
     EntryPayload,
     raft::{AppendEntriesRequest, AppendEntriesResponse},
 };
-use stentor_engine::{command, health::NEWS, rescue};
+use stentor_engine::{command, health::NEWS, rescue, split};
 use stentor_proto::{
     bundle::Builder,
     ids::{META_SHARD, ShardId},
@@ -79,6 +79,7 @@ async fn report(hosted: &HostedShard) -> Result<ReplicaSurvey, Refusal> {
         may_vote: !hosted.is_indebted(),
         stamp_ms,
         highest_seq: hosted.reader.highest_seq(),
+        end_slot: hosted.slots().end.into(),
     })
 }
 
@@ -119,20 +120,21 @@ async fn take_over(node: &Arc<Node>, takeover: Takeover, command: Command) -> Re
     let alone = vec![hosted.own.to_u64()];
     let membership = Membership { configs: vec![MembershipConfig { voters: alone.clone() }], nodes: alone };
     let membership = wire::membership_from_proto(&membership).map_err(|_| Reason::Internal)?;
-    let mut bundle = Builder::new();
-    bundle.push(&command::encode(&command));
-    let bundle = BundleBytes::new(bundle.finish(rescue::SINCE, hosted.reader.last_stamp()));
+    let bundles = [command].into_iter().chain(takeover.splits.iter().copied().map(split::split)).map(|command| {
+        let mut bundle = Builder::new();
+        bundle.push(&command::encode(&command));
+        EntryPayload::Normal(BundleBytes::new(bundle.finish(rescue::SINCE, hosted.reader.last_stamp())))
+    });
     let first = takeover.last.map_or(0, |last| last.index + 1);
-    let entry = |index, payload| RaftLogEntry { log_id: wire::log_id(takeover.term, index), payload };
+    let entry = |(payload, index)| RaftLogEntry { log_id: wire::log_id(takeover.term, index), payload };
+    let payloads = [EntryPayload::Membership(membership)].into_iter().chain(bundles);
+    let entries: Vec<_> = payloads.zip(first..).map(entry).collect();
     let append = AppendEntriesRequest {
         // No directory has the id 0.
         vote: wire::vote_from_proto(&RaftVote { term: takeover.term, node: 0, committed: true }),
         prev_log_id: takeover.last.as_ref().map(wire::log_id_from_proto),
-        entries: vec![
-            entry(first, EntryPayload::Membership(membership)),
-            entry(first + 1, EntryPayload::Normal(bundle)),
-        ],
-        leader_commit: Some(wire::log_id(takeover.term, first + 1)),
+        leader_commit: entries.last().map(|entry| entry.log_id),
+        entries,
     };
     hosted.idle.wake();
     match hosted.raft.append_entries(append).await.map_err(unavailable)? {

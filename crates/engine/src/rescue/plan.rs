@@ -1,11 +1,14 @@
 //! Plans a rescue from what the reachable brokers report. A shard that can still elect a leader is never touched, and a
 //! plan that is made again after an interruption contains only the remaining work.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use stentor_proto::{
     ids::{BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
-    internal::{FenceBrokers, Holder, ReplicaSurvey, ShardPlacement, Takeover},
+    internal::{FenceBrokers, Holder, ReplicaSurvey, ShardPlacement, Split, Takeover},
 };
 
 use super::{Fences, floor};
@@ -60,6 +63,8 @@ pub struct Rescued {
     pub takeover: Takeover,
     /// Every change before this time is in the holder's log.
     pub complete_until_ms: u64,
+    /// It has no surviving replica, and the takeover of an ancestor from before the split creates it again.
+    pub is_split_off: bool,
 }
 
 /// What a rescue does.
@@ -122,9 +127,12 @@ impl Survey {
         for replica in self.replicas.iter().filter(|replica| survivors.contains(&id(replica))) {
             by_shard.entry(replica.shard).or_default().push(replica);
         }
+        // The child of a split that is not finished.
+        let unlisted = by_shard.keys().filter(|shard| self.placement.iter().all(|placed| placed.shard != **shard));
+        let unlisted: Vec<_> = unlisted.map(|&shard| ShardPlacement { shard, ..ShardPlacement::default() }).collect();
         let (mut plan, mut dead) = (Plan::default(), BTreeSet::new());
-        for placed in &self.placement {
-            let replicas = by_shard.remove(&placed.shard).unwrap_or_default();
+        for placed in self.placement.iter().chain(&unlisted) {
+            let replicas = by_shard.get(&placed.shard).cloned().unwrap_or_default();
             let Some(rescued) = self.continuation(placed, &replicas, &survivors) else { continue };
             plan.finish.holders.push(Holder { shard: placed.shard, replica: rescued.holder.to_u64() });
             let voters = replicas.iter().flat_map(|replica| configs(replica)).flatten();
@@ -140,6 +148,7 @@ impl Survey {
                 plan.shards.push(rescued);
             }
         }
+        self.repeat_splits(&mut plan, &by_shard);
         self.enforced.iter().filter(|id| !self.completed.covers(*id)).for_each(|id| plan.lost.add(id));
         if plan.shards.is_empty() && plan.lost.is_empty() {
             return Plan::default();
@@ -156,6 +165,33 @@ impl Survey {
         // A shard that an interrupted attempt has started empty looks like any other.
         plan.finish.ends_lineage = self.is_resumed || plan.shards.iter().any(|it| it.takeover.last.is_none());
         plan
+    }
+
+    /// A holder can be from before splits that the placement has. It then splits off each later shard that is lost, which so
+    /// keeps its older data, and drops the slots of the others.
+    fn repeat_splits(&self, plan: &mut Plan, replicas: &BTreeMap<u32, Vec<&ReplicaSurvey>>) {
+        let mut placement: Vec<_> = self.placement.iter().filter(|it| ShardId(it.shard) != META_SHARD).collect();
+        placement.sort_by_key(|placed| Reverse(placed.first_slot));
+        let position = |plan: &Plan, shard| plan.shards.iter().position(|it| it.takeover.shard == shard);
+        for (higher, placed) in placement.iter().enumerate() {
+            let Some(parent) = position(plan, placed.shard) else { continue };
+            let holder = plan.shards[parent].holder;
+            let held = replicas.get(&placed.shard).into_iter().flatten().find(|it| id(it) == holder);
+            let end_slot = held.map_or(0, |held| held.end_slot);
+            let source = Rescued { is_split_off: true, ..plan.shards[parent].clone() };
+            for later in placement[..higher].iter().filter(|later| later.first_slot < end_slot) {
+                let lost = position(plan, later.shard).filter(|at| plan.shards[*at].takeover.last.is_none());
+                let lost = lost.filter(|_| source.takeover.last.is_some());
+                let split = Split { child: lost.map_or(0, |_| later.shard), slot: later.first_slot };
+                plan.shards[parent].takeover.splits.push(split);
+                if let Some(lost) = lost {
+                    plan.shards[lost] = source.clone();
+                    plan.shards[lost].takeover.shard = later.shard;
+                    let holders = plan.finish.holders.iter_mut().filter(|it| it.shard == later.shard);
+                    holders.for_each(|it| it.replica = holder.to_u64());
+                }
+            }
+        }
     }
 
     /// How a shard continues if it needs a rescue: from the most complete log, or else empty.
@@ -181,9 +217,10 @@ impl Survey {
             } else {
                 floor::choose(self.floor_time_ms(), highest_seq)
             },
+            splits: Vec::new(),
         };
         let holder = best.map(|best| id(best)).or_else(spread)?;
-        Some(Rescued { holder, takeover, complete_until_ms: best.map_or(0, |best| best.stamp_ms) })
+        Some(Rescued { holder, takeover, complete_until_ms: best.map_or(0, |best| best.stamp_ms), is_split_off: false })
     }
 
     /// The time from which floors are derived. An earlier rescue may have used the clock's present era on a replica that is

@@ -50,7 +50,7 @@ fn replica(shard: u32, broker: u32, (term, index): (u64, u64), configs: &[&[u32]
         membership: Some(Membership { configs, nodes: Vec::new() }),
         may_vote: true,
         stamp_ms: index,
-        highest_seq: 0,
+        ..ReplicaSurvey::default()
     }
 }
 
@@ -97,6 +97,30 @@ fn the_most_complete_log_continues_also_on_a_learner_or_in_a_joint_membership() 
     let joint: &[&[u32]] = &[&[1, 4, 5], &[1, 2, 5]];
     let plan = survey(&[1, 2, 3], &[1, 2, 5], vec![replica(1, 1, (2, 9), joint), replica(1, 2, (2, 8), joint)]).plan();
     assert_eq!(holders(&plan), [(1, 1)]);
+}
+
+#[test]
+fn a_survivor_from_before_a_split_continues_the_lost_children_and_drops_the_others() {
+    let wide = ReplicaSurvey { end_slot: 16_384, ..replica(1, 1, (2, 9), &[&[1, 4, 5]]) };
+    let moved = |broker| ReplicaSurvey { end_slot: 8_192, ..replica(3, broker, (1, 5), &[&[2, 3, 4]]) };
+    let mut survey = survey(&[1, 2, 3], &[1, 4, 5], vec![wide, moved(2), moved(3)]);
+    survey.placement[1].end_slot = 4_096;
+    survey.placement.push(ShardPlacement { first_slot: 8_192, ..placed(2, &[1, 4, 5]) });
+    survey.placement.push(ShardPlacement { first_slot: 4_096, end_slot: 8_192, ..placed(3, &[2, 3, 4]) });
+    let plan = survey.plan();
+    assert_eq!(holders(&plan), [(1, 1), (2, 1)]);
+    let splits: Vec<_> = plan.shards[0].takeover.splits.iter().map(|split| (split.child, split.slot)).collect();
+    assert_eq!(splits, [(2, 8_192), (0, 4_096)]);
+    assert!(plan.shards[1].is_split_off && !plan.finish.ends_lineage);
+    assert_eq!(survey.confirm(&plan, &named(&[4, 5]), false), Ok(()), "no shard starts empty");
+}
+
+#[test]
+fn the_child_of_an_unfinished_split_is_rescued_with_its_parent() {
+    let voters: &[&[u32]] = &[&[1, 4, 5]];
+    let plan =
+        survey(&[1, 2, 3], &[1, 4, 5], vec![replica(1, 1, (2, 9), voters), replica(2, 1, (0, 1), voters)]).plan();
+    assert_eq!(holders(&plan), [(1, 1), (2, 1)]);
 }
 
 #[test]
