@@ -114,6 +114,10 @@ impl Cluster for Core {
         self.shard_ids()
     }
 
+    fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)> {
+        Core::shard_slots(self)
+    }
+
     fn level(&self) -> ApplyLevel {
         Core::level(self)
     }

@@ -236,6 +236,11 @@ impl Core {
         self.view.load().slots.shards().map(|(shard, _)| shard).collect()
     }
 
+    /// The data shards with their slots.
+    pub(crate) fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)> {
+        self.view.load().slots.shard_slots()
+    }
+
     /// The shard of a conversation or a user.
     pub(crate) fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason> {
         self.view.load().slots.shard_of_id(app.as_str(), id).ok_or(Reason::Unavailable)

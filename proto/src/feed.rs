@@ -29,8 +29,12 @@ queries! {
     Read(FeedRead) -> FeedBatch;
     /// Reads events of one conversation as entries.
     Events(FeedEventsRead) -> FeedEvents;
+    /// Reads pages for a shard that was split off this one.
+    Pages(FeedPagesRead) -> FeedPages;
     /// Reads a page of a consumer's notes.
     Notes(FeedNotesRead) -> FeedNotes;
+    /// Reads the shard's slots.
+    Slots(FeedSlotsRead) -> FeedSlots;
     /// Lists the consumers with their lag.
     Consumers(FeedConsumersRead) -> FeedConsumers;
 }

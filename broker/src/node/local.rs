@@ -137,7 +137,7 @@ async fn states(node: &Node, heads: Heads) -> HeadsDone {
 
 async fn look(node: &Node, lookup: Lookup) -> LookupDone {
     let found = match led(&node.replicas, lookup.shard) {
-        Ok(hosted) => dispatch::lookup(&hosted, &lookup, circumstances(node, &lookup.app)).await,
+        Ok(hosted) => dispatch::lookup(node, &hosted, &lookup, circumstances(node, &lookup.app)).await,
         Err(e) => Err(e),
     };
     let version = node.meta.view().map_or(0, |view| view.version());

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use rand::Rng;
 use stentor_engine::{
     effect::Outcome,
@@ -259,6 +260,16 @@ pub(crate) async fn lookup(node: &Node, lookup: Lookup) -> Result<lookup_done::R
         In::Lookup(LookupDone { result: Some(lookup_done::Result::Refusal(refusal)), .. }) => Err(refusal),
         In::Lookup(LookupDone { result: Some(result), .. }) => Ok(result),
         _ => Err(Reason::Internal.refusal()),
+    }
+}
+
+impl crate::query::Router for Node {
+    fn lookup(&self, asked: Lookup) -> BoxFuture<'_, Result<lookup_done::Result, Refusal>> {
+        Box::pin(lookup(self, asked))
+    }
+
+    fn propose(&self, shard: ShardId, command: Bytes) -> BoxFuture<'_, Result<(), Refusal>> {
+        Box::pin(async move { propose(self, shard, command).await?.into_result().map(drop) })
     }
 }
 

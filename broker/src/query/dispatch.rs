@@ -153,9 +153,14 @@ fn head_state(
 }
 
 /// Runs the query in a lookup.
-pub(crate) async fn lookup(hosted: &HostedShard, lookup: &Lookup, at: Circumstances) -> Result<Done, NotRead> {
+pub(crate) async fn lookup(
+    router: &dyn super::Router,
+    hosted: &HostedShard,
+    lookup: &Lookup,
+    at: Circumstances,
+) -> Result<Done, NotRead> {
     UserId::check(lookup.user.as_bytes()).map_err(bad_id)?;
-    let cx = Context { hosted, lookup, now: at.now, list_subscribers: at.list_subscribers };
+    let cx = Context { router, hosted, lookup, now: at.now, list_subscribers: at.list_subscribers };
     Ok(match lookup.what.as_ref().ok_or(Reason::Malformed)? {
         // Nodes use these themselves, so they have typed fields.
         What::Show(query) => Done::Show(run(cx, Some(&query.conversation), query).await?.into()),

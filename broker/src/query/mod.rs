@@ -44,13 +44,15 @@ mod user_data;
 mod user_directory;
 mod visible;
 
+use futures_util::future::BoxFuture;
 use stentor_proto::{
     Bytes, Message, directory_queries, file_queries,
-    ids::StampMs,
+    ids::{ShardId, StampMs},
     inbox_queries,
-    internal::Lookup,
+    internal::{Lookup, lookup_done},
     method::{Method, conversations, messages, users},
     reason::Reason,
+    v1::Refusal,
 };
 
 use self::{access::Access, reader::NotRead};
@@ -85,7 +87,9 @@ public_queries! {
     stentor_proto::feed::Consumers,
     stentor_proto::feed::Events,
     stentor_proto::feed::Notes,
+    stentor_proto::feed::Pages,
     stentor_proto::feed::Read,
+    stentor_proto::feed::Slots,
     file_queries::Find,
     directory_queries::Names,
     inbox_queries::Activity,
@@ -112,9 +116,19 @@ public_queries! {
     users::ListDevices,
 }
 
+/// The leaders of all shards, for the few queries that need more than their own replica.
+pub(crate) trait Router: Sync {
+    /// Runs a lookup in the shard that it names.
+    fn lookup(&self, lookup: Lookup) -> BoxFuture<'_, Result<lookup_done::Result, Refusal>>;
+
+    /// Proposes an idempotent command, and returns the refusal of `apply` as an error.
+    fn propose(&self, shard: ShardId, command: Bytes) -> BoxFuture<'_, Result<(), Refusal>>;
+}
+
 /// What a query runs on.
 #[derive(Clone, Copy)]
 struct Context<'a> {
+    router: &'a dyn Router,
     hosted: &'a HostedShard,
     /// Names the caller: app, user and device.
     lookup: &'a Lookup,

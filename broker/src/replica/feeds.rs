@@ -64,7 +64,16 @@ pub(crate) struct Survey {
 pub(crate) struct Surveys {
     /// The term in which the shard was searched for feeds.
     pub(crate) term: u64,
+    /// The end of its slots then. A split changes the lag of every feed.
+    pub(crate) end_slot: u16,
     pub(crate) apps: BTreeMap<AppId, Survey>,
+}
+
+impl Surveys {
+    /// Whether the shard was searched in this term and with these slots.
+    pub(crate) fn is_of(&self, term: u64, end_slot: u16) -> bool {
+        (self.term, self.end_slot) == (term, end_slot)
+    }
 }
 
 #[derive(Default)]

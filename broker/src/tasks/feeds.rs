@@ -37,11 +37,12 @@ pub(crate) async fn run(node: Arc<Node>) {
 async fn shard(node: &Node, hosted: Arc<HostedShard>) {
     let (feeds, term) = (&hosted.effects.feeds, hosted.leadership().term);
     let mut changed = feeds.take_changed();
-    if feeds.surveys.lock().term != term {
+    let end_slot = hosted.slots().end;
+    if !feeds.surveys.lock().is_of(term, end_slot) {
         let Ok(apps) = hosted.reader.feed_apps().await else { return };
         changed.extend(apps);
         let mut surveys = feeds.surveys.lock();
-        surveys.term = term;
+        (surveys.term, surveys.end_slot) = (term, end_slot);
         surveys.apps.clear();
     }
     for app in changed.into_iter().filter_map(|app| AppId::new(app).ok()) {
@@ -71,7 +72,7 @@ async fn survey(node: &Node, hosted: &HostedShard, app: &AppId) -> Result<(), No
         true => feed::oldest_ms(&found.row, found.closed_pages(0, 1).await?.first()),
         false => Some(0),
     };
-    let survey = Survey { consumers: found.lags(node.wall_ms()).await?, oldest_ms, read_at: Instant::now() };
+    let survey = Survey { consumers: found.lags(node, node.wall_ms()).await?, oldest_ms, read_at: Instant::now() };
     let apps = &mut hosted.effects.feeds.surveys.lock().apps;
     match survey.consumers.is_empty() && oldest_ms.is_none() {
         true => apps.remove(app),

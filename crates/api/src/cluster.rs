@@ -80,6 +80,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// All shards in ascending order, the meta shard included; empty while the placement is unknown.
     fn shards(&self) -> Vec<ShardId>;
 
+    /// The data shards with their slots, in the order of the slots; empty while the placement is unknown.
+    fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)>;
+
     /// The rules that the cluster follows: a newer command is proposed to nobody.
     fn level(&self) -> ApplyLevel;
 

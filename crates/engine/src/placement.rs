@@ -148,6 +148,12 @@ impl SlotMap {
         self.shard_of(Slot::of(app, id))
     }
 
+    /// The data shards with their slots, in the order of the slots.
+    pub fn shard_slots(&self) -> Vec<(ShardId, Range<u16>)> {
+        let ends = self.ranges.iter().skip(1).map(|&(first, _)| first).chain([SLOTS]);
+        self.ranges.iter().zip(ends).map(|(&(first, shard), end)| (shard, first..end)).collect()
+    }
+
     /// Where a shard is.
     pub fn shard(&self, shard: ShardId) -> Option<&ShardInfo> {
         self.shards.get(&shard)

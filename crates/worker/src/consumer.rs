@@ -2,10 +2,11 @@
 
 mod progress;
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use stentor_api::{Cluster, Handlers};
+use stentor_engine::feed::split::is_own;
 use stentor_proto::{
     ids::{AppId, ShardId},
     internal::{FeedBatch, FeedItem, FeedNote, FeedRead, Integrations},
@@ -50,6 +51,23 @@ pub(crate) struct Lease {
     pub(crate) name: String,
     /// 0 for a consumer that takes all shards.
     pub(crate) holder: u64,
+    /// The consumer's version at the claim; `None` without a holder.
+    pub(crate) version: Option<u64>,
+    /// The shard's slots at the claim. A split ends the lease.
+    pub(crate) slots: Range<u16>,
+}
+
+impl Lease {
+    /// The end of the shard's slots, as its leader has it now.
+    async fn end_slot(&self) -> Result<u16, Refusal> {
+        let read = FeedRead { consumer: self.name.clone(), ..FeedRead::default() };
+        Ok(retried(|| self.handlers.read_feed(&self.app, self.shard, read.clone())).await?.end_slot as u16)
+    }
+}
+
+/// Ends a run whose shard was split. The runtime hands its progress to both halves, and starts it again.
+pub(crate) fn was_split() -> Refusal {
+    Reason::FeedTaken.with("the shard was split")
 }
 
 /// The feed of one app in one shard, as one consumer reads it.
@@ -78,6 +96,11 @@ impl ShardFeed {
     /// The shard whose feed this is.
     pub fn shard(&self) -> ShardId {
         self.lease.shard
+    }
+
+    /// The shard's slots. They do not change during a run.
+    pub fn slots(&self) -> Range<u16> {
+        self.lease.slots.clone()
     }
 
     /// The consumer's name, as [`Consumer::names`] has returned it.
@@ -160,6 +183,21 @@ impl ShardFeed {
         }
     }
 
+    /// As [`Self::notes`], for notes that each belong to a conversation. A split copies all notes, so this removes those
+    /// whose conversation is in another shard.
+    pub async fn own_notes(
+        &self,
+        prefix: &[u8],
+        conversation: fn(&[u8]) -> Option<&str>,
+    ) -> Result<Vec<FeedNote>, Refusal> {
+        let Lease { app, slots, .. } = &*self.lease;
+        let (own, foreign): (Vec<FeedNote>, Vec<FeedNote>) = self.notes(prefix).await?.into_iter().partition(|note| {
+            conversation(&note.key).is_none_or(|conversation| is_own(slots, app.as_str(), conversation.as_bytes()))
+        });
+        foreign.into_iter().for_each(|note| self.progress.remove_note(note.key));
+        Ok(own)
+    }
+
     async fn read(&self, after: Option<u64>, max_entries: u32) -> Result<FeedBatch, Refusal> {
         let Lease { handlers, app, shard, name, holder, .. } = &*self.lease;
         let read = FeedRead {
@@ -172,6 +210,9 @@ impl ShardFeed {
             ..FeedRead::default()
         };
         let batch = retried(|| handlers.read_feed(app, *shard, read.clone())).await?;
+        if batch.end_slot != u32::from(self.lease.slots.end) {
+            return Err(was_split());
+        }
         // A new leader accepts an old lease, and an earlier holder's last save can follow a claim. The saved position then
         // relies on notes that this holder does not know, and could overwrite.
         if *holder != 0 && batch.saved > self.progress.position() {

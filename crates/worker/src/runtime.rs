@@ -6,6 +6,7 @@ mod jobs;
 
 use std::{
     collections::BTreeMap,
+    ops::Range,
     panic::{AssertUnwindSafe, catch_unwind},
     sync::Arc,
     time::Duration,
@@ -26,7 +27,7 @@ use stentor_proto::{
     internal::Integrations,
 };
 use tokio::{
-    sync::oneshot,
+    sync::{oneshot, watch},
     task::JoinSet,
     time::{Instant, sleep},
 };
@@ -39,6 +40,8 @@ const TICK: Duration = Duration::from_millis(500);
 const SETTLE: Duration = Duration::from_millis(1_500);
 /// The same for a member that hears no other node.
 const SETTLE_ALONE: Duration = Duration::from_secs(5);
+/// The child of a split is consumed after this time, so that the parent's consumers stop and hand their progress over first.
+const SETTLE_CHILD: Duration = Duration::from_secs(1);
 
 /// The section `[worker]`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,6 +82,8 @@ struct Shared {
     cluster: Arc<dyn Cluster>,
     handlers: Handlers,
     config: RuntimeConfig,
+    /// The data shards with their slots, as of the last tick.
+    placed: watch::Sender<BTreeMap<ShardId, Range<u16>>>,
     shards: ByKind<Gauge>,
     restarts: ByKind<Counter>,
 }
@@ -113,7 +118,8 @@ impl Runtime {
         registry.register("shards", "Shards that this node consumes, once per app and consumer", shards.clone());
         registry.register("restarts", "Times that a consumer of a shard failed or lost its lease", restarts.clone());
         let consumers = config.enabled.then_some((consumer_groups::KIND, None)).into_iter().collect();
-        let shared = Shared { handlers: Handlers::new(cluster.clone()), cluster, config, shards, restarts };
+        let (handlers, placed) = (Handlers::new(cluster.clone()), watch::Sender::new(BTreeMap::new()));
+        let shared = Shared { handlers, cluster, config, placed, shards, restarts };
         Self { shared: Arc::new(shared), consumers }
     }
 
@@ -151,9 +157,12 @@ impl Runtime {
         }
         sleep(SETTLE).await;
         let mut running: BTreeMap<Job, oneshot::Sender<()>> = BTreeMap::new();
+        let mut children = BTreeMap::new();
         loop {
-            let mut next = BTreeMap::new();
-            for job in self.wanted() {
+            let (mut next, mut wanted) = (BTreeMap::new(), self.wanted());
+            self.follow_placement(&mut children);
+            wanted.retain(|job| !matches!(&job.work, Work::Consume(_, shard) if children.contains_key(shard)));
+            for job in wanted {
                 let stop = running.remove(&job).unwrap_or_else(|| self.spawn(job.clone(), tasks));
                 next.insert(job, stop);
             }
@@ -162,6 +171,17 @@ impl Runtime {
             while tasks.try_join_next().is_some() {}
             sleep(TICK).await;
         }
+    }
+
+    /// Tells the jobs of a new placement. `children` has the new shards that still wait, and since when.
+    fn follow_placement(&self, children: &mut BTreeMap<ShardId, Instant>) {
+        children.retain(|_, since| since.elapsed() < SETTLE_CHILD);
+        let placed = self.shared.handlers.feed_slots();
+        self.shared.placed.send_if_modified(|known| {
+            let new = placed.keys().filter(|shard| !known.is_empty() && !known.contains_key(*shard));
+            children.extend(new.map(|shard| (*shard, Instant::now())));
+            std::mem::replace(known, placed) != *known
+        });
     }
 
     fn spawn(&self, job: Job, tasks: &mut JoinSet<()>) -> oneshot::Sender<()> {

@@ -1,23 +1,26 @@
 //! The feed's queries, and the reads of its rows. Only nodes send these queries.
 
+mod ancestors;
 mod entries;
 
+use std::ops::Range;
+
 use stentor_engine::{
-    feed::{self, Keys, Span},
+    feed::{self, Keys, Span, split},
     rows::Row,
 };
 use stentor_proto::{
     ids::AppId,
     internal::{
         FeedBatch, FeedConsumer, FeedConsumerRow, FeedConsumers, FeedConsumersRead, FeedConsumersRow, FeedMoved,
-        FeedNote, FeedNotes, FeedNotesRead, FeedPageRow, FeedRead, FeedRow,
+        FeedNote, FeedNotes, FeedNotesRead, FeedPageRow, FeedRead, FeedRow, FeedSlots, FeedSlotsRead,
     },
     reason::Reason,
     text::{quoted, utc},
 };
 
 use super::{
-    Context, Query,
+    Context, Query, Router,
     access::Admin,
     reader::{NotRead, bad_id},
 };
@@ -27,10 +30,15 @@ use crate::replica::shard::HostedShard;
 const MAX_ITEMS: u32 = 1_000;
 /// Closed pages that one read fetches. They hold 200 entries at least.
 const PAGES: usize = 8;
+/// Reads of [`PAGES`] pages that one consumer's lag may take behind a split.
+const LAG_READS: usize = 4;
 
 /// One app's feed in one shard, as of one applied entry.
 pub(crate) struct Feed<'a> {
     hosted: &'a HostedShard,
+    app: AppId,
+    /// The shard's slots before the rows were read.
+    slots: Range<u16>,
     pub(crate) keys: Keys,
     pub(crate) row: FeedRow,
     pub(crate) consumers: FeedConsumersRow,
@@ -40,13 +48,14 @@ pub(crate) struct Feed<'a> {
 impl<'a> Feed<'a> {
     /// Reads it without waking the shard.
     pub(crate) async fn open(hosted: &'a HostedShard, app: &str) -> Result<Feed<'a>, NotRead> {
-        let keys = Keys::new(hosted.slots().start, AppId::check(app.as_bytes()).map_err(bad_id)?);
+        let (app, slots) = (AppId::new(app).map_err(bad_id)?, hosted.slots());
+        let keys = Keys::new(slots.start, app.as_str());
         // A floor that is newer than the rows would skip the entries between the two.
         let floor = hosted.reader.seq_floor();
         let mut rows = hosted.reader.rows(vec![keys.head(), keys.consumers()]).await?.into_iter();
         let row = if let Some(Some(Row::Feed(row))) = rows.next() { *row } else { FeedRow::default() };
         let consumers = if let Some(Some(Row::FeedConsumers(row))) = rows.next() { row } else { Default::default() };
-        Ok(Feed { hosted, keys, head: feed::head(&row, floor), row, consumers })
+        Ok(Feed { hosted, app, slots, keys, head: feed::head(&row, floor), row, consumers })
     }
 
     fn consumer(&self, name: &str) -> Result<&FeedConsumerRow, NotRead> {
@@ -63,61 +72,106 @@ impl<'a> Feed<'a> {
             .collect())
     }
 
-    /// The next pages with entries after `after`, and whether they reach the head.
-    async fn pages(&self, after: u64, limit: usize) -> Result<(Vec<FeedPageRow>, bool), NotRead> {
-        let open = self.row.open.clone().unwrap_or_default();
-        let mut pages = if after < open.start { self.closed_pages(after, limit).await? } else { Vec::new() };
-        pages.retain(|page| feed::end(page) <= open.start);
-        let is_all = pages.len() < limit;
-        pages.extend(Some(open).filter(|open| is_all && open.entries > 0 && feed::end(open) > after));
-        Ok((pages, is_all))
+    /// The next pages with entries after `after`, from this shard or from one ancestor.
+    async fn pages(&self, router: &dyn Router, after: u64, limit: usize) -> Result<Pages, NotRead> {
+        match split::ancestor(&self.row, after) {
+            Some(ancestor) => ancestors::pages(router, &self.app, ancestor, after, limit).await,
+            None => self.own_pages(after, limit).await,
+        }
     }
 
-    /// The next `max` entries, and whether they reach the head.
-    async fn spans(&self, app: &str, after: u64, max: u64) -> Result<(Vec<Span>, bool), NotRead> {
+    async fn own_pages(&self, after: u64, limit: usize) -> Result<Pages, NotRead> {
+        let open = self.row.open.clone().unwrap_or_default();
+        let (mut rows, mut first) = (Vec::new(), self.row.first);
+        if after < open.start {
+            rows = self.closed_pages(after, limit).await?;
+            rows.retain(|page| feed::end(page) <= open.start);
+            // Closed pages may have been removed since `self` was read.
+            first = Feed::open(self.hosted, self.app.as_str()).await?.row.first;
+        }
+        let is_all = rows.len() < limit;
+        rows.extend(Some(open).filter(|open| is_all && open.entries > 0 && feed::end(open) > after));
+        Ok(Pages { rows, first, end: is_all.then_some(self.head) })
+    }
+
+    fn select(&self, pages: &Pages, after: u64, max: u64) -> Result<split::Selection, NotRead> {
+        Ok(split::select(&pages.rows, (self.app.as_str(), &self.slots), after, max).ok_or(Reason::Damaged)?)
+    }
+
+    /// Up to `max` entries of this shard's conversations, and the position after them. It reads [`PAGES`] pages at most, so
+    /// the position can move without entries.
+    async fn spans(&self, router: &dyn Router, after: u64, max: u64) -> Result<(Vec<Span>, u64), NotRead> {
         if after > self.head {
             let expected = format!("at most the feed's head, {}", self.head);
             return Err(Reason::CursorBeyondHead.invalid("after", after, expected).into());
         }
-        let (pages, is_all) = self.pages(after, PAGES).await?;
-        // Closed pages may have been removed since `self` was read.
-        let is_in_open_page = self.row.open.as_ref().is_none_or(|open| after >= open.start);
-        let first = if is_in_open_page { self.row.first } else { Feed::open(self.hosted, app).await?.row.first };
-        if after < first {
-            let since = pages.first().map(|page| format!("; the oldest is from {}", utc(page.first_ms)));
+        let pages = self.pages(router, after, PAGES).await?;
+        if after < pages.first.max(self.row.first) {
+            if pages.first > self.row.first && split::ancestor(&self.row, after).is_some() {
+                ancestors::expire(router, self.hosted.shard, &self.app, pages.first).await?;
+            }
+            let since = pages.rows.first().map(|page| format!("; the oldest is from {}", utc(page.first_ms)));
             let problem = format!("entries after position {after} have expired{}", since.unwrap_or_default());
             return Err(Reason::FeedExpired.with(problem).into());
         }
-        let (mut spans, mut left) = (Vec::new(), max);
-        for span in pages.iter().flat_map(|page| feed::spans(page, after)) {
-            let mut span = span.map_err(|_| Reason::Damaged)?;
-            let is_last = span.entries() >= left;
-            span.truncate(left);
-            left -= span.entries();
-            spans.push(span);
-            if is_last {
-                return Ok((spans, false));
-            }
-        }
-        Ok((spans, is_all))
+        let selection = self.select(&pages, after, max)?;
+        let next = pages.end.filter(|_| split::is_exhausted(&selection, &pages.rows)).unwrap_or(selection.next);
+        Ok((selection.spans, next))
     }
 
     /// All consumers with their lag at this time.
-    pub(crate) async fn lags(&self, now_ms: u64) -> Result<Vec<FeedConsumer>, NotRead> {
+    pub(crate) async fn lags(&self, router: &dyn Router, now_ms: u64) -> Result<Vec<FeedConsumer>, NotRead> {
         let (head, first, mut all) = (self.head, self.row.first, Vec::new());
         for FeedConsumerRow { name, saved, notes, .. } in self.consumers.consumers.iter().cloned() {
             let mut consumer = FeedConsumer { name, saved, head, first, notes, ..FeedConsumer::default() };
-            let after = saved.max(first);
-            if let Some(page) = self.pages(after, 1).await?.0.first()
-                && let Some(Ok(next)) = feed::spans(page, after).next()
-            {
-                consumer.lag_entries = feed::total(&self.row).saturating_sub(page.earlier + (next.start - page.start));
-                (consumer.oldest_ms, consumer.lag_ms) = (next.time_ms, now_ms.saturating_sub(next.time_ms));
+            self.measure(router, &mut consumer).await?;
+            if consumer.lag_entries > 0 {
+                consumer.lag_ms = now_ms.saturating_sub(consumer.oldest_ms);
             }
             all.push(consumer);
         }
         Ok(all)
     }
+
+    /// Counts the entries after the saved position. Those of other shards are subtracted for the first [`LAG_READS`] reads.
+    async fn measure(&self, router: &dyn Router, consumer: &mut FeedConsumer) -> Result<(), NotRead> {
+        let (mut after, mut own, mut own_ms) = (consumer.saved.max(consumer.first), 0, None);
+        for limit in [1].into_iter().chain([PAGES; LAG_READS]) {
+            let pages = self.pages(router, after, limit).await?;
+            if pages.first > after {
+                (consumer.first, after) = (pages.first, pages.first);
+            }
+            let selection = self.select(&pages, after, u64::MAX)?;
+            own += selection.spans.iter().map(Span::entries).sum::<u64>();
+            own_ms = own_ms.or(selection.spans.first().map(|span| span.time_ms));
+            after = pages.end.unwrap_or(selection.next).max(after);
+            let Some(last) = pages.rows.last() else {
+                if after >= self.head {
+                    break;
+                }
+                continue;
+            };
+            let unread = feed::total(&self.row).saturating_sub(last.earlier + last.entries);
+            (consumer.lag_entries, consumer.oldest_ms) = (own + unread, own_ms.unwrap_or(last.last_ms));
+            // Pages without foreign entries are from after the last split, as a rule.
+            if unread == 0 || selection.foreign == 0 {
+                break;
+            }
+        }
+        if consumer.lag_entries == 0 {
+            consumer.oldest_ms = 0;
+        }
+        Ok(())
+    }
+}
+
+/// Consecutive pages from one shard.
+struct Pages {
+    rows: Vec<FeedPageRow>,
+    /// That shard's lowest readable position, after the read.
+    first: u64,
+    /// If that shard has no further pages: the position after them, and after the gap that may follow.
+    end: Option<u64>,
 }
 
 /// The hint for a wait that has just been registered, if this replica leads and the head is not `after`. It needs no lease,
@@ -137,19 +191,31 @@ impl Query for FeedRead {
     async fn run(&self, cx: Context<'_>, _: Admin) -> Result<FeedBatch, NotRead> {
         let (app, name, term) = (cx.lookup.app.as_str(), self.consumer.as_str(), cx.hosted.leadership().term);
         let feed = Feed::open(cx.hosted, app).await?;
-        let saved = feed.consumer(name)?.saved;
+        let FeedConsumerRow { saved, version, .. } = *feed.consumer(name)?;
         let leases = &cx.hosted.effects.feeds.leases;
         if !self.claim {
             leases.lock().check(term, app, name, self.holder)?;
         }
-        let (after, head) = (self.after.unwrap_or(saved), feed.head);
-        let mut batch =
-            FeedBatch { holder: self.holder, next: after, head, first: feed.row.first, saved, items: vec![] };
+        let mut batch = FeedBatch {
+            items: Vec::new(),
+            holder: self.holder,
+            next: self.after.unwrap_or(saved),
+            head: feed.head,
+            first: feed.row.first,
+            saved,
+            first_slot: feed.slots.start.into(),
+            end_slot: feed.slots.end.into(),
+            version,
+        };
         if self.max_entries > 0 {
-            let (spans, is_all) = feed.spans(app, after, self.max_entries.min(MAX_ITEMS).into()).await?;
+            let (spans, next) = feed.spans(cx.router, batch.next, self.max_entries.min(MAX_ITEMS).into()).await?;
             batch.items = entries::items(cx, &spans, self).await?;
             let is_complete = batch.items.len() as u64 == spans.iter().map(Span::entries).sum::<u64>();
-            batch.next = if is_all && is_complete { head } else { batch.items.last().map_or(after, |it| it.position) };
+            batch.next = if is_complete { next } else { batch.items.last().map_or(batch.next, |it| it.position) };
+        }
+        // The events of the upper slots may have been missing, and the positions may not hold for them.
+        if cx.hosted.slots() != feed.slots {
+            return Err(NotRead::NotLeader { leader: None, retry_here: true });
         }
         // A refused read leaves the lease with its holder.
         if self.claim {
@@ -182,11 +248,21 @@ impl Query for FeedNotesRead {
     }
 }
 
+impl Query for FeedSlotsRead {
+    type Response = FeedSlots;
+    type Access = Admin;
+
+    async fn run(&self, cx: Context<'_>, _: Admin) -> Result<FeedSlots, NotRead> {
+        let slots = cx.hosted.slots();
+        Ok(FeedSlots { first_slot: slots.start.into(), end_slot: slots.end.into() })
+    }
+}
+
 impl Query for FeedConsumersRead {
     type Response = FeedConsumers;
     type Access = Admin;
 
     async fn run(&self, cx: Context<'_>, _: Admin) -> Result<FeedConsumers, NotRead> {
-        Ok(FeedConsumers { consumers: Feed::open(cx.hosted, &cx.lookup.app).await?.lags(cx.now.0).await? })
+        Ok(FeedConsumers { consumers: Feed::open(cx.hosted, &cx.lookup.app).await?.lags(cx.router, cx.now.0).await? })
     }
 }

@@ -158,6 +158,10 @@ impl Cluster for Api {
         self.node.meta.view().map(|view| view.slots.shards().map(|(shard, _)| shard).collect()).unwrap_or_default()
     }
 
+    fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)> {
+        self.node.meta.view().map(|view| view.slots.shard_slots()).unwrap_or_default()
+    }
+
     fn level(&self) -> ApplyLevel {
         self.node.levels.active()
     }

@@ -7,7 +7,7 @@ pub(crate) mod token;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, stream};
 use stentor_engine::{
     consumer_groups::{self, KIND, check_name, consumer},
     rules::LEVEL_5,
@@ -36,6 +36,8 @@ const ECHO_POLL: Duration = Duration::from_millis(20);
 const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a reset tries a shard whose consumer keeps taking the lease.
 const RESET_ATTEMPTS: usize = 8;
+/// Each attempt to find the oldest entry passes one ancestor. Halving gives a shard 14 at most.
+const OLDEST_ATTEMPTS: usize = 16;
 
 /// The app of an admin.
 pub(crate) fn app_of_admin(claims: &Claims) -> Result<&AppId, Refusal> {
@@ -92,8 +94,7 @@ impl Handlers {
             return Err(Reason::Malformed.invalid("to", request.to, "FEED_START_OLDEST or FEED_START_NEWEST"));
         }
         let name = consumer(&self.known_group(app, &request.group).await?.name);
-        let resets: Vec<_> = self.feed_shards()?.into_iter().map(|it| self.reset_shard(app, it, &name, to)).collect();
-        stream::iter(resets).buffer_unordered(SHARDS_AT_ONCE).try_collect::<()>().await?;
+        self.in_all_shards(app, |shard| self.reset_shard(app, shard, &name, to)).await?;
         // The leases stop readers of busy shards. The epoch also stops those that wait at an idle one.
         let group = ConsumerGroup { name: request.group, epoch: self.cluster.host().random(), ..Default::default() };
         self.change_group(app, GroupChange::Reset, group).await?;
@@ -171,7 +172,8 @@ impl Handlers {
         for _ in 0..RESET_ATTEMPTS {
             let claim = FeedRead { consumer: name.into(), claim: true, ..FeedRead::default() };
             let batch = self.read_feed(app, shard, claim).await?;
-            let position = Some(if to == FeedStart::Oldest { batch.first } else { batch.head });
+            let position =
+                Some(if to == FeedStart::Oldest { self.oldest(app, shard, name).await? } else { batch.head });
             let progress = FeedProgress { consumer: name.into(), position, rewind: true, ..Default::default() };
             match self.save_progress(app, shard, batch.holder, vec![progress]).await {
                 Err(refusal) if is(&refusal, Reason::FeedTaken) => {}
@@ -179,6 +181,20 @@ impl Handlers {
             }
         }
         Err(Reason::Overloaded.with("the group's consumers keep taking the lease; stop them, and reset it again"))
+    }
+
+    /// The lowest position that can be read. A child learns only by a read that its ancestor's entries have expired.
+    async fn oldest(&self, app: &AppId, shard: ShardId, name: &str) -> Result<u64, Refusal> {
+        let positions = FeedRead { consumer: name.into(), ..FeedRead::default() };
+        for _ in 0..OLDEST_ATTEMPTS {
+            let first = self.read_feed(app, shard, positions.clone()).await?.first;
+            match self.read_feed(app, shard, FeedRead { after: Some(first), max_entries: 1, ..positions.clone() }).await
+            {
+                Err(refusal) if is(&refusal, Reason::FeedExpired) => {}
+                read => return read.map(|_| first),
+            }
+        }
+        Err(Reason::Unavailable.refusal())
     }
 
     /// The cluster's instance. Groups are unavailable below apply level 5 and during a restore.

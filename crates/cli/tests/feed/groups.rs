@@ -13,21 +13,21 @@ use crate::{
 };
 
 /// They fall into all four shards.
-const ROOMS: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
+pub(super) const ROOMS: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
 
 /// A consumer that calls a gateway by JSON and a broker by gRPC in turn.
-struct Reader {
+pub(super) struct Reader {
     ways: [Way; 2],
-    request: Value,
+    pub(super) request: Value,
 }
 
 impl Reader {
-    fn new(cluster: &Processes, token: &str, request: Value) -> Self {
+    pub(super) fn new(cluster: &Processes, token: &str, request: Value) -> Self {
         let broker = Way::Grpc(grpc::channel(cluster.api("broker-1"), &cluster.tls).unwrap(), token.to_owned());
         Self { ways: [at_gateway(cluster, token), broker], request }
     }
 
-    async fn pull(&mut self) -> Answer {
+    pub(super) async fn pull(&mut self) -> Answer {
         self.ways.swap(0, 1);
         let pulled = self.ways[0].call("Feed/Pull", &self.request).await?;
         self.request["position"] = pulled["position"].clone();
@@ -35,7 +35,7 @@ impl Reader {
     }
 
     /// All entries that are waiting. The request must not wait.
-    async fn drain(&mut self) -> Vec<Value> {
+    pub(super) async fn drain(&mut self) -> Vec<Value> {
         let mut all = Vec::new();
         loop {
             let pulled = self.pull().await.unwrap();
@@ -47,13 +47,13 @@ impl Reader {
         }
     }
 
-    async fn ack(&self) -> Answer {
+    pub(super) async fn ack(&self) -> Answer {
         let request = json!({ "group": self.request["group"], "position": self.request["position"] });
         self.ways[0].call("Feed/Ack", &request).await
     }
 }
 
-fn texts<'a>(entries: &'a [Value], conversation: &str) -> Vec<&'a str> {
+pub(super) fn texts<'a>(entries: &'a [Value], conversation: &str) -> Vec<&'a str> {
     let own = entries.iter().filter(|entry| entry["conversation"] == conversation);
     own.filter_map(|entry| entry["event"]["text"].as_str()).collect()
 }
@@ -62,12 +62,12 @@ fn refused(reason: &str) -> Answer {
     Err(reason.to_owned())
 }
 
-async fn create(admin: &Way, group: &str) -> String {
+pub(super) async fn create(admin: &Way, group: &str) -> String {
     let request = json!({ "group": group, "clientId": format!("key-of-{group}") });
     admin.call("Feed/CreateGroup", &request).await.unwrap()["token"].as_str().unwrap().to_owned()
 }
 
-fn lag(cluster: &Processes, group: &str) -> Value {
+pub(super) fn lag(cluster: &Processes, group: &str) -> Value {
     run(cluster, "admin feed list --json").well().rows().into_iter().find(|row| row["name"] == group).unwrap()
 }
 

@@ -1,6 +1,7 @@
 //! Tests consumer groups and workers on real processes. `scripts/feed.sh` tests them under load and faults.
 
 mod groups;
+mod splits;
 mod workers;
 
 use std::time::{Duration, Instant};

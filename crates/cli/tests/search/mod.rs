@@ -2,6 +2,7 @@
 
 mod access;
 mod rebuilds;
+mod splits;
 mod upkeep;
 
 use std::{
@@ -176,6 +177,12 @@ async fn the_embedded_index_recovers_from_every_gap() {
     Box::pin(rebuilds::another_cluster(&setup)).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "make split-test"]
+async fn the_embedded_index_continues_across_splits() {
+    Box::pin(splits::check(&embedded().await, &[HOLDER])).await;
+}
+
 /// Both gateways index a share of the shards, and serve searches.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "make opensearch-test"]
@@ -191,6 +198,7 @@ async fn two_nodes_on_real_opensearch() {
     let setup = setup(&[HOLDER, "gateway-2"], &keys).await;
     results_are_right(&setup).await;
     Box::pin(rebuilds::switches(&setup)).await;
+    Box::pin(splits::check(&setup, &[HOLDER, "gateway-2"])).await;
     let mut curl = std::process::Command::new("curl");
     assert!(
         curl.args(["-sf", "-X", "DELETE", &format!("{}/{index}", address("url"))]).output().unwrap().status.success()

@@ -77,11 +77,16 @@ impl Operation for ChangeFeed {
             // Earlier pages are of no consumer any more. The leader removes them.
             turn_page(&mut feed, head);
             (feed.on, feed.first) = (!feed.on, head);
+            feed.ancestors.clear();
         }
         let mut notes = BTreeMap::new();
         for progress in &self.progress {
             let found = row.consumers.iter_mut().find(|it| it.name == progress.consumer);
             let found = found.ok_or(Reason::UnknownConsumer)?;
+            if txn.rows.split_slot().is_some_and(|end| u32::from(end) < progress.end_slot) {
+                return Err(Reason::FeedTaken.into());
+            }
+            check_writer(found, progress)?;
             move_position(found, progress, (feed.first, head))?;
             count_notes(txn, &keys, found, progress, &mut notes)?;
         }
@@ -121,7 +126,19 @@ fn open(row: &mut FeedConsumersRow, name: &str, head: u64) -> Result<(), Reason>
     }
     row.last_number += 1;
     let at = row.consumers.partition_point(|it| it.name.as_str() < name);
-    row.consumers.insert(at, FeedConsumerRow { name: name.into(), number: row.last_number, saved: head, notes: 0 });
+    let new = FeedConsumerRow { name: name.into(), number: row.last_number, saved: head, ..FeedConsumerRow::default() };
+    row.consumers.insert(at, new);
+    Ok(())
+}
+
+/// A compare-and-set: a holder may save only if it has seen all saves of other holders. Leases alone do not ensure that,
+/// since a new leader does not know them.
+fn check_writer(row: &mut FeedConsumerRow, progress: &FeedProgress) -> Result<(), Reason> {
+    let Some(seen) = progress.version else { return Ok(()) };
+    if row.writer != progress.holder && row.version != seen {
+        return Err(Reason::FeedTaken);
+    }
+    (row.writer, row.version) = (progress.holder, row.version + 1);
     Ok(())
 }
 

@@ -1,5 +1,7 @@
 //! Tests the feed's rows through `apply`. The model in `raft-store/tests/operations/feed.rs` covers all operations.
 
+mod splits;
+
 use bytes::{Bytes, BytesMut};
 use stentor_proto::{
     ids::{AppId, StampMs},
@@ -79,7 +81,8 @@ impl Shard {
     }
 
     fn save(&mut self, position: Option<u64>, rewind: bool, notes: Vec<FeedNote>) -> Outcome {
-        let progress = vec![FeedProgress { consumer: "one".into(), position, rewind, notes, holder: 0 }];
+        let progress =
+            vec![FeedProgress { consumer: "one".into(), position, rewind, notes, ..FeedProgress::default() }];
         self.apply("", Op::ChangeFeed(ChangeFeed { progress, ..ChangeFeed::default() }))
     }
 

@@ -30,13 +30,19 @@ pub fn trim_feed(app: &AppId, trim: TrimFeed) -> Command {
 /// When the page that expires next got its newest entry; 0 if it is due anyway, and `None` without entries. `oldest` is the
 /// first closed page.
 pub fn oldest_ms(feed: &FeedRow, oldest: Option<&FeedPageRow>) -> Option<u64> {
+    if let Some(ancestor) = feed.ancestors.first() {
+        return Some(ancestor.last_ms);
+    }
     let page = oldest.or(feed.open.as_ref()).filter(|page| page.entries > 0)?;
     Some(if end(page) <= feed.first { 0 } else { page.last_ms })
 }
 
 /// What expires if entries before `cutoff_ms` are too old. `pages` are the first closed pages, read after `feed`, and
-/// `is_all` says that there are no others.
+/// `is_all` says that there are no others. An ancestor's entries come first, and expire together.
 pub fn expired(feed: &FeedRow, pages: &[FeedPageRow], is_all: bool, cutoff_ms: u64) -> TrimFeed {
+    if let Some(ancestor) = feed.ancestors.first() {
+        return TrimFeed { first: if ancestor.last_ms < cutoff_ms { ancestor.end } else { 0 }, ..TrimFeed::default() };
+    }
     let is_old = |page: &&FeedPageRow| end(page) <= feed.first || page.last_ms < cutoff_ms;
     let old: Vec<u64> = pages.iter().take_while(is_old).map(end).collect();
     let open = feed.open.as_ref().filter(|open| is_all && old.len() == pages.len() && open.entries > 0 && is_old(open));
@@ -69,7 +75,9 @@ impl Operation for TrimFeed {
         // From here on nothing is read.
         let stored_head = super::head(&feed, 0);
         feed.first = feed.first.max(self.first.min(stored_head));
-        if feed.first == stored_head {
+        let first = feed.first;
+        feed.ancestors.retain(|ancestor| ancestor.end > first);
+        if first == stored_head {
             turn_page(&mut feed, stored_head);
         }
         for name in &self.rows {

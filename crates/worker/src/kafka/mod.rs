@@ -74,6 +74,8 @@ impl Kafka {
 
     async fn consume(self: Arc<Self>, mut feed: ShardFeed) -> Result<(), Refusal> {
         let (mut report, progress, cluster) = (Report::load(&feed).await?, feed.progress(), feed.cluster().clone());
+        // After a split, the failing conversations can all be in the other half. The next attempt counts them again.
+        report.status().failing_conversations = 0;
         // Positions that Kafka has, beyond the last complete batch. A retry leaves them out.
         let mut written = BTreeSet::new();
         let (mut wait_ms, mut producer) = (RETRY_MS.0, None);

@@ -42,7 +42,8 @@ enum Done {
 
 pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<(), Refusal> {
     let (app, progress) = (dispatcher.app.clone(), feed.progress());
-    let mut rounds = Rounds::new(feed.notes(b"").await?.into_iter().filter_map(saved_round).collect());
+    let notes = feed.own_notes(b"", |key| std::str::from_utf8(key).ok()).await?;
+    let mut rounds = Rounds::new(notes.into_iter().filter_map(saved_round).collect());
     let mut schedule = Schedule::new(feed.position());
     // As a stream, a read goes on while other branches complete.
     let mut reads = stream::unfold(feed, read).boxed();

@@ -18,7 +18,7 @@ use tokio::{
 use super::{Job, Shared, Work};
 use crate::{
     Consumer, Progress, ShardFeed,
-    consumer::{Lease, retried},
+    consumer::{Lease, retried, was_split},
 };
 
 /// The time for the last save of a consumer that stops.
@@ -84,22 +84,27 @@ impl Consuming<'_> {
             Ok(feed) => feed,
             Err(refusal) => return Some(Err(refusal)),
         };
-        let (progress, consumer) = (feed.progress(), self.consumer.clone());
+        let (progress, consumer, end_slot) = (feed.progress(), self.consumer.clone(), feed.slots().end);
         let consuming = AssertUnwindSafe(async move { consumer.run(feed).await }).catch_unwind();
         let both = async {
             tokio::select! {
                 biased;
+                () = self.until_split(end_slot) => Err(was_split()),
                 refusal = self.keep_saving(&progress) => Err(refusal),
                 ended = consuming => ended.unwrap_or_else(|_| Err(Reason::Internal.with("the consumer has panicked"))),
             }
         };
         let ended = until(stop, both).await;
-        // Without the lease, the notes could replace newer ones.
-        if !matches!(&ended, Some(Err(refusal)) if refusal.reason == Reason::FeedTaken.code()) {
-            // If this fails, the next holder repeats the entries.
-            let _ = timeout(LAST_SAVE, progress.flush()).await;
-        }
+        // If this fails, the next holder repeats the entries. It cannot replace the notes of a later holder.
+        let _ = timeout(LAST_SAVE, Box::pin(progress.finish())).await;
         ended
+    }
+
+    /// Completes when the placement shows that the shard ends below this slot. A consumer that waits would not notice it.
+    async fn until_split(&self, end_slot: u16) {
+        let mut placed = self.shared.placed.subscribe();
+        // The sender lives as long as `self`.
+        let _ = placed.wait_for(|placed| placed.get(&self.shard).is_some_and(|slots| slots.end < end_slot)).await;
     }
 
     /// Opens the consumer if the shard does not have it.
@@ -115,7 +120,9 @@ impl Consuming<'_> {
             batch => batch?,
         };
         let (cluster, handlers, holder) = (cluster.clone(), handlers.clone(), if claim { batch.holder } else { 0 });
-        let lease = Lease { cluster, handlers, app: app.clone(), shard, name: self.name.into(), holder };
+        let (version, slots) = (claim.then_some(batch.version), batch.first_slot as u16..batch.end_slot as u16);
+        let lease =
+            Lease { cluster, handlers, app: app.clone(), shard, name: self.name.into(), holder, version, slots };
         Ok(ShardFeed::new(lease, batch.saved))
     }
 
@@ -155,9 +162,9 @@ async fn reconcile_once(shared: &Shared, job: &Job, names: &[String], must_open:
     let half = Duration::from_millis(shared.config.close_after_ms / 2);
     if must_open && !names.is_empty() {
         let open = open_names(shared, job).await?;
-        for (shard, open) in open {
-            for name in names.iter().filter(|name| !open.contains(*name)) {
-                shared.handlers.open_consumer_in(&job.app, shard, name).await?;
+        for name in names {
+            if open.iter().any(|(_, open)| !open.contains(name)) {
+                shared.handlers.open_consumer(&job.app, name).await?;
             }
         }
     }

@@ -13,7 +13,7 @@ use stentor_api::Cluster;
 use stentor_engine::health::NEWS;
 use stentor_proto::{
     Message,
-    ids::{AppId, META_SHARD, ShardId},
+    ids::{AppId, ShardId},
     internal::{SearchBuild, SearchShard},
 };
 use stentor_search::{Change, Epoch, Index, IndexError};
@@ -64,15 +64,17 @@ pub(super) async fn progress(
     app: &AppId,
     generation: u64,
 ) -> Result<(usize, usize), IndexError> {
-    let shards: Vec<ShardId> = cluster.shards().into_iter().filter(|shard| *shard != META_SHARD).collect();
+    let shards = cluster.shard_slots();
     let build = stored::<SearchBuild>(index, app, BUILD_KEY).await?;
     let Some(build) = build.filter(|build| build.instance == cluster.instance() && build.generation >= generation)
     else {
         return Ok((0, shards.len()));
     };
     let mut built = 0;
-    for &shard in &shards {
-        let state = stored::<SearchShard>(index, app, &shard_key(shard)).await?;
+    for (shard, slots) in &shards {
+        let state = stored::<SearchShard>(index, app, &shard_key(*shard)).await?;
+        // The placement may not list the child of a split yet.
+        let state = state.filter(|state| state.end_slot >= u32::from(slots.end));
         built +=
             usize::from(state.is_some_and(|state| state.built && state.ranges.is_empty() && state.build == build.id));
     }

@@ -23,9 +23,9 @@ use tokio::{
 
 use super::{
     SearchNode,
-    builds::{Mark, shard_key, stored},
+    builds::{Mark, shard_key},
     changes::{Plan, put, refresh},
-    unavailable,
+    splits, unavailable,
 };
 use crate::{Progress, ShardFeed};
 
@@ -127,24 +127,29 @@ impl<'a> Indexer<'a> {
     async fn open(node: &'a SearchNode, index: &'a Index, feed: &mut ShardFeed) -> Result<Self, Refusal> {
         let (cluster, app, shard) = (feed.cluster().clone(), feed.app().clone(), feed.shard());
         let token = token(feed).await?;
+        let lineage = splits::lineage(feed).await?;
         let positions = feed.positions().await?;
         let mut mark = node.mark(index, &*cluster, &app, None).await.map_err(unavailable)?;
-        let mut before = stored::<SearchShard>(index, &app, &shard_key(shard)).await.map_err(unavailable)?;
+        let mut before = splits::find(index, mark.epoch, &app, &lineage).await.map_err(unavailable)?;
         let readable = positions.first..=positions.head;
         if before.take_if(|state| state.token != token || !readable.contains(&state.position)).is_some() {
             mark = node.mark(index, &*cluster, &app, Some(mark.build)).await.map_err(unavailable)?;
+        }
+        if let Some(state) = &mut before {
+            splits::narrow(state, app.as_str(), &feed.slots());
         }
         let state = match before {
             Some(state) if state.build == mark.build => state,
             before => {
                 // Documents of an earlier build may have been written late, so no entry after them may be skipped.
                 let position = before.map_or(positions.saved.max(positions.first), |state| state.position);
-                SearchShard { build: mark.build, token, position, ..SearchShard::default() }
+                let end_slot = feed.slots().end.into();
+                SearchShard { build: mark.build, token, position, end_slot, ..SearchShard::default() }
             }
         };
         feed.seek(state.position);
         let (handlers, claims, progress) = (feed.handlers().clone(), Handlers::indexer_claims(&app)?, feed.progress());
-        Ok(Self {
+        let indexer = Self {
             node,
             index,
             handlers,
@@ -155,7 +160,9 @@ impl<'a> Indexer<'a> {
             state,
             listed: VecDeque::new(),
             scan_upto: None,
-        })
+        };
+        indexer.store(Vec::new()).await?;
+        Ok(indexer)
     }
 
     async fn write(&mut self, mut batches: mpsc::Receiver<Batch>) -> Refusal {
@@ -275,6 +282,7 @@ impl<'a> Indexer<'a> {
     async fn next_conversation(&mut self) -> Result<bool, Refusal> {
         if self.listed.is_empty() {
             let page = self.handlers.conversations_in(&self.claims, self.shard, &self.state.conversation).await?;
+            self.progress.check_slots().await?;
             self.listed = page.into();
         }
         let next = self.listed.pop_front();

@@ -12,6 +12,7 @@ mod indexer;
 mod metrics;
 mod pace;
 mod query;
+mod splits;
 
 use std::{
     collections::BTreeMap,

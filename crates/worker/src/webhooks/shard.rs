@@ -84,14 +84,15 @@ pub(super) async fn run(webhooks: Arc<Webhooks>, feed: ShardFeed) -> Result<(), 
 impl Delivery {
     async fn start(webhooks: Arc<Webhooks>, feed: &ShardFeed) -> Result<Self, Refusal> {
         let id = feed.name().split_once(':').unwrap_or_default().1.to_owned();
-        let (report, backlogs) = (Report::load(feed).await?, feed.notes(notes::BACKLOG).await?);
+        let (report, backlogs) =
+            (Report::load(feed).await?, feed.own_notes(notes::BACKLOG, notes::conversation).await?);
         let integrations = feed.cluster().integrations(feed.app());
         let config = Config::new(integrations.webhooks.iter().find(|it| it.id == id));
         let endpoint = Endpoint::new(webhooks, feed.cluster().clone(), feed.app().clone(), id);
         endpoint.mark_gone(report.current.gone_at_resume);
         let mut lanes = Lanes::new(feed.app().as_str(), feed.cluster().host().random::<u64>());
         backlogs.into_iter().for_each(|note| lanes.restore(endpoint.now_ms(), config.stored.woken_ms, note));
-        lanes.recount_dead_letters(0, &feed.notes(notes::DEAD).await?);
+        lanes.recount_dead_letters(0, &feed.own_notes(notes::DEAD, notes::conversation).await?);
         Ok(Self {
             endpoint,
             config: watch::Sender::new(Arc::new(config)),
@@ -219,12 +220,13 @@ impl Delivery {
     async fn follow_admin(&self, feed: &ShardFeed) -> Result<(), Refusal> {
         let known = self.update(|state, _| state.lanes.counts().dead_letters);
         self.save();
-        let dead_letters = feed.notes(notes::DEAD).await?;
+        let dead_letters = feed.own_notes(notes::DEAD, notes::conversation).await?;
         self.update(|state, _| state.lanes.recount_dead_letters(known, &dead_letters));
         // A replay that ends during the read would be found again.
         let running = self.update(|state, _| state.lanes.replay_keys());
         self.save();
-        let replays = feed.notes(notes::REPLAY).await?.into_iter().filter(|note| !running.contains(&note.key));
+        let replays = feed.own_notes(notes::REPLAY, notes::conversation).await?;
+        let replays = replays.into_iter().filter(|note| !running.contains(&note.key));
         self.update(|state, now_ms| replays.for_each(|note| state.lanes.restore(now_ms, u64::MAX, note)));
         Ok(())
     }

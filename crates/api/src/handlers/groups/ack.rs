@@ -16,11 +16,12 @@ use stentor_engine::consumer_groups::consumer;
 use stentor_proto::{
     ids::{AppId, ShardId},
     internal::{FeedProgress, ShardCursor},
+    reason::Reason,
     v1::{AckRequest, AckResponse, Refusal},
 };
 use tokio::time::{Instant, sleep_until};
 
-use super::{SHARDS_AT_ONCE, position, pull::for_caller};
+use super::{SHARDS_AT_ONCE, is, once_heard, position, pull::for_caller};
 use crate::Handlers;
 
 const PACE: Duration = Duration::from_millis(200);
@@ -57,10 +58,24 @@ impl Handlers {
     pub(crate) async fn ack(&self, app: &AppId, request: AckRequest) -> Result<AckResponse, Refusal> {
         let group = self.known_group(app, &request.group).await?;
         let position = position::decode(&request.position, self.feed_instance()?, &group)?;
-        let (name, shards, mut saves) = (consumer(&group.name), self.feed_shards()?, Vec::new());
-        for cursor in position.shards {
-            if cursor.position > cursor.start && shards.binary_search(&ShardId(cursor.shard)).is_ok() {
-                saves.push(self.ack_shard(app, (&name, group.epoch), cursor));
+        let is_placed = |cursor: &ShardCursor, shards: &[ShardId]| shards.binary_search(&ShardId(cursor.shard)).is_ok();
+        // Another node may have heard of a split first.
+        let heard = || self.feed_shards().ok().filter(|all| position.shards.iter().all(|it| is_placed(it, all)));
+        once_heard(heard)
+            .await
+            .ok_or_else(|| Reason::Unavailable.with("this node does not know a shard of `position`"))?;
+        let (name, mut saves) = (consumer(&group.name), Vec::new());
+        for cursor in position::divide(&position.shards, &self.feed_slots()).into_values() {
+            let is_inherited = position.shards.binary_search_by_key(&cursor.shard, |it| it.shard).is_err();
+            if cursor.position > cursor.start {
+                let saved = self.ack_shard(app, (&name, group.epoch), cursor);
+                saves.push(async move {
+                    match saved.await {
+                        // The consumer of another part has claimed the child, and reads these entries again.
+                        Err(refusal) if is_inherited && is(&refusal, Reason::FeedTaken) => Ok(()),
+                        saved => saved,
+                    }
+                });
             }
         }
         // One shard's refusal must not cancel the others.

@@ -1,11 +1,14 @@
 //! The opaque position of `Pull` and `Ack`. It holds all state of a consumer between calls, so any node can serve the next.
 //!
-//! It lists shards by number. A shard that it lacks is read from the saved position, which leaves room for shard splits.
+//! It lists shards by number. A shard that it lacks is read from the saved position, unless it was split off a listed one.
+
+use std::{collections::BTreeMap, ops::Range};
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use stentor_proto::{
     Message,
-    internal::{ConsumerGroup, GroupPosition},
+    ids::ShardId,
+    internal::{ConsumerGroup, GroupPosition, ShardCursor},
     reason::Reason,
     v1::Refusal,
 };
@@ -41,15 +44,51 @@ pub(super) fn check_epoch(position: &GroupPosition, group: &ConsumerGroup) -> Re
     }
 }
 
+/// The cursors by shard, with one for each shard that was split off since they were read. A child continues its parent's
+/// positions, and accepts the parent's holder until somebody claims its lease.
+pub(super) fn divide(cursors: &[ShardCursor], placed: &BTreeMap<ShardId, Range<u16>>) -> BTreeMap<u32, ShardCursor> {
+    let mut all: BTreeMap<_, _> = cursors.iter().map(|cursor| (cursor.shard, *cursor)).collect();
+    for cursor in cursors {
+        let Some(own) = placed.get(&ShardId(cursor.shard)).filter(|own| u32::from(own.end) < cursor.end_slot) else {
+            continue;
+        };
+        all.insert(cursor.shard, ShardCursor { end_slot: own.end.into(), behind: true, ..*cursor });
+        for (shard, slots) in
+            placed.iter().filter(|(_, it)| own.end <= it.start && u32::from(it.end) <= cursor.end_slot)
+        {
+            let child = ShardCursor { shard: shard.0, end_slot: slots.end.into(), behind: true, ..*cursor };
+            all.entry(shard.0).or_insert(child);
+        }
+    }
+    all
+}
+
 #[cfg(test)]
 mod tests {
-    use stentor_proto::internal::ShardCursor;
-
     use super::*;
 
     #[test]
+    fn a_cursor_holds_for_the_shards_that_were_split_off_since_its_read() {
+        let placed = [(1, 0..2), (5, 2..4), (3, 4..6), (4, 6..8), (2, 8..16)].map(|(id, slots)| (ShardId(id), slots));
+        let divided = |cursors: &[(u32, u32, u64)]| {
+            let cursor = |&(shard, end_slot, position): &(u32, u32, u64)| ShardCursor {
+                shard,
+                end_slot,
+                position,
+                ..ShardCursor::default()
+            };
+            let all = divide(&cursors.iter().map(cursor).collect::<Vec<_>>(), &placed.clone().into());
+            all.into_values().map(|it| (it.shard, it.end_slot, it.position)).collect::<Vec<_>>()
+        };
+        assert_eq!(divided(&[(1, 8, 70), (2, 16, 9)]), [(1, 2, 70), (2, 16, 9), (3, 6, 70), (4, 8, 70), (5, 4, 70)]);
+        assert_eq!(divided(&[(1, 4, 90)]), [(1, 2, 90), (5, 4, 90)], "90 says nothing of the slots from 4 on");
+        assert_eq!(divided(&[(2, 12, 9), (6, 16, 9)]), [(2, 12, 9), (6, 16, 9)], "the placement is older");
+    }
+
+    #[test]
     fn a_position_is_good_only_for_its_cluster_and_epoch() {
-        let cursor = |shard| ShardCursor { shard, holder: u64::MAX, position: u64::MAX, start: u64::MAX, behind: true };
+        let (holder, start, end_slot) = (u64::MAX, u64::MAX, 16_384);
+        let cursor = |shard| ShardCursor { shard, holder, position: u64::MAX, start, behind: true, end_slot };
         let shards = (1..=4_096).map(cursor).collect();
         let position = GroupPosition { instance: 7, epoch: 9, parts: 1, shards, ..Default::default() };
         let reason = |text: &str, instance, epoch| {

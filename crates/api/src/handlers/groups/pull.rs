@@ -4,6 +4,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    ops::Range,
     time::Duration,
 };
 
@@ -52,7 +53,9 @@ struct Pull<'a> {
     position: GroupPosition,
     /// A holder of 0 means that the lease is still to be claimed.
     cursors: BTreeMap<u32, ShardCursor>,
-    /// Each shard is in one of these three: to be read, being read, or waiting.
+    /// The placement when the call began.
+    placed: BTreeMap<ShardId, Range<u16>>,
+    /// Each placed shard is in one of these three: to be read, being read, or waiting.
     due: VecDeque<u32>,
     reads: FuturesUnordered<BoxFuture<'a, (u32, Read)>>,
     hints: FuturesUnordered<BoxFuture<'a, u32>>,
@@ -126,8 +129,11 @@ impl<'a> Pull<'a> {
         request: &'a PullRequest,
         mut position: GroupPosition,
     ) -> Result<Self, Refusal> {
-        let mut known: BTreeMap<_, _> = position.shards.drain(..).map(|cursor| (cursor.shard, cursor)).collect();
-        let mut shards = handlers.feed_shards()?;
+        let placed = Some(handlers.feed_slots()).filter(|placed| !placed.is_empty()).ok_or(Reason::Unavailable)?;
+        let mut cursors = position::divide(&std::mem::take(&mut position.shards), &placed);
+        // This keeps the cursor of a child that only other nodes know yet.
+        cursors.retain(|shard, _| is_in_part(ShardId(*shard), position.part, position.parts));
+        let mut shards: Vec<ShardId> = placed.keys().copied().collect();
         shards.retain(|shard| is_in_part(*shard, position.part, position.parts));
         // The shards after the one that was read last come first.
         shards.sort_by_key(|shard| shard.0 <= position.turn);
@@ -137,7 +143,8 @@ impl<'a> Pull<'a> {
             app,
             request,
             position,
-            cursors: BTreeMap::new(),
+            cursors,
+            placed,
             due: VecDeque::new(),
             reads: FuturesUnordered::new(),
             hints: FuturesUnordered::new(),
@@ -146,7 +153,8 @@ impl<'a> Pull<'a> {
             bytes_left: MAX_BYTES,
         };
         for ShardId(shard) in shards {
-            let mut cursor = known.remove(&shard).unwrap_or(ShardCursor { shard, behind: true, ..Default::default() });
+            let mut cursor =
+                pull.cursors.remove(&shard).unwrap_or(ShardCursor { shard, behind: true, ..Default::default() });
             cursor.behind |= request.wait_ms < MIN_HINTED_WAIT_MS;
             match cursor.behind {
                 true => pull.due.push_back(shard),
@@ -183,6 +191,10 @@ impl<'a> Pull<'a> {
                 Some((shard, read)) = self.reads.next() => self.take(shard, read)?,
                 Some(shard) = self.hints.next() => {
                     self.hinted(shard);
+                    // Retries would otherwise keep the check below from running.
+                    if self.reads.is_empty() && self.is_split() {
+                        return Ok(());
+                    }
                     if self.reads.is_empty() {
                         sleep(LINGER).await;
                     }
@@ -199,12 +211,16 @@ impl<'a> Pull<'a> {
         }
     }
 
-    /// Whether the node drains, or the group was reset or deleted. The next call gets the refusal.
+    /// Whether the node drains, a shard was split, or the group was reset or deleted. The next call deals with it.
     fn must_end(&self) -> bool {
         let group = self.handlers.group(self.app, &self.request.group);
         let group = group.ok_or_else(|| consumer_groups::unknown(&self.request.group));
         let is_draining = self.handlers.cluster.gossip().nodes().first().is_some_and(|own| own.card.draining);
-        is_draining || group.and_then(|group| position::check_epoch(&self.position, &group)).is_err()
+        is_draining || self.is_split() || group.and_then(|group| position::check_epoch(&self.position, &group)).is_err()
+    }
+
+    fn is_split(&self) -> bool {
+        self.handlers.feed_shards().is_ok_and(|shards| shards.len() != self.placed.len())
     }
 
     fn watch(&mut self, shard: u32, after: u64, pause: Duration) {
@@ -258,9 +274,15 @@ impl<'a> Pull<'a> {
             }
             Err(refusal) => return Err(refusal),
         };
+        // The shard was split. Its cursor must not move on before a later call has copied it for the child.
+        if self.cursors.get(&shard).is_some_and(|cursor| cursor.holder != 0 && batch.end_slot < cursor.end_slot) {
+            self.retry(shard);
+            return Ok(());
+        }
         let mut cursor = self.cursors.remove(&shard).unwrap_or_default();
         if cursor.holder == 0 {
             (cursor.holder, cursor.start, cursor.position) = (batch.holder, batch.saved, batch.saved);
+            cursor.end_slot = batch.end_slot;
         }
         self.response.missed |= skipped_to.is_some();
         cursor.position = skipped_to.unwrap_or(cursor.position);
@@ -291,7 +313,10 @@ impl<'a> Pull<'a> {
     }
 
     fn finish(self) -> PullResponse {
-        let caught_up = self.cursors.values().all(|cursor| !cursor.behind);
+        let is_placed = |it: &ShardCursor| {
+            self.placed.get(&ShardId(it.shard)).is_some_and(|slots| u32::from(slots.end) == it.end_slot)
+        };
+        let caught_up = self.cursors.values().all(|cursor| !cursor.behind && is_placed(cursor)) && !self.is_split();
         let shards = self.cursors.into_values().filter(|cursor| cursor.holder != 0).collect();
         let position = position::encode(&GroupPosition { shards, ..self.position });
         PullResponse { position, caught_up, ..self.response }

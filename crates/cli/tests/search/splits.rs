@@ -1,0 +1,64 @@
+//! The index across splits: while its nodes are down, and during a scan of history.
+
+use serde_json::json;
+
+use super::{Setup, is_built};
+use crate::support::brokers::eventually;
+
+const ROOMS: usize = 16;
+const MESSAGES: usize = 40;
+
+fn split(setup: &Setup, shards: &[u32]) {
+    for shard in shards {
+        eventually("the shard is split", || (setup.run(&format!("admin split {shard}")).code == 0).then_some(()));
+    }
+}
+
+fn until_ready(setup: &Setup, shards: u32) {
+    let is_ready = |status: serde_json::Value| status["state"] == "ready" && status["shards"] == shards;
+    eventually("all shards are built", || is_ready(setup.status()).then_some(()));
+}
+
+/// The cluster has 2 shards, and these nodes have the index.
+pub(super) async fn check(setup: &Setup, nodes: &[&str]) {
+    let mut doomed = Vec::new();
+    for room in (0..ROOMS).map(|n| format!("room-{n}")) {
+        setup.group(&room, &["bob"]).await;
+        let seqs = setup.say_all(&room, (0..MESSAGES).map(|n| format!("divided w{n}x"))).await;
+        doomed.push((room, seqs[0].clone()));
+    }
+    setup.until_found("bob", &format!("w{}x", MESSAGES - 1), ROOMS).await;
+    let documents = || setup.status()["documents"].as_u64().unwrap();
+    let before = documents();
+
+    // The nodes miss two generations of splits, and a deletion in every room.
+    nodes.iter().for_each(|node| drop(setup.run(&format!("cluster stop {node}")).well()));
+    split(setup, &[1, 3, 1]);
+    for node in nodes {
+        let config = std::fs::read_to_string(setup.cluster.config(node)).unwrap();
+        let slow = config.replace("[search]\n", "[search]\nrebuild_events_per_s = 100\n");
+        std::fs::write(setup.cluster.config(node), slow).unwrap();
+        setup.run(&format!("cluster start {node}")).well();
+    }
+    for (room, seq) in &doomed {
+        setup.call("ann", "Messages/Delete", room, json!({ "seq": seq })).await;
+        setup.say("ann", room, "afterwards").await;
+    }
+    setup.until_found("bob", "afterwards", ROOMS).await;
+    until_ready(setup, 5);
+    assert_eq!((setup.metric("rebuilds_total") as u64, setup.metric("indexed_total") as usize), (0, ROOMS));
+    eventually("the deleted messages are gone", || (documents() == before).then_some(()));
+
+    // Both halves continue a scan.
+    let (rebuilds, indexed) = (setup.metric("rebuilds_total"), setup.metric("indexed_total"));
+    setup.run("admin search rebuild").well();
+    eventually("the scan has begun", || (setup.metric("indexed_total") > indexed + 100.0).then_some(()));
+    split(setup, &[2, 3, 4]);
+    assert_eq!(setup.status()["state"], "building");
+    until_ready(setup, 8);
+    setup.until("ann", json!({}), is_built).await.unwrap();
+    for n in 1..MESSAGES {
+        setup.until_found("bob", &format!("w{n}x"), ROOMS).await;
+    }
+    assert!(setup.metric("rebuilds_total") - rebuilds <= nodes.len() as f64);
+}
