@@ -187,6 +187,7 @@ fn begin(
     node.run(gossip_key::keep_key(node.clone()));
     node.run(app_keys::run(node.clone()));
     node.run(moves::run(node.clone()));
+    node.run(crate::cluster::split_planner::run(node.clone()));
     node.run(remove_replicas::run(node.clone()));
     node.run(crate::cluster::split::run(node.clone()));
     node.run(upkeep::checkpoints(node.clone()));

@@ -12,6 +12,7 @@ mod inspect;
 mod parking;
 mod rejoin;
 mod space;
+mod split_planner;
 mod support;
 mod tasks;
 mod tokens;

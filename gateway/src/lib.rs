@@ -222,6 +222,7 @@ async fn gossip(
         zone: config.zone(),
         version: env!("CARGO_PKG_VERSION").into(),
         devices: reached_at(config, at.quic.port()),
+        follows_splits: true,
         ..NodeCard::default()
     };
     // Probes may be for this machine alone; devices are not.

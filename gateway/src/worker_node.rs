@@ -144,7 +144,14 @@ impl WorkerNode {
 
         let (mut tasks, version, name) = (JoinSet::new(), env!("CARGO_PKG_VERSION"), config.name.clone());
         let (role, zone) = (ROLE.into(), config.zone());
-        let card = NodeCard { name: name.clone(), role, zone, version: version.into(), ..NodeCard::default() };
+        let card = NodeCard {
+            name: name.clone(),
+            role,
+            zone,
+            version: version.into(),
+            follows_splits: true,
+            ..NodeCard::default()
+        };
         let seeds = config.brokers.iter().map(|broker| broker.peer_addr.clone()).collect();
         let gossip = stentor_gossip::start(&host, &config.gossip, (http_addr, seeds), card, &mut tasks).await;
         let gossip = gossip.map_err(at("gossip.listen"))?;

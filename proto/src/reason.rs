@@ -181,7 +181,7 @@ reasons! {
     HookFailed = 267, "HOOK_FAILED", false, "the app's hook could not check the message; send it again as a new message";
     AddressDenied = 270, "ADDRESS_DENIED", false, "the URL is not https, or its host has a private address that `[outbound]` does not allow";
     WrongShard = 275, "WRONG_SHARD", true, "the shard was split, and the placement that the node has used is out of date";
-    CannotSplit = 276, "CANNOT_SPLIT", false, "the shard has a single slot, or the cluster has 4,096 shards";
+    CannotSplit = 276, "CANNOT_SPLIT", false, "the shard has a single slot, the cluster has 4,096 shards, or a restore is unfinished";
 }
 
 impl Reason {

@@ -263,6 +263,13 @@ impl Store {
         self.parts.space.staged.lock().values().sum()
     }
 
+    /// The estimated size on disk of each range of slots; empty if the store is closed.
+    pub async fn slot_sizes(&self, ranges: Vec<std::ops::Range<u16>>) -> Vec<u64> {
+        let db = self.parts.state_db.clone();
+        let work = move || ranges.iter().map(key_range).map(|(from, end)| db.size_of(&from, &end)).collect();
+        self.parts.disk.exec().run(work).await.unwrap_or_default()
+    }
+
     /// The estimated size on disk of each replica that has applied anything.
     pub async fn replica_sizes(&self) -> BTreeMap<ShardId, u64> {
         let with_data = self.cores().into_iter().filter(|core| core.applied.borrow().is_some());

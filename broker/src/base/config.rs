@@ -163,7 +163,7 @@ pub struct PeerConfig {
 pub struct Bootstrap {
     /// Carried by every directory and handshake of this cluster.
     pub cluster_id: String,
-    /// How many data shards; fixed until shards can be split.
+    /// How many data shards the new cluster starts with.
     #[serde(default = "shards")]
     pub shards: u32,
     /// Only the operator administers the new cluster. Needs the app `operator` in `[[apps]]`.

@@ -42,6 +42,8 @@ pub(crate) struct Metrics {
     pub(crate) snapshots_resumed: Counter,
     /// Incoming transfers that did not fit on the disk.
     pub(crate) snapshots_refused: Counter,
+    /// Splits that this broker has begun, by cause.
+    pub(crate) splits: Family<[(&'static str, &'static str); 1], Counter>,
     /// Entries purged from the logs of all replicas here.
     pub(crate) purged: Gauge,
     /// Gateways attached.
@@ -130,6 +132,10 @@ impl Metrics {
         broker.register("received_snapshots", "Snapshots installed", self.snapshots_received.clone());
         broker.register("resumed_snapshots", "Incoming snapshots that were resumed", self.snapshots_resumed.clone());
         broker.register("refused_snapshots", "Incoming snapshots that did not fit", self.snapshots_refused.clone());
+        for cause in ["size", "load", "brokers", "operator"] {
+            drop(self.splits.get_or_create(&[("cause", cause)]));
+        }
+        broker.register("splits_begun", "Splits begun as the meta shard's leader, by cause", self.splits.clone());
         broker.register("purged_entries", "Log entries purged, of all replicas", self.purged.clone());
         broker.register("attached_gateways", "Gateways attached", self.gateways.clone());
         broker.register("led_shards", "Shards led here, with a quorum", self.leaders.clone());

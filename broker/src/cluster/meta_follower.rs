@@ -113,6 +113,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         founded_level: cluster.founded_level,
         instance: cluster.instance,
         safeguards: cluster.safeguards.unwrap_or_default(),
+        auto_split: cluster.auto_split.unwrap_or_default(),
         gossip_keys: cluster.gossip_keys,
         backup_ms: cluster.backup_ms,
         lineage: cluster.lineage,

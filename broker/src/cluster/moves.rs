@@ -83,7 +83,7 @@ pub(crate) async fn run(node: Arc<Node>) {
 }
 
 /// The picture of the cluster, if this broker leads the meta shard and all brokers know how replicas move.
-fn in_charge(node: &Node) -> Option<Arc<MetaView>> {
+pub(super) fn in_charge(node: &Node) -> Option<Arc<MetaView>> {
     let leads = node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready());
     node.meta.view().filter(|view| leads && view.level >= command::since(&command::put_zone(1, "")))
 }
@@ -100,7 +100,7 @@ async fn note_zones(node: &Node, view: &MetaView) {
     }
 }
 
-async fn propose(node: &Node, command: &Command) -> Result<(), Refusal> {
+pub(super) async fn propose(node: &Node, command: &Command) -> Result<(), Refusal> {
     router::propose_once(node, META_SHARD, command::encode(command)).await?.into_result().map(drop)
 }
 
@@ -249,13 +249,14 @@ pub(crate) async fn settled(node: &Node, view: &MetaView) -> BTreeMap<ShardId, B
     all.flat_map(|(broker, shards)| shards.into_iter().map(move |shard| (ShardId(shard), broker))).collect()
 }
 
-/// The shards of which nobody has said so.
+/// The shards of which nobody has said so, and those that are being split.
 pub(crate) fn unsettled<'a>(
     view: &'a MetaView,
     settled: &'a BTreeMap<ShardId, BrokerId>,
 ) -> impl Iterator<Item = ShardId> + 'a {
-    let shards = view.placement.shards.iter().map(|placed| ShardId(placed.shard));
-    shards.filter(|shard| !settled.contains_key(shard))
+    let is_unsettled =
+        |placed: &&ShardPlacement| placed.split.is_some() || !settled.contains_key(&ShardId(placed.shard));
+    view.placement.shards.iter().filter(is_unsettled).map(|placed| ShardId(placed.shard))
 }
 
 /// The shards led here that have the members of a placement at least as new as this one, and have committed them.
@@ -371,6 +372,9 @@ async fn checked_move(
     if view.state(to) != BrokerState::Unspecified || to != node.broker && !node.links.reaches(to) {
         return Err(Reason::Unavailable.with(format!("{} is drained, or does not answer", name(to))));
     }
+    if placed.split.is_some() {
+        return Err(Reason::MoveUnderWay.with(format!("shard {shard} is being split")));
+    }
     if !settled(node, view).await.contains_key(&shard) {
         return Err(Reason::MoveUnderWay.refusal());
     }
@@ -388,7 +392,7 @@ fn overfills(view: &MetaView, usage: &Usage, step: &planner::Move) -> bool {
 }
 
 /// Waits until this broker's own picture has a change that was committed.
-async fn shows(meta: &Meta, change: impl Fn(&MetaView) -> bool) {
+pub(super) async fn shows(meta: &Meta, change: impl Fn(&MetaView) -> bool) {
     let mut view = meta.watch();
     let shown = view.wait_for(|view| view.as_ref().is_some_and(|view| change(view)));
     // It comes at last in any case.

@@ -83,7 +83,7 @@ async fn collect(node: &Node, app: &AppId) -> (u64, usize) {
     let channels: Vec<_> = reached.filter_map(|peer| node.links.channel(peer)).collect();
     let mut asked = Vec::new();
     for channel in channels {
-        let request = DiskUsageRequest { app: app.to_string() };
+        let request = DiskUsageRequest { app: app.to_string(), ..Default::default() };
         asked.push(timeout(REQUEST_TIMEOUT, async move { PeerClient::new(channel).disk_usage(request).await }));
     }
     let (own, others) = tokio::join!(local(node, app.as_str()), join_all(asked));

@@ -44,7 +44,8 @@ pub(crate) async fn step(node: &Node, meta: &HostedShard) {
     let told = ask::ask_all(node).await;
     let step = decide(node, &told).await;
     let Step::Raise(level) = step else { return tracing::debug!(?step, "the apply level stays") };
-    match meta.proposer.raise(level, node.levels.is_founder()).await.as_deref() {
+    let founders = if node.levels.is_founder() { node.config.peers.len().max(1) as u32 } else { 0 };
+    match meta.proposer.raise(level, founders).await.as_deref() {
         Ok([outcome]) if outcome.refusal().is_none() => tracing::info!(%level, "the cluster follows newer rules"),
         other => tracing::info!(%level, ?other, "the apply level has not risen yet"),
     }

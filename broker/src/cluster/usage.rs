@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use stentor_engine::usage::Usage;
 use stentor_proto::{
     ids::{BrokerId, ShardId},
-    internal::{DiskUsageRequest, DiskUsageResponse, peer_client::PeerClient},
+    internal::{DiskUsageRequest, DiskUsageResponse, ShardPlacement, peer_client::PeerClient},
 };
 use tokio::time::Instant;
 
@@ -31,12 +31,16 @@ pub(crate) async fn local(node: &Node) -> DiskUsageResponse {
         spare_bytes: node.store.disk_space().map(|disk| disk.spare),
         staged_bytes: node.store.staged_bytes(),
         reclaimable_bytes,
+        ranges: Vec::new(),
     }
 }
 
 /// The cluster's usage, from reports that are at most so old. A broker that does not answer keeps its last report; one
 /// of 0.2.0 has none.
 pub(crate) async fn collect(node: &Node, max_age: Duration) -> Usage {
+    if let Some(view) = node.meta.view() {
+        follow_splits(&mut node.moves.usage.lock(), &view.placement.shards);
+    }
     let peers = node.links.peers();
     let reached: Vec<_> = peers.iter().copied().filter(|peer| node.links.reaches(*peer)).collect();
     let is_old = node.moves.usage.lock().collected.is_none_or(|at| at.elapsed() >= max_age);
@@ -59,6 +63,18 @@ pub(crate) async fn collect(node: &Node, max_age: Duration) -> Usage {
         }
     }
     merge(&node.moves.usage.lock())
+}
+
+/// Makes the reports from before a split expire. Those of brokers that do not answer shrink with the shard's slots.
+fn follow_splits(reports: &mut UsageReports, shards: &[ShardPlacement]) {
+    for placed in shards {
+        let (shard, width) = (ShardId(placed.shard), placed.end_slot.saturating_sub(placed.first_slot));
+        let Some(before) = reports.widths.insert(shard, width).filter(|before| *before > width) else { continue };
+        reports.collected = None;
+        for bytes in reports.brokers.values_mut().filter_map(|usage| usage.sizes.get_mut(&shard)) {
+            *bytes = bytes.saturating_mul(width.into()) / u64::from(before);
+        }
+    }
 }
 
 /// Whether a broker was ever asked. Until then, a missing capacity does not mean that it has space.
@@ -112,10 +128,30 @@ mod tests {
     }
 
     #[test]
+    fn the_report_of_a_silent_broker_shrinks_with_a_split() {
+        let (mut reports, now) = (UsageReports::default(), Instant::now());
+        let placed = |end_slot| [ShardPlacement { shard: 1, end_slot, ..Default::default() }];
+        follow_splits(&mut reports, &placed(100));
+        let report = DiskUsageResponse { replica_bytes: [(1, 800)].into(), ..Default::default() };
+        record(reports.brokers.entry(BrokerId(1)).or_default(), report, now);
+        for (end_slot, expected) in [(100, (800, true)), (25, (200, false)), (25, (200, true))] {
+            reports.collected = Some(now);
+            follow_splits(&mut reports, &placed(end_slot));
+            assert_eq!((merge(&reports).sizes[&ShardId(1)], reports.collected.is_some()), expected);
+        }
+    }
+
+    #[test]
     fn incoming_and_removed_replicas_do_not_lower_the_capacity() {
         let capacity = |spare, staged_bytes, reclaimable_bytes| {
             let replica_bytes = [(1, 100)].into();
-            let report = DiskUsageResponse { replica_bytes, spare_bytes: Some(spare), staged_bytes, reclaimable_bytes };
+            let report = DiskUsageResponse {
+                replica_bytes,
+                spare_bytes: Some(spare),
+                staged_bytes,
+                reclaimable_bytes,
+                ranges: Vec::new(),
+            };
             let mut reports = UsageReports::default();
             record(reports.brokers.entry(BrokerId(1)).or_default(), report, Instant::now());
             merge(&reports).capacities[&BrokerId(1)]

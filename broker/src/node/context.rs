@@ -20,7 +20,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{meta_view::Meta, move_state::Moves, quota::AppBytes, space::LowBrokers};
+use super::{meta_view::Meta, move_state::Moves, quota::AppBytes, slot_writes::SlotWrites, space::LowBrokers};
 use crate::{
     base::{
         clocks::Clocks, config::BrokerConfig, environment::Environment, levels::Levels, metrics::Metrics, raft::LEASE,
@@ -52,6 +52,7 @@ pub(crate) struct Node {
     /// The apps whose keys are to be fetched before their next turn.
     pub(crate) unknown_keys: UnknownKeys,
     pub(crate) moves: Moves,
+    pub(crate) slot_writes: SlotWrites,
     pub(crate) low_brokers: LowBrokers,
     pub(crate) app_bytes: AppBytes,
     /// Of callers at this broker's API port.
@@ -142,6 +143,7 @@ impl Node {
             operator_keys: Mutex::default(),
             unknown_keys: UnknownKeys::default(),
             moves: Moves::default(),
+            slot_writes: SlotWrites::default(),
             low_brokers: LowBrokers::default(),
             app_bytes: AppBytes::default(),
             rates: RateLimiter::default(),

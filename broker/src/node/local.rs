@@ -47,7 +47,8 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
         return Err(Unfit::Early);
     }
     let hosted = node.replicas.get(shard).ok_or(Unfit::NotHere)?;
-    let fits = match command::target_shard_slot(&decoded) {
+    let slot = command::target_shard_slot(&decoded);
+    let fits = match slot {
         Some(slot) => hosted.slots().contains(&slot.0),
         None if command::is_for_feed(&decoded) => shard != META_SHARD,
         None => shard == META_SHARD || matches!(decoded.op, Some(Op::RaiseSeqFloor(_))),
@@ -64,6 +65,7 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     }
     check_leases(&hosted, &decoded).map_err(Unfit::Refused)?;
     let outcomes = command::outcomes(&decoded);
+    node.slot_writes.add(slot, outcomes);
     let open = matches!(decoded.op, Some(Op::OpenSession(_))).then_some(decoded);
     Ok(Fit { hosted, outcomes, open })
 }

@@ -15,8 +15,8 @@ use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{
-        AppInfo, BrokerInfo, BrokerRow, BrokerState, Integrations, LeaderHint, Lineage, PlacementRow, PlacementView,
-        Revoke, Revoked,
+        AppInfo, AutoSplitState, BrokerInfo, BrokerRow, BrokerState, Integrations, LeaderHint, Lineage, PlacementRow,
+        PlacementView, Revoke, Revoked,
     },
     reason::Reason,
     v1::{AppConfig, Refusal, Safeguards, Suspension},
@@ -64,6 +64,8 @@ pub(crate) struct MetaView {
     pub(crate) instance: u64,
     /// The stricter rules that are on.
     pub(crate) safeguards: Safeguards,
+    /// The settings of automatic splits.
+    pub(crate) auto_split: AutoSplitState,
     /// What nodes gossip is sealed with these, the newest first.
     pub(crate) gossip_keys: Vec<Bytes>,
     /// When the newest complete backup was begun; 0: there is none.

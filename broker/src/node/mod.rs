@@ -8,6 +8,7 @@ pub(crate) mod move_state;
 pub(crate) mod quota;
 pub(crate) mod refusals;
 pub(crate) mod router;
+pub(crate) mod slot_writes;
 pub(crate) mod space;
 
 pub(crate) use context::Node;

@@ -35,6 +35,8 @@ impl Moves {
 pub(crate) struct UsageReports {
     pub(crate) collected: Option<Instant>,
     pub(crate) brokers: BTreeMap<BrokerId, BrokerUsage>,
+    /// The number of slots that each shard had when the sizes were last used.
+    pub(crate) widths: BTreeMap<ShardId, u32>,
 }
 
 #[derive(Default)]

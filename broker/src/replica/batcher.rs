@@ -184,8 +184,8 @@ impl Proposer {
     }
 
     /// Proposes the command that raises the cluster's apply level, in an entry of that level.
-    pub(crate) async fn raise(&self, level: ApplyLevel, is_new_cluster: bool) -> ProposalAnswer {
-        self.call_at(level, command::encode(&command::raise_level(level, is_new_cluster))).await
+    pub(crate) async fn raise(&self, level: ApplyLevel, founders: u32) -> ProposalAnswer {
+        self.call_at(level, command::encode(&command::raise_level(level, founders))).await
     }
 }
 

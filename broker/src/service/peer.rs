@@ -116,7 +116,9 @@ impl Peer for PeerService {
     }
 
     async fn disk_usage(&self, request: Request<DiskUsageRequest>) -> Result<Response<DiskUsageResponse>, Status> {
-        Ok(Response::new(match request.into_inner().app.as_str() {
+        let request = request.into_inner();
+        Ok(Response::new(match request.app.as_str() {
+            "" if !request.ranges.is_empty() => crate::cluster::split_planner::local(&self.node, &request).await,
             "" => usage::local(&self.node).await,
             app => crate::cluster::quota::local(&self.node, app).await,
         }))

@@ -29,6 +29,8 @@ fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     if let Some(view) = node.meta.view() {
         let help = "Shards of the cluster, the meta shard included.";
         out.gauge("stentor_broker_cluster_shards", help, view.placement.shards.len() as u64)?;
+        let splitting = view.placement.shards.iter().filter(|placed| placed.split.is_some()).count();
+        out.gauge("stentor_broker_splitting_shards", "Shards of the cluster that are being split.", splitting as u64)?;
     }
     let help = "Brokers of the cluster that have not answered this one for 3 s.";
     out.gauge("stentor_broker_unreachable_brokers", help, node.health.lock().lost_brokers() as u64)?;

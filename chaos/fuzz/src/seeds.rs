@@ -386,7 +386,16 @@ fn meta() -> Vec<Op> {
         op!(FinishSplit { shard: 1, split: Some(Split { child: 2, slot: 8_192 }) }),
         op!(JoinBroker { broker: 2, cluster_id: "x".into() }),
         op!(ChangeBroker { broker: 1, zone: Some("z".into()) }),
-        op!(RaiseLevel { level: LEVEL.0, is_new_cluster: true }),
+        op!(RaiseLevel { level: LEVEL.0, is_new_cluster: true, founders: 3 }),
+        op!(PutAutoSplit {
+            change: Some(stentor_proto::v1::SetAutoSplitRequest {
+                enabled: Some(true),
+                max_bytes: Some(1 << 30),
+                max_writes_per_s: Some(1_000),
+                shards_per_broker: Some(4),
+                delay_ms: Some(1_000),
+            })
+        }),
         op!(PutGossipKey { key: vec![7; 32].into() }),
         op!(Revoke { app: "a".into(), user: "bob".into(), issued_ms: 1, until_ms: 900_000 }),
         op!(Revoke { app: "a".into(), token: vec![1; 32].into(), user: "/out:x".into(), issued_ms: 1, until_ms: 900_000 }),

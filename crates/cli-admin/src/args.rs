@@ -44,7 +44,7 @@ pub enum UpgradeVerb {
 pub enum AdminVerb {
     /// Nodes, their states and leaders, and the quorum of every shard
     Status(ContextArgs),
-    /// Every shard's leader, term and positions
+    /// Every shard's leader, term, positions, slots and size
     Shards(ContextArgs),
     /// Which brokers hold which shard
     Placement(ContextArgs),
@@ -213,6 +213,10 @@ pub enum AdminVerb {
         /// The broker that gets it
         to: String,
     },
+    /// Give the upper half of a shard's slots to a new shard, and wait until that has a leader; it cannot be undone
+    Split(crate::split::SplitArgs),
+    /// Show or change when the cluster splits shards by itself
+    AutoSplit(crate::split::AutoSplitArgs),
     /// Give all replicas of a broker to others, and wait until it has none
     Drain {
         #[command(flatten)]

@@ -26,6 +26,7 @@ pub mod safeguards;
 mod scope;
 mod scrub;
 pub mod search;
+mod split;
 mod top;
 mod transfer;
 mod upgrade;
@@ -78,6 +79,8 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Explain { context, subject } => Box::pin(explain::run(&context, for_app, &subject, output)).await,
         AdminVerb::Rebalance { context, dry_run } => placement::rebalance(&context, dry_run, output).await,
         AdminVerb::Move { context, shard, from, to } => placement::move_one(&context, shard, from, to, output).await,
+        AdminVerb::Split(args) => Box::pin(split::split(args, output)).await,
+        AdminVerb::AutoSplit(args) => split::auto_split(args, output).await,
         AdminVerb::Drain { context, broker, undo } => placement::drain(&context, broker, undo, output).await,
         AdminVerb::RemoveBroker { context, broker, ordinals_from, prefix, dry_run: true } => {
             let numbered = (prefix.as_deref().unwrap_or_default(), ordinals_from.unwrap_or_default());
@@ -138,7 +141,10 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
             "consumers": n.consumers,
             "disk": n.disk.map(disk_value) })
         };
-        let shard = |s: &ShardStatus| json!({ "shard": s.shard, "leader": s.leader, "quorum": s.quorum });
+        let shard = |s: &ShardStatus| {
+            json!({ "shard": s.shard, "leader": s.leader, "quorum": s.quorum, "parent": s.parent,
+            "splitting_into": s.splitting_into })
+        };
         output.value(&json!({
             "cluster_id": cluster.cluster_id,
             "backup_ms": cluster.backup_ms,
@@ -165,6 +171,9 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
             false,
             &format!("{node} refuses new data until {} MiB more are free", missing.div_ceil(1 << 20)),
         )?;
+    }
+    for shard in cluster.shards.iter().filter(|shard| shard.splitting_into > 0) {
+        output.text(&format!("shard {} is being split; its child is shard {}", shard.shard, shard.splitting_into))?;
     }
     let without = without_quorum(cluster);
     match without.is_empty() {
@@ -216,6 +225,7 @@ fn shard_value(s: &ShardStatus) -> Value {
         "applied_index": s.applied_index, "durable_checkpoint": s.durable_checkpoint, "quorum": s.quorum,
         "voters": s.voters, "learners": s.learners, "initialized": s.initialized,
         "bytes": s.bytes, "replica_bytes": replica_bytes(s),
+        "first_slot": s.first_slot, "end_slot": s.end_slot, "parent": s.parent, "splitting_into": s.splitting_into,
     })
 }
 
@@ -223,12 +233,18 @@ fn shards(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
     if output.json() {
         return cluster.shards.iter().try_for_each(|s| output.value(&shard_value(s)));
     }
-    let names = ["shard", "leader", "term", "log", "applied", "checkpoint", "quorum"];
+    let names = ["shard", "leader", "term", "log", "applied", "checkpoint", "quorum", "slots", "size", "split"];
     let rows = cluster.shards.iter().map(|s| {
         let numbers = [s.term, s.last_log_index, s.applied_index, s.durable_checkpoint].map(|n| n.to_string());
         let mut row = vec![s.shard.to_string(), s.leader.clone()];
         row.extend(numbers);
         row.push(if s.quorum { "yes" } else { "no" }.into());
+        let lineage = match (s.splitting_into, s.parent) {
+            (0, 0) => String::new(),
+            (0, parent) => format!("from {parent}"),
+            (child, _) => format!("into {child}"),
+        };
+        row.extend([split::slots(s.first_slot, s.end_slot), stentor_cli_core::files::size(s.bytes), lineage]);
         row
     });
     output.table(&names, rows)

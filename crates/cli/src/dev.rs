@@ -33,7 +33,7 @@ pub(crate) struct DevArgs {
     /// Brokers of a new cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=7))]
     pub(crate) brokers: Option<u32>,
-    /// How many data shards a new cluster gets [default: 16]
+    /// How many data shards a new cluster gets [default: 6]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(crate) shards: Option<u32>,
     /// The file store of a new cluster: a folder, or s3://, gs:// or az:// [default: files in the cluster's folder]

@@ -59,7 +59,7 @@ pub(crate) struct Size {
     pub(crate) gateways: u32,
     /// How many workers; with none, the gateways run the feed's consumers.
     pub(crate) workers: u32,
-    /// How many data shards, fixed at the first start.
+    /// How many data shards it starts with.
     pub(crate) shards: u32,
     /// Nodes of each kind stand in these in turn.
     pub(crate) zones: Vec<String>,
@@ -69,7 +69,7 @@ pub(crate) struct Size {
 
 impl Default for Size {
     fn default() -> Self {
-        Self { brokers: 3, gateways: 1, workers: 0, shards: 16, zones: Vec::new(), file_store: None }
+        Self { brokers: 3, gateways: 1, workers: 0, shards: limits::SHARDS, zones: Vec::new(), file_store: None }
     }
 }
 
@@ -123,7 +123,7 @@ pub(crate) fn settle(dir: &Path, file: &ClusterFile) -> Result<(), Failure> {
 pub(crate) fn check_made_with(dir: &Path, what: &str, asked: Option<u32>, has: Option<u32>) -> Result<(), Failure> {
     match (asked, has) {
         (Some(asked), Some(has)) if asked != has => Err(Failure::misuse(format_args!(
-            "the cluster in {} was made with {has} {what}, not {asked}, and keeps them: leave out --{what}",
+            "the cluster in {} was made with {has} {what}, not {asked}: leave out --{what}",
             dir.display()
         ))),
         _ => Ok(()),

@@ -17,6 +17,7 @@ cfg_if::cfg_if! {
     if #[cfg(feature = "server")] {
         pub mod access;
         pub mod apply;
+        pub mod auto_split;
         pub mod avatar;
         pub mod batch;
         pub mod command;

@@ -169,8 +169,16 @@ pub const MAX_OPEN_SENDS: u64 = 1_024;
 
 /// Shards of a cluster, excluding the meta shard.
 pub const MAX_SHARDS: u32 = 4_096;
-/// The default number of data shards. It is fixed at creation, and so limits the cluster's growth.
-pub const SHARDS: u32 = 256;
+/// The default number of data shards of a new cluster. Few shards share log entries, and splits add more.
+pub const SHARDS: u32 = 3 * SHARDS_PER_BROKER;
+/// The default number of shards per broker that a cluster keeps when brokers are added.
+pub const SHARDS_PER_BROKER: u32 = 2;
+/// The default size above which a shard is split: a move of it takes less than two minutes.
+pub const SPLIT_BYTES: u64 = 10_000_000_000;
+/// The default load above which a shard is split.
+pub const SPLIT_WRITES_PER_S: u32 = 10_000;
+/// The default time for which the cause of an automatic split must last.
+pub const SPLIT_DELAY_MS: u32 = 60_000;
 /// The bandwidth of all snapshots of one broker together: most of a gigabit link.
 pub const SNAPSHOT_BYTES_PER_S: u64 = 100 * 1024 * 1024;
 /// The default number of replicas per shard.

@@ -190,7 +190,7 @@ operations! {
     PutCluster PutApp PutBroker PutPlacement MarkInitialized JoinBroker RaiseLevel PutGossipKey ChangeBroker Revoke
     NoteBackup
     FenceBrokers RaiseSeqFloor
-    Split FinishSplit
+    Split FinishSplit PutAutoSplit
     SetRestoreState
     Receive
     SetView UpdateProfile Block BlockTold Blocked

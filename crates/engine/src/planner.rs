@@ -219,6 +219,8 @@ impl<'a> Picture<'a> {
     fn new(shards: &[ShardPlacement], brokers: &'a [Broker], usage: &'a Usage, replicas: usize) -> Self {
         // A shard that has never committed keeps its first members: another set of them could begin it a second time.
         let begun = shards.iter().filter(|placed| placed.initialized || ShardId(placed.shard) == META_SHARD);
+        // The child of a split starts with the members that its parent has at the entry.
+        let begun = begun.filter(|placed| placed.split.is_none());
         let placed = |placed: &ShardPlacement| Placed {
             shard: ShardId(placed.shard),
             replicas: placed.replicas.iter().map(|&id| ReplicaId::from_u64(id)).collect(),

@@ -51,6 +51,25 @@ pub fn begin(shards: &[ShardPlacement], shard: ShardId) -> Result<Vec<ShardPlace
     Ok(shards)
 }
 
+/// The split, under way or complete, that `shard` had when its slots ended at `end_slot`.
+pub fn of_end(shards: &[ShardPlacement], shard: ShardId, end_slot: u32) -> Option<Split> {
+    let find = |id: u32| shards.iter().find(|placed| placed.shard == id);
+    let placed = find(shard.0).filter(|_| shard != META_SHARD)?;
+    if placed.end_slot == end_slot {
+        return placed.split;
+    }
+    // The split from which a shard descends. A child's id is higher than its parent's.
+    let origin = |descendant: &ShardPlacement| {
+        let mut child = find(descendant.shard)?;
+        while child.parent != shard.0 {
+            child = find(child.parent).filter(|parent| parent.shard < child.shard)?;
+        }
+        Some(Split { child: child.shard, slot: child.first_slot })
+    };
+    let above = shards.iter().find(|other| other.first_slot == end_slot).and_then(origin);
+    shards.iter().find(|other| other.end_slot == end_slot).and_then(origin).filter(|split| Some(*split) != above)
+}
+
 /// Divides the slots of the shard whose log has the command.
 pub fn split(split: Split) -> Command {
     command::of_meta(Op::Split(split))

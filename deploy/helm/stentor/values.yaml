@@ -16,7 +16,7 @@ clusterDomain: cluster.local
 
 cluster:
   id: "" # NAMESPACE-RELEASE. Fixed at the first install
-  shards: 64 # fixed at the first install; up to four times as many as there will ever be brokers share the work evenly
+  shards: 6 # of a new cluster, which splits them as it grows. An existing cluster keeps its own: see `admin auto-split`
   # Whether the cluster exists. null: brokers create it on their first volumes only. true: they never create it. false: they
   # create it on any empty volumes, for a restore.
   founded: null

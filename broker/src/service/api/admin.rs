@@ -107,6 +107,10 @@ admin_table! { |api, node, admin, metadata, request|
     rebalance(Rebalance) for Operator via other_meta_leader => placement::rebalance(node, &request).await,
     move_replica(MoveReplica) for Operator via other_meta_leader =>
         moves::move_one(node, ShardId(request.shard), &request.from, &request.to).await.map(|()| v1::MoveReplicaResponse {}),
+    split_shard(SplitShard) for Operator via other_meta_leader =>
+        crate::cluster::split_planner::split_one(node, &request).await,
+    get_auto_split(GetAutoSplit) for Operator via other_meta_leader => super::auto_split::get(node).await,
+    set_auto_split(SetAutoSplit) for Operator via other_meta_leader => super::auto_split::set(api, request).await,
     change_broker(ChangeBroker) for Operator via other_meta_leader => placement::change_broker(node, &request).await,
     rescue(Rescue) for Operator => crate::cluster::rescue::run(node, &request).await,
     preview(Preview) for Operator => Ok(api.preview_at_leader(metadata, request).await?),

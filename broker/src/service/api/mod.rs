@@ -4,6 +4,7 @@ mod acts;
 mod admin;
 mod app_config;
 mod apps;
+mod auto_split;
 mod backup;
 mod consumer_groups;
 mod content_checks;

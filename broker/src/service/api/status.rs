@@ -113,7 +113,7 @@ fn shard_status(parking: &Parking, view: &MetaView, hosted: &HostedShard, durabl
         initialized: placement.is_some_and(|p| p.initialized),
         settled: membership::is_settled(view, hosted),
         under_replicated: false,
-        replicas: Vec::new(),
+        ..ShardStatus::default()
     }
 }
 
@@ -140,7 +140,7 @@ fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
     // Those of which nobody could tell anything: no quorum is known, and nothing against their members.
     for placement in &view.placement.shards {
         let placed = || placement.replicas.iter().map(|&id| ReplicaId::from_u64(id).broker);
-        shards.entry(placement.shard).or_insert_with(|| ShardStatus {
+        let status = shards.entry(placement.shard).or_insert_with(|| ShardStatus {
             shard: placement.shard,
             voters: placed().map(|broker| view.broker_name(broker)).collect(),
             voter_ids: placed().map(|broker| broker.0).collect(),
@@ -150,6 +150,7 @@ fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
             settled: true,
             ..Default::default()
         });
+        (status.parent, status.splitting_into) = (placement.parent, placement.split.map_or(0, |split| split.child));
     }
     for (peer, statuses) in told {
         for status in statuses.iter().flatten() {

@@ -77,7 +77,7 @@ pub(crate) struct SizeArgs {
     /// Workers of a new cluster; with 0, the gateways run the feed's consumers [default: 0]
     #[arg(long, value_parser = clap::value_parser!(u32).range(0..=64))]
     pub(crate) workers: Option<u32>,
-    /// Data shards of a new cluster [default: 16]
+    /// Data shards of a new cluster [default: 6]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(crate) shards: Option<u32>,
     /// The zones of a new cluster's nodes, assigned in turn: a,b,c

@@ -75,7 +75,8 @@ impl DevCluster {
         drop(ports);
 
         wait_until_ready(&brokers, &gateways).await?;
-        file.shards = brokers.first().and_then(Broker::shards);
+        // It is the number at the creation, which splits do not change.
+        file.shards = before.and_then(|before| before.shards).or_else(|| brokers.first().and_then(Broker::shards));
         // The gateways do the work of the folder's workers.
         file.nodes.iter_mut().for_each(|node| node.pid = (node.role != Role::Worker).then(std::process::id));
         file.write(dir)?;

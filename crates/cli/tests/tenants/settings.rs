@@ -31,6 +31,8 @@ async fn an_admin_configures_the_app_and_lists_its_users() {
     assert_eq!(admin.call("Admin/SetAppConfig", &unknown_value).await, refused("MALFORMED"));
     assert_eq!(run(&cluster, "admin config show --json").well().rows(), [config]);
 
+    splits_a_shard(&cluster);
+
     // A drill restores as the user `admin` of `demo`, whom this backup suspends.
     let other_admin = run(&cluster, "token --admin --user root").well().stdout.trim().to_owned();
     let place = cluster.dir.join("backups").display().to_string();
@@ -101,4 +103,16 @@ fn reads_a_hold(cluster: &Processes) {
         let hold = status().well().rows().remove(0);
         assert_eq!((&hold["held"], &hold["by"], hold["since_ms"].is_u64()), (&json!(held), &by, held));
     }
+}
+
+fn splits_a_shard(cluster: &Processes) {
+    let row = |command: &str| run(cluster, &format!("admin {command} --json")).well().rows().pop().unwrap();
+    let settings = row("auto-split off --max-size 2GB");
+    assert_eq!((&settings["enabled"], &settings["max_bytes"]), (&json!(false), &json!(2_000_000_000)));
+    assert_eq!((&row("split 4 --dry-run")["child"], &row("shards")["shard"]), (&json!(5), &json!(4)));
+    assert_eq!(row("split 4")["halves"][1]["first_slot"], 14_336);
+    let child = row("shards");
+    assert_eq!((&child["shard"], &child["parent"], &child["quorum"]), (&json!(5), &json!(4), &json!(true)));
+    let audit = run(cluster, "admin audit --cluster --json").well().stdout;
+    assert_eq!(audit.matches("Admin/SplitShard").count(), 1, "{audit}");
 }

@@ -17,9 +17,11 @@ use crate::{
     state,
 };
 
-/// Raises the active apply level; its entry must have that level.
-pub fn raise_level(level: ApplyLevel, is_new_cluster: bool) -> Command {
-    command::of_meta(Op::RaiseLevel(RaiseLevel { level: level.0, is_new_cluster: is_new_cluster && level > LEVEL_4 }))
+/// Raises the active apply level; its entry must have that level. `founders` is the number of brokers that have just
+/// created the cluster, and 0 for an existing one.
+pub fn raise_level(level: ApplyLevel, founders: u32) -> Command {
+    let founders = if level > LEVEL_4 { founders } else { 0 };
+    command::of_meta(Op::RaiseLevel(RaiseLevel { level: level.0, is_new_cluster: founders > 0, founders }))
 }
 
 impl Operation for RaiseLevel {
@@ -41,6 +43,9 @@ impl Operation for RaiseLevel {
             }
             if is_new {
                 cluster.founded_level = self.level;
+            }
+            if is_new && self.founders > 0 {
+                cluster.auto_split.get_or_insert(crate::auto_split::settings::of_new_cluster(self.founders));
             }
         }
         Ok(Outcome::Done)
