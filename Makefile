@@ -25,7 +25,7 @@ help:
 	@echo "make release       check security advisories; write binary, image, chart and SDK archives with checksums into dist/"
 	@echo "                   (these three take a prebuilt binary as STENTOR_BIN=PATH)"
 	@echo "make soak          what takes too long for every change: 1,000 simulated seeds, fuzzing, make chaos,"
-	@echo "                   and the targets for files, feed, Kafka, push and search"
+	@echo "                   and the targets for splits, files, feed, Kafka, push and search"
 	@echo "make scale-test    check that costs do not grow with the data; needs 30 GB of disk (ARGS=--help: all options)"
 	@echo "make inbox-test    measure the server CPU of the first inbox page of 5,000 conversations (ARGS=--help: all options)"
 	@echo "make directory-test  measure directory searches at 10,000 and 100,000 users (ARGS=--help: all options)"
@@ -37,6 +37,7 @@ help:
 	@echo "make kafka-test    run the Kafka sink against a real broker (needs Java 17 and Maven)"
 	@echo "make opensearch-test  run the search cases on a real OpenSearch, which comes from conda-forge"
 	@echo "make rebuild-test  rebuild the search index after kills, imports, an expired feed and a change of cluster"
+	@echo "make split-test    split 4 shards into 64 under kills; measure the longest wait of a send, also on a shard of 1 GB"
 	@echo "make upgrade-test  upgrade a cluster of each release, node by node, under load"
 	@echo "make chaos         kill real processes under load and judge what clients were promised"
 	@echo "                   (ARGS='brokers --json': one run, for programs; ARGS=--help: all options)"
@@ -87,6 +88,7 @@ soak: setup
 	@STENTOR_SEEDS=0..500 scripts/cargo.sh test --test store operations::
 	@scripts/fuzz.sh
 	@$(MAKE) chaos
+	@$(MAKE) split-test
 	@$(MAKE) files-test
 	@$(MAKE) feed-test
 	@$(MAKE) kafka-test
@@ -116,6 +118,12 @@ directory-test: build
 .PHONY: search-test
 search-test: $(if $(STENTOR_BIN),,build)
 	@. scripts/env.sh && exec python3 -B scripts/scale/search.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
+
+# The large shard needs 10 GB of disk.
+.PHONY: split-test
+split-test: setup
+	@$(MAKE) chaos ARGS='split split-wait split-large $(ARGS)'
+	@scripts/cargo.sh test --test broker --test cli -- --ignored split
 
 .PHONY: push-test
 push-test: setup

@@ -15,7 +15,7 @@ use stentor_engine::{
 use stentor_gossip::Gossip;
 use stentor_proto::{
     ids::{META_SHARD, ShardId},
-    internal::{broker_server::BrokerServer, peer_server::PeerServer},
+    internal::{PlacementRow, broker_server::BrokerServer, peer_server::PeerServer},
     v1::admin_server::AdminServer,
 };
 use stentor_raft_store::{Identity, Store};
@@ -302,6 +302,11 @@ impl Broker {
     pub fn shards(&self) -> Option<u32> {
         let view = self.node.meta.view()?;
         Some(view.placement.shards.iter().filter(|placement| ShardId(placement.shard) != META_SHARD).count() as u32)
+    }
+
+    /// The placement as this broker knows it; `None` as long as it has not heard.
+    pub fn placement(&self) -> Option<PlacementRow> {
+        Some(self.node.meta.view()?.placement.clone())
     }
 
     /// Returns when the cluster is made, and every replica here has caught up and knows its leader.

@@ -11,14 +11,15 @@ use stentor_chaos::cluster::{ClusterError, Kind, Report, Scenario, find};
 #[derive(Debug, Parser)]
 #[command(version)]
 struct Args {
-    /// Which runs, in this order; all of them if none is named.
+    /// Which runs, in this order; all but those with splits if none is named.
     #[arg(value_enum)]
     runs: Vec<Kind>,
     /// A few seconds of each.
     #[arg(long)]
     short: bool,
-    /// How many lines are sent; operations of each device in `mixed`.
-    #[arg(long)]
+    /// How many lines are sent; operations of each device in `mixed`; the shards after `split` and `split-wait`, a power of two;
+    /// the megabytes of `split-large`.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     size: Option<u64>,
     /// The minimum number of faults in a run; in `all`, the exact number.
     #[arg(long)]

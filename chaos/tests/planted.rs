@@ -131,6 +131,16 @@ fn an_event_that_the_feed_lacks_is_found() {
     found_bug(Bug::FeedSkipsMembership, "feed", &Plan { schedule: Some(Schedule(Vec::new())), ..Plan::default() });
 }
 
+/// With slow disks, the leader accepts sends between the proposal of a split and its apply.
+#[test]
+fn a_write_to_the_parent_of_a_split_is_found_as_a_loss() {
+    let disks = (0..3).map(|broker| at(1, Fault::SlowDisk { broker, sync: ms(100), lasts: s(3) }));
+    let splits = [0, 16_383].map(|slot| at(2, Fault::Split { slot, aim: None }));
+    let plan = busy(disks.chain(splits).collect());
+    let workload = workload::Plan { operations: 60, sends_only: true, ..plan.workload.clone() };
+    found_bug(Bug::ParentKeepsWriting, "I1", &Plan { workload, ..plan });
+}
+
 /// Broker 1 has voted for a new leader and taken its entries. Without that vote it lets the old leader overwrite them,
 /// which comes back just when the new one is gone.
 #[test]

@@ -1,19 +1,23 @@
-//! Simulated clusters under faults: 200 seeds, every tenth twice to check that it repeats bit for bit. `STENTOR_SEED=N`
+//! Simulated clusters under faults and splits: 200 seeds, every tenth twice to check that it repeats bit for bit. `STENTOR_SEED=N`
 //! runs one seed and prints its report; `STENTOR_SEEDS=FROM..TO` runs others.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use std::{
     env,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
     thread,
     time::{Duration, Instant},
 };
 
 use stentor_chaos::{
-    sim::{Fault, Plan, Report, Schedule, Step, run},
+    sim::{Aim, Fault, Plan, Report, Schedule, SplitStep, Step, Victim, run},
     workload,
 };
+use stentor_transport::sim::Death;
 
 const SEEDS: std::ops::Range<u64> = 0..200;
 /// Runs are single-threaded; so many of them at a time.
@@ -21,7 +25,7 @@ const THREADS: usize = 2;
 
 /// Runs a seed, and again where that is due.
 fn judged(seed: u64, twice: bool) -> (Report, Option<String>) {
-    let plan = Plan { lines: twice, ..Plan::default() };
+    let plan = Plan { lines: twice, ..Plan::of(seed) };
     let report = run(seed, &plan);
     let mut wrong = (!report.violations.is_empty()).then(|| report.to_string());
     if twice {
@@ -56,38 +60,62 @@ fn seeds_keep_every_promise_and_repeat_bit_for_bit() {
     }
     let (seeds, next) = (range(), AtomicU64::new(range().start));
     let began = Instant::now();
+    let totals = Mutex::new(Totals::default());
     let worker = || {
-        let (mut wrong, mut simulated, mut events) = (Vec::new(), Duration::ZERO, 0);
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed >= seeds.end {
-                return (wrong, simulated, events);
+                return;
             }
             let twice = seed % 10 == 0;
             let (report, problem) = judged(seed, twice);
-            simulated += report.simulated * if twice { 2 } else { 1 };
-            events += report.judged.events;
+            let mut totals = totals.lock().unwrap();
+            totals.simulated += report.simulated * if twice { 2 } else { 1 };
+            totals.events += report.judged.events;
+            totals.splits += report.splits;
+            totals.hits.extend(report.hits);
             if let Some(problem) = problem {
                 // At once: a run that is cut short has still said what it found.
                 eprintln!("{problem}  again: STENTOR_SEED={seed} cargo test -p stentor-chaos --test simulation\n");
-                wrong.push(seed);
+                totals.wrong.push(seed);
             }
         }
     };
-    let done: Vec<_> = thread::scope(|scope| {
-        let workers: Vec<_> = (0..THREADS).map(|_| scope.spawn(worker)).collect();
-        workers.into_iter().map(|worker| worker.join().unwrap()).collect()
-    });
-    let simulated: Duration = done.iter().map(|(_, simulated, _)| *simulated).sum();
-    let events: u64 = done.iter().map(|(.., events)| events).sum();
-    let wrong: Vec<_> = done.into_iter().flat_map(|(wrong, ..)| wrong).collect();
+    thread::scope(|scope| (0..THREADS).for_each(|_| drop(scope.spawn(worker))));
+    let Totals { wrong, simulated, events, splits, hits } = totals.into_inner().unwrap();
     println!(
-        "{} simulated s and {events} events in {:.1} s on {THREADS} threads",
+        "{} simulated s, {events} events and {splits} splits in {:.1} s on {THREADS} threads",
         simulated.as_secs(),
         began.elapsed().as_secs_f64()
     );
+    let counts = print_hits(&hits);
     assert!(events > 0, "nothing was looked at");
     assert!(wrong.is_empty(), "these seeds failed (see above): {wrong:?}");
+    let seeds = seeds.end - seeds.start;
+    assert!(seeds < 200 || counts.iter().all(|of_step| of_step.iter().any(|&n| n > 0)), "no crash has hit a step");
+    assert!(seeds < 1_000 || counts.iter().flatten().all(|&n| n > 0), "a victim or a kind of crash has missed a step");
+}
+
+#[derive(Default)]
+struct Totals {
+    wrong: Vec<u64>,
+    simulated: Duration,
+    events: u64,
+    splits: usize,
+    hits: Vec<Aim>,
+}
+
+/// Prints and returns the crashes of each step of a split, by victim and kind.
+fn print_hits(hits: &[Aim]) -> [Vec<usize>; SplitStep::ALL.len()] {
+    println!("crashes at the steps of splits, as kills/power losses:");
+    SplitStep::ALL.map(|step| {
+        let count =
+            |victim, death| hits.iter().filter(|it| (it.step, it.victim, it.death) == (step, victim, death)).count();
+        let counts = Victim::DRAWN.map(|victim| (victim, count(victim, Death::Process), count(victim, Death::Power)));
+        let cells = counts.map(|(victim, kills, cuts)| format!("{victim:?} {kills}/{cuts}"));
+        println!("  {:<13} {}", format!("{step:?}"), cells.join(", "));
+        counts.into_iter().flat_map(|(_, kills, cuts)| [kills, cuts]).collect()
+    })
 }
 
 /// Slow ways and disks hold up answers until others have overtaken them: devices that are added and removed all the time

@@ -42,6 +42,7 @@ mod sieve;
 pub mod snapshot;
 mod space;
 mod split;
+mod split_step;
 pub mod store;
 mod synced;
 mod tail;
@@ -62,6 +63,7 @@ pub use reader::{ReadError, ShardReader};
 pub use scrub::ScrubStats;
 pub use snapshot::{ResumePoint, RowChunk, RowStream, SnapshotRows};
 pub use space::{DiskSpace, space};
+pub use split_step::SplitStep;
 pub use store::{
     ApplyHook, Failure, Identity, META_SLOTS, OpenError, REBUILD, Shard, ShardPosition, Stats, Store, StoreConfig,
     StoreError,

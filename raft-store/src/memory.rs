@@ -2,7 +2,7 @@
 //! randomness comes from its seed.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -376,6 +376,22 @@ impl MemoryDisk {
     /// The files that would survive a power cut with nothing torn, by path.
     pub fn durable_files(&self) -> Vec<PathBuf> {
         self.shared.platter.lock().files.durable_names()
+    }
+
+    /// Whether a synced value of the log database contains these bytes.
+    pub fn log_contains(&self, bytes: &[u8]) -> bool {
+        let platter = self.shared.platter.lock();
+        let log = platter.tables.iter().filter(|((_, instance), _)| *instance == Instance::Log);
+        log.flat_map(|(_, table)| table.durable_values())
+            .any(|value| value.windows(bytes.len().max(1)).any(|it| it == bytes))
+    }
+
+    /// The slots that have rows in the state database.
+    pub fn slots_with_rows(&self) -> BTreeSet<u16> {
+        let platter = self.shared.platter.lock();
+        let state = platter.tables.iter().filter(|((_, instance), _)| *instance == Instance::State);
+        let slots = state.flat_map(|(_, table)| table.keys()).filter_map(|key| key.first_chunk().copied());
+        slots.map(u16::from_be_bytes).filter(|slot| *slot < stentor_proto::ids::SLOTS).collect()
     }
 
     pub(crate) fn life(&self) -> Life {

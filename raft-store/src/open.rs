@@ -134,7 +134,7 @@ fn start(
     let (loader, load_worker) = Loader::start(exec, state_db.clone(), apply.downgrade())?;
     let apply_stats = Arc::new(ApplyStats::default());
     let (apply, apply_worker) =
-        apply::start(exec, (apply, apply_rx), loader.clone(), hook, apply_stats.clone(), epoch)?;
+        apply::start(exec, (apply, apply_rx), loader.clone(), hook.clone(), apply_stats.clone(), epoch)?;
     let space = Arc::new(Space::open(&disk, &config, (&log_db, &state_db), wal.stats.clone()));
     let parts = Parts {
         disk,
@@ -149,6 +149,7 @@ fn start(
         staging,
         space,
         ranges: Arc::default(),
+        hook,
         clean_budget: Arc::new(AtomicUsize::new(config.cache_bytes - config.dirty_bytes())),
         epoch,
         identity: Arc::new(Mutex::new(identity)),

@@ -18,6 +18,7 @@ use stentor_proto::{
 use tokio::sync::OwnedRwLockReadGuard;
 
 use crate::{
+    SplitStep,
     cache::Layer,
     changes,
     checkpoint::WriteJob,
@@ -69,6 +70,7 @@ pub(crate) async fn carry_out(core: &Arc<ShardCore>, parts: &Parts) -> Result<()
     };
     let Some((child, slots)) = pending else { return Ok(()) };
     tracing::debug!(event = "split_applied", shard = %core.shard, ?child, ?slots, "the entry of a split is applied");
+    parts.hook.split_reached(core.shard, SplitStep::Applied);
     let is_idle = |state: &ShardState| !state.is_indexing && state.cache.frozen().is_none();
     wait_until(core, parts, is_idle).await?;
     let mut rows = Vec::new();
@@ -77,6 +79,7 @@ pub(crate) async fn carry_out(core: &Arc<ShardCore>, parts: &Parts) -> Result<()
         rows = inherited_feeds(core, parts, origin).await?;
         rows.push((RowKey::applied(child), first_checkpoint(&row, &slots).into()));
         record_child(core, parts, (child, &slots), &row).await?;
+        parts.hook.split_reached(core.shard, SplitStep::ChildCreated);
     }
     // The state must not be ahead of the log.
     core.log.wait_synced(core.log.queued()).await?;
@@ -87,6 +90,7 @@ pub(crate) async fn carry_out(core: &Arc<ShardCore>, parts: &Parts) -> Result<()
         let mut state = core.state.lock();
         (state.cache.bounds.pending, state.cache.tasks, state.is_indexing) = (None, Summary::default(), true);
     }
+    parts.hook.split_reached(core.shard, SplitStep::Checkpointed);
     parts.ranges.divided(child);
     tracing::debug!(event = "split_child_created", shard = %core.shard, ?child, "the checkpoint of a split is written");
     index(core.clone(), parts.clone(), row, open)
@@ -174,6 +178,7 @@ pub(crate) fn index(
             Err(error) => drop(state.stopped.get_or_insert(error.to_string())),
         }
         drop(state);
+        parts.hook.split_reached(core.shard, SplitStep::Indexed);
         core.thawed.notify_waiters();
         parts.ranges.notify();
     };

@@ -24,6 +24,9 @@ pub struct Environment {
 pub trait Observer: ApplyHook {
     /// This replica leads its shard in this term. May be told several times.
     fn leads(&self, shard: ShardId, own: ReplicaId, term: u64);
+
+    /// This broker is about to use this placement. May be told several times.
+    fn placed(&self, _placement: &stentor_proto::internal::PlacementRow) {}
 }
 
 /// Where a broker's data lives.

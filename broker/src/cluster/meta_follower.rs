@@ -181,6 +181,7 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
                 node.links.fence(&view.fences().to_proto());
                 node.gossip.hear_keys(&view.gossip_keys);
                 node.hook.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));
+                node.environment.observer.iter().for_each(|observer| observer.placed(&view.placement));
                 node.meta.publish(view);
                 keep_lines(&node);
                 behind = true;

@@ -10,6 +10,7 @@ use stentor_engine::{
     split::{self, Step},
 };
 use stentor_proto::ids::{META_SHARD, ShardId};
+use stentor_raft_store::{ApplyHook, SplitStep};
 use tokio::task::JoinSet;
 
 use super::open_replicas::{self, HostError};
@@ -105,6 +106,7 @@ async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step) -> ShardId 
     let attempt = async {
         match step {
             Step::Propose(split) => {
+                node.hook.split_reached(shard, SplitStep::Proposed);
                 hosted.proposer.call_at(split::SINCE, command::encode(&split::split(split))).await.is_ok()
             }
             Step::Finish(split) => finish(&node, shard, split).await,

@@ -17,7 +17,7 @@ use stentor_engine::{
     task::TaskKind,
 };
 use stentor_proto::ids::ShardId;
-use stentor_raft_store::{ApplyHook, types::RaftLogId};
+use stentor_raft_store::{ApplyHook, SplitStep, types::RaftLogId};
 use stentor_telemetry::{Conversation, Hop, Traces};
 use tokio::{sync::Notify, time::Instant};
 
@@ -137,5 +137,10 @@ impl ApplyHook for Hook {
 
     fn synced(&self, took: Duration) {
         self.metrics.fsync.observe(took);
+        self.observer.iter().for_each(|observer| observer.synced(took));
+    }
+
+    fn split_reached(&self, shard: ShardId, step: SplitStep) {
+        self.observer.iter().for_each(|observer| observer.split_reached(shard, step));
     }
 }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use stentor_client::{AppId, Client, ClientError, ClientTls, DeviceId, MemoryCursors, UserId};
+use stentor_client::{AppId, Client, ClientError, ClientTls, DeviceId, MemoryCursors, UserId, feed::Consumer};
 use stentor_transport::token::{self, Claims};
 
 use super::{ClusterError, processes::Processes};
@@ -39,6 +39,13 @@ impl Gateways {
             kid: file.signing_key.kid,
             private_key: std::fs::read_to_string(key).map_err(ClusterError::io(key.display().to_string()))?,
         })
+    }
+
+    /// A consumer of a consumer group.
+    pub(super) fn consumer(&self, group: &str, token: &str) -> Result<Consumer, ClientError> {
+        let builder = Client::builder().tls(self.tls.clone()).token(token.to_owned());
+        let builder = self.addresses.iter().fold(builder, |builder, address| builder.gateway(address));
+        Ok(builder.feed(group)?.max_entries(1_000))
     }
 
     fn token(&self, device: &Device) -> Result<String, ClientError> {

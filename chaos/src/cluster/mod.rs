@@ -11,8 +11,9 @@ mod operator;
 mod processes;
 mod report;
 mod scenario;
+mod splits;
 
 pub use binary::find;
 pub use error::ClusterError;
-pub use report::{Fault, Report};
+pub use report::{Fault, Report, Splits};
 pub use scenario::{Kind, Scenario};

@@ -48,12 +48,12 @@ pub(super) struct Processes {
 
 impl Processes {
     /// Three brokers and two gateways.
-    pub(super) async fn up(binary: PathBuf) -> Result<Self, ClusterError> {
+    pub(super) async fn up(binary: PathBuf, shards: u32) -> Result<Self, ClusterError> {
         let folder = tempfile::Builder::new().prefix("stentor-chaos-").tempdir();
         let folder = folder.map_err(ClusterError::io("a folder for the cluster"))?;
         let dir = folder.path().to_owned();
         let processes = Self { binary, folder: Some(folder), dir };
-        processes.run(&["cluster", "up", "--brokers", "3", "--gateways", "2"]).await?;
+        processes.run(&["cluster", "up", "--brokers", "3", "--gateways", "2", "--shards", &shards.to_string()]).await?;
         Ok(processes)
     }
 

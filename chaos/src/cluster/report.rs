@@ -17,6 +17,23 @@ pub struct Fault {
     pub answered: u64,
 }
 
+/// The figures of a run with splits.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Splits {
+    /// Data shards at the start.
+    pub shards_before: usize,
+    /// Data shards at the end.
+    pub shards_after: usize,
+    /// Brokers with replicas at the end.
+    pub brokers: usize,
+    /// The size on disk of the largest shard before the splits.
+    pub largest_shard_bytes: u64,
+    /// The longest time from a send to its answer.
+    pub longest_send_ms: u64,
+    /// Different entries that the feed's consumer has got.
+    pub feed_entries: usize,
+}
+
 /// One run.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Report {
@@ -32,6 +49,9 @@ pub struct Report {
     pub faults: Vec<Fault>,
     /// The longest time between two answers, in ms; of a sender of lines only.
     pub longest_stall_ms: Option<u64>,
+    /// Of a run with splits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub splits: Option<Splits>,
     /// What the oracle says.
     pub verdict: Verdict,
     /// What did not come, or was not as it should be, as sentences.
@@ -57,6 +77,13 @@ impl fmt::Display for Report {
         }
         if let Some(stall) = self.longest_stall_ms {
             row("longest stall", format!("{:.1} s", stall as f64 / 1_000.0))?;
+        }
+        if let Some(splits) = &self.splits {
+            let Splits { shards_before, shards_after, brokers, .. } = splits;
+            row("shards", format!("{shards_before} became {shards_after}, on {brokers} brokers"))?;
+            row("largest shard", format!("{} MB before", splits.largest_shard_bytes / 1_000_000))?;
+            row("longest send", format!("{} ms", splits.longest_send_ms))?;
+            row("feed", format!("{} entries", splits.feed_entries))?;
         }
         row(
             "operations",

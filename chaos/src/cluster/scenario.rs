@@ -15,6 +15,7 @@ use super::{
     lines::{self, Pace, Progress},
     nemesis, operator,
     processes::Processes,
+    report::Splits,
 };
 use crate::{
     oracle::{Answer, Call, Device, Name, Outcome, Recorder, Start, judge},
@@ -22,7 +23,7 @@ use crate::{
 };
 
 /// After the last fault, everything has come within this time; generous, since machines may be busy.
-const SETTLE_WITHIN: Duration = Duration::from_secs(120);
+pub(super) const SETTLE_WITHIN: Duration = Duration::from_secs(120);
 /// Lines per second while single nodes are killed.
 const RATE: u32 = 200;
 /// Lines unanswered at most while all brokers are killed.
@@ -46,10 +47,16 @@ pub enum Kind {
     Restarts,
     /// A broker is added and removed, and another one killed meanwhile, under 200 lines a second.
     Growth,
+    /// 4 shards become 64 and 3 brokers 6, while a random node is killed every 3 s under the mixed workload.
+    Split,
+    /// 4 shards become 64 without kills. No send may wait over 500 ms.
+    SplitWait,
+    /// A shard of 1 GB becomes 4 without kills. No send may wait over 500 ms.
+    SplitLarge,
 }
 
 impl Kind {
-    /// All of them.
+    /// All but the runs with splits, which `make split-test` makes.
     pub const ALL: [Kind; 6] = [Self::Brokers, Self::Gateways, Self::All, Self::Mixed, Self::Restarts, Self::Growth];
 
     /// As it is called on the command line.
@@ -61,6 +68,18 @@ impl Kind {
             Self::Mixed => "mixed",
             Self::Restarts => "restarts",
             Self::Growth => "growth",
+            Self::Split => "split",
+            Self::SplitWait => "split-wait",
+            Self::SplitLarge => "split-large",
+        }
+    }
+
+    /// The data shards at the start.
+    fn shards(self) -> u32 {
+        match self {
+            Self::Split | Self::SplitWait => 4,
+            Self::SplitLarge => 1,
+            _ => 16,
         }
     }
 }
@@ -74,7 +93,8 @@ pub struct Scenario {
     pub binary: PathBuf,
     /// Decides what is left to chance, as far as processes let it.
     pub seed: u64,
-    /// Lines to send, of [`Kind::All`] at least; operations of each device of the mixed workload.
+    /// Lines to send, of [`Kind::All`] at least; operations of each device of the mixed workload; shards after the
+    /// splits; megabytes of the large shard.
     pub size: u64,
     /// At least so many faults must have met it; except while random nodes are killed, exactly so many are made.
     pub faults: u64,
@@ -90,6 +110,9 @@ impl Scenario {
             // Twice each of five nodes.
             Kind::Restarts => (5_000, 10),
             Kind::Growth => (5_000, 5),
+            Kind::Split => (64, 10),
+            Kind::SplitWait => (64, 0),
+            Kind::SplitLarge => (1_000, 0),
         };
         Self { kind, binary, seed, size, faults }
     }
@@ -102,6 +125,9 @@ impl Scenario {
             Kind::Mixed => (60, 2),
             Kind::Restarts => (500, 5),
             Kind::Growth => (500, 1),
+            Kind::Split => (16, 3),
+            Kind::SplitWait => (8, 0),
+            Kind::SplitLarge => (20, 0),
         };
         Self { kind, binary, seed, size, faults }
     }
@@ -112,13 +138,14 @@ impl Scenario {
     /// Why it could not be made or judged. What was judged and is bad is in the report.
     pub async fn run(&self) -> Result<Report, ClusterError> {
         let began = Instant::now();
-        let mut processes = Processes::up(self.binary.clone()).await?;
+        let mut processes = Processes::up(self.binary.clone(), self.kind.shards()).await?;
         let recorder = Recorder::new();
         let ran = match self.kind {
             Kind::Mixed => self.mixed(&processes, &recorder).await,
+            Kind::Split | Kind::SplitWait | Kind::SplitLarge => Box::pin(self.splits(&processes, &recorder)).await,
             _ => self.lines(&processes, &recorder).await,
         };
-        let Ran { faults, longest_stall, mut missing } = ran.inspect_err(|_| drop(processes.keep()))?;
+        let Ran { faults, longest_stall, mut missing, splits } = ran.inspect_err(|_| drop(processes.keep()))?;
         let (_, printed) = processes.ask(&["admin", "verify", "--json"]).await?;
         let verify: serde_json::Value =
             printed.lines().last().and_then(|line| serde_json::from_str(line).ok()).unwrap_or_default();
@@ -134,6 +161,7 @@ impl Scenario {
             wall_s: began.elapsed().as_secs_f64(),
             faults,
             longest_stall_ms: longest_stall.map(|stall| stall.as_millis() as u64),
+            splits,
             verdict,
             missing,
             verify,
@@ -162,21 +190,21 @@ impl Scenario {
             let few = faults.iter().filter(|fault| fault.unanswered < nemesis::IN_FLIGHT).count();
             missing.extend((few > 0).then(|| format!("{few} blows met fewer than {} sends", nemesis::IN_FLIGHT)));
         }
-        Ok(Ran { faults, longest_stall: Some(progress.longest_stall()), missing })
+        Ok(Ran { faults, longest_stall: Some(progress.longest_stall()), missing, splits: None })
     }
 
     async fn breaking(&self, processes: &Processes, progress: &Progress) -> Result<Vec<Fault>, ClusterError> {
         let nodes = match self.kind {
             Kind::Brokers | Kind::All | Kind::Growth => processes.nodes("broker")?,
             Kind::Gateways => processes.nodes("gateway")?,
-            Kind::Mixed | Kind::Restarts => [processes.nodes("broker")?, processes.nodes("gateway")?].concat(),
+            _ => [processes.nodes("broker")?, processes.nodes("gateway")?].concat(),
         };
         let mut dice = Dice::new(self.seed).fork("nemesis");
         let faults = match self.kind {
             Kind::All => nemesis::all_at_once(processes, &nodes, self.faults, progress).await,
             Kind::Restarts => operator::restart_in_turn(processes, &nodes, self.faults, progress).await,
             Kind::Growth => operator::grow_and_shrink(processes, self.faults, &mut dice, progress).await,
-            Kind::Brokers | Kind::Gateways | Kind::Mixed => {
+            _ => {
                 // Goes on for as long as the sender does.
                 progress.leave_unbroken();
                 nemesis::one_at_a_time(processes, &nodes, &mut dice, progress).await
@@ -198,15 +226,16 @@ impl Scenario {
         };
         let ((), faults) = tokio::try_join!(working, self.breaking(processes, &progress))?;
         let missing = workload.settle(SETTLE_WITHIN).await;
-        Ok(Ran { faults, longest_stall: None, missing })
+        Ok(Ran { faults, longest_stall: None, missing, splits: None })
     }
 }
 
 /// How a run went, before it is judged.
-struct Ran {
-    faults: Vec<Fault>,
-    longest_stall: Option<Duration>,
-    missing: Vec<String>,
+pub(super) struct Ran {
+    pub(super) faults: Vec<Fault>,
+    pub(super) longest_stall: Option<Duration>,
+    pub(super) missing: Vec<String>,
+    pub(super) splits: Option<Splits>,
 }
 
 /// A group of the sender's, with the follower in it.

@@ -2,6 +2,7 @@
 //! unknown outcome, not a refusal.
 
 mod case;
+mod feed;
 mod history;
 mod membership;
 mod promises;
@@ -9,6 +10,7 @@ mod recorder;
 mod verdict;
 
 pub use case::{Case, Conversation, MessageKey, Sighting};
+pub use feed::Delivered;
 pub use history::{
     About, Answer, Call, Content, CursorMove, CursorSeen, Device, Event, Final, History, Interval, Item, Message,
     Moment, Name, Operation, Outcome, Page, Start, Stream,

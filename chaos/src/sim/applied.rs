@@ -48,6 +48,16 @@ impl Agreement {
         self.known.lock().results.len()
     }
 
+    /// The leader of the shard's highest term.
+    pub(super) fn leader(&self, shard: ShardId) -> Option<ReplicaId> {
+        self.known.lock().leaders.range((shard, 0)..=(shard, u64::MAX)).next_back().map(|(_, leader)| *leader)
+    }
+
+    /// Forgets the entries, since a rescue writes others at the positions of lost ones.
+    pub(super) fn forget_entries(&self) {
+        self.known.lock().results.clear();
+    }
+
     pub(super) fn problems(&self) -> Vec<String> {
         self.known.lock().problems.clone()
     }

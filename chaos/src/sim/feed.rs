@@ -1,9 +1,13 @@
-//! A consumer of the change feed that runs during the faults, and its invariant: it gets every acknowledged event at least
-//! once, and the first deliveries of a conversation are in order and without a gap.
+//! A consumer of the change feed that runs during the faults; `oracle::Delivered` has its invariant.
 //!
-//! It waits only by the leaders' hints. Whenever a gateway crashes, it starts again from its saved position.
+//! It waits only by the leaders' hints, and follows the children of splits. Whenever a gateway crashes, it starts again from its
+//! saved position.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use stentor_gateway::Handlers;
@@ -19,7 +23,7 @@ use tokio::{
 };
 
 use super::Cluster;
-use crate::oracle::History;
+use crate::oracle::{self, History};
 
 const NAME: &str = "group:simulation";
 /// Entries after which the position is saved, and entries per read.
@@ -29,28 +33,24 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// What the consumer has got.
 #[derive(Default)]
 struct Delivered {
-    /// The highest seq of each conversation.
-    heads: BTreeMap<String, u64>,
+    entries: oracle::Delivered,
     /// The id at each position.
     ids: BTreeMap<(ShardId, u64), String>,
-    violations: Vec<String>,
+    /// The position of each id. A child keeps the positions of the entries that it inherits.
+    positions: BTreeMap<String, u64>,
 }
 
 impl Delivered {
     fn add(&mut self, shard: ShardId, FeedItem { position, entry }: FeedItem) {
         let entry = entry.unwrap_or_default();
-        if let Some(first) = self.ids.insert((shard, position), entry.id.clone()) {
-            if first != entry.id {
-                self.violations.push(format!("feed: position {position} of shard {shard} has two entries"));
-            }
-            return;
+        if self.ids.insert((shard, position), entry.id.clone()).is_some_and(|first| first != entry.id) {
+            self.entries.fail(format_args!("position {position} of shard {shard} has two entries"));
         }
-        let head = self.heads.entry(entry.conversation.clone()).or_default();
-        if entry.kind() == FeedEntryKind::Event && entry.from_seq != *head + 1 {
-            self.violations.push(format!("feed: {}: event {} follows {head}", entry.conversation, entry.from_seq));
+        let first = *self.positions.entry(entry.id.clone()).or_insert(position);
+        if first != position && entry.kind() == FeedEntryKind::Event {
+            self.entries.fail(format_args!("{}: event {} has two positions", entry.conversation, entry.from_seq));
         }
-        // A deletion takes a seq that has no event.
-        *head = entry.to_seq.max(*head);
+        self.entries.add(&entry);
     }
 }
 
@@ -71,26 +71,29 @@ impl Feed {
             sleep(RETRY_DELAY).await;
         }
         let (delivered, mut shards) = (Arc::<Mutex<Delivered>>::default(), JoinSet::new());
-        for shard in handlers.feed_shards().map_err(|refusal| refusal.message)? {
-            shards.spawn(run(cluster.clone(), (app.clone(), shard), delivered.clone()));
-        }
+        shards.spawn(follow(cluster.clone(), app, delivered.clone()));
         Ok(Self { delivered, _shards: shards })
     }
 
     /// After healing: waits until every acknowledged event is delivered, and returns the violations.
     pub(super) async fn settle(self, history: &History, within: Duration) -> Vec<String> {
         let deadline = Instant::now() + within;
-        loop {
-            let missing = history.operations.iter().find_map(|operation| {
-                let (name, (seq, _)) = (&*operation.conversation, operation.event()?);
-                let head = self.delivered.lock().heads.get(name).copied().unwrap_or_default();
-                (seq > head).then(|| format!("feed: {name}: event {seq} was acknowledged, and the feed ends at {head}"))
-            });
-            if missing.is_none() || Instant::now() >= deadline {
-                return self.delivered.lock().violations.iter().take(10).cloned().chain(missing).collect();
-            }
+        while self.delivered.lock().entries.missing(history).is_some() && Instant::now() < deadline {
             sleep(RETRY_DELAY).await;
         }
+        self.delivered.lock().entries.violations(history)
+    }
+}
+
+/// Starts to read each shard when a gateway lists it.
+async fn follow(cluster: Cluster, app: AppId, delivered: Arc<Mutex<Delivered>>) {
+    let (mut known, mut tasks) = (BTreeSet::new(), JoinSet::new());
+    loop {
+        let listed = (0..cluster.gateways()).filter_map(|n| cluster.handlers(n)?.feed_shards().ok()).flatten();
+        for shard in listed.filter(|shard| known.insert(*shard)) {
+            tasks.spawn(run(cluster.clone(), (app.clone(), shard), delivered.clone()));
+        }
+        sleep(RETRY_DELAY).await;
     }
 }
 
@@ -101,7 +104,7 @@ async fn run(cluster: Cluster, (app, shard): (AppId, ShardId), delivered: Arc<Mu
             tokio::select! {
                 _ = crashes.changed() => {}
                 Err(refusal) = Box::pin(consume(&handlers, &app, shard, &delivered)) => if is_final(&refusal) {
-                    return delivered.lock().violations.push(format!("feed: shard {shard}: {}", refusal.reason));
+                    return delivered.lock().entries.fail(format_args!("shard {shard}: {}", refusal.reason));
                 },
             }
         }

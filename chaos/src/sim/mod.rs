@@ -8,7 +8,9 @@ mod cluster;
 mod feed;
 mod nemesis;
 mod run;
+mod splits;
 
 pub use cluster::Cluster;
 pub use nemesis::{Fault, Schedule, Side, Step};
 pub use run::{Plan, Report, run};
+pub use splits::{Aim, SplitStep, Victim};

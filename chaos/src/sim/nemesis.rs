@@ -7,7 +7,7 @@ use stentor_raft_store::DiskError;
 use stentor_transport::sim::{Death, Latency, stream_of};
 use tokio::{task::JoinSet, time::Instant};
 
-use super::cluster::Cluster;
+use super::{Aim, cluster::Cluster, splits};
 
 /// One fault. Brokers and gateways are numbered from 0.
 #[derive(Debug, Clone, PartialEq)]
@@ -114,6 +114,34 @@ pub enum Fault {
         /// By how much it is wrong from now on, in ms.
         skew_ms: i64,
     },
+    /// An operator splits a shard.
+    Split {
+        /// A slot of the shard.
+        slot: u16,
+        /// A crash at one of its steps.
+        aim: Option<Aim>,
+    },
+    /// An operator moves a replica.
+    Move {
+        /// A slot of the shard.
+        slot: u16,
+        /// To which broker.
+        to: usize,
+    },
+    /// A broker loses its power, and no other fault's end starts it.
+    Absence {
+        /// Which.
+        broker: usize,
+        /// For how long.
+        lasts: Duration,
+        /// It comes back with an empty disk.
+        wiped: bool,
+    },
+    /// A broker of the last release is restarted as this one.
+    Upgrade {
+        /// Which.
+        broker: usize,
+    },
 }
 
 /// The hosts of one side of a partition.
@@ -144,7 +172,7 @@ impl fmt::Display for Schedule {
     }
 }
 
-fn ms(random: &mut StdRng, from: u64, to: u64) -> Duration {
+pub(super) fn ms(random: &mut StdRng, from: u64, to: u64) -> Duration {
     Duration::from_millis(random.random_range(from..=to))
 }
 
@@ -157,7 +185,7 @@ fn some(random: &mut StdRng, count: usize, most: usize) -> Vec<usize> {
     some
 }
 
-fn death(random: &mut StdRng) -> Death {
+pub(super) fn death(random: &mut StdRng) -> Death {
     if random.random_range(0..3) == 0 { Death::Process } else { Death::Power }
 }
 
@@ -311,8 +339,30 @@ impl Fault {
                 cluster.start_gateway(gateway).await;
             }
             Self::Clock { broker, skew_ms } => cluster.network().set_wall_skew(Cluster::broker_ip(broker), skew_ms),
+            Self::Split { slot, aim } => splits::split(&cluster, slot, aim).await,
+            Self::Move { slot, to } => splits::move_replica(&cluster, slot, to).await,
+            Self::Absence { broker, lasts, wiped } => absence(&cluster, broker, lasts, wiped).await,
+            Self::Upgrade { broker } => upgrade(&cluster, broker).await,
         }
     }
+}
+
+async fn absence(cluster: &Cluster, broker: usize, lasts: Duration, wiped: bool) {
+    cluster.set_absent(broker, true);
+    cluster.crash_broker(broker, Death::Power);
+    tokio::time::sleep(lasts).await;
+    if wiped {
+        cluster.wipe(broker);
+    }
+    cluster.set_absent(broker, false);
+    cluster.start_broker(broker).await;
+}
+
+async fn upgrade(cluster: &Cluster, broker: usize) {
+    cluster.upgrade(broker);
+    cluster.stop_broker(broker).await;
+    // One that is just starting cannot be stopped in good order.
+    crash(cluster, &[broker], Death::Process, Duration::from_millis(100)).await;
 }
 
 async fn crash(cluster: &Cluster, brokers: &[usize], death: Death, down: Duration) {

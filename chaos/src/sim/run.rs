@@ -13,7 +13,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::{Cluster, Fault, Schedule, background::Background, feed::Feed};
+use super::{Aim, Cluster, Fault, Schedule, background::Background, feed::Feed, splits};
 use crate::{
     oracle::{Device, Judged, Recorder, Verdict, judge},
     workload::{self, Connect, Workload},
@@ -38,6 +38,8 @@ pub struct Plan {
     pub brokers: usize,
     /// So many of them do not found the cluster: they join it.
     pub joining: usize,
+    /// They join during the faults, and an operator moves a replica to each. It needs a drawn schedule.
+    pub joins_late: bool,
     /// A broker that is away for so long is replaced; zero: none ever is.
     pub replace_after: Duration,
     /// Gateways.
@@ -52,6 +54,14 @@ pub struct Plan {
     pub chaos: Duration,
     /// The faults; drawn from the seed when there are none here.
     pub schedule: Option<Schedule>,
+    /// The splits in a drawn schedule, each with a crash at one of its steps.
+    pub splits: usize,
+    /// In a drawn schedule, one broker is down for most of the time.
+    pub has_absence: bool,
+    /// The brokers begin with the last release's apply level, and a drawn schedule upgrades them.
+    pub upgrades: bool,
+    /// At the end, a majority is lost during a split, and the cluster is rescued.
+    pub has_rescue: bool,
     /// Faults that every broker's disk has from the beginning until all is healed.
     pub disks: DiskFaults,
     /// What clients do; its seed is replaced by the run's.
@@ -71,6 +81,7 @@ impl Default for Plan {
         Self {
             brokers: 3,
             joining: 0,
+            joins_late: false,
             replace_after: Duration::ZERO,
             gateways: 2,
             shards: 3,
@@ -79,11 +90,48 @@ impl Default for Plan {
             store: StoreTuning { expire_every_ms: 2_000, ..StoreTuning::default() },
             chaos,
             schedule: None,
+            splits: 0,
+            has_absence: false,
+            upgrades: false,
+            has_rescue: false,
             disks: DiskFaults::default(),
             workload,
             background: true,
             lines: false,
         }
+    }
+}
+
+impl Plan {
+    /// The plan of an ordinary seed. Every one has splits; five of ten add an absence, joins, an upgrade or a rescue.
+    pub fn of(seed: u64) -> Self {
+        let plan = Self { shards: 1 + (seed % 2) as u32, splits: 2, ..Self::default() };
+        // Such logs are purged within seconds, so a replica that was away needs snapshots.
+        let short_logs = StoreTuning { keep_log_bytes: 64, checkpoint_interval_ms: 2_000, ..plan.store.clone() };
+        // Seeds that end in 0 run twice, and must cover all cases.
+        match (seed + seed / 10) % 10 {
+            1 | 6 => Self { has_absence: true, splits: 3, store: short_logs, ..plan },
+            2 => {
+                let replace_after = Duration::from_secs(4);
+                Self { brokers: 5, joining: 2, joins_late: true, replace_after, store: short_logs, ..plan }
+            }
+            3 => {
+                // The feed and most operations need the new level.
+                let workload = workload::Plan { sends_only: true, ..plan.workload.clone() };
+                Self { upgrades: true, background: false, workload, ..plan }
+            }
+            7 => {
+                let workload = workload::Plan { operations: 12, ..plan.workload.clone() };
+                Self { has_rescue: true, splits: 1, chaos: Duration::from_secs(6), background: false, workload, ..plan }
+            }
+            _ => plan,
+        }
+    }
+
+    fn draw(&self, seed: u64) -> Schedule {
+        let mut schedule = Schedule::draw(seed, self.brokers, self.gateways, self.chaos);
+        schedule.add_splits(seed, self);
+        schedule
     }
 }
 
@@ -102,6 +150,10 @@ pub struct Report {
     pub notes: u64,
     /// Entries that were applied.
     pub entries: usize,
+    /// Splits that have finished.
+    pub splits: usize,
+    /// The crashes that have hit a step of a split.
+    pub hits: Vec<Aim>,
     /// What the judgement rests on.
     pub judged: Judged,
     /// What was broken, each as a sentence that begins with the invariant.
@@ -125,14 +177,16 @@ impl fmt::Display for Report {
         writeln!(
             f,
             "seed {}: hash {:016x}, {:.1} simulated s, {acknowledged} acknowledged, {refused} refused, {unknown} unknown, \
-             {events} events, {deliveries} deliveries, {} entries, {} notes",
+             {events} events, {deliveries} deliveries, {} entries, {} splits, {} notes",
             self.seed,
             self.hash,
             self.simulated.as_secs_f64(),
             self.entries,
+            self.splits,
             self.notes
         )?;
         write!(f, "{}", self.schedule)?;
+        self.hits.iter().try_for_each(|aim| writeln!(f, "  hit: {aim:?}"))?;
         self.violations
             .iter()
             .try_for_each(|violation| writeln!(f, "  {}", violation.chars().take(TOLD).collect::<String>()))
@@ -156,19 +210,23 @@ pub fn run(seed: u64, plan: &Plan) -> Report {
 
 async fn scenario(seed: u64, plan: &Plan) -> Report {
     let (began, transcript) = (Instant::now(), Transcript::new(plan.lines));
-    let schedule = plan.schedule.clone();
-    let schedule = schedule.unwrap_or_else(|| Schedule::draw(seed, plan.brokers, plan.gateways, plan.chaos));
+    let schedule = plan.schedule.clone().unwrap_or_else(|| plan.draw(seed));
     let recorder = Recorder::new();
     let mut violations = Vec::new();
-    let mut entries = 0;
+    let (mut entries, mut splits, mut hits) = (0, 0, Vec::new());
     match Cluster::start(seed, plan, transcript.clone()).await {
         Err(error) => violations.push(format!("L: {error}")),
         Ok(cluster) => {
             if let Err(error) = chaos(seed, plan, &schedule, &cluster, &recorder, &mut violations).await {
                 violations.push(format!("L: {error}"));
             }
-            violations.extend(cluster.problems());
             entries = cluster.entries();
+            if plan.has_rescue && violations.is_empty() {
+                violations
+                    .extend(Box::pin(splits::rescue(&cluster, seed)).await.err().map(|what| format!("rescue: {what}")));
+            }
+            violations.extend(cluster.problems());
+            (splits, hits) = (cluster.placement().iter().filter(|placed| placed.parent > 0).count(), cluster.hits());
         }
     }
     let history = recorder.history();
@@ -182,6 +240,8 @@ async fn scenario(seed: u64, plan: &Plan) -> Report {
         simulated: began.elapsed(),
         notes: transcript.notes(),
         entries,
+        splits,
+        hits,
         judged,
         violations,
         lines: transcript.take_lines(),
@@ -209,7 +269,11 @@ async fn chaos(
     let nemesis = async {
         schedule.carry_out(cluster).await;
         Schedule::heal(cluster).await;
-        progress(cluster, &probes).await
+        let progressed = progress(cluster, &probes).await;
+        if plan.splits > 0 {
+            Box::pin(splits::at_least_one(cluster, seed, plan)).await;
+        }
+        progressed
     };
     let ((), _, progressed) = tokio::join!(workload.run(), others, nemesis);
     violations.extend(progressed.err().map(|error| format!("L: no progress {PROGRESS:?} after healing: {error}")));
@@ -227,6 +291,9 @@ async fn chaos(
             within += Duration::from_millis(CLOCK_SKEW_MS.unsigned_abs() / 2);
         }
         violations.extend(background.settle(within).await);
+    }
+    if schedule.0.iter().any(|step| matches!(step.fault, Fault::Split { .. })) {
+        violations.extend(splits::settle(cluster, SETTLE).await);
     }
     if let Err(error) = cluster.ready(PROGRESS).await {
         violations.push(format!("L: {error}"));

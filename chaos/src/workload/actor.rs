@@ -1,7 +1,10 @@
 //! One device: runs operations in sequence, keeps its cursors across sessions, and collects responses asynchronously.
 //! Operations are sent in the order in which they are recorded.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use stentor_client::{Client, ClientError, MemoryCursors, Message, Sent};
@@ -107,6 +110,9 @@ impl<C: Connect> Actor<C> {
     pub(super) async fn run(mut self) -> Self {
         let pause_ms = self.stage.plan.pause.as_millis() as u64;
         for _ in 0..self.stage.plan.operations {
+            if self.stage.is_stopped.load(Ordering::Relaxed) {
+                break;
+            }
             sleep(Duration::from_millis(self.dice.below(pause_ms + 1))).await;
             while self.waiting.try_join_next().is_some() {}
             if self.client().is_none_or(|client| client.ended().is_some()) {

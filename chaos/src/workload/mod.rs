@@ -18,8 +18,15 @@ mod settle;
 mod streams;
 mod tail;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
+use parking_lot::Mutex;
 use stentor_client::{Client, ClientError, ConversationId, Create, MemoryCursors, UserId};
 use tokio::task::JoinSet;
 
@@ -57,6 +64,10 @@ pub(crate) struct Stage<C> {
     pub(crate) places: Vec<Place>,
     pub(crate) users: Vec<(Name, UserId)>,
     pub(crate) said: said::Said,
+    /// The devices begin no further operation.
+    pub(crate) is_stopped: AtomicBool,
+    /// The longest time from a send to its answer.
+    pub(crate) longest_send: Mutex<Duration>,
 }
 
 /// A workload on its way.
@@ -85,7 +96,8 @@ impl<C: Connect> Workload<C> {
         let places = (0..plan.conversations).map(place).collect::<Result<_, ClientError>>()?;
         let users = plan.users().map(|name| Ok((Arc::clone(&name), UserId::new(&*name).map_err(bad)?)));
         let users = users.collect::<Result<_, ClientError>>()?;
-        let stage = Arc::new(Stage { plan, connect, recorder, places, users, said: said::Said::default() });
+        let (said, is_stopped, longest_send) = Default::default();
+        let stage = Arc::new(Stage { plan, connect, recorder, places, users, said, is_stopped, longest_send });
         let mut dice = Dice::new(stage.plan.seed).fork("actors");
         let mut actors = Vec::new();
         for device in stage.plan.devices() {
@@ -129,6 +141,22 @@ impl<C: Connect> Workload<C> {
         }
         done.sort_by_key(|(at, _)| *at);
         self.actors = done.into_iter().map(|(_, actor)| actor).collect();
+    }
+
+    /// Does what [`Self::run`] does, but begins no operation after `work` has ended.
+    pub async fn run_during<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let stage = Arc::clone(&self.stage);
+        let work = async {
+            let result = work.await;
+            stage.is_stopped.store(true, Ordering::Relaxed);
+            result
+        };
+        tokio::join!(self.run(), work).1
+    }
+
+    /// The longest time that a send has waited for its answer.
+    pub fn longest_send(&self) -> Duration {
+        *self.stage.longest_send.lock()
     }
 
     /// When all is healed: gives every device a new session, reads every conversation whole, and waits until every device

@@ -48,7 +48,7 @@ impl Plan {
         self.users().flat_map(|user| ["desk", "phone"].map(|name| Device { user: user.clone(), name: name.into() }))
     }
 
-    pub(super) fn conversation(&self, number: usize) -> Name {
+    pub(crate) fn conversation(&self, number: usize) -> Name {
         format!("chaos-{:x}-{number}", self.seed).into()
     }
 

@@ -37,12 +37,16 @@ impl Send {
             };
             let message = Message { sent_at_ms: 1, ..message };
             let kind = if self.action { stentor_client::EventKind::Action } else { message.kind };
+            let began = Instant::now();
             let Some(asked) = actor.say(&place, Message { kind, ..message }).await else { return };
             let (stage, until) = (Arc::clone(&actor.stage), Instant::now() + actor.stage.plan.patience);
             let (conversation, by) = (place.name.clone(), actor.who.user.clone());
             actor.waiting.spawn(async move {
                 let Asked { operation, answer } = asked;
-                if let Ok(answer) = timeout_at(until, answer).await {
+                let answer = timeout_at(until, answer).await;
+                let mut longest = stage.longest_send.lock();
+                *longest = began.elapsed().max(*longest);
+                if let Ok(answer) = answer {
                     if let Ok(sent) = &answer {
                         let message = said::Message { seq: sent.seq.0, by, is_poll: self.is_poll };
                         stage.said.add(&conversation, message);

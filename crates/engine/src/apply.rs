@@ -105,7 +105,10 @@ pub fn apply_command(
         return Ok(());
     }
     // The leader has accepted it before it applied the split.
-    if rows.split_slot().is_some_and(|end| command::target_shard_slot(&command).is_some_and(|slot| slot.0 >= end)) {
+    let split_slot = rows.split_slot();
+    #[cfg(feature = "planted")]
+    let split_slot = split_slot.filter(|_| !crate::planted::is_planted(crate::planted::Bug::ParentKeepsWriting));
+    if split_slot.is_some_and(|end| command::target_shard_slot(&command).is_some_and(|slot| slot.0 >= end)) {
         out.outcomes.extend(refused(Reason::WrongShard));
         return Ok(());
     }

@@ -37,6 +37,8 @@ pub enum Bug {
     LinkOutlivesCreator,
     /// The first user who joins an empty group from a space does not become its owner.
     NoOwnerForEmptyGroup,
+    /// The parent of a split applies the commands for its child's slots that it had accepted before.
+    ParentKeepsWriting,
 }
 
 thread_local! {

@@ -91,6 +91,14 @@ impl Table {
         self.visible = Arc::new(self.durable.clone());
     }
 
+    pub(crate) fn durable_values(&self) -> impl Iterator<Item = &Bytes> {
+        self.durable.values()
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.visible.keys()
+    }
+
     pub(crate) fn fingerprint(&self, hash: u64) -> u64 {
         self.durable.iter().fold(hash, |hash, (key, value)| chain(chain(hash, key), value))
     }

@@ -75,6 +75,9 @@ pub trait ApplyHook: Send + Sync {
 
     /// A batch of the log was written and fsynced, which took so long.
     fn synced(&self, _took: Duration) {}
+
+    /// A split of the shard has reached a step here.
+    fn split_reached(&self, _shard: ShardId, _step: crate::SplitStep) {}
 }
 
 /// How far a shard is.
@@ -152,6 +155,7 @@ pub(crate) struct Parts {
     pub(crate) staging: Arc<StagingArea>,
     pub(crate) space: Arc<Space>,
     pub(crate) ranges: Arc<Ranges>,
+    pub(crate) hook: Arc<dyn ApplyHook>,
     /// Bytes of clean rows that one shard may keep.
     pub(crate) clean_budget: Arc<AtomicUsize>,
     pub(crate) epoch: Instant,

@@ -16,6 +16,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     Host,
+    grpc::Channel,
     pki::Pki,
     tls::{ClientTls, TlsFiles},
     token::{self, Claims},
@@ -146,12 +147,22 @@ impl Cluster {
 
     /// One call of the admin API's erasure at a broker. Returns where to go on, or `None` if the call failed.
     pub(in crate::sim) async fn erase_user(&self, broker: usize, user: &str, after: &Bytes) -> Option<Bytes> {
+        let (mut admin, request) = self.admin(broker, EraseUserRequest { user: user.into(), after: after.clone() })?;
+        Some(admin.erase_user(request).await.ok()?.into_inner().next)
+    }
+
+    /// A client of a broker's admin API, and a request with the operator's token.
+    pub(in crate::sim) fn admin<T>(
+        &self,
+        broker: usize,
+        request: T,
+    ) -> Option<(AdminClient<Channel>, tonic::Request<T>)> {
         let (operator, api) = (Device::new("operator", "desk"), SocketAddr::new(Self::broker_ip(broker), PORTS[1]));
         let channel = self.device_host(&operator).channel(api, &keys().client).ok()?;
-        let mut request = tonic::Request::new(EraseUserRequest { user: user.into(), after: after.clone() });
+        let mut request = tonic::Request::new(request);
         let bearer = format!("Bearer {}", self.token(&operator, true).ok()?);
         request.metadata_mut().insert("authorization", bearer.parse().ok()?);
-        Some(AdminClient::new(channel).erase_user(request).await.ok()?.into_inner().next)
+        Some((AdminClient::new(channel), request))
     }
 
     /// A device's machine; each has one for the whole run.

@@ -2,6 +2,7 @@
 //! disk, a certificate and a clock.
 
 mod access;
+mod aims;
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -11,7 +12,9 @@ use std::{
 
 use parking_lot::Mutex;
 use stentor_broker::{Broker, Environment, Place, ReadyError, StartError, StoreTuning};
+use stentor_engine::rules::LEVEL_4;
 use stentor_gateway::Gateway;
+use stentor_proto::internal::ShardPlacement;
 use stentor_raft_store::{DiskError, MemoryDisk};
 use stentor_transport::{
     Host,
@@ -43,6 +46,10 @@ struct BrokerPlace {
     excused: Option<u64>,
     /// The seed of its next disk.
     disks: u64,
+    /// It is not started, whichever fault ends.
+    is_absent: bool,
+    /// It starts as the last release.
+    is_old: bool,
 }
 
 /// A cluster of simulated hosts. Cheap to clone.
@@ -52,6 +59,7 @@ pub struct Cluster(Arc<Inner>);
 struct Inner {
     network: Network,
     agreement: Arc<Agreement>,
+    aims: Mutex<aims::Aims>,
     /// Those that found the cluster; the others join.
     founders: usize,
     replace_after_ms: u64,
@@ -89,10 +97,13 @@ impl Cluster {
             failing: false,
             excused: None,
             disks: seed.wrapping_mul(37).wrapping_add(n as u64),
+            is_absent: plan.joins_late && n + plan.joining >= plan.brokers,
+            is_old: plan.upgrades,
         };
         let cluster = Self(Arc::new(Inner {
             network,
             agreement: Arc::new(Agreement::new(transcript)),
+            aims: Mutex::default(),
             founders: plan.brokers - plan.joining.min(plan.brokers - 1),
             replace_after_ms: plan.replace_after.as_millis() as u64,
             shards: plan.shards,
@@ -122,7 +133,7 @@ impl Cluster {
     /// Waits until everything that should run is ready.
     pub(super) async fn ready(&self, within: Duration) -> Result<(), String> {
         let until = tokio::time::Instant::now() + within;
-        for n in 0..self.brokers() {
+        for n in (0..self.brokers()).filter(|&n| !self.0.brokers.lock()[n].is_absent) {
             loop {
                 // Taken out while it is asked: its lock is not held over a wait.
                 let asked =
@@ -192,6 +203,28 @@ impl Cluster {
         self.0.agreement.entries()
     }
 
+    /// Allows other entries at the positions of those that were applied.
+    pub(super) fn forget_entries(&self) {
+        self.0.agreement.forget_entries();
+    }
+
+    /// The newest placement that a running broker has.
+    pub(super) fn placement(&self) -> Vec<ShardPlacement> {
+        let brokers = self.0.brokers.lock();
+        let placements = brokers.iter().filter_map(|place| place.running.as_ref()?.placement());
+        placements.max_by_key(|placement| placement.version).unwrap_or_default().shards
+    }
+
+    /// Keeps a broker from being started, or allows it again.
+    pub(super) fn set_absent(&self, n: usize, is_absent: bool) {
+        self.0.brokers.lock()[n].is_absent = is_absent;
+    }
+
+    /// Lets a broker start as this release from now on.
+    pub(super) fn upgrade(&self, n: usize) {
+        self.0.brokers.lock()[n].is_old = false;
+    }
+
     fn problem(&self, what: String) {
         self.0.network.transcript().note("problem", &[], what.as_bytes());
         self.0.problems.lock().push(what);
@@ -199,18 +232,20 @@ impl Cluster {
 
     /// Boots a broker's host and starts the broker, unless it runs.
     pub(super) async fn start_broker(&self, n: usize) {
-        let Some((disk, life)) = ({
+        let Some((disk, life, level)) = ({
             let mut brokers = self.0.brokers.lock();
-            brokers.get_mut(n).filter(|place| place.running.is_none() && place.life % 2 == 0).map(|place| {
-                place.life += 1;
-                (place.disk.clone(), place.life)
-            })
+            brokers.get_mut(n).filter(|place| place.running.is_none() && place.life % 2 == 0 && !place.is_absent).map(
+                |place| {
+                    place.life += 1;
+                    (place.disk.clone(), place.life, place.is_old.then_some(LEVEL_4))
+                },
+            )
         }) else {
             return;
         };
         let host = self.0.network.boot(Self::broker_ip(n));
-        let observer = Some(self.0.agreement.clone() as Arc<dyn stentor_broker::Observer>);
-        let environment = Environment { host, place: Place::Memory(disk), observer, level: None };
+        let observer = Some(self.observer(n, life));
+        let environment = Environment { host, place: Place::Memory(disk), observer, level };
         match stentor_broker::start_in(environment, self.broker_config(n)).await {
             Ok(broker) => self.put_back(n, life, broker),
             Err(_) if self.0.brokers.lock().get(n).is_none_or(|place| place.life != life) => {}
