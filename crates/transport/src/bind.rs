@@ -70,6 +70,37 @@ pub fn udp(addr: SocketAddr) -> Result<UdpSocket, BindError> {
     Ok(socket)
 }
 
+/// Up to `count` sockets like [`udp`] on one port, and at least one. The kernel divides the senders among them.
+///
+/// The first one is bound without `SO_REUSEPORT`, so a port that any other process holds is [`BindError::PortInUse`].
+pub(crate) fn udp_group(addr: SocketAddr, count: usize) -> Result<Vec<UdpSocket>, BindError> {
+    let first = udp(addr)?;
+    let others = (1..count).map(|_| udp_beside(&first)).collect::<io::Result<Vec<_>>>().unwrap_or_else(|error| {
+        tracing::warn!(event = "udp_port_not_shared", %addr, %error, "one core receives all QUIC packets");
+        Vec::new()
+    });
+    Ok(std::iter::once(first).chain(others).collect())
+}
+
+#[cfg(target_os = "linux")]
+fn udp_beside(first: &UdpSocket) -> io::Result<UdpSocket> {
+    let addr = first.local_addr()?;
+    SockRef::from(first).set_reuse_port(true)?;
+    let other = socket(addr, Type::DGRAM, Protocol::UDP)?;
+    other.set_reuse_port(true)?;
+    other.bind(&addr.into())?;
+    let other = UdpSocket::from(other);
+    // Small buffers were reported for the first socket.
+    let _ = ask_for_buffers(&other);
+    Ok(other)
+}
+
+/// Other kernels give all packets of a shared port to one socket.
+#[cfg(not(target_os = "linux"))]
+fn udp_beside(_: &UdpSocket) -> io::Result<UdpSocket> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
 /// How many bytes a UDP socket can hold on their way in and out, if a process without special rights asks for
 /// [`UDP_BUFFER_BYTES`].
 ///
@@ -180,6 +211,19 @@ mod tests {
         let (taken, taken_udp) = (first.local_addr().unwrap(), datagrams.local_addr().unwrap());
         assert!(matches!(tcp(taken), Err(BindError::PortInUse { addr }) if addr == taken));
         assert!(matches!(udp(taken_udp), Err(BindError::PortInUse { addr }) if addr == taken_udp));
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_port_of_a_group_is_taken_for_everybody_else() {
+        let group = udp_group(LOOPBACK, 3).unwrap();
+        let taken = group[0].local_addr().unwrap();
+        assert_eq!(group.iter().map(|socket| socket.local_addr().unwrap()).collect::<Vec<_>>(), [taken; 3]);
+        for count in [1, 3] {
+            assert!(matches!(udp_group(taken, count), Err(BindError::PortInUse { .. })));
+        }
+        drop(group);
+        assert_eq!(udp_group(taken, 2).unwrap().len(), 2);
     }
 
     #[test]

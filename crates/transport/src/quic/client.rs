@@ -19,6 +19,7 @@ use tokio::runtime;
 
 use super::{
     IDLE_TIMEOUT_MS, QuicConnection, QuicError,
+    ack_delay::AnnouncingDelay,
     driver::{Endpoint, Socket},
     few_probes, rare_acknowledgements,
 };
@@ -64,7 +65,7 @@ fn leave_port(addr: SocketAddr) -> Result<(), QuicError> {
 
 pub(super) fn client_config(tls: &ClientTls) -> Result<ClientConfig, QuicError> {
     let crypto = QuicClientConfig::try_from(tls.quic()).map_err(|e| QuicError::Tls(e.to_string()))?;
-    let mut config = ClientConfig::new(Arc::new(crypto));
+    let mut config = ClientConfig::new(Arc::new(AnnouncingDelay(Arc::new(crypto))));
     config.transport_config(Arc::new(transport()));
     Ok(config)
 }

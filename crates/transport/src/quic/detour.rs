@@ -37,7 +37,7 @@ struct Way {
     used: Instant,
 }
 
-/// The detours of a listener; without neighbours there are none.
+/// The detours of one driver of a listener; without neighbours there are none.
 #[derive(Default)]
 pub(super) struct Detours {
     own: u32,
@@ -47,13 +47,18 @@ pub(super) struct Detours {
     any: AtomicBool,
     /// When old ways were looked for last.
     swept: Mutex<Option<Instant>>,
-    /// The second that runs, and what was passed on in it.
-    passed_on: Mutex<(Option<Instant>, u32)>,
+    /// The second that runs, and what all drivers have passed on in it.
+    passed_on: Arc<Mutex<(Option<Instant>, u32)>>,
 }
 
 impl Detours {
     pub(super) fn of(own: u32) -> Self {
         Self { own, ..Self::default() }
+    }
+
+    /// Those of another driver of the same listener.
+    pub(super) fn sibling(&self) -> Self {
+        Self { passed_on: self.passed_on.clone(), ..Self::of(self.own) }
     }
 
     /// Only the first ones count.

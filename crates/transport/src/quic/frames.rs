@@ -181,6 +181,11 @@ impl FrameReader {
             }
         };
         match receive.read(&mut chunks).await {
+            // Usually no copy: the chunk is all that is left of its packet.
+            Ok(Some(1)) if self.buffer.is_empty() => {
+                self.buffer = mem::take(&mut chunks[0]).into();
+                Ok(())
+            }
             Ok(Some(count)) => {
                 let chunks = chunks.get(..count).unwrap_or(&chunks);
                 self.buffer.reserve(chunks.iter().map(Bytes::len).sum());

@@ -1,4 +1,4 @@
-//! The gateway's side of QUIC: one UDP socket, tuned for many idle connections. A client whose address is not validated gets
+//! The gateway's side of QUIC: one UDP port with a driver per core, tuned for many idle connections. A client whose address is not validated gets
 //! no more memory than a handshake needs.
 
 use std::{
@@ -17,7 +17,8 @@ use quinn_proto::{
 use super::{
     BindError, IDLE_TIMEOUT_MS, Neighbours, QuicConnection, QuicError,
     connection::canonical,
-    driver::{self, Endpoint, Socket},
+    detour::Detours,
+    driver::{self, Drivers, Endpoint, Socket},
     few_probes,
     handshake::Handshakes,
     ids::GatewayIds,
@@ -46,7 +47,15 @@ pub struct QuicLimits {
     pub handshake_timeout: Duration,
     /// The gateway's number ([`super::gateway_number`]): every connection id begins with it.
     pub gateway: u32,
+    /// Sockets on the port, each with a task that receives its packets. At most 64 are used.
+    pub drivers: usize,
 }
+
+/// Their index must fit one byte of a connection id.
+const MAX_DRIVERS: usize = 64;
+/// Callers that wait to be accepted, and the bytes of their further packets: quinn-proto's limits, for all drivers together.
+const WAITING_CALLERS: usize = 1 << 16;
+const WAITING_BYTES: u64 = 100 << 20;
 
 impl Default for QuicLimits {
     fn default() -> Self {
@@ -60,6 +69,7 @@ impl Default for QuicLimits {
             send_bytes: 256 * 1024,
             handshake_timeout: Duration::from_secs(10),
             gateway: 0,
+            drivers: 1,
         }
     }
 }
@@ -76,7 +86,7 @@ enum Inner {
 
 #[derive(Debug)]
 struct Wire {
-    endpoint: Endpoint,
+    drivers: Drivers,
     addr: SocketAddr,
     limits: QuicLimits,
     handshakes: Arc<AtomicUsize>,
@@ -87,17 +97,26 @@ impl QuicListener {
     pub fn bind(addr: SocketAddr, tls: &ServerTls, limits: QuicLimits) -> Result<Self, BindError> {
         let io = |source| BindError::Io { addr, source };
         tokio::runtime::Handle::try_current().map_err(|e| io(std::io::Error::other(e)))?;
-        let socket = bind::udp(addr)?;
-        let at = socket.local_addr().map_err(io)?;
-        Self::on(Socket::new(socket).map_err(io)?, at, tls, limits).map_err(io)
+        let sockets = bind::udp_group(addr, limits.drivers.min(MAX_DRIVERS))?;
+        let at = sockets.first().map_or(Ok(addr), std::net::UdpSocket::local_addr).map_err(io)?;
+        let sockets = sockets.into_iter().map(Socket::new).collect::<std::io::Result<Vec<_>>>().map_err(io)?;
+        Self::on(sockets, at, tls, limits).map_err(io)
     }
 
-    pub(super) fn on(socket: Socket, addr: SocketAddr, tls: &ServerTls, limits: QuicLimits) -> std::io::Result<Self> {
+    /// `sockets` must not be empty.
+    pub(super) fn on(sockets: Vec<Socket>, addr: SocketAddr, tls: &ServerTls, limits: QuicLimits) -> std::io::Result<Self> {
         let handshakes = Handshakes::new(tls.config.clone()).map_err(std::io::Error::other)?;
-        let (endpoint, mut server) = server_config(tls, &limits).map_err(std::io::Error::other)?;
+        let (_, mut server) = server_config(tls, &limits).map_err(std::io::Error::other)?;
         server.crypto = Arc::new(handshakes);
-        let endpoint = Endpoint::new(endpoint, Some(server), socket.of_gateway(limits.gateway));
-        Ok(Self(Inner::Wire(Wire { endpoint, addr, limits, handshakes: Arc::default() })))
+        let count = sockets.len().max(1);
+        server.max_incoming(WAITING_CALLERS / count).incoming_buffer_size_total(WAITING_BYTES / count as u64);
+        let detours = Detours::of(limits.gateway);
+        let start = |(socket, driver): (Socket, u8)| {
+            let config = endpoint_config(tls, limits.gateway, driver);
+            Endpoint::new(config, Some(server.clone()), socket.with_detours(detours.sibling()))
+        };
+        let drivers = Drivers::new(limits.gateway, sockets.into_iter().zip(0..).map(start).collect());
+        Ok(Self(Inner::Wire(Wire { drivers, addr, limits, handshakes: Arc::default() })))
     }
 
     pub(crate) fn simulated(listener: sim::QuicListener) -> Self {
@@ -115,29 +134,41 @@ impl QuicListener {
     /// The cluster's other gateways, to which packets of their devices are passed on. A simulated network brings none.
     pub fn meet(&self, neighbours: Arc<dyn Neighbours>) {
         if let Inner::Wire(wire) = &self.0 {
-            wire.endpoint.meet(neighbours);
+            wire.drivers.all().iter().for_each(|driver| driver.meet(neighbours.clone()));
         }
     }
 
     /// Takes a packet of the device at `from` that the gateway `via` has passed on.
     pub fn take_passed(&self, from: SocketAddr, via: SocketAddr, packet: &[u8]) {
-        if let Inner::Wire(wire) = &self.0 {
-            wire.endpoint.take_passed(from, via, packet);
+        if let Inner::Wire(wire) = &self.0
+            && let Some(driver) = wire.drivers.of(packet)
+        {
+            driver.take_passed(from, via, packet);
         }
     }
 
     /// Sends another gateway's packet to a device whose packets come here.
     pub fn send_for_another(&self, to: SocketAddr, packet: &[u8]) {
-        if let Inner::Wire(wire) = &self.0 {
-            wire.endpoint.send_for_another(to, packet);
+        if let Inner::Wire(wire) = &self.0
+            && let Some(driver) = wire.drivers.all().first()
+        {
+            driver.send_for_another(to, packet);
         }
     }
 
     /// Connections at the moment, handshakes included.
     pub fn connections(&self) -> usize {
         match &self.0 {
-            Inner::Wire(wire) => wire.endpoint.open_connections(),
+            Inner::Wire(wire) => wire.drivers.open_connections(),
             Inner::Memory(memory) => memory.connections(),
+        }
+    }
+
+    /// The connections of each driver.
+    pub fn connections_by_driver(&self) -> Vec<usize> {
+        match &self.0 {
+            Inner::Wire(wire) => wire.drivers.all().iter().map(Endpoint::open_connections).collect(),
+            Inner::Memory(memory) => vec![memory.connections()],
         }
     }
 
@@ -152,7 +183,7 @@ impl QuicListener {
     /// Closes every connection with `reason` and accepts no more.
     pub fn close(&self, reason: &str) {
         match &self.0 {
-            Inner::Wire(wire) => wire.endpoint.close(0, reason),
+            Inner::Wire(wire) => wire.drivers.close(reason),
             Inner::Memory(memory) => memory.close(reason),
         }
     }
@@ -160,7 +191,7 @@ impl QuicListener {
     /// Waits until all connections are gone and their last packets sent.
     pub async fn wait_idle(&self) {
         match &self.0 {
-            Inner::Wire(wire) => wire.endpoint.wait_idle().await,
+            Inner::Wire(wire) => wire.drivers.wait_idle().await,
             Inner::Memory(memory) => memory.wait_idle().await,
         }
     }
@@ -169,8 +200,8 @@ impl QuicListener {
 impl Wire {
     async fn accept(&self) -> Option<Unproven> {
         loop {
-            let incoming = self.endpoint.accept().await?;
-            if self.endpoint.open_connections() >= self.limits.max_connections {
+            let incoming = self.drivers.accept().await?;
+            if self.drivers.open_connections() >= self.limits.max_connections {
                 incoming.refuse();
                 continue;
             }
@@ -254,7 +285,7 @@ pub fn server_config(tls: &ServerTls, limits: &QuicLimits) -> Result<(EndpointCo
     let crypto = QuicServerConfig::try_from(tls.config.clone()).map_err(|e| QuicError::Tls(e.to_string()))?;
     let mut config = ServerConfig::with_crypto(Arc::new(crypto));
     config.transport_config(Arc::new(transport(limits)));
-    Ok((endpoint_config(tls, limits.gateway), config))
+    Ok((endpoint_config(tls, limits.gateway, 0), config))
 }
 
 /// More than a packet has.
@@ -279,7 +310,7 @@ fn transport(limits: &QuicLimits) -> TransportConfig {
 /// what it answers, so nobody can use it to flood a third party.
 const RESET_EVERY: Duration = Duration::from_micros(100);
 
-fn endpoint_config(tls: &ServerTls, gateway: u32) -> EndpointConfig {
+fn endpoint_config(tls: &ServerTls, gateway: u32, driver: u8) -> EndpointConfig {
     // The same key after a restart: whoever still talks to the process that died is told at once that his connection
     // is gone, instead of finding out by silence. And no other gateway's, though they may share a certificate: who can bring
     // packets to the wrong one could end everybody's connections (RFC 9000, section 21.11).
@@ -288,6 +319,6 @@ fn endpoint_config(tls: &ServerTls, gateway: u32) -> EndpointConfig {
     let reset_key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, own.as_ref());
     let mut config = EndpointConfig::new(Arc::new(reset_key));
     config.min_reset_interval(RESET_EVERY);
-    config.cid_generator(move || Box::new(GatewayIds { gateway }));
+    config.cid_generator(move || Box::new(GatewayIds { gateway, driver }));
     config
 }

@@ -1,6 +1,7 @@
 //! QUIC for devices: the gateway's listener, the device's connections, and client frames on their streams. Flow control
 //! bounds the memory of each connection, and a slow device does not delay others.
 
+mod ack_delay;
 mod client;
 mod connection;
 mod detour;
@@ -34,7 +35,7 @@ cfg_if::cfg_if! {
 /// session on a new one, so a longer life buys nothing.
 const IDLE_TIMEOUT_MS: u32 = 30_000;
 
-/// Packets after which the other side acknowledges at once, instead of two; before that it waits for its usual 25 ms. With a
+/// Packets after which the other side acknowledges at once, instead of two; before that it waits ([`ack_delay`]). With a
 /// delivery every 5 ms to each of 100 devices that was a sixth of all CPU (docs/internals/decisions.md).
 const ACKNOWLEDGE_AFTER: u32 = 10;
 

@@ -247,6 +247,61 @@ async fn a_device_keeps_its_connection_when_its_address_changes() {
     assert!(soon(questions.next()).await.unwrap().is_some());
 }
 
+/// Sends a frame each way.
+async fn both_ways(device: &mut (FrameWriter, FrameReader), gateway: &mut (FrameWriter, FrameReader), fill: u8) {
+    device.0.write(&mut [frame(3_000, fill)]).await.unwrap();
+    assert_eq!(soon(gateway.1.next()).await.unwrap().unwrap().1, vec![fill; 3_000]);
+    gateway.0.write(&mut [frame(3_000, fill)]).await.unwrap();
+    assert_eq!(soon(device.1.next()).await.unwrap().unwrap().1, vec![fill; 3_000]);
+}
+
+/// A connection through a router of its own. The result changes its address twice.
+async fn roam(listener: &QuicListener, tls: &ClientTls) -> impl Future<Output = ()> + use<> {
+    let (front, renew) = (UdpSocket::bind(ANY).await.unwrap(), Arc::new(Notify::new()));
+    let at = front.local_addr().unwrap();
+    tokio::spawn(router(front, listener.local_addr(), renew.clone()));
+    let server = async { listener.accept().await.unwrap().connect().await.unwrap() };
+    let (server, client) = soon(async { tokio::join!(server, connect(at, tls)) }).await;
+    let mut device = client.unwrap().open().await.unwrap();
+    device.0.write(&mut [frame(1, 0)]).await.unwrap();
+    let mut gateway = soon(server.accept_stream()).await.unwrap();
+    soon(gateway.1.next()).await.unwrap();
+    async move {
+        both_ways(&mut device, &mut gateway, 0).await;
+        for round in 1..=2 {
+            let before = server.remote_address();
+            renew.notify_one();
+            while server.remote_address() == before {
+                both_ways(&mut device, &mut gateway, round).await;
+            }
+            both_ways(&mut device, &mut gateway, round).await;
+        }
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn connections_spread_over_the_drivers_and_survive_a_change_of_address() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server_tls, client_tls) = keys(dir.path());
+    // Every caller gets a Retry first, whose token must be good at its driver.
+    let limits = QuicLimits { drivers: 4, max_unproven_handshakes: 0, ..QuicLimits::default() };
+    let listener = QuicListener::bind(ANY, &server_tls, limits.clone()).unwrap();
+    let second = QuicListener::bind(listener.local_addr(), &server_tls, limits);
+    assert!(matches!(second, Err(BindError::PortInUse { .. })), "{second:?}");
+    let mut roaming = Vec::new();
+    while roaming.len() < 12 || listener.connections_by_driver().contains(&0) {
+        assert!(roaming.len() < 200, "{:?}", listener.connections_by_driver());
+        roaming.push(roam(&listener, &client_tls).await);
+    }
+    assert_eq!((listener.connections_by_driver().len(), listener.connections()), (4, roaming.len()));
+    // Three of four new addresses lead to another driver's socket.
+    soon(futures_util::future::join_all(roaming)).await;
+    listener.close("done");
+    soon(listener.wait_idle()).await;
+    assert!(soon(listener.accept()).await.is_none());
+}
+
 #[tokio::test]
 async fn a_certificate_of_another_ca_is_refused() {
     let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -310,7 +365,8 @@ fn a_restarted_gateway_disowns_its_old_connections_at_once() {
     let (server_tls, client_tls) = keys(dir.path());
     let runtime = || tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (devices, first) = (runtime(), runtime());
-    let gateway = first.block_on(async { QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap() });
+    let limits = |drivers| QuicLimits { drivers, ..QuicLimits::default() };
+    let gateway = first.block_on(async { QuicListener::bind(ANY, &server_tls, limits(8)).unwrap() });
     let addr = gateway.local_addr();
     let accepted = first.spawn(async move {
         let connection = gateway.accept().await.unwrap().connect().await.unwrap();
@@ -323,7 +379,7 @@ fn a_restarted_gateway_disowns_its_old_connections_at_once() {
     first.shutdown_timeout(Duration::from_secs(10));
     drop(killed);
     let second = runtime();
-    let _restarted = second.block_on(async { QuicListener::bind(addr, &server_tls, QuicLimits::default()).unwrap() });
+    let _restarted = second.block_on(async { QuicListener::bind(addr, &server_tls, limits(3)).unwrap() });
     let end = devices.block_on(async move {
         writer.write(&mut [frame(100, 1)]).await.unwrap();
         soon(connection.closed()).await

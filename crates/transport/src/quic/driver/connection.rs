@@ -27,10 +27,16 @@ use super::{
     timers::{NEVER, Tick, Timers},
     waiting::{Half, Waiting, Woken},
 };
-use crate::tls::ALPN_HTTP3;
+use crate::{
+    quic::ack_delay::{self, Unacknowledged},
+    tls::ALPN_HTTP3,
+};
 
 /// Packets of one turn. Enough for a page of history; a long backlog takes several turns.
 const TURN_PACKETS: usize = 40;
+
+/// A connection whose next deadline is further away has nothing in flight and nothing to acknowledge.
+const IDLE_MS: Tick = 1_000;
 
 thread_local! {
     /// Where packets are made. One for each thread: a connection's own would be most of its memory after a burst.
@@ -68,7 +74,9 @@ pub(super) struct DriverState {
     near: Tick,
     far: Tick,
     /// What they look for.
-    deadline: Option<Instant>,
+    pub(super) deadline: Option<Instant>,
+    /// Only a device's.
+    unacknowledged: Unacknowledged,
     /// Packets that the socket did not take.
     held: Option<Box<(Transmit, Box<[u8]>)>>,
 }
@@ -98,6 +106,7 @@ impl Core {
             near: NEVER,
             far: NEVER,
             deadline: None,
+            unacknowledged: Unacknowledged::default(),
             held: None,
         };
         let (owners, busy, changed) = (AtomicUsize::new(1), AtomicBool::new(false), Notify::new());
@@ -148,12 +157,19 @@ impl Core {
         result
     }
 
-    /// Takes in what has come for it.
-    pub(super) fn receive(self: &Arc<Self>, events: impl Iterator<Item = ConnectionEvent>) {
+    /// Takes in the datagrams that came for it at `now`, each with its length.
+    pub(super) fn receive(self: &Arc<Self>, now: Instant, events: impl Iterator<Item = (ConnectionEvent, usize)>) {
         let (mut state, mut woken, mut count) = (self.state.lock(), Woken::default(), 0);
-        for event in events {
+        for (event, bytes) in events {
             state.proto.handle_event(event);
             count += 1;
+            if !self.endpoint.is_server {
+                state.unacknowledged.received(now, bytes);
+            }
+        }
+        if self.endpoint.is_server && state.deadline.is_some_and(|at| at > now + Duration::from_millis(IDLE_MS)) {
+            // Mostly a keep-alive or a cursor move. No answer would carry the acknowledgement, and its timer costs a wake-up.
+            ack_delay::expire(&mut state.proto, now + ack_delay::USUAL);
         }
         if count > 1 {
             // They are to be acknowledged at once. If somebody reads them, he may answer, in the same packet.
@@ -240,16 +256,18 @@ impl Core {
     fn drive(self: &Arc<Self>, state: &mut DriverState, woken: &mut Woken) {
         state.late = false;
         self.exchange(state);
-        let mut rest = self.transmit(state);
-        if self.exchange(state) && rest == Rest::Nothing {
-            rest = self.transmit(state);
+        let now = Instant::now();
+        let mut rest = self.transmit(state, now);
+        let is_urgent = state.unacknowledged.hurry(&mut state.proto, now);
+        if (self.exchange(state) || is_urgent) && rest == Rest::Nothing {
+            rest = self.transmit(state, now);
         }
         Self::events(state, woken);
         state.owed = rest != Rest::Nothing;
         if state.owed && !mem::replace(&mut state.queued, true) {
             woken.task |= self.endpoint.queue(self.clone(), rest == Rest::Blocked);
         }
-        state.deadline = state.proto.poll_timeout();
+        state.deadline = state.proto.poll_timeout().into_iter().chain(state.unacknowledged.due()).min();
         woken.task |= self.arm(state);
     }
 
@@ -269,7 +287,7 @@ impl Core {
         answered
     }
 
-    fn transmit(&self, state: &mut DriverState) -> Rest {
+    fn transmit(&self, state: &mut DriverState, now: Instant) -> Rest {
         if self.endpoint.is_lost() {
             return Rest::Nothing;
         }
@@ -280,13 +298,13 @@ impl Core {
             state.held = Some(held);
             return Rest::Blocked;
         }
-        let now = Instant::now();
         let burst = socket.burst_packets();
         let mut buffer = PACKETS.try_with(Cell::take).unwrap_or_default();
         let mut packets = 0;
         let rest = loop {
             buffer.clear();
             let Some(transmit) = state.proto.poll_transmit(now, burst, &mut buffer) else { break Rest::Nothing };
+            state.unacknowledged = Unacknowledged::default();
             let bytes = buffer.get(..transmit.size).unwrap_or(&buffer);
             packets += transmit.segment_size.map_or(1, |segment| bytes.len().div_ceil(segment.max(1)));
             if socket.send(&transmit, bytes) == Sent::Blocked {
@@ -328,6 +346,9 @@ impl Core {
     fn arm(&self, state: &mut DriverState) -> bool {
         let Some(deadline) = state.deadline else { return false };
         let tick = Timers::tick(self.endpoint.began, deadline);
+        if tick > state.near.saturating_add(IDLE_MS) {
+            self.endpoint.work.lock().timers.remove(self.handle.0 as u32, mem::replace(&mut state.near, NEVER));
+        }
         if state.near.min(state.far) <= tick {
             return false;
         }

@@ -24,6 +24,7 @@ use tokio::sync::Notify;
 use super::{
     Socket,
     connection::{Connection, Core, abandoned},
+    group::Siblings,
     task,
     timers::{NEVER, Tick, Timers},
 };
@@ -35,6 +36,14 @@ pub(super) struct Shared {
     pub(super) began: Instant,
     pub(super) routing: Mutex<Routing>,
     pub(super) work: Mutex<Work>,
+    /// Apart from `routing`, which is held during the key exchange of a handshake.
+    pub(super) callers: Mutex<Callers>,
+    /// The connections in `routing`, readable without its lock.
+    open: AtomicUsize,
+    /// The other drivers of the same port.
+    pub(super) siblings: OnceLock<Siblings>,
+    /// It accepts connections, and makes none.
+    pub(super) is_server: bool,
     /// The task's, from its first turn on.
     pub(super) waker: OnceLock<Waker>,
     /// Tells of callers and of the end of accepting.
@@ -51,10 +60,15 @@ pub(super) struct Routing {
     pub(super) proto: quinn_proto::Endpoint,
     /// By handle.
     connections: Vec<Option<Arc<Core>>>,
-    count: usize,
-    pub(super) incoming: VecDeque<quinn_proto::Incoming>,
     /// With what connections are closed since nobody is accepted any more.
     closed: Option<(VarInt, Bytes)>,
+}
+
+/// The callers that wait to be accepted.
+#[derive(Default)]
+pub(super) struct Callers {
+    pub(super) waiting: VecDeque<quinn_proto::Incoming>,
+    is_closed: bool,
 }
 
 /// What the task has to do besides receiving.
@@ -89,20 +103,20 @@ impl Routing {
         }
         if let Some(place) = self.connections.get_mut(handle.0) {
             *place = Some(core.clone());
-            self.count += 1;
+            core.endpoint.open.fetch_add(1, Ordering::AcqRel);
         }
     }
 
     pub(super) fn is_closed(&self) -> bool {
         self.closed.is_some()
     }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.count == 0
-    }
 }
 
 impl Shared {
+    pub(super) fn is_empty(&self) -> bool {
+        self.open.load(Ordering::Acquire) == 0
+    }
+
     pub(super) fn is_lost(&self) -> bool {
         self.lost.load(Ordering::Acquire)
     }
@@ -120,8 +134,8 @@ impl Shared {
             return answer;
         }
         let gone = routing.connections.get_mut(handle.0).and_then(Option::take);
-        routing.count -= usize::from(gone.is_some());
-        let empty = routing.is_empty();
+        self.open.fetch_sub(usize::from(gone.is_some()), Ordering::AcqRel);
+        let empty = self.is_empty();
         drop(routing);
         if empty {
             self.idle.notify_waiters();
@@ -173,8 +187,8 @@ impl Shared {
         self.lost.store(true, Ordering::Release);
         let mut routing = self.routing.lock();
         let connections = mem::take(&mut routing.connections);
-        routing.count = 0;
-        let incoming: Vec<_> = routing.incoming.drain(..).collect();
+        self.open.store(0, Ordering::Release);
+        let incoming = mem::take(&mut self.callers.lock().waiting);
         incoming.into_iter().for_each(|incoming| routing.proto.ignore(incoming));
         drop(routing);
         let mut work = self.work.lock();
@@ -188,14 +202,15 @@ impl Shared {
 }
 
 /// An owner of an endpoint; clones are the same one. Its connections outlive it.
-pub(in crate::quic) struct Endpoint(Arc<Shared>);
+pub(in crate::quic) struct Endpoint(pub(super) Arc<Shared>);
 
 impl Endpoint {
     /// Begins to serve `socket`; with a `server` it takes calls. Must be called within a tokio runtime.
     pub(in crate::quic) fn new(config: EndpointConfig, server: Option<ServerConfig>, socket: Socket) -> Self {
         let datagram_bytes = config.get_max_udp_payload_size() as usize;
+        let is_server = server.is_some();
         let proto = quinn_proto::Endpoint::new(Arc::new(config), server.map(Arc::new), !socket.may_fragment(), None);
-        let routing = Routing { proto, connections: Vec::new(), count: 0, incoming: VecDeque::new(), closed: None };
+        let routing = Routing { proto, connections: Vec::new(), closed: None };
         let began = Instant::now();
         let work = Work {
             timers: Timers::new(began),
@@ -209,6 +224,10 @@ impl Endpoint {
             began,
             routing: Mutex::new(routing),
             work: Mutex::new(work),
+            callers: Mutex::default(),
+            open: AtomicUsize::new(0),
+            siblings: OnceLock::new(),
+            is_server,
             waker: OnceLock::new(),
             knocks: Notify::new(),
             idle: Notify::new(),
@@ -247,15 +266,15 @@ impl Endpoint {
             // Made first: who calls after it was looked at is not missed.
             let knocks = self.0.knocks.notified();
             {
-                let mut routing = self.0.routing.lock();
+                let mut callers = self.0.callers.lock();
                 if self.0.is_lost() {
                     return None;
                 }
-                if let Some(proto) = routing.incoming.pop_front() {
+                if let Some(proto) = callers.waiting.pop_front() {
                     let (from, proven) = (proto.remote_address(), proto.remote_address_validated());
                     return Some(Incoming { from, proven, proto: Some(proto.into()), endpoint: self.clone() });
                 }
-                if routing.is_closed() {
+                if callers.is_closed {
                     return None;
                 }
             }
@@ -274,14 +293,14 @@ impl Endpoint {
         if self.0.is_lost() {
             return;
         }
-        let mut routing = self.0.routing.lock();
-        let event = routing.proto.handle(Instant::now(), from, None, None, BytesMut::from(packet), &mut response);
+        let (now, mut routing) = (Instant::now(), self.0.routing.lock());
+        let event = routing.proto.handle(now, from, None, None, BytesMut::from(packet), &mut response);
         match event {
             Some(DatagramEvent::ConnectionEvent(handle, event)) => {
                 let core = routing.connection(handle.0).cloned();
                 drop(routing);
                 if let Some(core) = core.filter(|_| self.0.socket.detours.learn(from, via)) {
-                    core.receive(std::iter::once(event));
+                    core.receive(now, std::iter::once((event, packet.len())));
                 }
             }
             Some(DatagramEvent::Response(transmit)) => {
@@ -302,7 +321,7 @@ impl Endpoint {
     }
 
     pub(in crate::quic) fn open_connections(&self) -> usize {
-        self.0.routing.lock().proto.open_connections()
+        self.0.open.load(Ordering::Acquire)
     }
 
     /// Closes every connection and accepts no more.
@@ -310,6 +329,7 @@ impl Endpoint {
         let with = (VarInt::from_u32(code), Bytes::copy_from_slice(reason.as_bytes()));
         let mut routing = self.0.routing.lock();
         routing.closed = Some(with.clone());
+        self.0.callers.lock().is_closed = true;
         let connections: Vec<_> = routing.connections.iter().flatten().cloned().collect();
         drop(routing);
         connections.iter().for_each(|core| core.close(with.0, with.1.clone()));
@@ -320,7 +340,7 @@ impl Endpoint {
     pub(in crate::quic) async fn wait_idle(&self) {
         loop {
             let idle = self.0.idle.notified();
-            if self.0.routing.lock().is_empty() {
+            if self.0.is_empty() {
                 return;
             }
             idle.await;
@@ -345,7 +365,7 @@ impl Drop for Endpoint {
 
 impl fmt::Debug for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Endpoint").field("connections", &self.0.routing.lock().count).finish_non_exhaustive()
+        f.debug_struct("Endpoint").field("connections", &self.open_connections()).finish_non_exhaustive()
     }
 }
 

@@ -48,8 +48,8 @@ impl Socket {
     }
 
     /// That of a gateway, which may have neighbours.
-    pub(in crate::quic) fn of_gateway(self, number: u32) -> Self {
-        Self { detours: Detours::of(number), ..self }
+    pub(in crate::quic) fn with_detours(self, detours: Detours) -> Self {
+        Self { detours, ..self }
     }
 
     #[cfg(test)]
@@ -89,8 +89,17 @@ impl Socket {
     ) -> Poll<io::Result<usize>> {
         loop {
             std::task::ready!(self.io.poll_recv_ready(context))?;
-            let received = self.io.try_io(Interest::READABLE, || self.state.recv((&self.io).into(), buffers, meta));
-            match received {
+            let mut last_batch = None;
+            let received = self.io.try_io(Interest::READABLE, || {
+                let count = self.state.recv((&self.io).into(), buffers, meta)?;
+                if cfg!(target_os = "linux") && count < buffers.len() {
+                    // The socket is empty. Reporting that clears its readiness, which saves the call that would find nothing.
+                    last_batch = Some(count);
+                    return Err(io::ErrorKind::WouldBlock.into());
+                }
+                Ok(count)
+            });
+            match last_batch.map_or(received, Ok) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 received => return Poll::Ready(received),
             }

@@ -139,7 +139,7 @@ impl ReceiveHalf {
     fn poll_read(&mut self, context: &Context<'_>, chunks: &mut [Bytes]) -> Poll<Result<Option<usize>, Unreadable>> {
         let Self { connection, stream, ended } = self;
         connection.0.act_if(|state| {
-            if state.waiting.waits(Half::Receive, *stream, context.waker()) {
+            if state.waiting.keep_waiting(Half::Receive, *stream, context.waker()) {
                 connection.0.set_busy(false);
                 return (state.late, Poll::Pending);
             }
@@ -156,6 +156,10 @@ impl ReceiveHalf {
                     // It has ended, and all of it was read.
                     Err(_) => *ended = Some(Ok(())),
                 }
+            }
+            if (1..chunks.len()).contains(&count) && ended.is_none() && state.error.is_none() {
+                // That was all, so the next call need not look again.
+                state.waiting.wait(Half::Receive, *stream, context.waker());
             }
             let result = match (&*ended, &state.error) {
                 _ if count > 0 => Poll::Ready(Ok(Some(count))),

@@ -26,6 +26,9 @@ const TURN_BATCHES: usize = 8;
 /// For how long a socket that reports an error is left alone.
 const PAUSE: Duration = Duration::from_millis(10);
 
+/// A connection, and a datagram for it with its length.
+type Routed = (Arc<Core>, (ConnectionEvent, usize));
+
 pub(super) struct Task {
     shared: Arc<Shared>,
     /// Room for a batch of datagrams.
@@ -33,7 +36,7 @@ pub(super) struct Task {
     sleep: Pin<Box<Sleep>>,
     /// The socket had an error; until then nothing is received.
     paused: Option<Instant>,
-    routed: Vec<(Arc<Core>, ConnectionEvent)>,
+    routed: Vec<Routed>,
     due: Vec<u32>,
     turns: Vec<Arc<Core>>,
 }
@@ -63,8 +66,9 @@ impl Task {
             match received {
                 Poll::Pending => return false,
                 Poll::Ready(Ok(count)) => {
-                    self.route(meta.get(..count).unwrap_or(&meta));
-                    self.deliver();
+                    let received_at = Instant::now();
+                    self.route(meta.get(..count).unwrap_or(&meta), received_at);
+                    self.deliver(received_at);
                 }
                 // Whoever can forge an ICMP message could cause it.
                 Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::ConnectionReset => {}
@@ -78,49 +82,38 @@ impl Task {
         true
     }
 
-    /// Finds out for whom the datagrams of a batch are.
-    fn route(&mut self, meta: &[RecvMeta]) {
+    /// Finds the connection of each datagram in a batch.
+    fn route(&mut self, meta: &[RecvMeta], now: Instant) {
         let Self { shared, buffer, routed, .. } = self;
-        let now = Instant::now();
         let room = (buffer.len() / BATCH_SIZE).max(1);
+        let (mut strays, mut knocked) = (Vec::new(), false);
         let mut routing = shared.routing.lock();
-        let knocking = routing.incoming.len();
         for (meta, bytes) in meta.iter().zip(buffer.chunks(room)) {
-            let ecn = meta.ecn.and_then(|ecn| EcnCodepoint::from_bits(ecn as u8));
             for datagram in bytes.get(..meta.len).unwrap_or(bytes).chunks(meta.stride.max(1)) {
-                if shared.socket.detours.take(meta.addr, datagram) {
-                    continue;
-                }
-                let mut response = Vec::new();
-                let event =
-                    routing.proto.handle(now, meta.addr, meta.dst_ip, ecn, BytesMut::from(datagram), &mut response);
-                match event {
-                    Some(DatagramEvent::ConnectionEvent(handle, event)) => {
-                        if let Some(core) = routing.connection(handle.0) {
-                            routed.push((core.clone(), event));
-                        }
-                    }
-                    Some(DatagramEvent::NewConnection(incoming)) => knock(shared, &mut routing, incoming),
-                    Some(DatagramEvent::Response(transmit)) => shared.respond(&transmit, &response),
-                    None => {}
+                match shared.siblings.get().and_then(|siblings| siblings.owner(datagram)) {
+                    Some(owner) => strays.push((owner, meta, datagram)),
+                    None => knocked |= route_one(shared, &mut routing, (meta, datagram), now, routed),
                 }
             }
         }
-        let knocked = routing.incoming.len() > knocking;
         drop(routing);
         if knocked {
             shared.knocks.notify_waiters();
         }
+        for (owner, meta, datagram) in strays {
+            // It has a short header, so it begins no connection.
+            route_one(&owner, &mut owner.routing.lock(), (meta, datagram), now, routed);
+        }
     }
 
     /// Hands each connection of a batch all that came for it.
-    fn deliver(&mut self) {
+    fn deliver(&mut self, now: Instant) {
         // Stable: a connection's datagrams stay in order.
         self.routed.sort_by_key(|(core, _)| Arc::as_ptr(core).addr());
         let mut routed = self.routed.drain(..).peekable();
         while let Some((core, first)) = routed.next() {
             let more = std::iter::from_fn(|| routed.next_if(|(next, _)| Arc::ptr_eq(next, &core)).map(|(_, e)| e));
-            core.receive(std::iter::once(first).chain(more));
+            core.receive(now, std::iter::once(first).chain(more));
         }
     }
 
@@ -173,19 +166,40 @@ impl Task {
 
     fn is_done(&self) -> bool {
         // Nobody can become its owner again.
-        self.shared.is_orphaned() && self.shared.routing.lock().is_empty()
+        self.shared.is_orphaned() && self.shared.is_empty()
     }
 }
 
-/// Keeps a caller until he is accepted.
-fn knock(shared: &Shared, routing: &mut Routing, incoming: quinn_proto::Incoming) {
-    if routing.is_closed() || shared.is_orphaned() {
-        let mut response = Vec::new();
-        let transmit = routing.proto.refuse(incoming, &mut response);
-        shared.respond(&transmit, &response);
-    } else {
-        routing.incoming.push_back(incoming);
+/// Adds a datagram of a connection to `routed`, and answers or queues any other. True if it was from a new caller.
+fn route_one(
+    shared: &Shared,
+    routing: &mut Routing,
+    (meta, datagram): (&RecvMeta, &[u8]),
+    now: Instant,
+    routed: &mut Vec<Routed>,
+) -> bool {
+    if shared.socket.detours.take(meta.addr, datagram) {
+        return false;
     }
+    let (ecn, mut response) = (meta.ecn.and_then(|ecn| EcnCodepoint::from_bits(ecn as u8)), Vec::new());
+    match routing.proto.handle(now, meta.addr, meta.dst_ip, ecn, BytesMut::from(datagram), &mut response) {
+        Some(DatagramEvent::ConnectionEvent(handle, event)) => {
+            if let Some(core) = routing.connection(handle.0) {
+                routed.push((core.clone(), (event, datagram.len())));
+            }
+        }
+        Some(DatagramEvent::NewConnection(incoming)) if routing.is_closed() || shared.is_orphaned() => {
+            let transmit = routing.proto.refuse(incoming, &mut response);
+            shared.respond(&transmit, &response);
+        }
+        Some(DatagramEvent::NewConnection(incoming)) => {
+            shared.callers.lock().waiting.push_back(incoming);
+            return true;
+        }
+        Some(DatagramEvent::Response(transmit)) => shared.respond(&transmit, &response),
+        None => {}
+    }
+    false
 }
 
 impl Future for Task {

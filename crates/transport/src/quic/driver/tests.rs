@@ -53,7 +53,7 @@ fn socket() -> (Socket, SocketAddr) {
 
 fn listener(faults: Faults, tls: &ServerTls, limits: QuicLimits) -> QuicListener {
     let (socket, addr) = socket();
-    QuicListener::on(socket.with_faults(faults), addr, tls, limits).unwrap()
+    QuicListener::on(vec![socket.with_faults(faults)], addr, tls, limits).unwrap()
 }
 
 fn caller(faults: Faults) -> Endpoint {
@@ -476,4 +476,35 @@ async fn bytes_that_are_no_quic_harm_nobody() {
     writer.write(&mut [frame(1, 1)]).await.unwrap();
     let (_writer, mut reader) = soon(server.accept_stream()).await.unwrap();
     assert_eq!(soon(reader.next()).await.unwrap().unwrap().1.len(), 1);
+}
+
+#[tokio::test]
+async fn a_device_delays_the_acknowledgement_of_few_bytes_only() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server_tls, client_tls) = keys(dir.path());
+    let listener = listener(Faults::default(), &server_tls, QuicLimits::default());
+    let (server, client) = pair(&listener, &client_tls).await;
+    let (mut ask, mut reader) = client.open().await.unwrap();
+    ask.write(&mut [frame(1, 0)]).await.unwrap();
+    let (mut writer, _reader) = soon(server.accept_stream()).await.unwrap();
+    let (gateway, device) = (server.wire().unwrap(), client.wire().unwrap());
+    let mut next_deadline = async |bytes| {
+        soon(async { tokio::join!(quiet(gateway), quiet(device)) }).await;
+        let (before, sent) = (Instant::now(), device.0.look(|state| state.proto.stats().udp_tx.datagrams));
+        writer.write(&mut [frame(bytes, 1)]).await.unwrap();
+        soon(reader.next()).await.unwrap();
+        let received = Instant::now();
+        let (deadline, now_sent) = device.0.look(|state| (state.deadline.unwrap(), state.proto.stats().udp_tx.datagrams));
+        // On a loaded machine, the acknowledgement can have left already.
+        (now_sent == sent).then(|| (deadline - before, deadline.saturating_duration_since(received)))
+    };
+    let (mut few, mut many) = (None, None);
+    for _ in 0..20 {
+        (few, many) = (few.or(next_deadline(300).await), many.or(next_deadline(3_000).await));
+        if few.is_some() && many.is_some() {
+            break;
+        }
+    }
+    assert!(few.unwrap().0 >= Duration::from_millis(100) && few.unwrap().1 <= Duration::from_millis(100), "{few:?}");
+    assert!(many.unwrap().1 <= Duration::from_millis(25), "{many:?}");
 }

@@ -2,7 +2,8 @@
 //! a few words.
 //!
 //! An entry only means that its connection is polled at that time. When a deadline moves later, the entry stays, and the
-//! poll that finds nothing due inserts a new one. A busy connection therefore touches the wheel about ten times a second.
+//! poll that finds nothing due inserts a new one. A busy connection therefore touches the wheel about ten times a second. One
+//! that becomes idle removes its entry, which would wake the endpoint's task for nothing.
 
 use std::{
     mem,
@@ -62,6 +63,21 @@ impl Timers {
             entries.push(connection);
         }
         block * NEAR as u64
+    }
+
+    /// Removes the entry that [`Self::add`] made for `tick` on the fine level, unless it has fired.
+    pub(super) fn remove(&mut self, connection: u32, tick: Tick) {
+        let slot = tick as usize % NEAR;
+        let (Some(entries), Some(word)) = (self.near.get_mut(slot), self.used.get_mut(slot / 64)) else { return };
+        if tick > self.past
+            && let Some(at) = entries.iter().position(|&entry| entry == connection)
+        {
+            entries.swap_remove(at);
+            if entries.is_empty() {
+                *word &= !(1 << (slot % 64));
+                entries.shrink_to(NEAR_ROOM);
+            }
+        }
     }
 
     /// When something fires next.
@@ -145,6 +161,20 @@ mod tests {
         assert_eq!(fired(&mut timers, 3_600_000), [3, 2]);
         assert_eq!(timers.next(), NEVER);
         assert_eq!(Timers::tick(began, began + Duration::from_micros(1_001)), 2);
+    }
+
+    #[test]
+    fn a_removed_entry_causes_no_wake_up() {
+        let mut timers = Timers::new(Instant::now());
+        assert_eq!([timers.add(1, 5), timers.add(2, 5), timers.add(1, 9)], [5, 5, 9]);
+        timers.remove(1, 5);
+        assert_eq!(timers.next(), 5);
+        timers.remove(2, 5);
+        assert_eq!((timers.next(), fired(&mut timers, 9)), (9, vec![1]));
+        // A later entry in the slot of one that has fired stays.
+        assert_eq!(timers.add(1, 5 + NEAR as u64), 5 + NEAR as u64);
+        timers.remove(1, 5);
+        assert_eq!(fired(&mut timers, 2_000), [1]);
     }
 
     proptest! {

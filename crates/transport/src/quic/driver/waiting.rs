@@ -51,13 +51,10 @@ impl Waiting {
         }
     }
 
-    /// Whether this one waits already, so that nothing has happened since it looked.
-    pub(super) fn waits(&self, half: Half, stream: StreamId, waker: &Waker) -> bool {
-        let place = match half {
-            Half::Receive => &self.receiver,
-            Half::Send => &self.sender,
-        };
-        place.as_ref().is_some_and(|waiter| waiter.stream == stream && waiter.waker.will_wake(waker))
+    /// Replaces the waker of a half that waits already. True if it does: nothing has happened since it looked.
+    pub(super) fn keep_waiting(&mut self, half: Half, stream: StreamId, waker: &Waker) -> bool {
+        let waiter = self.place(half).as_mut().filter(|waiter| waiter.stream == stream);
+        waiter.map(|waiter| waiter.waker.clone_from(waker)).is_some()
     }
 
     pub(super) fn forget(&mut self, half: Half, stream: StreamId) {
