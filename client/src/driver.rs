@@ -80,8 +80,8 @@ pub(crate) struct Driver {
     /// The application asked for a new connection.
     leaving: bool,
     welcomed: Option<v1::Welcome>,
-    /// Sends were acknowledged, and the application has not run since.
-    answered: bool,
+    /// The sends that were acknowledged since the application last ran.
+    answered: usize,
     /// Checks the gateway's liveness while in the foreground.
     vigil: Option<Vigil>,
     /// A connection attempt to another gateway, while the current one drains.
@@ -120,7 +120,7 @@ impl Driver {
             closing: None,
             leaving: false,
             welcomed: None,
-            answered: false,
+            answered: 0,
             vigil: None,
             dialing: None,
             next: None,
@@ -145,7 +145,7 @@ impl Driver {
             {
                 return end;
             }
-            if !writing && std::mem::take(&mut self.answered) {
+            if !writing && self.expects_batch() {
                 // Bounded: who computes on this thread keeps everything else from it.
                 let _ = tokio::time::timeout(RUN_LINGER, self.hear_application()).await;
             }
@@ -238,6 +238,12 @@ impl Driver {
     /// The reason for a broken connection. A final refusal that arrived before the error takes precedence.
     fn ending(&mut self, reason: String) -> End {
         self.outputs().unwrap_or(End::Lost(reason))
+    }
+
+    /// Whether the application may follow the latest acknowledgements with several sends. After a lone one, waiting only adds latency.
+    fn expects_batch(&mut self) -> bool {
+        let answered = std::mem::take(&mut self.answered);
+        answered > 0 && answered + self.session.sends_in_flight() > 1
     }
 
     /// Yields to the application after acknowledgements, so that its next sends join the pending batch.

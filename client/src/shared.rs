@@ -183,6 +183,10 @@ impl Shared {
             return;
         }
         let mut inbox = self.inbox.lock();
+        if inbox.items.is_empty() {
+            // The default room for four items is too large for the allocator's fast path.
+            inbox.items.reserve_exact(batch.len());
+        }
         for (item, credit_bytes) in batch.drain(..) {
             let crowded = inbox.items.len() >= HINTS_BELOW;
             match &item {

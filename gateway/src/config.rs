@@ -136,8 +136,9 @@ pub struct BrokerAddress {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct GatewayLimits {
-    /// Connections at a time; the next is refused.
-    pub connections: usize,
+    /// Connections at a time; the next is refused. Unless given, the limit follows the gateway's memory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connections: Option<usize>,
     /// Connections of one IPv4 address or IPv6 /64 network; unlimited unless given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connections_per_address: Option<NonZeroUsize>,
@@ -160,7 +161,7 @@ pub struct GatewayLimits {
 impl Default for GatewayLimits {
     fn default() -> Self {
         Self {
-            connections: limits::GATEWAY_CONNECTIONS,
+            connections: None,
             connections_per_address: None,
             max_frame_bytes: frame::DEFAULT_MAX_BYTES,
             max_body_bytes: limits::DEFAULT_MAX_BODY_BYTES,

@@ -17,6 +17,7 @@ use stentor_engine::{
     command,
     gossip::{self, Device},
     placement::SlotMap,
+    session::cursor_clock::CursorClock,
 };
 use stentor_gossip::Gossip;
 use stentor_proto::{
@@ -35,6 +36,7 @@ use stentor_transport::{
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
+    capacity::WebSockets,
     config::GatewayConfig,
     fanout::{Place, Topic},
     files::Files,
@@ -102,6 +104,8 @@ pub(crate) struct Core {
     pub(crate) places: Sessions,
     /// What all nodes tell each other.
     pub(crate) gossip: Gossip,
+    pub(crate) websockets: WebSockets,
+    pub(crate) cursor_clock: Mutex<CursorClock>,
     /// Of users whose cursors have moved here.
     pub(crate) receipts: Receipts,
     /// The consumers that wait for a feed.
@@ -155,6 +159,8 @@ impl Core {
             links: Links::default(),
             places: Sessions::default(),
             gossip,
+            websockets: WebSockets::default(),
+            cursor_clock: Mutex::default(),
             receipts: Receipts::default(),
             feed_hints: stentor_api::FeedHints::default(),
             audit: Default::default(),
@@ -224,6 +230,13 @@ impl Core {
         // Not under the lock: there may be very many.
         let sessions = self.places.read().everybody();
         sessions.iter().for_each(|session| self.judge(session));
+    }
+
+    /// Begins to send devices away.
+    pub(crate) fn drain(&self) {
+        self.draining.send_replace(true);
+        let sessions = self.places.read().everybody();
+        sessions.iter().for_each(|session| session.wake());
     }
 
     /// Other gateways that a device can go to, the best first.

@@ -234,6 +234,11 @@ impl Inbox {
         self.tell(|news| news.disowned = Some(why));
     }
 
+    /// Wakes the session without news.
+    pub(crate) fn wake(&self) {
+        self.notify.notify_one();
+    }
+
     /// Nobody looks here any more: whatever comes is dropped.
     pub(crate) fn close(&self) {
         let mut news = self.news.lock();

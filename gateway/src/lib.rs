@@ -10,6 +10,7 @@ mod admin;
 mod api;
 mod assets;
 mod callers;
+mod capacity;
 pub mod config;
 mod consumer_groups;
 mod core;
@@ -75,8 +76,8 @@ const LAST_ANSWERS: Duration = Duration::from_secs(2);
 const LAST_WORDS: Duration = Duration::from_secs(5);
 /// Any port will do: one that is free on UDP is nearly always free on TCP.
 const PORT_TRIES: usize = 20;
-/// Packets that say goodbye.
-const LAST_PACKETS: Duration = Duration::from_secs(1);
+/// Packets that say goodbye are sent at once; for this long, a lost one is repeated.
+const LAST_PACKETS: Duration = Duration::from_millis(100);
 
 /// Why a gateway did not start; nothing runs.
 #[derive(Debug, Error)]
@@ -149,8 +150,9 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     let keys = Credentials::load(&config.tls)?.with_public(config.public_tls.as_ref())?;
     let peer_tls = keys.peer_client(Some(brokers))?;
     let quic_tls = keys.quic_server()?;
-    let (max_connections, gateway) = (config.limits.connections, gateway_number(&config.name));
-    let limits = QuicLimits { max_connections, gateway, ..QuicLimits::default() };
+    let (max_connections, gateway) = (config.limits.max_connections(), gateway_number(&config.name));
+    let drivers = tokio::runtime::Handle::current().metrics().num_workers();
+    let limits = QuicLimits { max_connections, gateway, drivers, ..QuicLimits::default() };
     let at = |key| move |source| StartError::Listen { key, source };
     let devices = config.quic_listen.bind(|addr| listen(&host, addr, &quic_tls, &limits)).await;
     let (listener, api) = devices.map_err(at("quic_listen"))?;
@@ -172,6 +174,8 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
         version,
         devices = %addresses.quic,
         http = %addresses.http,
+        max_connections,
+        quic_drivers = listener.connections_by_driver().len(),
         "{name} has started"
     );
     let tickets = quic_tls.tickets().clone();
@@ -280,7 +284,7 @@ impl Gateway {
     /// Stops: takes no new devices, asks those that are here to leave within the drain time, and waits for them.
     pub async fn shutdown(mut self) {
         self.probes.set_ready(false);
-        self.core.draining.send_replace(true);
+        self.core.drain();
         self.core.gossip.change_card(|card| card.draining = true);
         self.callers.stop();
         // Sessions close by themselves at most a quarter after the drain time.

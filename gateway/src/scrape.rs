@@ -19,7 +19,7 @@ pub(crate) fn begin(core: &Arc<Core>) {
 fn figures(core: &Core, out: &mut Figures<'_>) -> fmt::Result {
     core.files.iter().try_for_each(|files| files.figures(out))?;
     let help = "The most connections that devices may have here.";
-    out.gauge("stentor_gateway_connections_limit", help, core.config.limits.connections as u64)?;
+    out.gauge("stentor_gateway_connections_limit", help, core.config.limits.max_connections() as u64)?;
     let queues = [
         ("proposals", core.waiting_bytes(), limits::PIPE_BYTES),
         ("brokers", core.links.queue_bytes(), limits::LINK_QUEUE_BYTES),

@@ -194,7 +194,7 @@ impl WorkerNode {
     /// Stops the consumers, saves their positions, and leaves their shards to the other workers.
     pub async fn shutdown(mut self) {
         self.probes.set_ready(false);
-        self.core.draining.send_replace(true);
+        self.core.drain();
         self.core.gossip.change_card(|card| card.draining = true);
         let _ = timeout(LAST_SAVES, until(|| workers::have_stopped(&self.core))).await;
         sleep(LAST_GOSSIP).await;

@@ -25,7 +25,7 @@ impl Driver {
                     self.batch.push((item, credit_bytes));
                 }
                 Output::Answered { ticket, answer } => {
-                    self.answered = true;
+                    self.answered += 1;
                     *self.shared.retry_reason.lock() = None;
                     if self.store.sync_interval().is_some() && !self.counted.contains(&ticket.conversation) {
                         self.counted.insert(ticket.conversation.clone());

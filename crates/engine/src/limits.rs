@@ -73,8 +73,10 @@ pub const DIRECT_SIGNALS_WAITING: usize = 16;
 pub const SESSION_SUBSCRIPTIONS: usize = 10_000;
 /// Further conversations that a device can use while it follows all of its user's.
 pub const DEVICE_SPARE_CONVERSATIONS: usize = 1_000;
-/// How long cursor moves are coalesced.
+/// How long cursor moves are coalesced, at most.
 pub const CURSOR_COALESCE_MS: u64 = 250;
+/// Sessions of a gateway that propose their cursor moves together. A larger burst would delay messages.
+pub const CURSOR_ROUND_SESSIONS: usize = 512;
 /// How often a connected device is marked as used even if it moves no cursor, so that it is not evicted.
 pub const DEVICE_USE_MS: u64 = 24 * 60 * 60 * 1_000;
 /// A device is away after this long without user activity.
@@ -188,8 +190,10 @@ pub const REPLACE_AFTER_MS: u64 = 10 * 60 * 1_000;
 /// Entries that a learner can lag when it is promoted: a few times [`BUNDLES_IN_FLIGHT`], so that constant writes
 /// cannot prevent its promotion.
 pub const PROMOTE_LAG_ENTRIES: u64 = 64;
-/// The default limit for a gateway's connections.
+/// The lowest default limit for a gateway's connections.
 pub const GATEWAY_CONNECTIONS: usize = 20_000;
+/// The memory of a gateway for each connection of its default limit. An idle QUIC connection needs less than half of it.
+pub const MEMORY_PER_CONNECTION_BYTES: u64 = 48 * 1024;
 /// Frame space reserved for a send's ids, content type and client id.
 pub const FRAME_OVERHEAD_BYTES: usize = 4 * 1024;
 /// The highest configurable client frame limit: enough for the largest event record.
@@ -284,7 +288,7 @@ pub const RETRY_MS: u64 = 500;
 /// The limit for buffered positions at one node, and for conversations updated within the last second; further ones are
 /// dropped. 30 MB with typical ids.
 pub const RECEIPTS: usize = 100_000;
-/// How long a conversation's first position waits for others, since the receivers of a message report it together.
+/// How long a conversation's first position waits for others at most, since the receivers of a message report it together.
 pub const RECEIPT_GATHER_MS: u64 = 50;
 /// The minimum interval between a node's receipt updates to one conversation.
 pub const RECEIPT_EVERY_MS: u64 = 1_000;

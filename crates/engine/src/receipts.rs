@@ -1,5 +1,6 @@
 //! Batches cursor moves into receipt updates, so that a node sends each conversation at most one command a second. The
-//! buffer is bounded; a dropped position is repaired by the user's next move.
+//! buffer is bounded; a dropped position is repaired by the user's next move. Conversations become due in shared rounds, so that
+//! their commands share log entries.
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
@@ -23,6 +24,8 @@ pub struct Receipts {
     conversations: BTreeMap<Key, Waiting>,
     /// When each of them comes next.
     due: BTreeSet<(u64, Key)>,
+    /// The times in `due`.
+    rounds: BTreeSet<u64>,
     /// How many wait, of all conversations.
     positions: usize,
 }
@@ -60,7 +63,11 @@ impl Receipts {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(_) if is_full => return,
             Entry::Vacant(new) => {
-                self.due.insert((now_ms + limits::RECEIPT_GATHER_MS, new.key().clone()));
+                let (earliest_ms, latest_ms) =
+                    (now_ms + limits::RECEIPT_GATHER_MS / 2, now_ms + limits::RECEIPT_GATHER_MS);
+                let due_ms = self.rounds.range(earliest_ms..=latest_ms).next_back().copied().unwrap_or(latest_ms);
+                self.rounds.insert(due_ms);
+                self.due.insert((due_ms, new.key().clone()));
                 new.insert(Waiting::default())
             }
         };
@@ -79,7 +86,8 @@ impl Receipts {
     /// The next conversation that is to hear something now, and what.
     pub fn next(&mut self, now_ms: u64) -> Option<(Key, Vec<Position>)> {
         while self.due.first().is_some_and(|(due_ms, _)| *due_ms <= now_ms) {
-            let (_, key) = self.due.pop_first()?;
+            let (due_ms, key) = self.due.pop_first()?;
+            self.rounds.remove(&due_ms);
             let Some(waiting) = self.conversations.get_mut(&key) else { continue };
             let positions = waiting.take();
             if positions.is_empty() {
@@ -87,7 +95,10 @@ impl Receipts {
                 continue;
             }
             self.positions -= positions.len();
-            self.due.insert((now_ms + limits::RECEIPT_EVERY_MS, key.clone()));
+            // A timer that fires a little late must not scatter the round.
+            let sent_ms = if now_ms - due_ms < limits::RECEIPT_GATHER_MS { due_ms } else { now_ms };
+            self.rounds.insert(sent_ms + limits::RECEIPT_EVERY_MS);
+            self.due.insert((sent_ms + limits::RECEIPT_EVERY_MS, key.clone()));
             return Some((key, positions));
         }
         None
@@ -133,6 +144,19 @@ mod tests {
         assert_eq!(told(&mut receipts, GATHER + EVERY), Some(vec![("bob".into(), 89, 89)]));
         assert_eq!((told(&mut receipts, 9 * EVERY), receipts.due_ms()), (None, None));
         assert!(receipts.conversations.is_empty() && receipts.positions == 0, "nothing is left of it");
+        assert!(receipts.rounds.is_empty());
+    }
+
+    #[test]
+    fn conversations_share_rounds() {
+        let mut receipts = Receipts::default();
+        let due = |receipts: &mut Receipts, now_ms| std::iter::from_fn(|| receipts.next(now_ms)).count();
+        (0..20).for_each(|n| moved(&mut receipts, n, "bob", 1, 0, n as u64));
+        assert_eq!((due(&mut receipts, GATHER - 1), due(&mut receipts, GATHER + 2)), (0, 20));
+        // One of them has to wait for a second, and a new one joins it.
+        moved(&mut receipts, 0, "bob", 2, 0, EVERY / 2);
+        moved(&mut receipts, 99, "bob", 1, 0, EVERY + 9);
+        assert_eq!((due(&mut receipts, GATHER + EVERY - 1), due(&mut receipts, GATHER + EVERY)), (0, 2));
     }
 
     #[test]

@@ -6,10 +6,12 @@
 mod latency;
 mod node;
 mod process;
+mod resources;
 mod scrape;
 mod traces;
 
 pub use latency::Latency;
 pub use node::describe;
+pub use resources::{file_limit, memory_limit};
 pub use scrape::{AtScrape, Figures};
 pub use traces::{BadEndpoint, Conversation, Delivery, Hop, Trace, Traces, TracesConfig};

@@ -37,7 +37,7 @@ impl Session {
             };
             let seq = Seq(cursor.seq);
             match self.delivered(&cursor.conversation) {
-                Some(upto) if seq <= upto => self.cursors.moved(kind, &conversation, seq, now_ms),
+                Some(upto) if seq <= upto => self.note_move(kind, &conversation, seq, now_ms),
                 // Beyond that the conversation's shard is asked: the answer to a send may come before its event.
                 _ => match self.core.shard_of(&self.who.app, conversation.as_str()) {
                     Ok(shard) => unknown.entry(shard).or_default().push((kind, conversation, seq)),
@@ -76,7 +76,7 @@ impl Session {
             let refusal = match state {
                 Some(v1::ConversationState { refusal: Some(refusal), .. }) => refusal.clone(),
                 Some(state) if seq.0 <= state.head => {
-                    self.cursors.moved(kind, &conversation, seq, now_ms);
+                    self.note_move(kind, &conversation, seq, now_ms);
                     continue;
                 }
                 Some(state) => Reason::CursorBeyondHead.invalid("seq", seq, format!("at most {}", state.head)),
@@ -85,6 +85,10 @@ impl Session {
             refused.push(refused_cursor(conversation.as_str(), refusal));
         }
         self.tell_refused(refused);
+    }
+
+    fn note_move(&mut self, kind: CursorKind, conversation: &ConversationId, seq: Seq, now_ms: u64) {
+        self.cursors.moved(kind, conversation, seq, now_ms, || self.core.cursor_clock.lock().join(now_ms));
     }
 
     /// Proposes all moves that wait, as few commands as they fit in.
@@ -139,7 +143,7 @@ impl Session {
         let delivered = moves.delivered.into_iter().map(|moved| (CursorKind::Delivered, moved));
         for (kind, (conversation, seq)) in delivered.chain(moves.read.into_iter().map(|m| (CursorKind::Read, m))) {
             if refusal.retryable {
-                self.cursors.moved(kind, &conversation, seq, now_ms);
+                self.note_move(kind, &conversation, seq, now_ms);
             } else {
                 refused.push(refused_cursor(conversation.as_str(), refusal.clone()));
             }

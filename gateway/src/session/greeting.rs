@@ -85,7 +85,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
         return Err(Reason::Draining.refusal());
     }
     // QUIC counts its own before; those that come by WebSocket come on top.
-    if core.metrics.connections.get() > core.config.limits.connections as i64 {
+    if core.metrics.connections.get() > core.config.limits.max_connections() as i64 {
         return Err(Reason::Overloaded.refusal());
     }
     if timeout(PLACEMENT_TIMEOUT, core.placement_known()).await.is_err() {

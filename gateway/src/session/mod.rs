@@ -18,7 +18,7 @@ mod signals;
 mod streams;
 pub(crate) mod subscription;
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use rand::Rng;
@@ -40,9 +40,9 @@ use stentor_proto::{
 use stentor_transport::{
     admission::Admission,
     origins::Origins,
-    quic::{FrameReader, FrameWriter, QuicConnection, QuicIncoming, ReadError, webtransport::Browser},
+    quic::{FrameReader, FrameWriter, QuicConnection, QuicIncoming, ReadError, WriteError, webtransport::Browser},
 };
-use tokio::time::timeout;
+use tokio::time::{sleep_until, timeout};
 
 use crate::{
     core::{Core, Who},
@@ -148,6 +148,11 @@ async fn serve_browser(core: Arc<Core>, mut browser: Box<Browser>, origins: &Ori
 
 /// The same for a device that came by WebSocket.
 pub(crate) async fn serve_frames(core: Arc<Core>, mut writer: FrameWriter, mut reader: FrameReader) {
+    let Some(_socket) = core.websockets.admit(stentor_telemetry::file_limit()) else {
+        core.metrics.refused_connections.inc();
+        refuse(&mut writer, Reason::Overloaded.with("this gateway has no file descriptor for another WebSocket")).await;
+        return writer.finish().await;
+    };
     let metrics = core.metrics.clone();
     metrics.connections.inc();
     converse(&core, &mut writer, &mut reader).await;
@@ -168,35 +173,41 @@ async fn converse(core: &Arc<Core>, writer: &mut FrameWriter, reader: &mut Frame
         }
         Err(refusal) => {
             core.metrics.fatals.inc();
-            let fatal = v1::Fatal { refusal: Some(refusal) };
-            let mut frames = [stentor_proto::frame::ServerFrame::from(fatal).to_bytes()];
-            // The device may be gone; then there is nobody to tell.
-            let _ = timeout(Duration::from_millis(limits::LAST_WORDS_MS), writer.write(&mut frames)).await;
+            Box::pin(refuse(writer, refusal)).await;
             "the session was refused"
         }
     }
 }
 
+async fn refuse(writer: &mut FrameWriter, refusal: Refusal) {
+    let fatal = v1::Fatal { refusal: Some(refusal) };
+    let mut frames = [stentor_proto::frame::ServerFrame::from(fatal).to_bytes()];
+    // The device may be gone; then there is nobody to tell.
+    let _ = timeout(Duration::from_millis(limits::LAST_WORDS_MS), writer.write(&mut frames)).await;
+}
+
 impl Session {
     async fn run(mut self: Box<Self>, writer: &mut FrameWriter, reader: &mut FrameReader) {
+        // `Core::drain` wakes the inbox: waiting for the channel itself would take a lock that all sessions share.
         let mut draining = self.core.draining.subscribe();
-        let (mut batch, mut writing, mut leaving) = (Vec::new(), false, false);
+        draining.mark_changed();
+        let mut timer = pin!(sleep_until(self.core.instant(self.deadline_ms(self.core.now_ms()))));
+        let (mut batch, mut writing) = (Vec::new(), false);
         loop {
+            if draining.has_changed().unwrap_or(false) && *draining.borrow_and_update() {
+                self.go_away();
+            }
             self.settle();
-            batch.retain(|chunk: &Bytes| !chunk.is_empty());
-            if batch.is_empty() && !writing {
-                self.out.fill(&mut batch);
-            }
-            let busy = writing || !batch.is_empty();
-            if !busy {
-                batch.shrink_to(IDLE_CHUNKS);
-                writer.rest();
-            }
-            if self.lifetime.is_over(self.core.now_ms(), busy) {
+            let Ok(busy) = self.write_at_once(writer, &mut batch, writing) else { break };
+            writing = busy;
+            let now_ms = self.core.now_ms();
+            if self.lifetime.is_over(now_ms, busy) {
                 break;
             }
-            writing = busy;
-            let deadline = self.core.instant(self.deadline_ms());
+            let deadline = self.core.instant(self.deadline_ms(now_ms));
+            if deadline != timer.deadline() {
+                timer.as_mut().reset(deadline);
+            }
             let (wants_presence, wants_profiles) = (self.wants_presence(), self.wants_profiles());
             tokio::select! {
                 // The writer goes on where it was when it is polled again: dropping this future loses nothing.
@@ -207,19 +218,13 @@ impl Session {
                     writing = false;
                     self.out.written();
                 }
-                frame = reader.next(), if self.wants_frames() => self.frames(frame, reader),
+                frame = reader.next(), if self.wants_frames(now_ms) => self.frames(frame, reader),
                 () = self.inbox.changed() => {}
                 run = self.screening.next() => self.propose_screened(*run),
                 (id, answer) = self.calls.next() => self.respond(id, answer),
                 (asked, told) = self.watched.next(), if wants_presence => self.presence_told(asked, told),
                 users = self.profiles.next(), if wants_profiles => self.profiles_changed(&users),
-                () = tokio::time::sleep_until(deadline) => {}
-                drained = draining.wait_for(|draining| *draining), if !leaving => {
-                    leaving = true;
-                    if drained.is_ok() {
-                        self.go_away();
-                    }
-                }
+                () = &mut timer => {}
             }
             let news = self.inbox.take();
             self.news(news);
@@ -228,10 +233,39 @@ impl Session {
         self.leave();
     }
 
-    fn wants_frames(&self) -> bool {
+    /// Writes a batch if that needs no waiting, which saves a turn of the loop. True if something remains to be written.
+    fn write_at_once(
+        &mut self,
+        writer: &mut FrameWriter,
+        batch: &mut Vec<Bytes>,
+        writing: bool,
+    ) -> Result<bool, WriteError> {
+        batch.retain(|chunk| !chunk.is_empty());
+        if writing {
+            return Ok(true);
+        }
+        self.out.fill(batch);
+        if !batch.is_empty() {
+            if writer.write(batch).now_or_never().transpose()?.is_none() {
+                return Ok(true);
+            }
+            self.out.written();
+            // There may be room for a page now.
+            self.settle();
+            batch.clear();
+            self.out.fill(batch);
+        }
+        if batch.is_empty() {
+            batch.shrink_to(IDLE_CHUNKS);
+            writer.rest();
+        }
+        Ok(!batch.is_empty())
+    }
+
+    fn wants_frames(&self, now_ms: u64) -> bool {
         !self.lifetime.is_ending()
-            && self.server.wants_frames(self.core.now_ms())
-            && self.rates.paused_until_ms(self.core.now_ms()).is_none()
+            && self.server.wants_frames(now_ms)
+            && self.rates.paused_until_ms(now_ms).is_none()
             && self.out.bytes() < 2 * limits::SESSION_QUEUE_BYTES
     }
 
@@ -249,7 +283,7 @@ impl Session {
                 Ok(None) | Err(ReadError::Connection(_) | ReadError::Abandoned(_)) => return self.end(),
                 Err(error) => return self.fatal(bad_frame(&error)),
             }
-            next = if self.wants_frames() { reader.next().now_or_never() } else { None };
+            next = if self.wants_frames(self.core.now_ms()) { reader.next().now_or_never() } else { None };
         }
         // What is left comes with the next turn, after the brokers' news.
         if let Some(Ok(Some((kind, message)))) = next
@@ -338,11 +372,11 @@ impl Session {
         }
     }
 
-    fn deadline_ms(&self) -> u64 {
-        let room_at_ms = self.server.room_at_ms(self.core.now_ms());
+    fn deadline_ms(&self, now_ms: u64) -> u64 {
+        let room_at_ms = self.server.room_at_ms(now_ms);
         let activity = self.activity_due_ms();
         let dates = [self.cursors.due_ms(), self.streams.due_ms(), room_at_ms, activity, Some(self.use_due_ms)];
-        let limits = [self.rates.paused_until_ms(self.core.now_ms()), self.sign_in_due_ms()];
+        let limits = [self.rates.paused_until_ms(now_ms), self.sign_in_due_ms()];
         dates.into_iter().chain(limits).flatten().fold(self.lifetime.due_ms(), u64::min)
     }
 

@@ -48,7 +48,7 @@ pub(crate) fn subscribe(
     if request.with_contacts && core.level() < LEVEL_5 {
         return Err(Reason::NotBuilt.with("`withContacts` needs all brokers to be upgraded"));
     }
-    if core.metrics.sessions.get() >= core.config.limits.connections as i64 {
+    if core.metrics.sessions.get() >= core.config.limits.max_connections() as i64 {
         return Err(Reason::Overloaded.refusal());
     }
     // A name that no device has: nothing is kept for it.

@@ -1,5 +1,8 @@
 //! Tests that cursor moves are coalesced, validated and fenced.
 
+use std::time::{Duration, Instant};
+
+use stentor_engine::limits;
 use stentor_proto::{internal::command::Op, v1};
 
 use super::support::{Cluster, until};
@@ -80,4 +83,29 @@ async fn a_session_that_ends_takes_its_cursors_with_it() {
     ann.writer.finish().await;
     until("the cursor", async || cluster.world.delivered("ann", "phone", "c") == Some(4)).await;
     until("the session's end", async || cluster.metric("stentor_gateway_sessions").await < 0.5).await;
+}
+
+#[tokio::test]
+async fn sessions_propose_their_moves_together() {
+    let cluster = Cluster::start().await;
+    cluster.world.create("c", &["ann", "bob"], 5);
+    let (mut ann, mut bob) = (cluster.device("ann", "phone").await, cluster.device("bob", "phone").await);
+    for device in [&mut ann, &mut bob] {
+        device.subscribe("c", 0).await;
+        device.events("c", 0, 5).await;
+    }
+    // With a timer of his own, bob would wait for the whole time in every attempt.
+    let whole = Duration::from_millis(limits::CURSOR_COALESCE_MS);
+    for seq in 1..=5 {
+        ann.send(moved(&[("c", seq)])).await;
+        tokio::time::sleep(whole / 2).await;
+        let began = Instant::now();
+        bob.send(moved(&[("c", seq)])).await;
+        assert_eq!(bob.cursors_moved().await.delivered.len(), 1);
+        assert_eq!(cluster.world.delivered("bob", "phone", "c"), Some(seq), "confirmed only after the commit");
+        if began.elapsed() < whole * 9 / 10 {
+            return;
+        }
+    }
+    panic!("bob never joined the round of ann");
 }

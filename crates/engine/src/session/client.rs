@@ -327,6 +327,11 @@ impl<S, R> DeviceSession<S, R> {
         Some(self.conversations.get(id.as_str())?.outbox.as_ref()?.position())
     }
 
+    /// The number of sends that were written and have no answer.
+    pub fn sends_in_flight(&self) -> usize {
+        self.in_flight
+    }
+
     /// The session is over: hands back everything that has no answer.
     pub fn finish(&mut self) {
         self.disconnected();

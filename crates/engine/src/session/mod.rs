@@ -5,6 +5,7 @@ pub mod client;
 cfg_if::cfg_if! {
     if #[cfg(feature = "server")] {
         pub mod activity;
+        pub mod cursor_clock;
         pub mod frames;
         pub mod lifetime;
         pub mod listing;

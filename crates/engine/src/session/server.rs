@@ -257,8 +257,15 @@ pub struct Moves {
 }
 
 impl Cursors {
-    /// Notes a move; of several of one conversation the highest counts.
-    pub fn moved(&mut self, kind: CursorKind, conversation: &ConversationId, seq: Seq, now_ms: u64) {
+    /// Notes a move; of several of one conversation the highest counts. For the first move, `round` tells when they are due.
+    pub fn moved(
+        &mut self,
+        kind: CursorKind,
+        conversation: &ConversationId,
+        seq: Seq,
+        now_ms: u64,
+        round: impl FnOnce() -> u64,
+    ) {
         let map = match kind {
             CursorKind::Delivered => &mut self.delivered,
             CursorKind::Read => &mut self.read,
@@ -267,7 +274,7 @@ impl Cursors {
             Some(kept) => *kept = (*kept).max(seq),
             None => drop(map.insert(conversation.clone(), seq)),
         }
-        let due_ms = if self.is_full() { now_ms } else { now_ms + limits::CURSOR_COALESCE_MS };
+        let due_ms = if self.is_full() { now_ms } else { self.due_ms.unwrap_or_else(round) };
         self.due_ms = Some(self.due_ms.map_or(due_ms, |due| due.min(due_ms)));
     }
 
@@ -453,15 +460,15 @@ mod tests {
         let id = |n: usize| ConversationId::new(format!("c{n}")).unwrap();
         let mut cursors = Cursors::default();
         assert_eq!(cursors.take(), None);
-        cursors.moved(CursorKind::Delivered, &id(0), Seq(5), 1_000);
-        cursors.moved(CursorKind::Delivered, &id(0), Seq(3), 1_100);
-        cursors.moved(CursorKind::Read, &id(0), Seq(2), 1_200);
+        cursors.moved(CursorKind::Delivered, &id(0), Seq(5), 1_000, || 1_000 + limits::CURSOR_COALESCE_MS);
+        cursors.moved(CursorKind::Delivered, &id(0), Seq(3), 1_100, || unreachable!());
+        cursors.moved(CursorKind::Read, &id(0), Seq(2), 1_200, || unreachable!());
         assert_eq!(cursors.due_ms(), Some(1_000 + limits::CURSOR_COALESCE_MS));
         let moves = cursors.take().unwrap();
         assert_eq!(moves, Moves { delivered: vec![(id(0), Seq(5))], read: vec![(id(0), Seq(2))] });
         assert_eq!(cursors.due_ms(), None);
         for n in 0..limits::CURSOR_MOVES_PER_COMMAND + 1 {
-            cursors.moved(CursorKind::Read, &id(n), Seq(1), 5_000);
+            cursors.moved(CursorKind::Read, &id(n), Seq(1), 5_000, || 5_200);
         }
         assert_eq!(cursors.due_ms(), Some(5_000), "a full command waits for nothing");
         assert_eq!(cursors.take().unwrap().read.len(), limits::CURSOR_MOVES_PER_COMMAND);

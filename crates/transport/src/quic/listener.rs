@@ -104,7 +104,12 @@ impl QuicListener {
     }
 
     /// `sockets` must not be empty.
-    pub(super) fn on(sockets: Vec<Socket>, addr: SocketAddr, tls: &ServerTls, limits: QuicLimits) -> std::io::Result<Self> {
+    pub(super) fn on(
+        sockets: Vec<Socket>,
+        addr: SocketAddr,
+        tls: &ServerTls,
+        limits: QuicLimits,
+    ) -> std::io::Result<Self> {
         let handshakes = Handshakes::new(tls.config.clone()).map_err(std::io::Error::other)?;
         let (_, mut server) = server_config(tls, &limits).map_err(std::io::Error::other)?;
         server.crypto = Arc::new(handshakes);

@@ -494,7 +494,8 @@ async fn a_device_delays_the_acknowledgement_of_few_bytes_only() {
         writer.write(&mut [frame(bytes, 1)]).await.unwrap();
         soon(reader.next()).await.unwrap();
         let received = Instant::now();
-        let (deadline, now_sent) = device.0.look(|state| (state.deadline.unwrap(), state.proto.stats().udp_tx.datagrams));
+        let (deadline, now_sent) =
+            device.0.look(|state| (state.deadline.unwrap(), state.proto.stats().udp_tx.datagrams));
         // On a loaded machine, the acknowledgement can have left already.
         (now_sent == sent).then(|| (deadline - before, deadline.saturating_duration_since(received)))
     };
