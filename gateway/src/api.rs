@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use stentor_api::{Acks, Cluster, Handlers, RateLimiter, Receipts, Subscription, until_disowned};
-use stentor_engine::effect::Outcome;
+use stentor_engine::{effect::Outcome, slots::Slots};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
@@ -115,7 +115,15 @@ impl Cluster for Core {
     }
 
     fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)> {
-        Core::shard_slots(self)
+        self.with_slots(|map| map.shard_slots())
+    }
+
+    fn cover(&self, slots: Slots) -> Vec<(ShardId, Slots)> {
+        self.with_slots(|map| map.cover(slots))
+    }
+
+    fn origin(&self, slot: u16) -> Slots {
+        self.with_slots(|map| map.origin(slot))
     }
 
     fn level(&self) -> ApplyLevel {

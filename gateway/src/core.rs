@@ -38,7 +38,7 @@ use tokio::{sync::watch, time::Instant};
 use crate::{
     capacity::WebSockets,
     config::GatewayConfig,
-    fanout::{Place, Topic},
+    fanout::{Place, Slot, Topic},
     files::Files,
     inbox::{Inbox, Purpose},
     link::Links,
@@ -249,11 +249,6 @@ impl Core {
         self.view.load().slots.shards().map(|(shard, _)| shard).collect()
     }
 
-    /// The data shards with their slots.
-    pub(crate) fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)> {
-        self.view.load().slots.shard_slots()
-    }
-
     /// The shard of a conversation or a user.
     pub(crate) fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason> {
         self.view.load().slots.shard_of_id(app.as_str(), id).ok_or(Reason::Unavailable)
@@ -299,17 +294,20 @@ impl Core {
 
     /// Ends what [`Self::watch`] began.
     pub(crate) fn unwatch(&self, place: Place, session: SessionPlace, inbox: &Inbox) {
-        self.at(place, |shard, around| shard.unwatch(place, session, inbox, around));
+        let view = self.view.load();
+        if let Some(shard) = view.places.get(place.shard()) {
+            shard.lock().unwatch(place.slot(), session, inbox, &self.around(&view));
+        }
     }
 
     /// See [`Shard::may_rest`].
     pub(crate) fn may_rest(&self, place: Place, at: Seq, inbox: &Inbox) -> bool {
-        self.at(place, |shard, _| shard.may_rest(place, at, inbox)).unwrap_or(false)
+        self.at(place, |shard, slot, _| shard.may_rest(slot, at, inbox)).unwrap_or(false)
     }
 
     /// See [`Shard::rests_at`].
     pub(crate) fn rests_at(&self, place: Place, inbox: &Inbox) -> Option<Seq> {
-        self.at(place, |shard, _| shard.rests_at(place, inbox))?
+        self.at(place, |shard, slot, _| shard.rests_at(slot, inbox))?
     }
 
     /// The place of a conversation, if any session watches it.
@@ -320,7 +318,7 @@ impl Core {
 
     /// What is watched at a place.
     pub(crate) fn watched(&self, place: Place) -> Option<(ShardId, ConversationId)> {
-        self.at(place, |shard, _| shard.watched(place))?
+        self.at(place, |shard, slot, _| shard.watched(slot))?
     }
 
     /// Everything that a broker sent in one message. A shard is locked once for its frames in a row.
@@ -426,7 +424,7 @@ impl Core {
 
     /// Hands a signal to everybody else who watches its conversation; see [`Shard::signal`].
     pub(crate) fn signal(&self, place: Place, from: SessionPlace, signaled: v1::Signaled) {
-        self.at(place, |shard, around| shard.signal(place.slot(), from, signaled, around));
+        self.at(place, |shard, slot, around| shard.signal(slot, from, signaled, around));
     }
 
     /// Bytes of the proposals without an answer, in the shard that has most.
@@ -464,10 +462,10 @@ impl Core {
         Some(what(&mut shard.lock(), &self.around(&view)))
     }
 
-    fn at<T>(&self, place: Place, what: impl FnOnce(&mut Shard, &Around<'_>) -> T) -> Option<T> {
+    fn at<T>(&self, place: Place, what: impl FnOnce(&mut Shard, Slot, &Around<'_>) -> T) -> Option<T> {
         let view = self.view.load();
-        let shard = view.places.get(place.shard())?;
-        Some(what(&mut shard.lock(), &self.around(&view)))
+        let (shard, around) = (view.places.get(place.shard())?, self.around(&view));
+        Some(shard.lock().at(place.slot(), |shard, slot| what(shard, slot, &around)))
     }
 
     fn each(&self, what: impl Fn(&mut Shard, &Around<'_>)) {

@@ -2,9 +2,11 @@
 //! push is encoded once and shared. An idle watcher must cost only a few bytes. What a session actually receives is
 //! decided by its `Delivery`.
 
+mod split;
+
 use std::{collections::BTreeMap, hash::BuildHasher, sync::Arc};
 
-use hashbrown::{DefaultHashBuilder, HashTable};
+use hashbrown::{DefaultHashBuilder, HashMap, HashTable};
 use stentor_engine::{
     delivery::{BadRun, HeadNews, PushRun, Told, run_of_records},
     limits,
@@ -173,6 +175,8 @@ pub(crate) struct Fanout {
     /// Given up while registrations may still be answered, with how many; free after the last answer or the next
     /// [`Self::unregister`].
     given_up: BTreeMap<Slot, u16>,
+    /// The places of the topics that came from the parent of a split.
+    first_places: HashMap<Slot, Place>,
 }
 
 impl Fanout {
@@ -183,13 +187,13 @@ impl Fanout {
 
     /// Adds a session. It is told at once if the interest is registered already.
     pub(crate) fn watch(&mut self, app: &AppId, topic: Topic<'_>, session: SessionPlace, inbox: &Inbox) -> Begun {
-        let shard = self.shard;
         if let Some(slot) = self.find(app.as_str(), topic)
+            && let place = self.place(slot)
             && let Some(Some(watched)) = self.watched.get_mut(slot as usize)
         {
             if watched.registered {
                 let upto = watched.told.upto();
-                inbox.head(Place::new(shard, slot), HeadNews::new(upto, upto, true));
+                inbox.head(place, HeadNews::new(upto, upto, true));
             }
             watched.watchers.push(session);
             return Begun::Joined(slot);
@@ -231,6 +235,7 @@ impl Fanout {
         let name = self.name(slot);
         self.unlink(slot);
         *self.watched.get_mut(slot as usize)? = None;
+        self.first_places.remove(&slot);
         // An answer to a registration that is under way must not meet another topic in this slot.
         match asked {
             0 => self.free.push(slot),
@@ -318,9 +323,10 @@ impl Fanout {
 
     /// The leader registered interest at this head.
     pub(crate) fn registered(&mut self, slot: Slot, head: Seq, sessions: &Places) {
+        let place = self.place(slot);
         let Some(Some(watched)) = self.watched.get_mut(slot as usize) else { return };
         watched.registered = true;
-        let (place, news) = (Place::new(self.shard, slot), HeadNews::new(head, watched.told.tell(head), true));
+        let news = HeadNews::new(head, watched.told.tell(head), true);
         sessions.all(watched.watchers.places()).for_each(|inbox| inbox.head(place, news));
     }
 
@@ -328,9 +334,9 @@ impl Fanout {
     /// that were told have left it, so that none takes another conversation's news for this one's.
     pub(crate) fn refused(&mut self, slot: Slot, refusal: &Refusal, sessions: &Places) {
         self.unlink(slot);
+        let place = self.place(slot);
         let Some(Some(watched)) = self.watched.get_mut(slot as usize) else { return };
         watched.refused = true;
-        let place = Place::new(self.shard, slot);
         sessions.all(watched.watchers.places()).for_each(|inbox| inbox.refused(place, refusal.clone()));
     }
 
@@ -341,9 +347,9 @@ impl Fanout {
             user => Topic::User(user),
         };
         let Some(slot) = self.find(&hint.app, topic) else { return };
+        let (place, head) = (self.place(slot), Seq(hint.head));
         let Some(Some(watched)) = self.watched.get_mut(slot as usize) else { return };
-        let head = Seq(hint.head);
-        let (place, news) = (Place::new(self.shard, slot), HeadNews::new(head, watched.told.tell(head), false));
+        let news = HeadNews::new(head, watched.told.tell(head), false);
         if news.holds_back() {
             sessions.all(watched.watchers.places()).for_each(|inbox| inbox.head(place, news));
         }
@@ -353,7 +359,7 @@ impl Fanout {
     /// came from.
     pub(crate) fn hint(&self, slot: Slot, from: Option<SessionPlace>, hint: &ServerFrame, around: &Around<'_>) {
         let Some(watched) = self.get(slot) else { return };
-        let (place, frame) = (Place::new(self.shard, slot), hint.to_bytes());
+        let (place, frame) = (self.place(slot), hint.to_bytes());
         let others = watched.watchers.places().iter().filter(|&&session| Some(session) != from);
         let sessions = around.sessions.read();
         for inbox in others.filter_map(|&session| sessions.get(session)) {
@@ -367,10 +373,10 @@ impl Fanout {
     pub(crate) fn live(&mut self, live: internal::Live, around: &Around<'_>) -> Result<(), BadLive> {
         let topic = Topic::Conversation(&live.conversation);
         let Some(slot) = self.find(&live.app, topic) else { return Ok(()) };
+        let place = self.place(slot);
         let Some(Some(watched)) = self.watched.get_mut(slot as usize) else { return Ok(()) };
         around.metrics.live_events.inc_by(live.records.len() as u64);
         let sessions = around.sessions.read();
-        let place = Place::new(self.shard, slot);
         let mut records = &live.records[..];
         while !records.is_empty() {
             let (part, rest) = records.split_at(part_len(records, around.frame_bytes));

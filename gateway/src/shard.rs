@@ -1,6 +1,7 @@
 //! A gateway's state for one shard: the route to its leader, unanswered proposals and queries, and the sessions that
 //! watch its conversations. Every request is kept until the broker responds or it times out.
 
+mod split;
 mod watch;
 
 use std::{
@@ -8,11 +9,13 @@ use std::{
     sync::Arc,
 };
 
+use hashbrown::HashMap;
 use stentor_api::Receipts;
 use stentor_engine::{
     effect::Outcome,
     limits,
     route::{Answered, Expired, Pipe, PipeLimits, Route},
+    slots::{self, Slots, is_wrong_shard},
 };
 use stentor_proto::{
     Bytes,
@@ -67,6 +70,7 @@ impl Ticket {
 /// A question that changes nothing and may be asked anywhere, any number of times.
 struct Query {
     frame: Frame,
+    slots: Option<Slots>,
     ticket: Ticket,
     since_ms: u64,
 }
@@ -88,12 +92,20 @@ pub(crate) struct Around<'a> {
 /// One shard.
 pub(crate) struct Shard {
     id: ShardId,
-    /// Its own place at this gateway.
-    place: u16,
+    /// The end of its slots.
+    end_slot: u16,
+    /// The shards that were split off since this state exists, by descending slots.
+    children: Vec<split::Child>,
+    /// The watched topics that went to them: the index in `children`, and the slot there.
+    moved: HashMap<Slot, (u32, Slot)>,
     route: Route,
     pipe: Pipe<Ticket>,
     waiting: VecDeque<Query>,
     asked: BTreeMap<u64, Query>,
+    /// Queries that the shard has refused after a split. They wait for the placement that lists the child.
+    parked: Vec<Query>,
+    /// Queries whose slots the latest split has divided, until they are refused.
+    divided: Vec<Ticket>,
     next_query: u64,
     fanout: Fanout,
     /// Of signals that went to other gateways since the last tick.
@@ -119,16 +131,20 @@ pub(crate) struct Shard {
 
 impl Shard {
     /// `place` is its own at this gateway, below [`limits::MAX_SHARDS`].
-    pub(crate) fn new(id: ShardId, place: u16) -> Self {
+    pub(crate) fn new(id: ShardId, place: u16, end_slot: u16) -> Self {
         let first = u64::from(id.0) << SHARD_SHIFT | 1;
         let limits = PipeLimits { entries: limits::PIPE_ENTRIES, bytes: limits::PIPE_BYTES };
         Self {
             id,
-            place,
+            end_slot,
+            children: Vec::new(),
+            moved: HashMap::new(),
             route: Route::default(),
             pipe: Pipe::new(first, limits),
             waiting: VecDeque::new(),
             asked: BTreeMap::new(),
+            parked: Vec::new(),
+            divided: Vec::new(),
             next_query: first,
             fanout: Fanout::new(place),
             signal_bytes: 0,
@@ -147,6 +163,7 @@ impl Shard {
 
     /// A new placement. An old leader's stream is left when it does not hold the shard any more.
     pub(crate) fn placed(&mut self, replicas: Vec<BrokerId>, leader: Option<BrokerId>, around: &Around<'_>) {
+        self.refuse_divided();
         if self.route.placed(replicas, leader) {
             self.detach(0, around);
         }
@@ -155,21 +172,28 @@ impl Shard {
 
     /// Appends proposals in their order; what does not fit gets a retryable refusal.
     pub(crate) fn propose(&mut self, commands: impl Iterator<Item = (Bytes, Ticket)>, around: &Around<'_>) {
-        for (command, ticket) in commands {
-            if self.pipe.has_room(command.len()) {
-                // There is room, so the pipe takes it.
-                let _ = self.pipe.push(command, ticket, around.now_ms);
-            } else {
-                ticket.answer(Err(Reason::Overloaded.refusal()));
-            }
-        }
+        commands.for_each(|(command, ticket)| self.push(command, ticket, around));
         self.flush(around);
     }
 
-    /// Asks a question; its id is filled in here.
+    fn push(&mut self, command: Bytes, ticket: Ticket, around: &Around<'_>) {
+        if let Some(child) = self.child_for(|| slots::of_command(&command).map(|slots| slots.start)) {
+            let mut child = child.lock();
+            child.push(command, ticket, around);
+            return child.flush(around);
+        }
+        if self.pipe.has_room(command.len()) {
+            // There is room, so the pipe takes it.
+            let _ = self.pipe.push(command, ticket, around.now_ms);
+        } else {
+            ticket.answer(Err(Reason::Overloaded.refusal()));
+        }
+    }
+
+    /// Asks a question; its id and shard are filled in here. `WRONG_SHARD`: a split has divided its slots.
     pub(crate) fn ask(&mut self, frame: Frame, ticket: Ticket, around: &Around<'_>) {
-        self.waiting.push_back(Query { frame, ticket, since_ms: around.now_ms });
-        self.flush(around);
+        let slots = slots::of_read(&frame);
+        self.route_query(Query { frame, slots, ticket, since_ms: around.now_ms }, around);
     }
 
     /// A frame of the shard from a broker.
@@ -253,6 +277,8 @@ impl Shard {
             let Some(query) = self.waiting.pop_front() else { break };
             query.ticket.answer(unavailable());
         }
+        let expired = self.parked.extract_if(.., |query| query.since_ms <= before_ms);
+        expired.for_each(|query| query.ticket.answer(unavailable()));
         while let Some(oldest) = self.asked.first_entry().filter(|entry| entry.get().since_ms <= before_ms) {
             oldest.remove().ticket.answer(unavailable());
         }
@@ -294,7 +320,7 @@ impl Shard {
         for mut query in std::mem::take(&mut self.waiting) {
             let id = self.next_query;
             self.next_query += 1;
-            set_id(&mut query.frame, id);
+            address(&mut query.frame, id, self.id.0);
             frames.push(frame(query.frame.clone()));
             self.asked.insert(id, query);
         }
@@ -378,6 +404,7 @@ impl Shard {
                 self.route.confirmed();
                 Ok(Reply::Outcomes(outcomes.spans))
             }
+            Some(proposed::Result::Refusal(refusal)) if is_wrong_shard(&refusal) => return self.pipe.park(done.id),
             Some(proposed::Result::Refusal(refusal)) => Err(refusal),
             // An answer that this version does not know is none.
             None => Err(Reason::OutcomeUnknown.refusal()),
@@ -398,6 +425,9 @@ impl Shard {
                 self.route.confirmed();
                 Ok(reply)
             }
+            Some(Err(No::Refused(refusal))) if is_wrong_shard(&refusal) => {
+                return self.parked.extend(self.asked.remove(&id));
+            }
             Some(Err(No::Refused(refusal))) => Err(refusal),
             None => Err(Reason::Internal.refusal()),
         };
@@ -417,11 +447,11 @@ fn frame(frame: Frame) -> GatewayFrame {
     GatewayFrame { frame: Some(frame) }
 }
 
-fn set_id(frame: &mut Frame, id: u64) {
+fn address(frame: &mut Frame, id: u64, shard: u32) {
     match frame {
-        Frame::Read(read) => read.id = id,
-        Frame::Heads(heads) => heads.id = id,
-        Frame::Lookup(lookup) => lookup.id = id,
+        Frame::Read(read) => (read.id, read.shard) = (id, shard),
+        Frame::Heads(heads) => (heads.id, heads.shard) = (id, shard),
+        Frame::Lookup(lookup) => (lookup.id, lookup.shard) = (id, shard),
         Frame::Hello(_)
         | Frame::Propose(_)
         | Frame::Interest(_)

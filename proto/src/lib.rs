@@ -85,7 +85,7 @@ pub mod line {
     /// answers at once. Send nothing else before the response: a broker of another cluster, or of none yet, closes the
     /// line, which would leave the outcome of further frames unknown.
     pub fn greeting(caller: &str, cluster_id: String) -> [GatewayFrame; 2] {
-        let hello = Frame::Hello(AttachHello { gateway: caller.to_owned(), cluster_id });
+        let hello = Frame::Hello(AttachHello { gateway: caller.to_owned(), cluster_id, follows_splits: true });
         let question = Frame::Heads(Heads { shard: u32::MAX, ..Heads::default() });
         [hello, question].map(|frame| GatewayFrame { frame: Some(frame) })
     }

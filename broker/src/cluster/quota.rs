@@ -1,12 +1,12 @@
 //! Measures the storage use of apps with a quota. Each broker measures the shards that it leads, and asks the others
 //! for theirs. Nothing is stored: after a start, the figures come from the data again.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use stentor_proto::{
     ids::{AppId, META_SHARD},
-    internal::{DiskUsageRequest, DiskUsageResponse, peer_client::PeerClient},
+    internal::{DiskUsageRequest, DiskUsageResponse, ShardPlacement, peer_client::PeerClient},
     reason::Reason,
     v1::{AppUsage, Refusal},
 };
@@ -64,13 +64,14 @@ pub(crate) async fn local(node: &Node, app: &str) -> DiskUsageResponse {
         let mut measured = node.app_bytes.measured.lock().await;
         let (count, began) = ((led.len() * measured.len().max(1)) as u32, Instant::now());
         let shards = measured.entry(app.to_owned()).or_default();
-        if shards.get(&hosted.shard).is_none_or(|known| known.valid_until <= began) {
+        let end_slot = hosted.slots().end;
+        if shards.get(&hosted.shard).is_none_or(|known| known.valid_until <= began || known.end_slot != end_slot) {
             let Ok(bytes) = hosted.reader.app_bytes(app, EXACT_BYTES).await else { continue };
             let Ok(file_bytes) = hosted.reader.app_file_bytes(app).await else { continue };
             let bytes = bytes.saturating_add(file_bytes);
             let validity = began.elapsed().saturating_mul(count.saturating_mul(IDLE_FACTOR));
             let valid_until = began + validity.clamp(INTERVAL, MAX_VALIDITY);
-            shards.insert(hosted.shard, Measured { bytes, valid_until });
+            shards.insert(hosted.shard, Measured { bytes, valid_until, end_slot });
         }
         response.replica_bytes.extend(shards.get(&hosted.shard).map(|known| (hosted.shard.0, known.bytes)));
     }
@@ -79,6 +80,7 @@ pub(crate) async fn local(node: &Node, app: &str) -> DiskUsageResponse {
 
 /// Asks all brokers. Returns the app's bytes, and the number of shards that they cover.
 async fn collect(node: &Node, app: &AppId) -> (u64, usize) {
+    let view = node.meta.view().unwrap_or_default();
     let reached = node.links.peers().into_iter().filter(|peer| node.links.reaches(*peer));
     let channels: Vec<_> = reached.filter_map(|peer| node.links.channel(peer)).collect();
     let mut asked = Vec::new();
@@ -90,9 +92,22 @@ async fn collect(node: &Node, app: &AppId) -> (u64, usize) {
     let others = others.into_iter().flatten().flatten().map(tonic::Response::into_inner);
     let mut reported = node.app_bytes.reported.write();
     let known = reported.entry(app.to_string()).or_default();
-    known.shards.extend(others.chain([own]).flat_map(|report| report.replica_bytes));
+    add_reports(
+        &mut known.shards,
+        &view.placement.shards,
+        others.chain([own]).flat_map(|it| it.replica_bytes).collect(),
+    );
     known.total = known.shards.values().fold(0, |sum, bytes| sum.saturating_add(*bytes));
     (known.total, known.shards.len())
+}
+
+/// Takes a round's reports. The child of a split counts only once its parent has been measured without it: the child must be
+/// in the placement from before the round, and the parent must have answered in it.
+fn add_reports(known: &mut BTreeMap<u32, u64>, placement: &[ShardPlacement], reports: BTreeMap<u32, u64>) {
+    for ShardPlacement { shard, parent, .. } in placement {
+        let is_in_parent = known.contains_key(parent) && !reports.contains_key(parent) && !known.contains_key(shard);
+        known.extend(reports.get(shard).filter(|_| !is_in_parent).map(|bytes| (*shard, *bytes)));
+    }
 }
 
 /// Answers `Admin/GetAppUsage`.
@@ -107,4 +122,21 @@ pub(crate) async fn usage(node: &Node, app: &AppId) -> Result<AppUsage, Refusal>
         storage_full: (1..=storage_bytes).contains(&storage_quota_bytes),
         unmeasured_shards: shards.saturating_sub(measured) as u32,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_bytes_of_a_child_are_never_counted_twice() {
+        let placement = [(1, 0), (2, 1)].map(|(shard, parent)| ShardPlacement { shard, parent, ..Default::default() });
+        let mut known = BTreeMap::new();
+        add_reports(&mut known, &placement[..1], [(1, 100), (2, 40)].into());
+        add_reports(&mut known, &placement, [(2, 40)].into());
+        assert_eq!(known, [(1, 100)].into());
+        add_reports(&mut known, &placement, [(1, 60), (2, 40)].into());
+        add_reports(&mut known, &placement, [(2, 45)].into());
+        assert_eq!(known, [(1, 60), (2, 45)].into());
+    }
 }

@@ -1,9 +1,12 @@
 //! Runs commands and reads on the replicas of this broker, for gateways and for the router. Commands are validated
 //! before they are proposed.
 
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 
-use stentor_engine::command;
+use stentor_engine::{
+    command,
+    slots::{self, Slots},
+};
 use stentor_proto::{
     Bytes, Message,
     ids::{META_SHARD, ShardId, StampMs},
@@ -16,7 +19,10 @@ use stentor_proto::{
 
 use super::{Node, quota, space};
 use crate::{
-    query::{dispatch, filtered, reader::NotRead},
+    query::{
+        dispatch, filtered,
+        reader::{NotRead, within},
+    },
     replica::{batcher::not_leader, replicas::Replicas, shard::HostedShard},
 };
 
@@ -26,7 +32,7 @@ pub(crate) enum Unfit {
     NotHere,
     /// The cluster does not follow its rules yet, as far as this broker has heard.
     Early,
-    /// It is invalid, or there is no disk space for it.
+    /// It is invalid, there is no disk space for it, or a split has taken its slot.
     Refused(Reason),
 }
 
@@ -49,6 +55,9 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     let hosted = node.replicas.get(shard).ok_or(Unfit::NotHere)?;
     let slot = command::target_shard_slot(&decoded);
     let fits = match slot {
+        Some(slot) if shard != META_SHARD && slot.0 >= hosted.slots().end => {
+            return Err(Unfit::Refused(Reason::WrongShard));
+        }
         Some(slot) => hosted.slots().contains(&slot.0),
         None if command::is_for_feed(&decoded) => shard != META_SHARD,
         None => shard == META_SHARD || matches!(decoded.op, Some(Op::RaiseSeqFloor(_))),
@@ -81,10 +90,11 @@ fn check_leases(hosted: &HostedShard, command: &Command) -> Result<(), Reason> {
 
 /// Answers a read, for a gateway's stream or for a call of this broker.
 pub(crate) async fn call(node: &Node, frame: In) -> Out {
+    let slots = slots::of_read(&frame);
     match frame {
-        In::Read(read) => Out::Read(page(node, read).await),
-        In::Heads(heads) => Out::Heads(states(node, heads).await),
-        In::Lookup(lookup) => Out::Lookup(look(node, lookup).await),
+        In::Read(read) => Out::Read(page(node, read, slots).await),
+        In::Heads(heads) => Out::Heads(states(node, heads, slots).await),
+        In::Lookup(lookup) => Out::Lookup(look(node, lookup, slots).await),
         // Frames without an answer never come here.
         _ => Out::Proposed(Proposed::default()),
     }
@@ -104,9 +114,12 @@ fn circumstances(node: &Node, app: &str) -> crate::query::screen::Circumstances 
     }
 }
 
-async fn page(node: &Node, read: Read) -> ReadDone {
+async fn page(node: &Node, read: Read, slots: Option<Slots>) -> ReadDone {
     let page = match led(&node.replicas, read.shard) {
-        Ok(hosted) => filtered::page(&hosted, &read, circumstances(node, &read.app)).await,
+        Ok(hosted) => {
+            let page = pin!(filtered::page(&hosted, &read, circumstances(node, &read.app)));
+            within(&hosted, slots, page).await
+        }
         Err(e) => Err(e),
     };
     node.metrics.pages.inc();
@@ -121,9 +134,12 @@ async fn page(node: &Node, read: Read) -> ReadDone {
     ReadDone { id: read.id, result: Some(result) }
 }
 
-async fn states(node: &Node, heads: Heads) -> HeadsDone {
+async fn states(node: &Node, heads: Heads, slots: Option<Slots>) -> HeadsDone {
     let states = match led(&node.replicas, heads.shard) {
-        Ok(hosted) => dispatch::heads(&hosted, &heads, node.levels.active(), StampMs(node.wall_ms())).await,
+        Ok(hosted) => {
+            let states = pin!(dispatch::heads(&hosted, &heads, node.levels.active(), StampMs(node.wall_ms())));
+            within(&hosted, slots, states).await
+        }
         Err(e) => Err(e),
     };
     let version = node.meta.view().map_or(0, |view| view.version());
@@ -137,9 +153,12 @@ async fn states(node: &Node, heads: Heads) -> HeadsDone {
     }
 }
 
-async fn look(node: &Node, lookup: Lookup) -> LookupDone {
+async fn look(node: &Node, lookup: Lookup, slots: Option<Slots>) -> LookupDone {
     let found = match led(&node.replicas, lookup.shard) {
-        Ok(hosted) => dispatch::lookup(node, &hosted, &lookup, circumstances(node, &lookup.app)).await,
+        Ok(hosted) => {
+            let found = pin!(dispatch::lookup(node, &hosted, &lookup, circumstances(node, &lookup.app)));
+            within(&hosted, slots, found).await
+        }
         Err(e) => Err(e),
     };
     let version = node.meta.view().map_or(0, |view| view.version());

@@ -23,6 +23,8 @@ pub(crate) struct Reported {
 pub(crate) struct Measured {
     pub(crate) bytes: u64,
     pub(crate) valid_until: Instant,
+    /// The end of the shard's slots at the time. A split ends the validity.
+    pub(crate) end_slot: u16,
 }
 
 /// The storage use of apps, by their names.

@@ -8,6 +8,7 @@ use rand::Rng;
 use stentor_engine::{
     effect::Outcome,
     session::client::{Backoff, Draws},
+    slots::{self, Slots, is_wrong_shard},
 };
 use stentor_proto::{
     Bytes,
@@ -24,7 +25,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{
     Node,
     local::{self, Fit, Unfit, checked},
-    refusals,
+    redirect, refusals,
 };
 use crate::{
     network::forward::NoAnswer,
@@ -68,6 +69,14 @@ impl<'a> LeaderFinder<'a> {
         replicas.get(self.attempt % replicas.len().max(1)).map(|replica| replica.broker)
     }
 
+    /// The shard has refused these slots. The search continues in its child once the placement lists that.
+    async fn follow_split(&mut self, slots: Option<Slots>, from: Option<BrokerId>) -> Result<(), Refusal> {
+        self.shard = Box::pin(redirect::after_split(self.node, self.shard, slots, self.deadline)).await?;
+        // The parent's leader elects itself in the child.
+        (self.hint, self.attempt) = (from, 0);
+        Ok(())
+    }
+
     /// The target could not; perhaps it said who can. False when patience is at its end.
     async fn next(&mut self, hint: Option<BrokerId>) -> bool {
         // A hint is followed at once the first time; later two brokers may be naming each other.
@@ -89,16 +98,20 @@ fn first(outcomes: Vec<Outcome>) -> Result<Outcome, Refusal> {
     outcomes.into_iter().next().ok_or_else(|| Reason::OutcomeUnknown.refusal())
 }
 
-/// The same of a command with several outcomes.
+/// The same of a command with several outcomes. One with a target follows it into the child of a split.
 pub(crate) async fn propose_run(node: &Node, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal> {
     let mut finder = LeaderFinder::new(node, shard);
     let mut fate = Fate::Unsent;
     loop {
-        let target = finder.target();
+        let (target, shard) = (finder.target(), finder.shard);
         // A leader that lost its quorum answers when it has one again, if ever.
         let Ok(attempt) = timeout_at(finder.deadline, attempt(node, target, shard, &command)).await else {
             return Err(refusals::explained(node, shard, Reason::OutcomeUnknown.refusal()));
         };
+        if is_redirect(&attempt) {
+            finder.follow_split(slots::of_command(&command), target).await.map_err(|refusal| fate.tell(refusal))?;
+            continue;
+        }
         let hint = match attempt.map_err(|refusal| fate.tell(refusal))? {
             Ok(outcomes) => return Ok(outcomes),
             Err(NotProposed::Overloaded) => return Err(fate.tell(Reason::Overloaded.refusal())),
@@ -111,6 +124,15 @@ pub(crate) async fn propose_run(node: &Node, shard: ShardId, command: Bytes) -> 
         if !finder.next(hint).await {
             return Err(refusals::explained(node, shard, fate.tell(Reason::Unavailable.refusal())));
         }
+    }
+}
+
+/// Whether a split has taken the command's slot, before it was proposed or before it was applied.
+fn is_redirect(attempt: &Result<ProposalAnswer, Refusal>) -> bool {
+    match attempt {
+        Ok(Ok(outcomes)) => matches!(outcomes[..], [Outcome::Refused { reason: Reason::WrongShard, .. }, ..]),
+        Ok(Err(_)) => false,
+        Err(refusal) => is_wrong_shard(refusal),
     }
 }
 
@@ -199,11 +221,12 @@ fn named(not: &NotLeader) -> Option<BrokerId> {
     (not.leader != 0).then_some(BrokerId(not.leader))
 }
 
-/// Asks the shard's leader; reads may be asked as often as needed.
-async fn ask(node: &Node, shard: ShardId, make: impl Fn(u64) -> Out + Sync) -> Result<In, Refusal> {
+/// Asks the shard's leader; reads may be asked as often as needed. `make` gets the frame's id and its shard.
+async fn ask(node: &Node, shard: ShardId, make: impl Fn(u64, u32) -> Out + Sync) -> Result<In, Refusal> {
     let mut finder = LeaderFinder::new(node, shard);
     loop {
-        let target = finder.target();
+        let (target, shard) = (finder.target(), finder.shard);
+        let make = |id| make(id, shard.0);
         let asked = async {
             match target {
                 Some(target) if target == node.broker => Some(local::call(node, make(0)).await),
@@ -213,6 +236,10 @@ async fn ask(node: &Node, shard: ShardId, make: impl Fn(u64) -> Out + Sync) -> R
         };
         let answer = timeout_at(finder.deadline, asked).await.unwrap_or_default();
         let hint = match answer {
+            Some(answer) if refusal_of(&answer).is_some_and(is_wrong_shard) => {
+                finder.follow_split(slots::of_read(&make(0)), target).await?;
+                continue;
+            }
             Some(answer) => match elsewhere(&answer) {
                 Some(not) => named(not),
                 None => return Ok(answer),
@@ -222,6 +249,15 @@ async fn ask(node: &Node, shard: ShardId, make: impl Fn(u64) -> Out + Sync) -> R
         if !finder.next(hint).await {
             return Err(refusals::explained(node, shard, Reason::Unavailable.refusal()));
         }
+    }
+}
+
+fn refusal_of(answer: &In) -> Option<&Refusal> {
+    match answer {
+        In::Read(ReadDone { result: Some(read_done::Result::Refusal(refusal)), .. }) => Some(refusal),
+        In::Heads(HeadsDone { refusal, .. }) => refusal.as_ref(),
+        In::Lookup(LookupDone { result: Some(lookup_done::Result::Refusal(refusal)), .. }) => Some(refusal),
+        _ => None,
     }
 }
 
@@ -236,7 +272,7 @@ fn elsewhere(answer: &In) -> Option<&NotLeader> {
 
 /// One page.
 pub(crate) async fn read(node: &Node, read: Read) -> Result<HistoryResponse, Refusal> {
-    match ask(node, ShardId(read.shard), |id| Out::Read(Read { id, ..read.clone() })).await? {
+    match ask(node, ShardId(read.shard), |id, shard| Out::Read(Read { id, shard, ..read.clone() })).await? {
         In::Read(ReadDone { result: Some(read_done::Result::Page(page)), .. }) => Ok(page),
         In::Read(ReadDone { result: Some(read_done::Result::Refusal(refusal)), .. }) => Err(refusal),
         _ => Err(Reason::Internal.refusal()),
@@ -246,7 +282,7 @@ pub(crate) async fn read(node: &Node, read: Read) -> Result<HistoryResponse, Ref
 /// Where streams begin.
 pub(crate) async fn heads(node: &Node, heads: Heads) -> Result<Vec<ConversationState>, Refusal> {
     let shard = ShardId(heads.shard);
-    match ask(node, shard, |id| Out::Heads(Heads { id, ..heads.clone() })).await? {
+    match ask(node, shard, |id, shard| Out::Heads(Heads { id, shard, ..heads.clone() })).await? {
         In::Heads(HeadsDone { refusal: Some(refusal), .. }) => Err(refusal),
         In::Heads(done) => Ok(done.states),
         _ => Err(Reason::Internal.refusal()),
@@ -256,7 +292,7 @@ pub(crate) async fn heads(node: &Node, heads: Heads) -> Result<Vec<ConversationS
 /// Reads of a user's shard, or one conversation's description.
 pub(crate) async fn lookup(node: &Node, lookup: Lookup) -> Result<lookup_done::Result, Refusal> {
     let shard = ShardId(lookup.shard);
-    match ask(node, shard, |id| Out::Lookup(Lookup { id, ..lookup.clone() })).await? {
+    match ask(node, shard, |id, shard| Out::Lookup(Lookup { id, shard, ..lookup.clone() })).await? {
         In::Lookup(LookupDone { result: Some(lookup_done::Result::Refusal(refusal)), .. }) => Err(refusal),
         In::Lookup(LookupDone { result: Some(result), .. }) => Ok(result),
         _ => Err(Reason::Internal.refusal()),

@@ -197,5 +197,6 @@ pub(crate) async fn running_session(hosted: &HostedShard, command: &Command) -> 
     // New ones should not cost a question for the lease.
     running().await?;
     may_answer(hosted, false).await.ok()?;
-    running().await
+    let slot = stentor_engine::command::target_shard_slot(command)?;
+    running().await.filter(|_| hosted.slots().contains(&slot.0))
 }

@@ -15,6 +15,7 @@ use stentor_engine::{
     key::Entity,
     rescue::floor,
     rows::Row,
+    slots::Slots,
     user,
 };
 use stentor_proto::{
@@ -72,6 +73,22 @@ impl From<ReadError> for NotRead {
     }
 }
 
+/// Runs a read that needs these slots. Whatever it has found counts only if the shard still has them afterwards.
+///
+/// The child of a split can take writes before a slow leader of its parent has applied the split. That leader has committed
+/// the entry, however, and [`may_answer`] then waits until all committed entries are applied.
+pub(crate) async fn within<T>(
+    hosted: &HostedShard,
+    slots: Option<Slots>,
+    read: std::pin::Pin<&mut impl Future<Output = Result<T, NotRead>>>,
+) -> Result<T, NotRead> {
+    let check = || slots.as_ref().map_or(Ok(()), |slots| hosted.check_slots(slots));
+    check()?;
+    let found = read.await;
+    check()?;
+    found
+}
+
 /// Returns once this replica may answer: by its lease, or by asking a quorum.
 pub(crate) async fn may_answer(hosted: &HostedShard, linearizable: bool) -> Result<(), NotRead> {
     let leadership = hosted.leadership();
@@ -84,8 +101,9 @@ pub(crate) async fn may_answer(hosted: &HostedShard, linearizable: bool) -> Resu
         return Ok(());
     }
     if !linearizable {
-        // Whatever was acknowledged is applied here, so the lease is all that a read needs.
-        if hosted.idle.has_parked_lease() {
+        // Whatever was acknowledged is applied here, so the lease is all that a read needs. The exception is what the
+        // child of a split acknowledges.
+        if hosted.idle.has_parked_lease() && !hosted.awaits_split() {
             return Ok(());
         }
         hosted.idle.renew_lease().await;

@@ -89,6 +89,9 @@ impl Reply {
             Self::Once(sender) => drop(sender.send(answer.map(<[_]>::to_vec))),
             Self::Stream { stream, id, placement_version } => {
                 let result = match answer {
+                    Ok([Outcome::Refused { reason: Reason::WrongShard, .. }, ..]) => {
+                        proposed::Result::Refusal(Reason::WrongShard.refusal())
+                    }
                     Ok([outcome]) => proposed::Result::Outcome(outcome.to_proto()),
                     Ok(outcomes) => proposed::Result::Outcomes(Outcome::spans(outcomes)),
                     Err(NotProposed::Overloaded) => proposed::Result::Refusal(Reason::Overloaded.refusal()),

@@ -4,7 +4,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicU16, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -32,6 +32,8 @@ use crate::base::{environment::Observer, metrics::Metrics};
 pub(crate) struct ShardEffects {
     /// The term that this replica leads in; 0 while it does not lead.
     leading: AtomicU64,
+    /// The lowest slot at which this replica has proposed a split.
+    pub(crate) proposed_split: AtomicU16,
     pub(crate) interest: ShardInterest,
     pub(crate) feeds: ShardFeeds,
     /// Wakes the shard's task runner.
@@ -45,6 +47,7 @@ impl ShardEffects {
         let interest = ShardInterest::new(shard, watched);
         Arc::new(Self {
             leading: AtomicU64::new(0),
+            proposed_split: AtomicU16::new(u16::MAX),
             interest,
             feeds: ShardFeeds::new(shard),
             tasks: Notify::new(),

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use stentor_engine::{effect::Effect, limits};
 use stentor_proto::{
     Bytes, Message,
-    ids::ShardId,
+    ids::{ShardId, Slot},
     internal::{
         BrokerFrame, CursorMove, Expired, HeadHint, Live, Position, ReadMoved, Received, ShardBeat, Signal,
         broker_frame::Frame,
@@ -67,6 +67,12 @@ impl<'a> Topic<'a> {
     /// The head of a user's own stream.
     pub(crate) fn user(app: &'a (impl AsRef<[u8]> + ?Sized), id: &'a (impl AsRef<[u8]> + ?Sized)) -> Self {
         Self { kind: Kind::User, app: app.as_ref(), id: id.as_ref() }
+    }
+
+    /// Its hash slot.
+    pub(crate) fn slot(self) -> u16 {
+        let text = |bytes| str::from_utf8(bytes).unwrap_or_default();
+        Slot::of(text(self.app), text(self.id)).0
     }
 
     fn to_key(self) -> Key {
@@ -203,6 +209,8 @@ struct InterestState {
     next_generation: Generation,
     /// Streams with interest in the shard, with how many.
     streams: BTreeMap<u64, (Arc<Attached>, usize)>,
+    /// The end of the shard's slots at the last [`ShardInterest::keep_below`].
+    end_slot: u16,
 }
 
 impl ShardInterest {
@@ -262,6 +270,22 @@ impl ShardInterest {
                 stream.dropped.lock().remove(&self.shard);
             }
         }
+    }
+
+    /// Ends the interest in the slots that a split has taken. Gateways register it at the child when their placement lists
+    /// that, and catch up from the head that they get there.
+    pub(crate) fn keep_below(&self, end_slot: u16) {
+        let mut upper = Vec::new();
+        {
+            let mut state = self.state.lock();
+            if std::mem::replace(&mut state.end_slot, end_slot) == end_slot {
+                return;
+            }
+            for (key, streams) in state.topics.iter().filter(|(key, _)| key.as_ref().slot() >= end_slot) {
+                upper.extend(streams.iter().map(|interested| (key.clone(), interested.stream.clone())));
+            }
+        }
+        upper.iter().for_each(|(key, stream)| self.remove(stream, key.as_ref()));
     }
 
     /// The stream is gone.

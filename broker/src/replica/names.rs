@@ -8,7 +8,7 @@ use std::{
 
 use stentor_api::search::fold;
 use stentor_engine::{key::Entity, rows::Row, user};
-use stentor_proto::ids::UserId;
+use stentor_proto::ids::{Slot, UserId};
 use stentor_raft_store::{ReadError, ShardReader};
 use tokio::time::Instant;
 
@@ -38,6 +38,8 @@ pub(crate) struct Table {
     /// The last user that the first pass has listed.
     listed_to: Option<UserId>,
     is_listed: bool,
+    /// The end of the shard's slots at the last search.
+    end_slot: u16,
     searched: Instant,
 }
 
@@ -48,7 +50,7 @@ pub(crate) struct Names(BTreeMap<String, Table>);
 impl Names {
     /// An app's table as of all applied entries; `None` while it is still loading.
     pub(crate) async fn current(&mut self, reader: &ShardReader, app: &str) -> Result<Option<&Table>, ReadError> {
-        let changed = reader.take_changed_users();
+        let (end_slot, changed) = (reader.slots().end, reader.take_changed_users());
         if changed.is_none() {
             self.0.clear();
         }
@@ -57,6 +59,7 @@ impl Names {
                 table.stale.insert(user);
             }
         }
+        self.0.iter_mut().for_each(|(app, table)| table.keep_below(app, end_slot));
         let table = self.0.entry(app.to_owned()).or_insert_with(Table::new);
         table.searched = Instant::now();
         for _ in 0..BATCHES {
@@ -77,7 +80,15 @@ impl Names {
 impl Table {
     fn new() -> Self {
         let (users, stale) = (BTreeMap::new(), BTreeSet::new());
-        Self { users, stale, is_full: false, listed_to: None, is_listed: false, searched: Instant::now() }
+        Self { users, stale, is_full: false, listed_to: None, is_listed: false, end_slot: 0, searched: Instant::now() }
+    }
+
+    /// Forgets the users that a split has given to another shard.
+    fn keep_below(&mut self, app: &str, end_slot: u16) {
+        if std::mem::replace(&mut self.end_slot, end_slot) != end_slot {
+            self.users.retain(|user, _| Slot::of(app, user).0 < end_slot);
+            self.stale.retain(|user| Slot::of(app, user).0 < end_slot);
+        }
     }
 
     fn is_current(&self) -> bool {

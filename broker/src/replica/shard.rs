@@ -1,10 +1,16 @@
 //! A replica hosted by this broker: its Raft handle, reader, proposer and leadership.
 
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::Range,
+    sync::{Arc, atomic::Ordering},
+};
 
 use openraft::{Instant as _, async_runtime::WatchReceiver};
-use stentor_engine::membership::is_replaced;
-use stentor_proto::ids::{ReplicaId, ShardId};
+use stentor_engine::{membership::is_replaced, slots};
+use stentor_proto::{
+    ids::{ReplicaId, ShardId},
+    reason::Reason,
+};
 use stentor_raft_store::{ShardReader, types::RaftLogId};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -36,6 +42,26 @@ impl HostedShard {
     /// Its slots. Their end moves down when a split is applied, before the placement lists the child.
     pub(crate) fn slots(&self) -> Range<u16> {
         self.reader.slots()
+    }
+
+    /// Refuses with `WRONG_SHARD` unless it has all these slots.
+    pub(crate) fn check_slots(&self, needed: &Range<u16>) -> Result<(), Reason> {
+        if slots::covers(&self.slots(), needed) { Ok(()) } else { Err(Reason::WrongShard) }
+    }
+
+    /// Call it before proposing a split.
+    pub(crate) fn expect_split(&self, slot: u16) {
+        self.effects.proposed_split.fetch_min(slot, Ordering::SeqCst);
+    }
+
+    /// Whether it has proposed a split that it has not applied. Followers may have, and may be serving the child.
+    pub(crate) fn awaits_split(&self) -> bool {
+        self.effects.proposed_split.load(Ordering::SeqCst) < self.slots().end
+    }
+
+    /// Whether it has the slot of a conversation or a user.
+    pub(crate) fn has(&self, app: &str, id: &str) -> bool {
+        self.check_slots(&slots::of_id(app, id)).is_ok()
     }
 
     /// Who leads now.

@@ -132,8 +132,9 @@ async fn next_placement(node: &Node, last: Option<&PlacementView>) -> Option<Pla
             changed = changes.changed() => changed.ok()?,
             changed = leaders.changed() => {
                 changed.ok()?;
-                // Elections come in crowds, and all shards are told each time.
-                tokio::time::sleep(LEADERS_SETTLE).await;
+                // Elections come in crowds, and all shards are told each time. Requests wait for the placement that follows
+                // the election in the child of a split, so that is not held back.
+                let _ = tokio::time::timeout(LEADERS_SETTLE, changes.changed()).await;
             }
             () = node.stop.cancelled() => return None,
         }
@@ -204,7 +205,9 @@ impl GatewayStream {
             In::DropInterest(interest) => self.drop_interest(&interest),
             In::FeedWait(wait) => self.wait_for_feed(&wait, work),
             In::Signal(signal) => {
-                if let Some(hosted) = self.node.replicas.get(ShardId(signal.shard)) {
+                let id = signal.signaled.as_ref().map_or("", |signaled| signaled.conversation.as_str());
+                if let Some(hosted) = self.node.replicas.get(ShardId(signal.shard)).filter(|it| it.has(&signal.app, id))
+                {
                     hosted.effects.interest.signal(&self.stream, &signal);
                 }
             }
@@ -219,6 +222,15 @@ impl GatewayStream {
     fn hello(&mut self, hello: &AttachHello) -> bool {
         let ours = self.node.store.identity().map(|identity| identity.cluster_id);
         let fits = hello.cluster_id.is_empty() || ours.as_ref() == Some(&hello.cluster_id);
+        if fits && !hello.follows_splits && self.node.meta.view().is_some_and(|view| view.slots.has_splits()) {
+            // Its streams would stay at the parent of a later split, and receive nothing.
+            tracing::warn!(
+                event = "gateway_outdated",
+                caller = hello.gateway,
+                "refused: its release cannot follow splits"
+            );
+            return false;
+        }
         if fits {
             self.greeted = true;
             tracing::debug!(caller = hello.gateway, "attached");
@@ -283,6 +295,7 @@ impl GatewayStream {
         let hosted = self.node.replicas.get(ShardId(interest.shard)).ok_or(elsewhere)?;
         let term = hosted.leadership().term;
         let topic = topic(&interest.app, &interest.conversation, &interest.user);
+        hosted.check_slots(&(topic.slot()..topic.slot() + 1))?;
         let generation = hosted.effects.interest.add(&self.stream, topic).ok_or(Reason::Overloaded)?;
         Ok(Begun { hosted, term, generation })
     }
@@ -327,6 +340,7 @@ async fn registered(node: Arc<Node>, stream: Arc<Attached>, interest: Interest, 
         if user.is_empty() { head(&hosted, &app, &conversation).await } else { user_head(&hosted, &app, &user).await };
     let leads = hosted.effects.leading() == term && !stream.queue.is_closed();
     let result = match head {
+        _ if !hosted.slots().contains(&topic.slot()) => Err(Reason::WrongShard.into()),
         Ok(head) if leads => Ok(Registered { head, term }),
         Ok(_) => Err(NotRead::NotLeader { leader: hosted.leadership().elsewhere(), retry_here: false }),
         Err(error) => Err(error),
@@ -370,6 +384,7 @@ pub(crate) async fn beats(node: Arc<Node>) {
         let parking = &node.links.parking;
         let watched: Vec<ShardId> = node.watched.lock().iter().copied().collect();
         for hosted in watched.into_iter().filter_map(|shard| node.replicas.get(shard)) {
+            hosted.effects.interest.keep_below(hosted.slots().end);
             let Ok(leader) = hosted.raft.as_leader() else { continue };
             let term = leader.term();
             let acked = leader.last_quorum_acked().map(|at| READ_LEASE.saturating_sub(at.elapsed()));

@@ -27,6 +27,10 @@ impl Batch<'_> {
 
     /// Proposes a command to the shard of its target. `None` unless the outcome is final.
     pub(super) async fn propose(&self, command: Command) -> Option<Outcome> {
+        // After a split the task is the child's, and the rows that were read here may be incomplete.
+        if !self.hosted.has(self.app.as_str(), str::from_utf8(self.id).ok()?) {
+            return None;
+        }
         let shard =
             self.node.meta.view()?.slots.shard_of_id(self.app.as_str(), str::from_utf8(&command.target).ok()?)?;
         let outcome = router::propose(self.node, shard, command::encode(&command)).await;

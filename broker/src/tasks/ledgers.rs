@@ -43,7 +43,7 @@ async fn expire_one(
         let mut rows = hosted.reader.scan(prefix.as_bytes(), Some(&after), AT_ONCE).await?;
         let expired = rows.iter().filter(|(_, row)| upkeep::is_expired(row, cutoff_ms));
         let ids: Vec<u64> = expired.filter_map(|(_, row)| upkeep::id_of(row)).collect();
-        if !ids.is_empty() {
+        if !ids.is_empty() && hosted.has(app.as_str(), ledger.id()) {
             let expire = command::encode(&upkeep::expire(app, ledger, ids));
             router::propose(node, hosted.shard, expire).await?.into_result()?;
         }

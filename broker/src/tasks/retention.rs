@@ -60,10 +60,12 @@ async fn shard(node: &Node, hosted: &HostedShard) {
 
 /// One that fails keeps no other from expiring.
 async fn conversation(node: &Node, hosted: &HostedShard, head: RowKey) {
-    while hosted.ready() {
+    let is_here = || Parts::of(head.as_bytes()).is_none_or(|parts| hosted.slots().contains(&parts.area));
+    while hosted.ready() && is_here() {
         match step(node, hosted, &head).await {
             Ok(true) => {}
             Ok(false) => return,
+            Err(_) if !is_here() => return,
             Err(why) => {
                 tracing::warn!(event = "expiry_failed", shard = %hosted.shard, ?why, "old events stay until the next round");
                 return;
@@ -96,6 +98,10 @@ async fn step(node: &Node, hosted: &HostedShard, head: &RowKey) -> Result<bool, 
     }
     let first = Seq(from.0 + old(limits::PAGE_BYTES).await?);
     let expire = command::expire(&app, &id, first, rows_before(hosted, &entity, first).await?);
+    // After a split, the rows that were read here may be incomplete.
+    if !hosted.has(app.as_str(), id.as_str()) {
+        return Ok(false);
+    }
     let outcome = router::propose(node, hosted.shard, command::encode(&expire)).await.map_err(NotRead::Refused)?;
     Ok(outcome == Outcome::Done)
 }

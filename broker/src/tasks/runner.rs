@@ -97,6 +97,8 @@ async fn candidates(
     let rows = reader.rows(window.waiting().map(|task| task.key.clone()).collect()).await?;
     let retried = window.waiting().zip(rows).filter(|(_, row)| kind.is_pending(row.as_ref()));
     pending.extend(retried.map(|(task, _)| task.clone()));
+    let slots = reader.slots();
+    pending.retain(|task| Parts::of(task.key.as_bytes()).is_none_or(|parts| slots.contains(&parts.area)));
     Ok(pending)
 }
 

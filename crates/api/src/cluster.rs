@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::Stream;
-use stentor_engine::{effect::Outcome, limits};
+use stentor_engine::{effect::Outcome, limits, slots::Slots};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
@@ -80,6 +80,12 @@ pub trait Cluster: Send + Sync + 'static {
     /// All shards in ascending order, the meta shard included; empty while the placement is unknown.
     fn shards(&self) -> Vec<ShardId>;
 
+    /// The shards that have some of these slots, each with its part, in the order of the slots.
+    fn cover(&self, slots: Slots) -> Vec<(ShardId, Slots)>;
+
+    /// The slots that a slot's shard had at the cluster's creation.
+    fn origin(&self, slot: u16) -> Slots;
+
     /// The data shards with their slots, in the order of the slots; empty while the placement is unknown.
     fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)>;
 
@@ -135,10 +141,11 @@ pub trait Cluster: Send + Sync + 'static {
     /// A page of a conversation.
     async fn read(&self, read: Read) -> Result<HistoryResponse, Refusal>;
 
-    /// Where conversations stand for somebody.
+    /// Where conversations stand for somebody. `WRONG_SHARD`: a split has divided them, and this node knows it now.
     async fn heads(&self, heads: Heads) -> Result<Vec<ConversationState>, Refusal>;
 
-    /// Something of a user's shard, or one conversation's description.
+    /// Something of a user's shard, or one conversation's description. It follows its slots into the child of a split, and is
+    /// refused like [`Self::heads`] if they were divided.
     async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal>;
 
     /// Waits until the head of an app's feed in a shard may differ from `after`.

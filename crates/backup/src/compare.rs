@@ -18,7 +18,7 @@ use stentor_raft_store::snapshot::{events_of, rows_of};
 use twox_hash::XxHash3_64;
 
 use crate::{
-    manifest::{Manifest, What},
+    manifest::{Manifest, Shard, What},
     place::{BackupError, Place},
     restore::read,
     run::{damaged, parts_of},
@@ -32,8 +32,9 @@ pub trait Source: Sync {
     /// Rows in the order of their keys, as snapshots have them.
     type Rows: Stream<Item = Result<Bytes, BackupError>> + Send + Unpin;
 
-    /// All rows of a shard's conversations, or of its users, with everything that was acknowledged before the call.
-    fn rows(&self, shard: u32, users: bool) -> impl Future<Output = Result<Self::Rows, BackupError>> + Send;
+    /// All rows of the conversations in a shard's slots, or of the users, with everything that was acknowledged before the
+    /// call. They include those of the children if it has been split.
+    fn rows(&self, shard: Shard, users: bool) -> impl Future<Output = Result<Self::Rows, BackupError>> + Send;
 }
 
 /// What a comparison can expect of a cluster.
@@ -120,7 +121,7 @@ impl Inventory {
     ///
     /// # Errors
     /// See [`BackupError`].
-    pub async fn of_cluster<S: Source>(source: &S, shards: &[u32], with_keys: bool) -> Result<Self, BackupError> {
+    pub async fn of_cluster<S: Source>(source: &S, shards: &[Shard], with_keys: bool) -> Result<Self, BackupError> {
         let mut inventory = Self { user_keys: with_keys.then(HashSet::new), ..Self::default() };
         for (&shard, users) in shards.iter().flat_map(|shard| [(shard, false), (shard, true)]) {
             let mut rows = source.rows(shard, users).await?;

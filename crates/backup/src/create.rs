@@ -44,7 +44,8 @@ pub type Pages<'a> = BoxStream<'a, Result<ReadShardResponse, BackupError>>;
 
 /// The shard leaders of a cluster that is backed up.
 pub trait Leaders: Sync {
-    /// Reads a shard, with everything that was acknowledged before the call.
+    /// Reads a shard, with everything that was acknowledged before the call. If it was split below `end_slot`, the result has
+    /// all rows of the shards that now have its slots, in key order and without a position.
     fn read(&self, request: ReadShardRequest) -> impl Future<Output = Result<Pages<'static>, BackupError>> + Send;
 }
 
@@ -142,9 +143,13 @@ pub async fn create<S: Leaders>(
     let lineage = lineage(place, &about).await?;
     let (base, foreign) = previous(place, lineage).await?;
     let mut base = base.filter(|base| base.encrypted == place.key.is_some()).unwrap_or_default();
-    if options.full || !lineage.made(&base) || base.shards != about.shards {
+    if options.full || !lineage.made(&base) {
         base.cursors.clear();
     }
+    // A shard that was split since is read whole.
+    let unchanged: HashSet<u32> =
+        base.shards.iter().filter(|shard| about.shards.contains(shard)).map(|shard| shard.shard).collect();
+    base.cursors.retain(|cursor| unchanged.contains(&cursor.shard));
     let there = place.chunks().await?;
     let known = base.pieces.iter().map(|piece| piece.chunk.clone()).filter(|chunk| there.contains_key(chunk)).collect();
     let (stored_bytes, read_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
@@ -205,9 +210,9 @@ impl<S: Leaders> Reading<'_, S> {
         let is_partial = skipped.is_some();
         let mut missing: BTreeSet<u32> = skipped.into_iter().flatten().collect();
         for users in [false, true] {
-            let shards = manifest.shards.iter().map(|shard| shard.shard);
-            let shards: Vec<u32> = shards.filter(|shard| !missing.contains(shard)).collect();
-            let read = stream::iter(shards).map(|shard| async move { (shard, self.shard(shard, users).await) });
+            let shards: Vec<Shard> =
+                manifest.shards.iter().copied().filter(|it| !missing.contains(&it.shard)).collect();
+            let read = stream::iter(shards).map(|shard| async move { (shard.shard, self.shard(shard, users).await) });
             let mut read = read.buffered(SHARDS_AT_ONCE);
             while let Some((shard, result)) = read.next().await {
                 match result {
@@ -232,7 +237,8 @@ impl<S: Leaders> Reading<'_, S> {
         Ok(())
     }
 
-    async fn shard(&self, shard: u32, users: bool) -> Result<(Vec<Piece>, Option<Cursor>), BackupError> {
+    async fn shard(&self, placed: Shard, users: bool) -> Result<(Vec<Piece>, Option<Cursor>), BackupError> {
+        let shard = placed.shard;
         let is_its = |piece: &&Piece| piece.shard == shard && (piece.what == What::Users) == users;
         let old: Vec<Piece> = self.base.pieces.iter().filter(is_its).cloned().collect();
         let cursor = self.base.cursors.iter().find(|cursor| cursor.shard == shard && cursor.users == users);
@@ -240,7 +246,7 @@ impl<S: Leaders> Reading<'_, S> {
         let (none, mut attempt) = (HashSet::new(), 1);
         let mut store = self.store;
         loop {
-            match self.try_shard(store, (shard, users), cursor, &old).await {
+            match self.try_shard(store, (placed, users), cursor, &old).await {
                 Err(BackupError::Cluster(_)) if attempt < ATTEMPTS => {
                     attempt += 1;
                     tokio::time::sleep(RETRY_DELAY).await;
@@ -255,13 +261,14 @@ impl<S: Leaders> Reading<'_, S> {
     async fn try_shard(
         &self,
         store: Store<'_>,
-        (shard, users): (u32, bool),
+        (Shard { shard, end_slot, .. }, users): (Shard, bool),
         cursor: Option<&Cursor>,
         old: &[Piece],
     ) -> Result<(Vec<Piece>, Option<Cursor>), BackupError> {
         let since = cursor.map(|cursor| cursor.position.0.clone().into()).unwrap_or_default();
         let whole = cursor.iter().flat_map(|cursor| &cursor.unfinished).map(|prefix| prefix.0.clone().into()).collect();
-        let mut pages = self.source.read(ReadShardRequest { shard, users, since, whole, with_ledgers: true }).await?;
+        let request = ReadShardRequest { shard, users, since, whole, with_ledgers: true, end_slot };
+        let mut pages = self.source.read(request).await?;
         let first = pages.try_next().await?.ok_or_else(|| bad_rows("the stream is empty".into()))?;
         let (position, is_incremental) = (Hex(first.position.to_vec()), first.incremental);
         let count = |page: &ReadShardResponse| {

@@ -57,7 +57,9 @@ pub async fn prune(
         if !lineage.owns(&manifest) {
             pruned.foreign.push(id);
         } else if manifest.is_partial() == is_partial && (kept.len() < keep || kept.contains(&id) || fills_a_gap) {
-            lacking.retain(|shard| manifest.missing.contains(shard));
+            // A backup from before a split does not list the child, and may lack its parent.
+            let is_unlisted = |shard: u32| shard > 0 && manifest.shards.iter().all(|listed| listed.shard != shard);
+            lacking.retain(|shard| manifest.missing.contains(shard) || is_unlisted(*shard));
             kept.insert(id);
         } else if manifest.is_partial() || !is_partial {
             old.push(at);

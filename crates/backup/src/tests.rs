@@ -102,7 +102,7 @@ impl Model {
 
     async fn differences(&self, place: &Place, manifest: &Manifest) -> Differences {
         let backup = Inventory::of_backup(place, manifest).await.unwrap();
-        let found = Inventory::of_cluster(self, &[1], false).await.unwrap();
+        let found = Inventory::of_cluster(self, &about(OWN).shards[..1], false).await.unwrap();
         backup.compare(manifest, (&Inventory::default(), &found), Strictness::Paused)
     }
 }
@@ -116,7 +116,7 @@ impl Leaders for Model {
 impl Source for Model {
     type Rows = stream::Iter<std::array::IntoIter<Result<Bytes, BackupError>, 1>>;
 
-    async fn rows(&self, shard: u32, users: bool) -> Result<Self::Rows, BackupError> {
+    async fn rows(&self, Shard { shard, .. }: Shard, users: bool) -> Result<Self::Rows, BackupError> {
         Ok(stream::iter([Ok(self.page(&ReadShardRequest { shard, users, ..Default::default() }).rows)]))
     }
 }
@@ -240,9 +240,9 @@ async fn a_new_event_is_a_sign_of_use_and_a_missing_conversation_is_not() {
     let manifest = back_up(&place, &Model::of(&["coffee", "tea"]), 1).await.manifest;
     let backup = Inventory::of_backup(&place, &manifest).await.unwrap();
     let mut model = Model::of(&["tea"]);
-    assert!(!Inventory::of_cluster(&model, &[1], false).await.unwrap().is_used_since(&backup));
+    assert!(!Inventory::of_cluster(&model, &about(OWN).shards[..1], false).await.unwrap().is_used_since(&backup));
     model.send("tea", 1);
-    assert!(Inventory::of_cluster(&model, &[1], false).await.unwrap().is_used_since(&backup));
+    assert!(Inventory::of_cluster(&model, &about(OWN).shards[..1], false).await.unwrap().is_used_since(&backup));
 }
 
 #[tokio::test]
@@ -320,4 +320,17 @@ proptest! {
             }
         });
     }
+}
+
+#[tokio::test]
+async fn only_a_shard_that_was_split_is_read_whole_again() {
+    let ((_folder, place), model) = (place(), Model::of(&["tea"]));
+    let whole = back_up(&place, &model, 1_000).await.read_bytes;
+    let mut split = about(OWN);
+    split.shards[1].end_slot += 1;
+    let other = create(&place, &model, split.clone(), (Options::default(), 2_000)).await.unwrap();
+    split.shards[0].end_slot -= 1;
+    let own = create(&place, &model, split, (Options::default(), 3_000)).await.unwrap();
+    assert!(whole > 0);
+    assert_eq!((other.read_bytes, own.read_bytes), (0, whole));
 }

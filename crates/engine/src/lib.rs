@@ -50,6 +50,7 @@ cfg_if::cfg_if! {
         pub mod rules;
         pub mod scrub;
         pub mod seq_floor;
+        pub mod slots;
         pub mod space;
         pub mod split;
         pub mod stamp;

@@ -1,6 +1,8 @@
 //! The placement: maps slots to shards and shards to replicas, for routing, and plans a new cluster. Every slot belongs
 //! to exactly one shard.
 
+mod ranges;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
@@ -66,6 +68,8 @@ pub struct SlotMap {
     version: PlacementVersion,
     /// (first slot, shard), ascending; a range ends where the next begins, the last at [`SLOTS`].
     ranges: Vec<(u16, ShardId)>,
+    /// The first slots of the shards that the cluster was created with, ascending.
+    origins: Vec<u16>,
     shards: BTreeMap<ShardId, ShardInfo>,
 }
 
@@ -126,7 +130,10 @@ impl SlotMap {
             return Err(BadPlacement::Slots(Slot(next as u16)));
         }
         let ranges = spans.into_iter().map(|(first, _, shard)| (first as u16, shard)).collect();
-        Ok(Self { version, ranges, shards })
+        let created = placements.iter().filter(|placed| placed.parent == 0 && ShardId(placed.shard) != META_SHARD);
+        let mut origins: Vec<u16> = created.map(|placed| placed.first_slot as u16).collect();
+        origins.sort_unstable();
+        Ok(Self { version, ranges, origins, shards })
     }
 
     /// The version that fences callers.
@@ -150,8 +157,7 @@ impl SlotMap {
 
     /// The data shards with their slots, in the order of the slots.
     pub fn shard_slots(&self) -> Vec<(ShardId, Range<u16>)> {
-        let ends = self.ranges.iter().skip(1).map(|&(first, _)| first).chain([SLOTS]);
-        self.ranges.iter().zip(ends).map(|(&(first, shard), end)| (shard, first..end)).collect()
+        self.cover(0..SLOTS)
     }
 
     /// Where a shard is.

@@ -40,6 +40,8 @@ struct Entry<T> {
     was_sent: bool,
     /// It went out on an earlier route, and nobody said that it was not proposed there.
     doubt: bool,
+    /// The shard no longer has its slot. It waits for the placement that names the child.
+    is_parked: bool,
     command: Bytes,
     /// `None`: answered, only holding its place until what stands before it is answered too.
     tag: Option<T>,
@@ -90,6 +92,7 @@ impl<T> Pipe<T> {
             pushed_ms: now_ms,
             was_sent: false,
             doubt: false,
+            is_parked: false,
             command,
             tag: Some(tag),
         });
@@ -130,12 +133,38 @@ impl<T> Pipe<T> {
         }
     }
 
+    /// The answer to an attempt: a split has taken its slot, and nothing happened. It keeps its place until
+    /// [`Self::split_off`], and holds up no other proposal.
+    pub fn park(&mut self, id: u64) {
+        if let Some(entry) = self.find(id).and_then(|at| self.entries.get_mut(at)) {
+            (entry.was_sent, entry.is_parked) = (false, true);
+        }
+    }
+
+    /// Moves the unanswered proposals for the child of a split into its new pipe, in order. They keep their age, and one that
+    /// was sent without an answer stays in doubt.
+    pub fn split_off(&mut self, is_upper: impl Fn(&Bytes) -> bool, child: &mut Self) {
+        let sent = std::mem::take(&mut self.sent);
+        for (at, entry) in std::mem::take(&mut self.entries).into_iter().enumerate() {
+            if entry.tag.is_some() && is_upper(&entry.command) {
+                (self.open, self.bytes) = (self.open - 1, self.bytes - entry.command.len());
+                (child.open, child.bytes) = (child.open + 1, child.bytes + entry.command.len());
+                let doubt = entry.doubt || entry.was_sent;
+                child.entries.push_back(Entry { id: 0, was_sent: false, doubt, is_parked: false, ..entry });
+            } else {
+                self.sent += usize::from(at < sent);
+                self.entries.push_back(entry);
+            }
+        }
+        self.drop_answered_front();
+    }
+
     /// The route changed: everything that has no answer will be sent again, in order.
     pub fn reset(&mut self) {
         self.entries.retain(|entry| entry.tag.is_some());
         // An id of an abandoned attempt must not be found, nor disturb the order of ids among the sent ones.
         for entry in &mut self.entries {
-            entry.id = 0;
+            (entry.id, entry.is_parked) = (0, false);
             entry.doubt |= std::mem::take(&mut entry.was_sent);
         }
         self.sent = 0;
@@ -156,9 +185,9 @@ impl<T> Pipe<T> {
         }
     }
 
-    /// When the oldest unanswered proposal was pushed.
+    /// When the oldest proposal was pushed that waits for a broker.
     pub fn oldest_ms(&self) -> Option<u64> {
-        self.entries.front().map(|entry| entry.pushed_ms)
+        self.entries.iter().find(|entry| entry.tag.is_some() && !entry.is_parked).map(|entry| entry.pushed_ms)
     }
 
     /// Bytes of the commands that have no answer.

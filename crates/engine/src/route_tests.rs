@@ -312,3 +312,54 @@ fn a_leader_that_the_placement_lacks_is_asked_until_it_leads_no_more() {
     route.lost(broker(2));
     assert_eq!(route.target(), Some(broker(4)));
 }
+
+fn sent(pipe: &mut Pipe<u64>) -> Vec<(u64, u64)> {
+    let mut sent = Vec::new();
+    pipe.send(|id, command| sent.push((id, send_no(command))));
+    sent
+}
+
+/// The odd numbers are in the upper half.
+fn is_odd(command: &Bytes) -> bool {
+    send_no(command) % 2 == 1
+}
+
+#[test]
+fn a_split_moves_proposals_in_order_and_keeps_their_doubt() {
+    let (mut parent, mut child) = (Pipe::new(1, LIMITS), Pipe::new(101, LIMITS));
+    (1..=6).for_each(|n| parent.push(command(n), n, n).unwrap());
+    sent(&mut parent);
+    (7..=8).for_each(|n| parent.push(command(n), n, n).unwrap());
+    assert!(parent.answered(2).is_some() && parent.answered(5).is_some());
+    parent.park(1);
+    parent.split_off(is_odd, &mut child);
+    assert_eq!((parent.bytes(), child.bytes()), (24, 24));
+
+    assert_eq!((parent.answered(1), parent.answered(3)), (None, None), "a late answer meets nobody");
+    assert_eq!(sent(&mut parent), [(7, 8)], "the lower half is not sent again");
+    for (id, tag) in [(6, 6), (4, 4), (7, 8)] {
+        assert_eq!(parent.answered(id), Some(Answered { tag, doubt: false }));
+    }
+    assert_eq!((sent(&mut child), child.oldest_ms()), (vec![(101, 1), (102, 3), (103, 7)], Some(1)));
+    for (id, tag, doubt) in [(101, 1, false), (102, 3, true), (103, 7, false)] {
+        assert_eq!(child.answered(id), Some(Answered { tag, doubt }));
+    }
+    assert!(parent.is_empty() && child.is_empty());
+}
+
+#[test]
+fn a_parked_proposal_is_no_silence_of_the_leader_and_expires_as_unsent() {
+    let mut pipe = Pipe::new(1, LIMITS);
+    pipe.push(command(1), 1, 10).unwrap();
+    sent(&mut pipe);
+    pipe.reset();
+    (2..=4).for_each(|n| pipe.push(command(n), n, 10 * n).unwrap());
+    assert_eq!(sent(&mut pipe), [(2, 1), (3, 2), (4, 3), (5, 4)]);
+    pipe.park(2);
+    pipe.park(4);
+    assert!(pipe.answered(3).is_some());
+    assert_eq!((pipe.oldest_ms(), sent(&mut pipe)), (Some(40), vec![]));
+    let mut gone = Vec::new();
+    pipe.expire(30, |tag, expired| gone.push((tag, expired)));
+    assert_eq!(gone, [(1, Expired::Unknown), (3, Expired::Unsent)], "an earlier attempt may have been applied");
+}

@@ -9,10 +9,10 @@ use parking_lot::Mutex;
 use stentor_engine::{
     limits,
     placement::{ShardInfo, SlotMap},
-    upgrade,
+    slots, upgrade,
 };
 use stentor_proto::{
-    ids::{ApplyLevel, BrokerId, META_SHARD, ShardId},
+    ids::{ApplyLevel, BrokerId, ShardId, Slot},
     internal::{BrokerInfo, FeedWait, GatewayFrame, PlacementView, gateway_frame::Frame},
     v1::Safeguards,
 };
@@ -104,9 +104,10 @@ impl Core {
                 return tracing::warn!(event = "placement_ignored", %error, "ignored a placement that cannot be used");
             }
         };
-        let (mut shards, mut places) = (BTreeMap::new(), before.places.clone());
+        // A rescue of the meta shard can drop a child from the placement for a while. Its parent still passes requests on.
+        let (mut shards, mut places) = (before.shards.clone(), before.places.clone());
         // No device has anything in the meta shard, and places are counted.
-        for (id, _) in slots.shards().filter(|(id, _)| *id != META_SHARD) {
+        for (id, range) in slots.cover(slots::ALL) {
             let shard = match before.shards.get(&id) {
                 Some(shard) => shard.clone(),
                 None if places.len() >= limits::MAX_SHARDS as usize => {
@@ -117,7 +118,7 @@ impl Core {
                     );
                 }
                 None => {
-                    let shard = Arc::new(Mutex::new(Shard::new(id, places.len() as u16)));
+                    let shard = Arc::new(Mutex::new(Shard::new(id, places.len() as u16, range.end)));
                     places.push(shard.clone());
                     shard
                 }
@@ -132,12 +133,12 @@ impl Core {
         let (safeguards, instance) = (view.safeguards.unwrap_or_default(), view.instance);
         let next =
             Arc::new(View { cluster_id, position, shards, places, slots, brokers, apis, level, safeguards, instance });
-        self.view.store(next.clone());
+        self.replace_view(&before, &next);
         self.gossip.hear_keys(&view.gossip_keys);
         self.take_keys(view.apps, view.revoked);
         let around = self.around(&next);
         let leaders: BTreeMap<_, _> = view.leaders.iter().map(|hint| (hint.shard, BrokerId(hint.broker))).collect();
-        for (id, shard) in &next.shards {
+        for (id, shard) in next.shards.iter().filter(|(id, _)| next.slots.shard(**id).is_some()) {
             let leader = leaders.get(&id.0).copied();
             let replicas = next.slots.replicas(*id).iter().map(|replica| replica.broker).collect();
             shard.lock().placed(replicas, leader, &around);
@@ -146,6 +147,31 @@ impl Core {
             self.feed_hints.renew();
         }
         self.placed.send_replace(true);
+    }
+
+    /// Stores a view, and moves what waits for the upper half of each split shard to its child. The parents stay locked until
+    /// the view is stored, so that no proposal reaches a child ahead of an earlier one.
+    fn replace_view(&self, before: &View, next: &Arc<View>) {
+        let mut children: BTreeMap<ShardId, Vec<(u16, &Arc<Mutex<Shard>>)>> = BTreeMap::new();
+        for (id, range) in next.slots.cover(slots::ALL).into_iter().rev() {
+            let parent = before.slots.shard_of(Slot(range.start)).filter(|_| !before.shards.contains_key(&id));
+            if let (Some(parent), Some(child)) = (parent, next.shards.get(&id)) {
+                children.entry(parent).or_default().push((range.start, child));
+            }
+        }
+        let mut locked = Vec::new();
+        for (id, children) in children {
+            let Some(mut parent) = before.shards.get(&id).map(|parent| parent.lock()) else { continue };
+            children.into_iter().for_each(|(first_slot, child)| parent.split(first_slot, child));
+            locked.push(parent);
+        }
+        self.view.store(next.clone());
+        drop(locked);
+    }
+
+    /// Calls `what` with the current slots of the shards.
+    pub(crate) fn with_slots<T>(&self, what: impl FnOnce(&SlotMap) -> T) -> T {
+        what(&self.view.load().slots)
     }
 
     /// Sends a wait for a feed to all replicas of its shard. One whose line is down gets it when that comes up.

@@ -26,7 +26,7 @@ impl Session {
             return self.tell_refused(all.map(|c| refused_cursor(&c.conversation, refusal.clone())).collect());
         }
         let mut refused = Vec::new();
-        let mut unknown: BTreeMap<ShardId, Vec<(CursorKind, ConversationId, Seq)>> = BTreeMap::new();
+        let mut unknown = Vec::new();
         let delivered = moves.delivered.iter().map(|cursor| (CursorKind::Delivered, cursor));
         let all = delivered.chain(moves.read.iter().map(|cursor| (CursorKind::Read, cursor)));
         let now_ms = self.core.now_ms();
@@ -39,13 +39,25 @@ impl Session {
             match self.delivered(&cursor.conversation) {
                 Some(upto) if seq <= upto => self.note_move(kind, &conversation, seq, now_ms),
                 // Beyond that the conversation's shard is asked: the answer to a send may come before its event.
-                _ => match self.core.shard_of(&self.who.app, conversation.as_str()) {
-                    Ok(shard) => unknown.entry(shard).or_default().push((kind, conversation, seq)),
-                    Err(reason) => refused.push(refused_cursor(&cursor.conversation, reason.refusal())),
-                },
+                _ => unknown.push((kind, conversation, seq)),
             }
         }
-        for (shard, moves) in unknown {
+        self.tell_refused(refused);
+        self.ask_cursor_heads(unknown);
+        if self.cursors.is_full() {
+            self.flush_cursors();
+        }
+    }
+
+    fn ask_cursor_heads(&mut self, moves: Vec<(CursorKind, ConversationId, Seq)>) {
+        let (mut by_shard, mut refused) = (BTreeMap::<ShardId, Vec<_>>::new(), Vec::new());
+        for (kind, conversation, seq) in moves {
+            match self.core.shard_of(&self.who.app, conversation.as_str()) {
+                Ok(shard) => by_shard.entry(shard).or_default().push((kind, conversation, seq)),
+                Err(reason) => refused.push(refused_cursor(conversation.as_str(), reason.refusal())),
+            }
+        }
+        for (shard, moves) in by_shard {
             // Counted like a call: each holds a question open.
             self.server.call_started();
             let conversations = moves.iter().map(|(_, conversation, _)| conversation.as_str().into()).collect();
@@ -54,9 +66,6 @@ impl Session {
             self.core.ask(shard, frame, ticket);
         }
         self.tell_refused(refused);
-        if self.cursors.is_full() {
-            self.flush_cursors();
-        }
     }
 
     pub(super) fn cursor_heads(
@@ -67,6 +76,7 @@ impl Session {
         self.server.call_answered();
         let (states, refusal) = match result {
             Ok(Reply::Heads(states)) => (states, Reason::Internal.refusal()),
+            Err(refusal) if stentor_engine::slots::is_wrong_shard(&refusal) => return self.ask_cursor_heads(moves),
             other => (Vec::new(), unexpected(other)),
         };
         let now_ms = self.core.now_ms();

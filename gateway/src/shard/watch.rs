@@ -31,6 +31,9 @@ impl Shard {
         inbox: &Inbox,
         around: &Around<'_>,
     ) -> Option<Place> {
+        if let Some(child) = self.child_of(app, topic) {
+            return child.lock().watch(app, topic, session, inbox, around);
+        }
         let slot = match self.fanout.watch(app, topic, session, inbox) {
             Begun::New(slot) => {
                 self.register_one(slot, around);
@@ -40,39 +43,49 @@ impl Shard {
             Begun::Full => return None,
         };
         self.flush(around);
-        Some(Place::new(self.place, slot))
+        Some(self.fanout.place(slot))
     }
 
-    /// Ends what [`Self::watch`] began; nothing more of it comes to the inbox, nor is left there.
-    pub(crate) fn unwatch(&mut self, place: Place, session: SessionPlace, inbox: &Inbox, around: &Around<'_>) {
-        let unwatched = self.fanout.unwatch(place.slot(), session);
-        inbox.forget(place);
+    /// Ends what [`Self::watch`] began; nothing more of it comes to the inbox, nor is left there. True if the slot is free.
+    pub(crate) fn unwatch(&mut self, slot: Slot, session: SessionPlace, inbox: &Inbox, around: &Around<'_>) -> bool {
+        if let Some((child, there)) = self.moved_to(slot) {
+            if !child.lock().unwatch(there, session, inbox, around) {
+                return false;
+            }
+            self.moved.remove(&slot);
+        }
+        inbox.forget(self.fanout.place(slot));
+        let unwatched = self.fanout.unwatch(slot, session);
         if let Some(Named { app, conversation, user }) = unwatched.filter(|_| self.attached.is_some()) {
             let drop_interest = internal::DropInterest { shard: self.id.0, app, conversation, user };
             let mut frames = vec![frame(Frame::DropInterest(drop_interest))];
             self.out(&mut frames, around);
         }
+        !self.fanout.is_taken(slot)
     }
 
     /// Whether a stream that stands at `at` may rest: no news told it otherwise, and none waits for it.
-    pub(crate) fn may_rest(&self, place: Place, at: Seq, inbox: &Inbox) -> bool {
-        self.fanout.told(place.slot()) == Some(at) && inbox.before(place).is_none()
+    pub(crate) fn may_rest(&self, slot: Slot, at: Seq, inbox: &Inbox) -> bool {
+        self.fanout.told(slot) == Some(at) && inbox.before(self.fanout.place(slot)).is_none()
     }
 
     /// Where a stream that rests stands.
-    pub(crate) fn rests_at(&self, place: Place, inbox: &Inbox) -> Option<Seq> {
-        inbox.before(place).or_else(|| self.fanout.told(place.slot()))
+    pub(crate) fn rests_at(&self, slot: Slot, inbox: &Inbox) -> Option<Seq> {
+        inbox.before(self.fanout.place(slot)).or_else(|| self.fanout.told(slot))
     }
 
     /// The place of a conversation that is watched.
     pub(crate) fn find(&self, app: &AppId, conversation: &str) -> Option<Place> {
         let topic = Topic::Conversation(conversation);
-        Some(Place::new(self.place, self.fanout.find(app.as_str(), topic)?))
+        match self.child_of(app, topic) {
+            Some(child) => child.lock().find(app, conversation),
+            None => Some(self.fanout.place(self.fanout.find(app.as_str(), topic)?)),
+        }
     }
 
-    /// What is watched at a place.
-    pub(crate) fn watched(&self, place: Place) -> Option<(ShardId, ConversationId)> {
-        Some((self.id, ConversationId::new(self.fanout.conversation(place.slot())?).ok()?))
+    /// What is watched in a slot.
+    pub(crate) fn watched(&self, slot: Slot) -> Option<(ShardId, ConversationId)> {
+        Some((self.id, ConversationId::new(self.fanout.conversation(slot)?).ok()?))
     }
 
     pub(super) fn live(&mut self, live: internal::Live, around: &Around<'_>) {

@@ -61,11 +61,14 @@ pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, 
             Reason::Unavailable.with(format!("shard {shard} is led by {name}"))
         }
     })?;
+    check_end(node, &hosted, asked)?;
     let class = if asked.users { Class::User } else { Class::Conversation };
     let rows = as_of_now(&hosted, class).await?;
+    check_end(node, &hosted, asked)?;
     // A position that cannot be used is no error: the caller gets all rows.
     if let Some(since) = Position::decode(&asked.since).filter(|_| asked.with_ledgers) {
         let changes = hosted.reader.changes(class, since, asked.whole.clone()).await;
+        check_end(node, &hosted, asked)?;
         if let Some(changes) = changes.map_err(|error| Reason::Unavailable.with(error.to_string()))? {
             return Ok(incremental(changes));
         }
@@ -84,6 +87,26 @@ pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, 
             Err(error) => Some((Err(refused(Reason::Unavailable.with(error.to_string()))), None)),
         }
     })))
+}
+
+/// Refuses a caller that may not know all shards, because its copy would lack a child's rows without an error. A snapshot that
+/// was opened before a successful check has all of the caller's slots.
+fn check_end(node: &Node, hosted: &HostedShard, asked: &ReadShardRequest) -> Result<(), Refusal> {
+    let (shard, end) = (hosted.shard, hosted.slots().end);
+    if asked.end_slot == u32::from(end) {
+        return Ok(());
+    }
+    if asked.end_slot > 0 {
+        let problem = format!("`end_slot` is {}, and the slots of shard {shard} end at {end}", asked.end_slot);
+        return Err(Reason::WrongShard.with(problem));
+    }
+    let view = node.meta.view().ok_or(Reason::Unavailable)?;
+    if view.slots.shard(shard).is_some_and(|placed| placed.slots.end == end && !placed.was_split) {
+        return Ok(());
+    }
+    let problem =
+        format!("shard {shard} has been split, so `end_slot` is required: use the `stentor` of 0.3.0 or later");
+    Err(Reason::UnsupportedVersion.with(problem))
 }
 
 /// Leaves out reports and audit records. A damaged chunk stays as it is, for the caller to refuse.

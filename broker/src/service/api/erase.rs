@@ -1,11 +1,17 @@
 //! Erases a user: tokens first, then conversations by shard, then the user's rows. It reports only what was applied.
+//!
+//! Shards and their conversations are visited in the order of the slots, so a place stays valid when its shard is split.
 
 use std::time::Duration;
 
-use stentor_engine::{command, effect::Outcome};
+use stentor_engine::{
+    command,
+    effect::Outcome,
+    slots::{self, Slots, is_wrong_shard},
+};
 use stentor_proto::{
     Message,
-    ids::{AppId, META_SHARD, ShardId, UserId},
+    ids::{AppId, SLOTS, ShardId, Slot, UserId},
     internal::{ErasurePlace, Lookup, UserData, UserStatus, erasure_place::Stage, lookup, lookup_done},
     reason::Reason,
     v1::{EraseUserRequest, EraseUserResponse, Refusal},
@@ -14,7 +20,7 @@ use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
 use super::{ledgers, revoke, suspend};
-use crate::node::{Node, router};
+use crate::node::{Node, meta_view::MetaView, redirect, router};
 
 /// One call begins no further step after this time.
 const WORK: Duration = Duration::from_secs(1);
@@ -32,9 +38,11 @@ pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -
     let erasure = Erasure { node, app: admin.app.as_str(), user: user.as_str() };
     let mut place = if asked.after.is_empty() {
         revoke::erased(node, admin, &user).await?;
-        erasure.behind(META_SHARD)?
+        erasure.start_at(0)?
     } else {
-        let place = ErasurePlace::decode(asked.after).ok().filter(|place| erasure.is_place(place));
+        let place = ErasurePlace::decode(asked.after).ok();
+        let view = redirect::view_with(node, ShardId(place.as_ref().map_or(0, |place| place.shard))).await?;
+        let place = place.filter(|place| erasure.locate(&view, place).is_some());
         place.ok_or_else(|| Reason::Malformed.with("`after` is not the `next` of an earlier call"))?
     };
     let (deadline, mut report) = (Instant::now() + WORK, EraseUserResponse::default());
@@ -47,7 +55,7 @@ pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -
     }
     if report.next.is_empty() && !Box::pin(ledgers::forget(node, &admin.app, &user, Instant::now() + WORK)).await? {
         // The next call repeats the last stage, and comes here again.
-        report.next = erasure.behind(ShardId(u32::MAX))?.encode_to_vec().into();
+        report.next = erasure.start_at(SLOTS)?.encode_to_vec().into();
     }
     if report.next.is_empty() {
         erasure.clear_status();
@@ -64,21 +72,21 @@ struct Erasure<'a> {
 }
 
 impl Erasure<'_> {
-    /// Whether an erasure can get there.
-    fn is_place(&self, place: &ErasurePlace) -> bool {
-        let (Some(view), shard) = (self.node.meta.view(), ShardId(place.shard)) else { return false };
-        let is_there = |id: &str| view.slots.shard_of_id(self.app, id) == Some(shard);
-        match place.stage() {
-            Stage::Search => shard != META_SHARD && view.slots.shard(shard).is_some(),
-            Stage::Events | Stage::Rows => is_there(&place.conversation),
-            Stage::User => is_there(self.user),
+    /// The shard that now has a place, and the slots that its step reads. `None` if no erasure gets there.
+    fn locate(&self, view: &MetaView, place: &ErasurePlace) -> Option<(ShardId, Slots)> {
+        let id = if place.stage() == Stage::User { self.user } else { place.conversation.as_str() };
+        let followed = view.slots.follow(ShardId(place.shard), Slot::of(self.app, id));
+        if place.stage() != Stage::Search {
+            return Some((followed?, slots::of_id(self.app, id)));
         }
+        let shard = followed.filter(|_| !id.is_empty()).unwrap_or(ShardId(place.shard));
+        Some((shard, view.slots.slots_of(shard)?))
     }
 
-    /// Where it goes on when the conversations of this shard are done.
-    fn behind(&self, done: ShardId) -> Result<ErasurePlace, Refusal> {
+    /// Where it goes on when the conversations below this slot are done.
+    fn start_at(&self, slot: u16) -> Result<ErasurePlace, Refusal> {
         let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-        let next = view.slots.shards().map(|(shard, _)| shard).filter(|&shard| shard > done).min();
+        let next = view.slots.shard_of(Slot(slot));
         let stage = if next.is_some() { Stage::Search } else { Stage::User };
         let shard =
             next.or(view.slots.shard_of_id(self.app, self.user)).ok_or_else(|| Reason::Unavailable.refusal())?;
@@ -106,11 +114,16 @@ impl Erasure<'_> {
 
     /// Removes what is found at one place; the next place.
     async fn step(&self, place: ErasurePlace, report: &mut EraseUserResponse) -> Result<Option<ErasurePlace>, Refusal> {
-        let (shard, stage, pass, mut has_found) = (ShardId(place.shard), place.stage(), place.pass, place.found);
-        let (app, user, what) = (self.app.into(), self.user.into(), Some(lookup::What::UserData(place)));
-        let asked = Lookup { shard: shard.0, app, user, what, ..Lookup::default() };
-        let lookup_done::Result::UserData(user_data) = router::lookup(self.node, asked).await? else {
-            return Err(Reason::Internal.refusal());
+        let (stage, pass, mut has_found) = (place.stage(), place.pass, place.found);
+        let (shard, slots) =
+            self.node.meta.view().and_then(|view| self.locate(&view, &place)).ok_or(Reason::Unavailable)?;
+        let (app, user, what) = (self.app.into(), self.user.into(), Some(lookup::What::UserData(place.clone())));
+        let asked = Lookup { shard: shard.0, app, user, what, slots: slots::stated(&slots), ..Lookup::default() };
+        let user_data = match router::lookup(self.node, asked).await {
+            Ok(lookup_done::Result::UserData(user_data)) => user_data,
+            Ok(_) => return Err(Reason::Internal.refusal()),
+            Err(refusal) if is_wrong_shard(&refusal) => return Ok(Some(place)),
+            Err(refusal) => return Err(refusal),
         };
         let UserData { command, found, mut next, blocker } = *user_data;
         // First, since the conversation is not found again afterwards.
@@ -133,9 +146,9 @@ impl Erasure<'_> {
         }
         let next = match next {
             Some(next) => next,
-            None if stage != Stage::User => self.behind(shard)?,
+            None if stage != Stage::User => self.start_at(slots.end)?,
             None if has_found && pass < PASSES - 1 => {
-                return Ok(Some(ErasurePlace { pass: pass + 1, ..self.behind(META_SHARD)? }));
+                return Ok(Some(ErasurePlace { pass: pass + 1, ..self.start_at(0)? }));
             }
             None => return Ok(None),
         };

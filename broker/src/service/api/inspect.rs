@@ -5,9 +5,10 @@ use stentor_api::Cluster;
 use stentor_engine::{
     gossip::device_hash,
     rules::{LEVEL_4, LEVEL_5},
+    slots::{self, ListCursor, Slots},
 };
 use stentor_proto::{
-    ids::{BrokerId, ConversationId, META_SHARD, ShardId, Slot, UserId},
+    ids::{BrokerId, ConversationId, ShardId, Slot, UserId},
     internal::{Lookup, UserState, lookup, lookup_done},
     reason::Reason,
     v1::{
@@ -47,30 +48,46 @@ pub(super) async fn find(
 ) -> Result<FindConversationsResponse, Refusal> {
     let calls = &api.handlers();
     calls.check_level(LEVEL_4)?;
-    let view = api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let limit = if asked.limit == 0 { PAGE } else { asked.limit.min(PAGE) };
-    let first = view.slots.shard_of_id(admin.app.as_str(), &asked.after).filter(|_| !asked.after.is_empty());
-    let mut shards: Vec<_> = view.slots.shards().map(|(shard, _)| shard).collect();
-    shards.retain(|&shard| shard != META_SHARD && Some(shard) >= first);
-    shards.sort_unstable();
-    let ask = |shard| {
-        let after = if Some(shard) == first { asked.after.clone() } else { String::new() };
-        let page = FindConversationsRequest { prefix: asked.prefix.clone(), after, limit };
-        listed(api, question(admin, shard, lookup::What::Directory(page)))
-    };
-    let (mut pages, mut ids) = (stream::iter(shards).map(ask).buffered(AT_ONCE), Vec::new());
-    while ids.len() < limit as usize
+    // The cursor of 0.2.0 is only the last id.
+    let has_slots = api.level() >= LEVEL_5;
+    let from = ListCursor::parse(&asked.after).filter(|_| has_slots).or_else(|| {
+        let slots = api.origin(Slot::of(admin.app.as_str(), &asked.after).0);
+        (!asked.after.is_empty()).then(|| ListCursor { slots, after: asked.after.clone() })
+    });
+    let ask = |part| find_in(api, admin, part, (asked.prefix.clone(), limit));
+    let (mut pages, mut found) = (stream::iter(calls.list_parts(from)?).map(ask).buffered(AT_ONCE), Vec::new());
+    while found.len() < limit as usize
         && let Some(page) = pages.try_next().await?
     {
-        ids.extend(page.conversations.into_iter().map(|found| found.conversation));
+        found.extend(page);
     }
     drop(pages);
-    ids.truncate(limit as usize);
-    let next = ids.last().filter(|_| ids.len() == limit as usize).cloned().unwrap_or_default();
+    found.truncate(limit as usize);
+    let last: Option<&ListCursor> = found.get(limit as usize - 1);
+    let next = last.map(|last| if has_slots { last.to_string() } else { last.after.clone() }).unwrap_or_default();
+    let ids: Vec<String> = found.into_iter().map(|cursor| cursor.after).collect();
     // As in a list, of which everything was read.
     let show = |conversation| calls.describe(admin, ShowRequest { conversation, linearizable: false }, Some(u64::MAX));
     let conversations = stream::iter(ids).map(show).buffered(AT_ONCE).try_collect().await?;
     Ok(FindConversationsResponse { conversations, next })
+}
+
+/// The first ids of a part of the list, each as the cursor behind it. After a split the part is in several shards.
+async fn find_in(
+    api: &Api,
+    admin: &Claims,
+    ListCursor { slots, after }: ListCursor,
+    (prefix, limit): (String, u32),
+) -> Result<Vec<ListCursor>, Refusal> {
+    let what = lookup::What::Directory(FindConversationsRequest { prefix, after, limit });
+    let ask = |shard: ShardId, part: Slots| {
+        listed(api, Lookup { slots: slots::stated(&part), ..question(admin, shard, what.clone()) })
+    };
+    let pages = api.handlers().each_shard(slots.clone(), ask).await?;
+    let mut ids: Vec<_> = pages.into_iter().flat_map(|page| page.conversations).map(|it| it.conversation).collect();
+    ids.sort_unstable();
+    Ok(ids.into_iter().take(limit as usize).map(|after| ListCursor { slots: slots.clone(), after }).collect())
 }
 
 /// Needs no leader: each replica tells what it has applied.
@@ -101,6 +118,7 @@ pub(super) async fn conversation(
 async fn head_here(api: &Api, admin: &Claims, shard: ShardId, id: &ConversationId) -> Option<u64> {
     let Some(hosted) = api.node.replicas.get(shard) else { return Some(0) };
     match Reader::open(&hosted, admin.app.as_str(), id.as_str(), admin.user.as_str(), true).await {
+        _ if !hosted.has(admin.app.as_str(), id.as_str()) => None,
         Ok(reader) => Some(reader.view.head().0),
         Err(NotRead::Refused(refusal)) if refusal.reason == Reason::UnknownConversation.code() => Some(0),
         Err(_) => None,

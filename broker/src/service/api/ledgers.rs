@@ -47,8 +47,9 @@ pub(super) async fn query<M: Method>(
     }
     Reason::Malformed.at_most("request", request.encoded_len(), MAX_QUERY_BYTES, "bytes")?;
     let what = Some(What::Query(Rpc { method: M::PATH.into(), request: request.encode_to_vec().into() }));
+    let slots = stentor_engine::slots::stated(&stentor_engine::slots::of_id(app, ledger.id()));
     let (shard, app, user) = (shard_of(node, app, ledger)?.0, app.to_owned(), user.to_string());
-    match router::lookup(node, Lookup { shard, app, user, what, admin: true, ..Lookup::default() }).await? {
+    match router::lookup(node, Lookup { shard, app, user, what, slots, admin: true, ..Lookup::default() }).await? {
         lookup_done::Result::Query(response) => M::Response::decode(response).map_err(|_| Reason::Internal.refusal()),
         _ => Err(Reason::Internal.refusal()),
     }

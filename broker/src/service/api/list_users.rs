@@ -1,13 +1,18 @@
-//! Lists an app's users, shard after shard. The cursor is `SHARD/USER`, so a page continues behind a user who is gone.
+//! Lists an app's users, in the order of their slots. The cursor is `SHARD/USER`, so a page continues behind a user who is
+//! gone, and in the child if the shard was split.
 
 use std::time::Duration;
 
 use stentor_api::Cluster;
-use stentor_engine::{limits, rules::LEVEL_5};
+use stentor_engine::{
+    limits,
+    rules::LEVEL_5,
+    slots::{self, is_wrong_shard},
+};
 use stentor_proto::{
     Message,
-    ids::{META_SHARD, ShardId},
-    internal::{lookup::What, lookup_done},
+    ids::{ShardId, Slot},
+    internal::{Lookup, lookup::What, lookup_done},
     reason::Reason,
     v1::{ListUsersRequest, ListUsersResponse, Refusal},
 };
@@ -15,6 +20,7 @@ use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
 use super::{Api, inspect::question};
+use crate::node::{meta_view::MetaView, redirect};
 
 /// A call begins no further query after this time.
 const WORK: Duration = Duration::from_secs(1);
@@ -25,24 +31,29 @@ const MAX_PREFIX_BYTES: usize = 128;
 pub(super) async fn page(api: &Api, admin: &Claims, request: ListUsersRequest) -> Result<ListUsersResponse, Refusal> {
     api.handlers().check_level(LEVEL_5)?;
     Reason::Malformed.at_most("prefix", request.prefix.len(), MAX_PREFIX_BYTES, "bytes")?;
-    let view = api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let behind = |done: ShardId| view.slots.shards().map(|(shard, _)| shard).filter(|&shard| shard > done).min();
-    let is_valid = |(shard, user): &(ShardId, String)| match user.as_str() {
-        "" => *shard != META_SHARD && view.slots.shard(*shard).is_some(),
-        user => view.slots.shard_of_id(admin.app.as_str(), user) == Some(*shard),
-    };
+    let cursor = parse(&request.after);
+    let mut view = redirect::view_with(&api.node, cursor.as_ref().map_or(ShardId(0), |(shard, _)| *shard)).await?;
     let first = match request.after.as_str() {
-        "" => behind(META_SHARD).map(|shard| (shard, String::new())),
-        after => parse(after).filter(is_valid),
+        "" => view.slots.shard_of(Slot(0)).map(|shard| (shard, String::new())),
+        _ => cursor.and_then(|(shard, user)| Some((locate(&view, admin, shard, &user)?, user))),
     };
     let (mut shard, mut after) =
         first.ok_or_else(|| Reason::Malformed.with("`after` is not the `next` of an earlier call"))?;
     let limit = if request.limit == 0 { limits::LIST_PAGE } else { request.limit.min(limits::LIST_PAGE) };
     let (deadline, mut page) = (Instant::now() + WORK, ListUsersResponse::default());
     loop {
-        let query = ListUsersRequest { prefix: request.prefix.clone(), after, limit: limit - page.users.len() as u32 };
-        let lookup_done::Result::Users(found) = api.lookup(question(admin, shard, What::Users(query))).await? else {
-            return Err(Reason::Internal.refusal());
+        let (prefix, slots) = (request.prefix.clone(), view.slots.slots_of(shard).ok_or(Reason::Unavailable)?);
+        let query = ListUsersRequest { prefix, after: after.clone(), limit: limit - page.users.len() as u32 };
+        let lookup = Lookup { slots: slots::stated(&slots), ..question(admin, shard, What::Users(query)) };
+        let found = match api.lookup(lookup).await {
+            Ok(lookup_done::Result::Users(found)) => found,
+            Ok(_) => return Err(Reason::Internal.refusal()),
+            Err(refusal) if is_wrong_shard(&refusal) => {
+                view = api.node.meta.view().ok_or(Reason::Unavailable)?;
+                shard = locate(&view, admin, shard, &after).ok_or(Reason::Unavailable)?;
+                continue;
+            }
+            Err(refusal) => return Err(refusal),
         };
         for mut listed in found.users {
             listed.suspension = view.suspension(admin.app.as_str(), &listed.user, api.node.wall_ms()).cloned();
@@ -50,13 +61,21 @@ pub(super) async fn page(api: &Api, admin: &Claims, request: ListUsersRequest) -
         }
         after = found.next;
         if after.is_empty() {
-            let Some(next) = behind(shard) else { return Ok(page) };
+            let Some(next) = view.slots.shard_of(Slot(slots.end)) else { return Ok(page) };
             shard = next;
         }
         if page.users.len() >= limit as usize || page.encoded_len() >= limits::PAGE_BYTES || Instant::now() >= deadline
         {
             return Ok(ListUsersResponse { next: format!("{}/{after}", shard.0), ..page });
         }
+    }
+}
+
+/// The shard in which a cursor continues; `None` if no page ends with it.
+fn locate(view: &MetaView, admin: &Claims, shard: ShardId, user: &str) -> Option<ShardId> {
+    match user {
+        "" => view.slots.slots_of(shard).map(|_| shard),
+        user => view.slots.follow(shard, Slot::of(admin.app.as_str(), user)),
     }
 }
 

@@ -35,7 +35,7 @@ mod webhooks;
 use std::{ops::RangeInclusive, sync::Arc};
 
 use stentor_api::{Acks, Cluster, Handlers, RateLimiter, Receipts, Subscription, until_disowned};
-use stentor_engine::{effect::Outcome, limits};
+use stentor_engine::{effect::Outcome, limits, slots::Slots};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
@@ -161,6 +161,14 @@ impl Cluster for Api {
 
     fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)> {
         self.node.meta.view().map(|view| view.slots.shard_slots()).unwrap_or_default()
+    }
+
+    fn cover(&self, slots: Slots) -> Vec<(ShardId, Slots)> {
+        self.node.meta.view().map(|view| view.slots.cover(slots)).unwrap_or_default()
+    }
+
+    fn origin(&self, slot: u16) -> Slots {
+        self.node.meta.view().map(|view| view.slots.origin(slot)).unwrap_or_default()
     }
 
     fn level(&self) -> ApplyLevel {

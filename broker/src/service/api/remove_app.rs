@@ -5,11 +5,16 @@
 
 use std::time::Duration;
 
-use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
-use stentor_engine::{apply::APP_REMOVAL, command, effect::Outcome};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use stentor_engine::{
+    apply::APP_REMOVAL,
+    command,
+    effect::Outcome,
+    slots::{self, Slots, is_wrong_shard},
+};
 use stentor_proto::{
     Bytes, Message,
-    ids::{AppId, META_SHARD, ShardId},
+    ids::{AppId, META_SHARD, ShardId, Slot},
     internal::{AppData, AppRemovalPlace, Command, Lookup, lookup, lookup_done},
     reason::Reason,
     text::quoted,
@@ -19,7 +24,7 @@ use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
 use super::Api;
-use crate::node::{Node, router};
+use crate::node::{Node, redirect, router};
 
 /// A call begins no further page after this time.
 const WORK: Duration = Duration::from_secs(1);
@@ -37,41 +42,50 @@ pub(super) async fn run(
     let app = if is_operator { AppId::from_field("app", &request.app)? } else { admin.app.clone() };
     let admin = &Claims { app, ..admin.clone() };
     let node = &api.node;
-    let shards = check(node, admin, &request.app)?;
+    check(node, admin, &request.app)?;
     let place = match request.after.is_empty() {
-        true => shards.first().map(|&shard| AppRemovalPlace { shard, ..AppRemovalPlace::default() }),
-        false => AppRemovalPlace::decode(request.after).ok().filter(|place| shards.contains(&place.shard)),
+        true => shard_at(node, 0)?.map(|shard| AppRemovalPlace { shard: shard.0, ..AppRemovalPlace::default() }),
+        false => AppRemovalPlace::decode(request.after).ok(),
     };
+    let view = redirect::view_with(node, ShardId(place.as_ref().map_or(0, |place| place.shard))).await?;
+    let place = place.filter(|place| view.slots.slots_of(ShardId(place.shard)).is_some());
     let mut place = place.ok_or_else(|| Reason::Malformed.with("`after` is not the `next` of an earlier call"))?;
     // Gateways accept writes until they hear of it, so this pass cannot be the last one.
     place.found |= is_operator && withdraw_keys(node, &admin.app).await?;
     let (deadline, mut response) = (Instant::now() + WORK, RemoveAppResponse::default());
     loop {
-        let data = remove_page(node, admin, &place).await?;
+        let slots =
+            node.meta.view().and_then(|view| view.slots.slots_of(ShardId(place.shard))).ok_or(Reason::Unavailable)?;
+        let data = match remove_page(node, admin, &place, &slots).await {
+            // The pass goes by slot, so it reaches the child next.
+            Err(refusal) if is_wrong_shard(&refusal) => continue,
+            data => data?,
+        };
         response.conversations += data.conversations;
         response.users += data.users;
         place.found |= !data.commands.is_empty();
         place.after = data.next;
         if place.after.is_empty() {
-            let Some(&next) = shards.iter().find(|&&shard| shard > place.shard) else { break };
-            place.shard = next;
+            let Some(next) = shard_at(node, slots.end)? else { break };
+            place.shard = next.0;
         }
         if Instant::now() >= deadline {
             return Ok(RemoveAppResponse { next: place.encode_to_vec().into(), ..response });
         }
     }
     // The caller keeps `after`, which may be stale. Data without keys would belong to whoever creates the app again.
-    place.found = place.found || has_data(node, admin, &shards).await?;
+    let handlers = api.handlers();
+    let probe = |shard: ShardId, slots: Slots| has_data(node, admin, shard, slots);
+    place.found = place.found || handlers.each_shard(slots::ALL, probe).await?.contains(&true);
     if !place.found {
-        let removals: Vec<_> = shards.iter().map(|&shard| remove_feed(node, admin, shard)).collect();
-        try_join_all(removals).await?;
+        handlers.each_shard(slots::ALL, |shard, slots| remove_feed(api, admin, shard, slots)).await?;
         propose(node, META_SHARD, command::encode(&command::remove_app(&admin.app))).await?;
     }
     Ok(RemoveAppResponse { removed: !place.found, ..response })
 }
 
-/// Checks that the caller may remove `app`, and returns the data shards in ascending order.
-fn check(node: &Node, admin: &Claims, app: &str) -> Result<Vec<u32>, Refusal> {
+/// Checks that the caller may remove `app`.
+fn check(node: &Node, admin: &Claims, app: &str) -> Result<(), Refusal> {
     if app != admin.app.as_str() {
         return Err(Reason::WrongApp.with(format!("`app` is {}; expected the caller's app", quoted(app))));
     }
@@ -84,9 +98,12 @@ fn check(node: &Node, admin: &Claims, app: &str) -> Result<Vec<u32>, Refusal> {
     if view.apps.iter().all(|known| known.app == app) {
         return Err(Reason::PermissionDenied.with("this is the only app; without it, the cluster would have no admin"));
     }
-    let mut shards: Vec<u32> = view.slots.shards().map(|(shard, _)| shard.0).filter(|&n| n != META_SHARD.0).collect();
-    shards.sort_unstable();
-    Ok(shards)
+    Ok(())
+}
+
+/// The shard of a slot; `None` behind the last one.
+fn shard_at(node: &Node, slot: u16) -> Result<Option<ShardId>, Refusal> {
+    Ok(node.meta.view().ok_or(Reason::Unavailable)?.slots.shard_of(Slot(slot)))
 }
 
 /// Takes all keys from an app, which ends its connections. False if it has none.
@@ -99,48 +116,45 @@ async fn withdraw_keys(node: &Node, app: &AppId) -> Result<bool, Refusal> {
     Ok(has_keys)
 }
 
-/// Whether the app has rows other than those of its feed.
-async fn has_data(node: &Node, admin: &Claims, shards: &[u32]) -> Result<bool, Refusal> {
-    let probe = |shard| async move {
-        let mut place = AppRemovalPlace { shard, ..AppRemovalPlace::default() };
-        loop {
-            let page = read_page(node, admin, &place).await?;
-            if !page.commands.is_empty() || page.next.is_empty() {
-                return Ok::<bool, Refusal>(!page.commands.is_empty());
-            }
-            place.after = page.next;
+/// Whether the app has rows in a shard other than those of its feed.
+async fn has_data(node: &Node, admin: &Claims, shard: ShardId, slots: Slots) -> Result<bool, Refusal> {
+    let mut place = AppRemovalPlace { shard: shard.0, ..AppRemovalPlace::default() };
+    loop {
+        let page = read_page(node, admin, &place, &slots).await?;
+        if !page.commands.is_empty() || page.next.is_empty() {
+            return Ok(!page.commands.is_empty());
         }
-    };
-    let found = try_join_all(shards.iter().copied().map(probe).collect::<Vec<_>>()).await?;
-    Ok(found.contains(&true))
+        place.after = page.next;
+    }
 }
 
-async fn read_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Result<AppData, Refusal> {
+async fn read_page(node: &Node, admin: &Claims, place: &AppRemovalPlace, slots: &Slots) -> Result<AppData, Refusal> {
     let (app, user) = (admin.app.as_str().into(), admin.user.as_str().into());
-    let what = Some(lookup::What::AppData(place.clone()));
-    let lookup = Lookup { shard: place.shard, app, user, what, ..Lookup::default() };
+    let (what, slots) = (Some(lookup::What::AppData(place.clone())), slots::stated(slots));
+    let lookup = Lookup { shard: place.shard, app, user, what, slots, ..Lookup::default() };
     let lookup_done::Result::AppData(data) = router::lookup(node, lookup).await? else {
         return Err(Reason::Internal.refusal());
     };
     Ok(data)
 }
 
-async fn remove_page(node: &Node, admin: &Claims, place: &AppRemovalPlace) -> Result<AppData, Refusal> {
-    let data = read_page(node, admin, place).await?;
+async fn remove_page(node: &Node, admin: &Claims, place: &AppRemovalPlace, slots: &Slots) -> Result<AppData, Refusal> {
+    let data = read_page(node, admin, place, slots).await?;
     let proposals = stream::iter(data.commands.clone()).map(|command| propose(node, ShardId(place.shard), command));
     proposals.buffer_unordered(MAX_IN_FLIGHT).try_collect::<()>().await?;
     Ok(data)
 }
 
-async fn remove_feed(node: &Node, admin: &Claims, shard: u32) -> Result<(), Refusal> {
-    let mut place = AppRemovalPlace { shard, ..AppRemovalPlace::default() };
+async fn remove_feed(api: &Api, admin: &Claims, shard: ShardId, slots: Slots) -> Result<(), Refusal> {
+    let mut place = AppRemovalPlace { shard: shard.0, ..AppRemovalPlace::default() };
     loop {
-        let page = read_page(node, admin, &place).await?;
+        let page = read_page(&api.node, admin, &place, &slots).await?;
         if !page.feed_command.is_empty() {
-            propose(node, ShardId(shard), page.feed_command).await?;
+            propose(&api.node, shard, page.feed_command).await?;
         }
         if page.next.is_empty() {
-            return Ok(());
+            // A child that was split off before the last command has a copy of the feed.
+            return api.handlers().confirm_slots(shard, &slots).await;
         }
         place.after = page.next;
     }

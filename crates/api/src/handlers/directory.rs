@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::{StreamExt, TryStreamExt, stream};
-use stentor_engine::rules::LEVEL_5;
+use stentor_engine::{
+    rules::LEVEL_5,
+    slots::{self, Slots},
+};
 use stentor_proto::{
     Message,
     directory_queries::Names,
-    ids::{META_SHARD, ShardId, UserId},
+    ids::{ShardId, UserId},
     internal::{Lookup, NameMatch, NamesRequest, NamesResponse},
     method::Method,
     reason::Reason,
@@ -24,7 +26,6 @@ const DEFAULT_LIMIT: usize = 20;
 const MAX_LIMIT: usize = 50;
 /// Further matches that are fetched to replace suspended users.
 const SPARE: usize = 14;
-const SHARDS_AT_ONCE: usize = 16;
 /// The tag and length of an entry in the response.
 const ENTRY_OVERHEAD_BYTES: usize = 4;
 
@@ -66,18 +67,13 @@ impl Handlers {
 
     /// The first `limit` matches of all shards together.
     async fn best_matches(&self, claims: &Claims, asked: &NamesRequest) -> Result<NamesResponse, Refusal> {
-        let mut shards = self.cluster.shards();
-        shards.retain(|&shard| shard != META_SHARD);
-        if asked.exact_id_only {
-            shards = vec![self.shard_of(&claims.app, &asked.query)?];
-        } else if shards.is_empty() {
-            return Err(Reason::Unavailable.refusal());
-        }
+        let wanted = if asked.exact_id_only { slots::of_id(claims.app.as_str(), &asked.query) } else { slots::ALL };
         let lookup = self.query_lookup(claims, claims.user.as_str(), Names::PATH, asked.encode_to_vec().into())?;
-        let ask = |shard: ShardId| self.run_query(Lookup { shard: shard.0, ..lookup.clone() });
-        let mut pages = stream::iter(shards).map(ask).buffer_unordered(SHARDS_AT_ONCE);
+        let ask = |shard: ShardId, part: Slots| {
+            self.run_query(Lookup { shard: shard.0, slots: slots::stated(&part), ..lookup.clone() })
+        };
         let mut best = NamesResponse::default();
-        while let Some(page) = pages.try_next().await? {
+        for page in self.each_shard(wanted, ask).await? {
             let page: NamesResponse = decode_response(page)?;
             best.incomplete |= page.incomplete;
             best.matches.extend(page.matches);

@@ -1,30 +1,25 @@
 //! The change feed as its consumers use it (docs/internals/architecture.md, "Feed"). These methods check no token: they
 //! serve the node's own workers, and handlers that have checked theirs.
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{collections::BTreeMap, ops::Range};
 
-use futures_util::{StreamExt, TryStreamExt, stream};
-use stentor_engine::{command, feed::split::covers, rules::LEVEL_5};
+use stentor_engine::{command, rules::LEVEL_5};
 use stentor_proto::{
     Bytes, Message, feed,
-    ids::{AppId, META_SHARD, SLOTS, ShardId},
+    ids::{AppId, META_SHARD, ShardId},
     internal::{
         ChangeFeed, FeedBatch, FeedConsumer, FeedConsumersRead, FeedEvents, FeedEventsRead, FeedNote, FeedNotesRead,
-        FeedProgress, FeedRead, FeedSlotsRead, Lookup, lookup::What,
+        FeedProgress, FeedRead, Lookup, lookup::What,
     },
     method::Method,
     reason::Reason,
     v1::{Refusal, Rpc},
 };
-use tokio::time::{Instant, sleep};
 
 use super::{Handlers, conversation_id, query::decode_response};
 
-const SHARDS_AT_ONCE: usize = 32;
 /// A lookup needs a user. The feed's queries do not read it.
 const READER: &str = "feed";
-/// How long a change of all shards waits for the placement to list the child of a split, and how often it looks.
-const CHILD_WAIT: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(20));
 
 impl Handlers {
     /// The shards that can have a feed: all but the meta shard.
@@ -38,47 +33,10 @@ impl Handlers {
         self.cluster.shard_slots().into_iter().collect()
     }
 
-    /// Makes an idempotent change of a consumer in every shard. A child copies only what its parent had at the split, so the
-    /// change is complete when the slots that the shards have after it add up.
-    pub(super) async fn in_all_shards<F>(&self, app: &AppId, change: impl Fn(ShardId) -> F) -> Result<(), Refusal>
-    where
-        F: Future<Output = Result<(), Refusal>>,
-    {
-        let (mut done, mut deadline) = (BTreeMap::<ShardId, Range<u16>>::new(), Instant::now() + CHILD_WAIT.0);
-        while !covers(done.values().cloned(), 0..SLOTS) {
-            let mut changes = Vec::new();
-            for shard in self.feed_shards()?.into_iter().filter(|shard| !done.contains_key(shard)) {
-                changes.push(self.slots_after(app, shard, change(shard)));
-            }
-            if changes.is_empty() && Instant::now() >= deadline {
-                return Err(Reason::Unavailable.with("a shard is being split"));
-            }
-            if changes.is_empty() {
-                sleep(CHILD_WAIT.1).await;
-                continue;
-            }
-            let changed: Vec<_> = stream::iter(changes).buffer_unordered(SHARDS_AT_ONCE).try_collect().await?;
-            done.extend(changed);
-            deadline = Instant::now() + CHILD_WAIT.0;
-        }
-        Ok(())
-    }
-
-    async fn slots_after(
-        &self,
-        app: &AppId,
-        shard: ShardId,
-        change: impl Future<Output = Result<(), Refusal>>,
-    ) -> Result<(ShardId, Range<u16>), Refusal> {
-        change.await?;
-        let found = self.ask_feed::<feed::Slots>(app, shard, &FeedSlotsRead {}).await?;
-        Ok((shard, found.first_slot as u16..found.end_slot as u16))
-    }
-
     /// Opens a consumer in all shards. A new one starts at the head, and an existing one does not change. It wakes every
     /// shard, so call it when a consumer is created, not for each use.
     pub async fn open_consumer(&self, app: &AppId, name: &str) -> Result<(), Refusal> {
-        self.in_all_shards(app, |shard| self.open_consumer_in(app, shard, name)).await
+        self.in_all_shards(|shard| self.open_consumer_in(app, shard, name)).await
     }
 
     /// Opens a consumer in one shard. It writes nothing if the consumer exists.
@@ -93,7 +51,7 @@ impl Handlers {
 
     /// Removes a consumer with its positions and notes from all shards. An unknown one is no error.
     pub async fn close_consumer(&self, app: &AppId, name: &str) -> Result<(), Refusal> {
-        self.in_all_shards(app, |shard| self.close_consumer_in(app, shard, name)).await
+        self.in_all_shards(|shard| self.close_consumer_in(app, shard, name)).await
     }
 
     /// Removes a consumer from one shard.

@@ -94,7 +94,7 @@ impl Handlers {
             return Err(Reason::Malformed.invalid("to", request.to, "FEED_START_OLDEST or FEED_START_NEWEST"));
         }
         let name = consumer(&self.known_group(app, &request.group).await?.name);
-        self.in_all_shards(app, |shard| self.reset_shard(app, shard, &name, to)).await?;
+        self.in_all_shards(|shard| self.reset_shard(app, shard, &name, to)).await?;
         // The leases stop readers of busy shards. The epoch also stops those that wait at an idle one.
         let group = ConsumerGroup { name: request.group, epoch: self.cluster.host().random(), ..Default::default() };
         self.change_group(app, GroupChange::Reset, group).await?;

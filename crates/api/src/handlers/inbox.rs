@@ -4,7 +4,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use futures_util::{StreamExt, TryStreamExt, future::try_join, stream};
-use stentor_engine::{access::inbox::is_hidden, limits};
+use stentor_engine::{access::inbox::is_hidden, limits, slots};
 use stentor_proto::{
     Message,
     ids::ShardId,
@@ -21,7 +21,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, conversation_id, conversations::is_gone};
+use super::{Handlers, conversation_id, conversations::is_gone, splits::regrouped};
 use crate::event;
 
 /// Queries that one call has in flight.
@@ -155,6 +155,15 @@ impl Handlers {
         conversations: Vec<InboxListed>,
         find_spaces: bool,
     ) -> Result<Vec<Ranked>, Refusal> {
+        regrouped(|| self.rank_by_shard(claims, conversations.clone(), find_spaces)).await
+    }
+
+    async fn rank_by_shard(
+        &self,
+        claims: &Claims,
+        conversations: Vec<InboxListed>,
+        find_spaces: bool,
+    ) -> Result<Vec<Ranked>, Refusal> {
         let mut by_shard = BTreeMap::<ShardId, Vec<Vec<InboxListed>>>::new();
         for listed in conversations {
             let batches = by_shard.entry(self.shard_of(&claims.app, &listed.conversation)?).or_default();
@@ -179,8 +188,8 @@ impl Handlers {
     ) -> Result<Vec<Ranked>, Refusal> {
         let views: Vec<_> = conversations.iter_mut().map(|listed| listed.view.take()).collect();
         let request = ActivityRequest { conversations, find_spaces };
-        let Some(first) = request.conversations.first() else { return Ok(Vec::new()) };
-        let activities = self.query::<Activity>(claims, &first.conversation, &request).await?.activities;
+        let slots = slots::of_ids(claims.app.as_str(), request.conversations.iter().map(|it| &it.conversation));
+        let activities = self.query_slots::<Activity>(claims, slots, &request).await?.activities;
         let all = request.conversations.into_iter().zip(views).zip(activities);
         let all = all.map(|((listed, view), activity)| Ranked { id: listed.conversation, view, activity });
         Ok(all.filter(|it| it.activity.is_participant).collect())

@@ -27,6 +27,7 @@ mod reports;
 mod schedule;
 pub(crate) mod search;
 mod sign_in;
+mod splits;
 mod subscribers;
 mod users;
 mod views;
@@ -38,7 +39,7 @@ pub use watch::PresenceChanges;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use stentor_engine::{command, effect::Outcome, limits};
+use stentor_engine::{command, effect::Outcome, limits, slots};
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ConversationId, ShardId, UserId},
@@ -144,9 +145,18 @@ impl Handlers {
         device: &str,
         ids: Vec<String>,
     ) -> Result<BTreeMap<String, ConversationState>, Refusal> {
+        splits::regrouped(|| self.states_by_shard(claims, device, &ids)).await
+    }
+
+    async fn states_by_shard(
+        &self,
+        claims: &Claims,
+        device: &str,
+        ids: &[String],
+    ) -> Result<BTreeMap<String, ConversationState>, Refusal> {
         let mut by_shard: BTreeMap<ShardId, Vec<String>> = BTreeMap::new();
         for id in ids {
-            by_shard.entry(self.shard_of(&claims.app, &id)?).or_default().push(id);
+            by_shard.entry(self.shard_of(&claims.app, id)?).or_default().push(id.clone());
         }
         let mut states = BTreeMap::new();
         for (shard, ids) in by_shard {
@@ -188,6 +198,7 @@ impl Handlers {
             device: device(claims),
             what: Some(what),
             admin: claims.admin,
+            slots: slots::stated(&slots::of_id(claims.app.as_str(), of)),
             ..Lookup::default()
         })
     }

@@ -6,6 +6,7 @@ use futures_util::{StreamExt, future::try_join, stream};
 use stentor_engine::{
     command,
     effect::Outcome,
+    slots,
     user::update_profile::{take_fields, with_avatar},
 };
 use stentor_proto::{
@@ -92,8 +93,17 @@ impl Handlers {
             request.users.push(claims.user.to_string());
         }
         Reason::TooManyParticipants.at_most("users", request.users.len(), MOST_USERS, "entries")?;
+        let found = super::splits::regrouped(|| self.profiles_by_shard(claims, &request.users)).await?;
+        Ok(fitting(request.users, found, max_bytes))
+    }
+
+    async fn profiles_by_shard(
+        &self,
+        claims: &Claims,
+        users: &[String],
+    ) -> Result<BTreeMap<String, UserProfile>, Refusal> {
         let mut by_shard: BTreeMap<ShardId, BTreeSet<String>> = BTreeMap::new();
-        for user in &request.users {
+        for user in users {
             let user = UserId::from_field("users", user)?;
             by_shard.entry(self.shard_of(&claims.app, user.as_str())?).or_default().insert(user.to_string());
         }
@@ -103,13 +113,14 @@ impl Handlers {
         while let Some(told) = answers.next().await {
             found.extend(told?.into_iter().map(|told| (told.user.clone(), told)));
         }
-        Ok(fitting(request.users, found, max_bytes))
+        Ok(found)
     }
 
     /// Profiles of users of one shard.
     async fn profiles_of(&self, claims: &Claims, users: Vec<String>) -> Result<Vec<UserProfile>, Refusal> {
-        let Some(first) = users.first().cloned() else { return Ok(Vec::new()) };
-        let mut profiles = self.query::<GetProfiles>(claims, &first, &GetProfilesRequest { users }).await?.profiles;
+        let slots = slots::of_ids(claims.app.as_str(), &users);
+        let mut profiles =
+            self.query_slots::<GetProfiles>(claims, slots, &GetProfilesRequest { users }).await?.profiles;
         if let Some(policy) = self.cluster.app_config(&claims.app).policy.as_ref().filter(|_| !claims.admin) {
             for found in &mut profiles {
                 found.profile.take_if(|profile| {

@@ -1,10 +1,13 @@
-//! Shows and lists public conversations. The list visits the shards in order, and its cursor is `<shard>/<last id>`.
+//! Shows and lists public conversations. The list visits the shards in the order of their slots.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use stentor_engine::limits;
+use stentor_engine::{
+    limits,
+    slots::{self, ListCursor, Slots},
+};
 use stentor_proto::{
     Message,
-    ids::{ConversationId, MAX_CONVERSATION_BYTES, META_SHARD, ShardId},
+    ids::{MAX_CONVERSATION_BYTES, ShardId},
     internal::{Audience, Lookup, lookup, lookup_done},
     method::{Method, conversations::ListPublic},
     reason::Reason,
@@ -49,54 +52,62 @@ impl Handlers {
         Reason::Malformed.at_most("prefix", request.prefix.len(), MAX_CONVERSATION_BYTES, "bytes")?;
         Reason::Malformed.at_most("query", request.query.len(), crate::search::MAX_QUERY_BYTES, "bytes")?;
         let limit = if request.limit == 0 { limits::LIST_PAGE } else { request.limit.min(limits::LIST_PAGE) };
-        let (first, after) = parse_cursor(&request.after)?;
-        let mut shards = self.cluster.shards();
-        if shards.is_empty() {
-            return Err(Reason::Unavailable.refusal());
-        }
-        shards.retain(|&shard| shard != META_SHARD && shard >= first);
-        let next = shards.get(SHARDS_PER_CALL).map(|shard| format!("{shard}/")).unwrap_or_default();
-        shards.truncate(SHARDS_PER_CALL);
-        let ask = |shard: ShardId| {
-            let after = if shard == first { after.clone() } else { String::new() };
-            self.list_shard(claims, shard, ListPublicRequest { after, limit, ..request.clone() })
+        let mut parts = self.list_parts(parse_cursor(&request.after)?)?;
+        let next = parts.get(SHARDS_PER_CALL).map(ToString::to_string).unwrap_or_default();
+        parts.truncate(SHARDS_PER_CALL);
+        let ask = |ListCursor { slots, after }| {
+            self.list_part(claims, slots, ListPublicRequest { after, limit, ..request.clone() })
         };
-        let mut pages = stream::iter(shards).map(ask).buffered(SHARDS_AT_ONCE);
+        let mut pages = stream::iter(parts).map(ask).buffered(SHARDS_AT_ONCE);
         let (mut conversations, mut bytes) = (Vec::new(), 0);
-        while let Some((shard, page)) = pages.try_next().await? {
+        while let Some((slots, page)) = pages.try_next().await? {
+            let cursor = |after: String| ListCursor { slots: slots.clone(), after }.to_string();
             for found in page.conversations {
                 bytes += found.encoded_len() + ENTRY_OVERHEAD_BYTES;
-                let next = format!("{shard}/{}", found.conversation);
+                let id = found.conversation.clone();
                 conversations.push(found);
                 if conversations.len() == limit as usize || bytes >= max_bytes {
-                    return Ok(ListPublicResponse { conversations, next });
+                    return Ok(ListPublicResponse { conversations, next: cursor(id) });
                 }
             }
             if !page.next.is_empty() {
-                return Ok(ListPublicResponse { conversations, next: format!("{shard}/{}", page.next) });
+                return Ok(ListPublicResponse { conversations, next: cursor(page.next) });
             }
         }
         Ok(ListPublicResponse { conversations, next })
     }
 
-    async fn list_shard(
+    /// A page of the conversations in these slots, ordered by id. After a split they are in several shards.
+    async fn list_part(
         &self,
         claims: &Claims,
-        shard: ShardId,
+        slots: Slots,
         request: ListPublicRequest,
-    ) -> Result<(ShardId, ListPublicResponse), Refusal> {
+    ) -> Result<(Slots, ListPublicResponse), Refusal> {
         let lookup =
             self.query_lookup(claims, claims.user.as_str(), ListPublic::PATH, request.encode_to_vec().into())?;
-        Ok((shard, decode_response(self.run_query(Lookup { shard: shard.0, ..lookup }).await?)?))
+        let ask = |shard: ShardId, part: Slots| {
+            self.run_query(Lookup { shard: shard.0, slots: slots::stated(&part), ..lookup.clone() })
+        };
+        let pages = self.each_shard(slots.clone(), ask).await?.into_iter().map(decode_response);
+        Ok((slots, merged(pages.collect::<Result<_, _>>()?)))
     }
 }
 
-/// The shard at which a page begins, and the id after which it begins there.
-fn parse_cursor(after: &str) -> Result<(ShardId, String), Refusal> {
-    if after.is_empty() {
-        return Ok((META_SHARD, String::new()));
+/// Merges the pages of several shards. The result ends where the first of them ends.
+fn merged(pages: Vec<ListPublicResponse>) -> ListPublicResponse {
+    let next = pages.iter().map(|page| &page.next).filter(|next| !next.is_empty()).min().cloned().unwrap_or_default();
+    let mut conversations: Vec<_> = pages.into_iter().flat_map(|page| page.conversations).collect();
+    conversations.retain(|found| next.is_empty() || found.conversation <= next);
+    conversations.sort_by(|a, b| a.conversation.cmp(&b.conversation));
+    ListPublicResponse { conversations, next }
+}
+
+fn parse_cursor(after: &str) -> Result<Option<ListCursor>, Refusal> {
+    match ListCursor::parse(after) {
+        None if !after.is_empty() => {
+            Err(Reason::Malformed.invalid("after", quoted(after), "the `next` of an earlier page"))
+        }
+        cursor => Ok(cursor),
     }
-    let parts = after.split_once('/').filter(|(_, id)| id.is_empty() || ConversationId::check(id.as_bytes()).is_ok());
-    let cursor = parts.and_then(|(shard, id)| Some((ShardId(shard.parse().ok()?), id.to_owned())));
-    cursor.ok_or_else(|| Reason::Malformed.invalid("after", quoted(after), "the `next` of an earlier page"))
 }

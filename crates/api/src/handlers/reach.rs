@@ -7,6 +7,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use stentor_engine::{
     apply::LEVEL,
     rules::{LEVEL_5, Rules},
+    slots::{self, Slots},
 };
 use stentor_proto::{
     ids::{ConversationId, ShardId, UserId},
@@ -41,9 +42,13 @@ fn admission(reach: Reach, blocks: bool, is_contact: bool) -> Admission {
 
 impl Handlers {
     pub(super) async fn social(&self, claims: &Claims, target: &str, query: Query) -> Result<SocialResult, Refusal> {
+        self.social_in(claims, Some(slots::of_id(claims.app.as_str(), target)), query).await
+    }
+
+    async fn social_in(&self, claims: &Claims, slots: Option<Slots>, query: Query) -> Result<SocialResult, Refusal> {
         self.check_level(LEVEL_5)?;
-        let question = self.question(claims, target, lookup::What::Social(SocialQuery { query: Some(query) }))?;
-        match self.cluster.lookup(question).await? {
+        let what = lookup::What::Social(SocialQuery { query: Some(query) });
+        match self.cluster.lookup(self.address(self.question(claims, claims.user.as_str(), what)?, slots)).await? {
             lookup_done::Result::Social(result) => Ok(*result),
             _ => Err(Reason::Internal.refusal()),
         }
@@ -152,9 +157,17 @@ impl Handlers {
         claims: &Claims,
         users: BTreeSet<String>,
     ) -> Result<BTreeMap<String, UserRelation>, Refusal> {
+        super::splits::regrouped(|| self.relations_by_shard(claims, &users)).await
+    }
+
+    async fn relations_by_shard(
+        &self,
+        claims: &Claims,
+        users: &BTreeSet<String>,
+    ) -> Result<BTreeMap<String, UserRelation>, Refusal> {
         let mut by_shard: BTreeMap<ShardId, Vec<String>> = BTreeMap::new();
         for user in users {
-            by_shard.entry(self.shard_of(&claims.app, &user)?).or_default().push(user);
+            by_shard.entry(self.shard_of(&claims.app, user)?).or_default().push(user.clone());
         }
         let (mut lookups, mut found) = (Vec::new(), BTreeMap::new());
         for users in by_shard.values() {
@@ -175,8 +188,8 @@ impl Handlers {
         users: Vec<String>,
     ) -> Result<Vec<(String, UserRelation)>, Refusal> {
         let query = RelationsQuery { users: users.clone(), others: vec![claims.user.to_string()] };
-        let first = users.first().cloned().unwrap_or_default();
-        let relations = self.social(claims, &first, Query::Relations(query)).await?.relations;
+        let slots = slots::of_ids(claims.app.as_str(), &users);
+        let relations = self.social_in(claims, slots, Query::Relations(query)).await?.relations;
         Ok(users.into_iter().zip(relations).collect())
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use stentor_engine::{limits, rules::LEVEL_5};
+use stentor_engine::{limits, rules::LEVEL_5, slots};
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},
@@ -172,13 +172,12 @@ impl Handlers {
         if !conversation.is_empty() {
             return self.ask_visible(claims, vec![conversation.to_owned()], Audience::Public).await;
         }
-        let (mut by_shard, mut request) = (BTreeMap::<ShardId, Vec<String>>::new(), InboxListRequest::default());
+        let (mut ids, mut request) = (Vec::new(), InboxListRequest::default());
         loop {
             let page = self.query::<List>(claims, claims.user.as_str(), &request).await?;
             for listed in page.conversations {
                 if !listed.view.is_some_and(|view| view.request && view.declined) {
-                    let shard = self.shard_of(&claims.app, &listed.conversation)?;
-                    by_shard.entry(shard).or_default().push(listed.conversation);
+                    ids.push(listed.conversation);
                 }
             }
             if page.next <= request.after {
@@ -186,7 +185,14 @@ impl Handlers {
             }
             request.after = page.next;
         }
-        let mut queries = Vec::new();
+        super::splits::regrouped(|| self.visible_by_shard(claims, &ids)).await
+    }
+
+    async fn visible_by_shard(&self, claims: &Claims, ids: &[String]) -> Result<Vec<VisibleSeqs>, Refusal> {
+        let (mut by_shard, mut queries) = (BTreeMap::<ShardId, Vec<String>>::new(), Vec::new());
+        for id in ids {
+            by_shard.entry(self.shard_of(&claims.app, id)?).or_default().push(id.clone());
+        }
         for ids in by_shard.into_values() {
             for batch in ids.chunks(Visible::CONVERSATIONS) {
                 queries.push(self.ask_visible(claims, batch.to_vec(), Audience::Unspecified));
@@ -201,10 +207,10 @@ impl Handlers {
         conversations: Vec<String>,
         audience: Audience,
     ) -> Result<Vec<VisibleSeqs>, Refusal> {
-        let target = conversations.first().cloned().unwrap_or_default();
+        let slots = slots::of_ids(claims.app.as_str(), &conversations);
         let request = VisibleRequest { conversations }.encode_to_vec().into();
-        let lookup =
-            Lookup { audience: audience as i32, ..self.query_lookup(claims, &target, Visible::PATH, request)? };
+        let lookup = self.query_lookup(claims, claims.user.as_str(), Visible::PATH, request)?;
+        let lookup = Lookup { audience: audience as i32, ..self.address(lookup, slots) };
         Ok(decode_response::<VisibleResponse>(self.run_query(lookup).await?)?.conversations)
     }
 
@@ -216,7 +222,7 @@ impl Handlers {
     /// The next conversations of the admin's app in one shard, in byte order; empty at the end.
     pub async fn conversations_in(&self, admin: &Claims, shard: ShardId, after: &str) -> Result<Vec<String>, Refusal> {
         let what = lookup::What::Directory(FindConversationsRequest { after: after.into(), ..Default::default() });
-        let lookup = Lookup { shard: shard.0, ..self.question(admin, admin.user.as_str(), what)? };
+        let lookup = Lookup { shard: shard.0, slots: None, ..self.question(admin, admin.user.as_str(), what)? };
         match self.cluster.lookup(lookup).await? {
             lookup_done::Result::Conversations(page) => {
                 Ok(page.conversations.into_iter().map(|listed| listed.conversation).collect())

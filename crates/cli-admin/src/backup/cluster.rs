@@ -3,38 +3,57 @@
 use std::{
     collections::BTreeMap,
     pin::Pin,
-    sync::{Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
 };
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt, TryStreamExt};
-use stentor_backup::{BackupError, Leaders, Pages, Part, Source, Target};
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use stentor_backup::{BackupError, Leaders, Pages, Part, Shard, Source, Target};
 use stentor_cli_core::{
     api::{Api, refusal},
     context::ApiContext,
     failure::Failure,
 };
+use stentor_engine::slots::is_wrong_shard;
 use stentor_proto::{
-    ids::{AppId, META_SHARD},
+    ids::{AppId, META_SHARD, SLOTS},
     method::admin,
-    v1::{self, BackupRow, ReadShardRequest, RestorePart, RestoreRequest, StatusResponse, admin_client::AdminClient},
+    reason::Reason,
+    v1::{
+        BackupRow, ReadShardRequest, ReadShardResponse, Refusal, RestorePart, RestoreRequest, StatusResponse,
+        admin_client::AdminClient,
+    },
 };
 use stentor_transport::{
     Address,
     grpc::{self, Channel},
     tls::ClientTls,
 };
+use tokio::time::{Instant, sleep};
 
 use crate::ask;
 
+/// How long a read waits for the child of a split to appear and to have a leader.
+const SPLIT_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The outcome of an attempt to read a shard.
+enum Opened {
+    Pages(Pages<'static>),
+    /// These shards have its slots now, by descending slots.
+    Split(Vec<Shard>),
+}
+
 /// A cluster and the way to each of its brokers.
+#[derive(Clone)]
 pub(crate) struct Cluster {
     api: Api,
     /// The app of the caller's credential, if that names one.
     pub(super) own_app: Option<AppId>,
     pub(super) brokers: BTreeMap<String, Channel>,
     /// The last known leader of each shard.
-    leaders: Mutex<BTreeMap<u32, String>>,
+    leaders: Arc<Mutex<BTreeMap<u32, String>>>,
 }
 
 impl Cluster {
@@ -47,7 +66,7 @@ impl Cluster {
                 brokers.insert(node.name, grpc::channel(at, &tls).map_err(Failure::failed)?);
             }
         }
-        Ok(Self { api, own_app: context.credential.app().ok(), brokers, leaders: Mutex::default() })
+        Ok(Self { api, own_app: context.credential.app().ok(), brokers, leaders: Arc::default() })
     }
 
     /// The way to any of its brokers.
@@ -55,20 +74,61 @@ impl Cluster {
         &self.api
     }
 
-    /// The numbers of its data shards.
-    pub(super) async fn shards(&self) -> Result<Vec<u32>, Failure> {
-        Ok(data_shards(&ask(&self.api).await?).map(|shard| shard.shard).collect())
+    /// Its data shards, in the order of their slots.
+    pub(crate) async fn shards(&self) -> Result<Vec<Shard>, Failure> {
+        Ok(data_shards(&ask(&self.api).await?))
     }
 
     /// Reads a shard from its last known leader.
-    async fn read_known(&self, request: ReadShardRequest) -> Result<Pages<'static>, BackupError> {
+    async fn read_known(&self, request: ReadShardRequest) -> Result<Pages<'static>, Refusal> {
         let shard = request.shard;
         let leader = self.leaders.lock().unwrap_or_else(PoisonError::into_inner).get(&shard).cloned();
         let channel = leader.and_then(|leader| self.brokers.get(&leader));
-        let channel = channel.ok_or_else(|| broken(format!("shard {shard} has no leader")))?;
+        let channel = channel.ok_or_else(|| Reason::Unavailable.with(format!("shard {shard} has no leader")))?;
         let pages = AdminClient::new(channel.clone()).read_shard(self.api.request(request)).await;
-        let failed = |status: tonic::Status| broken(refusal(&status).message);
-        Ok(pages.map_err(failed)?.into_inner().map_err(failed).boxed())
+        let pages = pages.map_err(|status| refusal(&status))?.into_inner();
+        Ok(pages.map_err(|status| broken(refusal(&status).message)).boxed())
+    }
+
+    /// Opens a shard, or finds that it has been split. `is_new`: it may be electing its first leader.
+    async fn open(&self, request: ReadShardRequest, is_new: bool) -> Result<Opened, BackupError> {
+        if let Ok(pages) = self.read_known(request.clone()).await {
+            return Ok(Opened::Pages(pages));
+        }
+        let deadline = Instant::now() + SPLIT_TIMEOUT;
+        loop {
+            let status = ask(&self.api).await.map_err(|failure| broken(failure.message()))?;
+            let shards = data_shards(&status).into_iter().skip_while(|it| it.shard != request.shard);
+            let mut parts: Vec<Shard> = shards.take_while(|it| it.first_slot < request.end_slot).collect();
+            let leaders = status.shards.into_iter().map(|shard| (shard.shard, shard.leader)).collect();
+            *self.leaders.lock().unwrap_or_else(PoisonError::into_inner) = leaders;
+            if parts.len() > 1 {
+                parts.reverse();
+                return Ok(Opened::Split(parts));
+            }
+            match self.read_known(request.clone()).await {
+                Ok(pages) => return Ok(Opened::Pages(pages)),
+                Err(refusal) if (is_new || is_wrong_shard(&refusal)) && Instant::now() < deadline => {}
+                Err(refusal) => return Err(broken(refusal.message)),
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Reads the parts of a split shard whole, one after the other. Keys begin with the slot, so the rows stay in order.
+    fn read_parts(&self, request: ReadShardRequest, parts: Vec<Shard>) -> Pages<'static> {
+        let request = ReadShardRequest { since: Bytes::new(), whole: Vec::new(), ..request };
+        let opened = stream::try_unfold((self.clone(), request, parts), |(cluster, request, mut parts)| async move {
+            while let Some(Shard { shard, end_slot, .. }) = parts.pop() {
+                match cluster.open(ReadShardRequest { shard, end_slot, ..request.clone() }, true).await? {
+                    Opened::Pages(pages) => return Ok(Some((pages, (cluster, request, parts)))),
+                    Opened::Split(more) => parts.extend(more),
+                }
+            }
+            Ok::<_, BackupError>(None)
+        });
+        // No shard can continue from the position of a part.
+        opened.try_flatten().map_ok(|page| ReadShardResponse { position: Bytes::new(), ..page }).boxed()
     }
 
     /// Brings parts back, none of them of the same conversation or user. For each, whether it was taken. Again, it changes
@@ -79,8 +139,14 @@ impl Cluster {
     }
 }
 
-pub(super) fn data_shards(status: &StatusResponse) -> impl Iterator<Item = &v1::ShardStatus> {
-    status.shards.iter().filter(|shard| shard.shard != META_SHARD.0)
+/// The data shards in the order of their slots. Each ends where the next begins: during a split, the status can show a
+/// parent's new end without the child, or the child beside the old end.
+pub(super) fn data_shards(status: &StatusResponse) -> Vec<Shard> {
+    let data = status.shards.iter().filter(|shard| shard.shard != META_SHARD.0);
+    let mut firsts: Vec<(u32, u32)> = data.map(|shard| (shard.first_slot, shard.shard)).collect();
+    firsts.sort_unstable();
+    let ends = firsts.iter().skip(1).map(|&(first_slot, _)| first_slot).chain([u32::from(SLOTS)]);
+    firsts.iter().zip(ends).map(|(&(first_slot, shard), end_slot)| Shard { shard, first_slot, end_slot }).collect()
 }
 
 fn broken(why: impl std::fmt::Display) -> BackupError {
@@ -90,22 +156,20 @@ fn broken(why: impl std::fmt::Display) -> BackupError {
 impl Source for Cluster {
     type Rows = Pin<Box<dyn Stream<Item = Result<Bytes, BackupError>> + Send>>;
 
-    async fn rows(&self, shard: u32, users: bool) -> Result<Self::Rows, BackupError> {
-        let pages =
-            self.read(ReadShardRequest { shard, users, with_ledgers: true, ..ReadShardRequest::default() }).await?;
+    async fn rows(&self, Shard { shard, end_slot, .. }: Shard, users: bool) -> Result<Self::Rows, BackupError> {
+        let pages = self
+            .read(ReadShardRequest { shard, users, end_slot, with_ledgers: true, ..ReadShardRequest::default() })
+            .await?;
         Ok(Box::pin(pages.map_ok(|page| page.rows)))
     }
 }
 
 impl Leaders for Cluster {
     async fn read(&self, request: ReadShardRequest) -> Result<Pages<'static>, BackupError> {
-        if let Ok(pages) = self.read_known(request.clone()).await {
-            return Ok(pages);
+        match self.open(request.clone(), false).await? {
+            Opened::Pages(pages) => Ok(pages),
+            Opened::Split(parts) => Ok(self.read_parts(request, parts)),
         }
-        let status = ask(&self.api).await.map_err(|failure| broken(failure.message()))?;
-        let leaders = status.shards.into_iter().map(|shard| (shard.shard, shard.leader)).collect();
-        *self.leaders.lock().unwrap_or_else(PoisonError::into_inner) = leaders;
-        self.read_known(request).await
     }
 }
 
@@ -124,4 +188,26 @@ fn told(part: Part) -> RestorePart {
     let row = |(kind, sub, message)| BackupRow { kind: u32::from(kind), sub, message };
     let rows = rows.into_iter().map(row).collect();
     RestorePart { app, conversation, user, first_seq, records, rows, leap, source }
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::v1::ShardStatus;
+
+    use super::*;
+
+    #[test]
+    fn the_shards_have_every_slot_once_during_a_split() {
+        let ranges = |shards: &[(u32, u32, u32)]| {
+            let status =
+                |&(shard, first_slot, end_slot)| ShardStatus { shard, first_slot, end_slot, ..Default::default() };
+            let status = StatusResponse { shards: shards.iter().map(status).collect(), ..Default::default() };
+            data_shards(&status).iter().map(|it| (it.shard, it.first_slot, it.end_slot)).collect::<Vec<_>>()
+        };
+        assert_eq!(ranges(&[(0, 0, 0), (1, 0, 50), (2, 100, 16_384)]), [(1, 0, 100), (2, 100, 16_384)]);
+        assert_eq!(
+            ranges(&[(1, 0, 100), (2, 100, 16_384), (3, 50, 100)]),
+            [(1, 0, 50), (3, 50, 100), (2, 100, 16_384)]
+        );
+    }
 }

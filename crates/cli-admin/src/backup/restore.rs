@@ -126,7 +126,7 @@ impl<F: Fn(&Part) -> bool + Sync> Target for Filtered<'_, F> {
 /// What a restore finds in the cluster, and what it would add.
 struct Plan {
     state: State,
-    shards: Vec<u32>,
+    shards: Vec<stentor_backup::Shard>,
     before: Inventory,
     additions: Additions,
     settings: Vec<App>,

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use stentor_backup::{About, App, AppKey, Hex, Lineage, Manifest, Revocation, Shard, Suspension};
+use stentor_backup::{About, App, AppKey, Hex, Lineage, Manifest, Revocation, Suspension};
 use stentor_cli_core::{api::refusal, failure::Failure, output::Output, unix_time};
 use stentor_engine::command::LINEAGES;
 use stentor_proto::{
@@ -230,14 +230,13 @@ impl Cluster {
         if !state.is_complete {
             output.notice("these brokers do not report retention and revocations, so the backup lacks them");
         }
-        let shard = |s: &v1::ShardStatus| Shard { shard: s.shard, first_slot: s.first_slot, end_slot: s.end_slot };
         Ok(About {
             cluster_id: status.cluster_id.clone(),
             lineage: state.lineage,
             backup_ms: status.backup_ms,
             apps: state.apps.iter().map(backed_up).collect(),
             safeguards: state.safeguards,
-            shards: data_shards(&status).map(shard).collect(),
+            shards: data_shards(&status),
             file_store: None,
             leaderless: status.shards.iter().filter(|shard| !shard.quorum).map(|shard| shard.shard).collect(),
         })

@@ -13,7 +13,7 @@ use std::{
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
 use serde_json::{Value, json};
-use stentor_backup::{BackupError, Source};
+use stentor_backup::{BackupError, Shard, Source};
 use stentor_cli_core::{
     api::Api,
     args::ContextArgs,
@@ -24,7 +24,7 @@ use stentor_cli_core::{
     push,
 };
 use stentor_proto::{
-    ids::{META_SHARD, Slot, key_crc},
+    ids::{Slot, key_crc},
     reason::Reason,
     record,
     v1::{Conversation, Item, Related, item},
@@ -38,7 +38,7 @@ use super::{
     line::{About, End, Gap, Head, Hidden, MEMBERS, Member, Members, Span, VERSION},
     listing::{Listing, Next},
 };
-use crate::{ask, backup::cluster::Cluster, downloads::Downloads, pages::Pages, scope::Scope};
+use crate::{backup::cluster::Cluster, downloads::Downloads, pages::Pages, scope::Scope};
 
 /// How often a shard is tried: its leader may change.
 const ATTEMPTS: u32 = 5;
@@ -156,10 +156,8 @@ impl Export {
 
     /// Everything. Only the rows say since when somebody takes part, so each shard with a wanted conversation is read.
     async fn of_app(&mut self, cluster: &Cluster, wanted: Option<BTreeSet<String>>) -> Result<(), Failure> {
-        let mut shards = ask(cluster.api()).await?.shards;
-        shards.retain(|shard| shard.shard != META_SHARD.0);
-        // Wherever conversations are exported, they have the same order.
-        shards.sort_by_key(|shard| shard.first_slot);
+        // They are in the order of their slots, so conversations have the same order wherever they are exported.
+        let mut shards = cluster.shards().await?;
         let slots = wanted
             .as_ref()
             .map(|wanted| wanted.iter().map(|id| u32::from(Slot::of(&self.app, id).0)).collect::<Vec<_>>());
@@ -168,8 +166,8 @@ impl Export {
         }
         let mut listing = Listing::new(self.app.clone(), wanted);
         // Each begins with a checkpoint, which takes longer than reading a small one.
-        let open = |shard: u32| async move { (shard, cluster.rows(shard, false).await) };
-        let mut opened = stream::iter(shards).map(|shard| open(shard.shard)).buffered(SHARDS_AT_ONCE);
+        let open = |shard: Shard| async move { (shard, cluster.rows(shard, false).await) };
+        let mut opened = stream::iter(shards).map(open).buffered(SHARDS_AT_ONCE);
         while let Some((shard, rows)) = opened.next().await {
             self.shard(cluster, (shard, rows), &mut listing).await?;
             if listing.is_done() {
@@ -183,7 +181,7 @@ impl Export {
     async fn shard(
         &mut self,
         cluster: &Cluster,
-        (shard, mut opened): (u32, Result<Rows, BackupError>),
+        (shard, mut opened): (Shard, Result<Rows, BackupError>),
         listing: &mut Listing,
     ) -> Result<(), Failure> {
         let mut attempt = 1;

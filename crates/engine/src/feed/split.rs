@@ -98,10 +98,3 @@ pub fn select(pages: &[FeedPageRow], (app, slots): (&str, &Range<u16>), after: u
 pub fn is_exhausted(selection: &Selection, pages: &[FeedPageRow]) -> bool {
     pages.last().is_none_or(|page| selection.next >= end(page))
 }
-
-/// Whether these ranges have all slots of `whole` between them.
-pub fn covers(ranges: impl IntoIterator<Item = Range<u16>>, whole: Range<u16>) -> bool {
-    let mut ranges: Vec<_> = ranges.into_iter().collect();
-    ranges.sort_by_key(|range| range.start);
-    ranges.iter().fold(whole.start, |end, range| if range.start <= end { end.max(range.end) } else { end }) >= whole.end
-}

@@ -10,6 +10,7 @@ use stentor_engine::{
     delivery::{Deliver, Delivery, HeadNews, Next, Step, run_of_items},
     limits,
     session::{client::credit_cost, frames::fitting},
+    slots::is_wrong_shard,
 };
 use stentor_proto::{
     frame::ServerFrame,
@@ -90,6 +91,7 @@ impl Session {
         self.streams.asking.remove(&shard);
         let states = match result {
             Ok(Reply::Heads(states)) => states,
+            Err(refusal) if is_wrong_shard(&refusal) => return ids.into_iter().for_each(|id| self.regroup(id)),
             other => {
                 let refusal = unexpected(other);
                 return ids.into_iter().for_each(|id| self.not_started(id, refusal.clone()));
@@ -104,6 +106,18 @@ impl Session {
                 Some(state) => self.start(id, state),
                 None => self.not_started(id, Reason::Internal.refusal()),
             }
+        }
+    }
+
+    /// A split has divided the conversations of a question for heads: each stream asks its present shard.
+    fn regroup(&mut self, id: u32) {
+        let Some(stream) = self.streams.streams.get_mut(&id) else { return };
+        match self.core.shard_of(&self.who.app, stream.conversation.as_str()) {
+            Ok(shard) => {
+                stream.shard = shard;
+                self.streams.to_ask.entry(shard).or_default().insert(id);
+            }
+            Err(reason) => self.not_started(id, reason.refusal()),
         }
     }
 

@@ -11,7 +11,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     Bytes, Message,
-    ids::{AppId, META_SHARD},
+    ids::{AppId, META_SHARD, ShardId},
     internal::{Command, Integrations, Lineage, Revoke, SigningKey},
     reason::Reason,
     v1::{
@@ -87,7 +87,7 @@ pub(crate) async fn set_restore(
         }
     }
     if request.skip_seqs {
-        skip_seqs(&api.node, &view).await?;
+        Box::pin(skip_seqs(api)).await?;
     }
     if request.source == 0 && view.restoring != 0 {
         Box::pin(open_consumers(api, &view)).await?;
@@ -113,12 +113,12 @@ async fn open_consumers(api: &Api, view: &MetaView) -> Result<(), Refusal> {
 }
 
 /// Raises the seq floor of all shards. It returns in a later second, so that the next restore has a higher floor.
-async fn skip_seqs(node: &Node, view: &MetaView) -> Result<(), Refusal> {
-    let now_ms = node.wall_ms();
-    let raise = command::encode(&command::raise_seq_floor(floor::for_restore(now_ms)));
-    let shards = view.slots.shards().map(|(shard, _)| shard).filter(|&shard| shard != META_SHARD);
-    let raised: Vec<_> = shards.map(|shard| router::propose(node, shard, raise.clone())).collect();
-    try_join_all(raised).await?.into_iter().try_for_each(|outcome| outcome.into_result().map(drop))?;
+async fn skip_seqs(api: &Api) -> Result<(), Refusal> {
+    let (node, now_ms) = (&api.node, api.node.wall_ms());
+    let command = &command::encode(&command::raise_seq_floor(floor::for_restore(now_ms)));
+    let raise =
+        |shard: ShardId| async move { router::propose(node, shard, command.clone()).await?.into_result().map(drop) };
+    api.handlers().in_all_shards(raise).await?;
     tokio::time::sleep(Duration::from_millis(1_000 - now_ms % 1_000)).await;
     Ok(())
 }

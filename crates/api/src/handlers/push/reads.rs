@@ -9,12 +9,13 @@ use stentor_engine::{
         CONSUMER,
         message::{Kind, Message},
     },
+    slots,
 };
 use stentor_proto::{
-    ids::{AppId, UserId},
+    ids::{AppId, Slot, UserId},
     internal::{
-        PushAttemptsRequest, PushAudience, PushAudienceRequest, PushRecord, PushUser, PushUsersRequest, SendersQuery,
-        social_query::Query,
+        PushAttemptsRequest, PushAudience, PushAudienceRequest, PushRecord, PushUser, PushUsers, PushUsersRequest,
+        SendersQuery, social_query::Query,
     },
     push_queries::{Attempts, Audience, SENDERS, Users},
     reason::Reason,
@@ -22,7 +23,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use crate::{Handlers, event};
+use crate::{Handlers, event, handlers::splits::regrouped};
 
 fn reader(app: &AppId) -> Result<Claims, Refusal> {
     Ok(Claims {
@@ -94,16 +95,28 @@ impl Handlers {
         self.query::<Audience>(&reader(app)?, &request.conversation, request).await
     }
 
-    /// The users of a request, who must all be in one shard.
+    /// The users of a request. It asks one shard after the other, so they should be of one.
     pub async fn push_users(&self, app: &AppId, mut request: PushUsersRequest) -> Result<Vec<PushUser>, Refusal> {
-        let (claims, mut found) = (reader(app)?, Vec::new());
-        while let Some(first) = request.users.first() {
-            let page = self.query::<Users>(&claims, first, &request).await?;
+        let (claims, mut found, mut users) = (reader(app)?, Vec::new(), std::mem::take(&mut request.users));
+        users.sort_by_cached_key(|user| Slot::of(app.as_str(), user));
+        while !users.is_empty() {
+            let page = regrouped(|| self.first_push_users(&claims, &request, &users)).await?;
             found.extend(page.users);
-            let handled = (page.handled as usize).clamp(1, request.users.len());
-            request.users.drain(..handled);
+            users.drain(..(page.handled as usize).clamp(1, users.len()));
         }
         Ok(found)
+    }
+
+    /// Asks for those at the beginning of `users` who share a shard.
+    async fn first_push_users(
+        &self,
+        claims: &Claims,
+        request: &PushUsersRequest,
+        users: &[String],
+    ) -> Result<PushUsers, Refusal> {
+        let users = users[..self.in_one_shard(&claims.app, users)].to_vec();
+        let slots = slots::of_ids(claims.app.as_str(), &users);
+        self.query_slots::<Users>(claims, slots, &PushUsersRequest { users, ..request.clone() }).await
     }
 
     pub(super) async fn push_user(

@@ -3,7 +3,7 @@
 use stentor_proto::ids::{SLOTS, ShardId, Slot};
 
 use super::*;
-use crate::feed::split::{Origin, ancestor, covers, inherit, is_exhausted, select};
+use crate::feed::split::{Origin, ancestor, inherit, is_exhausted, select};
 
 /// The shard that is split off `parent`. Its feed lies in slot 0 too, as that of all [`MemoryRows`].
 fn child_of(shard: &Shard, parent: u32) -> Shard {
@@ -88,12 +88,6 @@ fn each_entry_is_selected_by_one_half_and_the_other_passes_it() {
     assert_eq!(read(tea..tea + 1, 0, 2), (vec![(0, 2)], 2, 0, false));
     assert_eq!(read(tea..tea + 1, 2, 1), (vec![(2, 1)], 4, 1, false));
     assert_eq!(read(0..0, 1, 1), (vec![], 6, 5, true));
-}
-
-#[test]
-fn ranges_cover_only_without_a_gap() {
-    assert!(covers([4..6, 0..8, 8..16], 0..16));
-    assert!(!covers([0..8, 4..8, 12..16], 0..16) && !covers([0..4, 4..8], 0..16));
 }
 
 #[test]
