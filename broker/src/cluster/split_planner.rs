@@ -196,7 +196,7 @@ async fn measure(
     }
     let mut asked = Vec::new();
     for (broker, places) in &places {
-        let of = |place: &usize| SlotRange { first_slot: ranges[*place].1.start, end_slot: ranges[*place].1.end };
+        let of = |place: &usize| SlotRange { first: ranges[*place].1.start, end: ranges[*place].1.end };
         let ranges = places.iter().map(of).collect();
         asked.push(ask(node, *broker, DiskUsageRequest { ranges, parts_from_bytes, ..Default::default() }));
     }
@@ -219,7 +219,7 @@ async fn ask(node: &Node, broker: BrokerId, request: DiskUsageRequest) -> Option
 
 /// This broker's report about ranges of slots.
 pub(crate) async fn local(node: &Node, request: &DiskUsageRequest) -> DiskUsageResponse {
-    let parts_of = |range: &SlotRange| auto_split::parts(&(range.first_slot..range.end_slot)).collect::<Vec<_>>();
+    let parts_of = |range: &SlotRange| auto_split::parts(&(range.first..range.end)).collect::<Vec<_>>();
     let parts: Vec<Vec<Range<u16>>> = request.ranges.iter().map(parts_of).collect();
     let whole = |parts: &Vec<Range<u16>>| parts.first().map_or(0, |it| it.start)..parts.last().map_or(0, |it| it.end);
     let sizes = node.store.slot_sizes(parts.iter().map(whole).collect()).await;
