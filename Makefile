@@ -31,6 +31,7 @@ help:
 	@echo "make directory-test  measure directory searches at 10,000 and 100,000 users (ARGS=--help: all options)"
 	@echo "make search-test   measure message search with a million messages (ARGS='--messages 50k --data DIR'; ARGS=--help: all)"
 	@echo "make push-test     notify a group of 10,000, and count the log entries"
+	@echo "make presence-test simulate presence for 10 million users; needs 12 GB (STENTOR_PRESENCE_USERS=1000000: fewer)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
 	@echo "make feed-test     kill feed consumers, workers and leaders under load; measure the feed's CPU (ARGS=--help: all options)"
@@ -93,6 +94,7 @@ soak: setup
 	@$(MAKE) feed-test
 	@$(MAKE) kafka-test
 	@$(MAKE) push-test
+	@$(MAKE) presence-test
 	@$(MAKE) opensearch-test
 	@$(MAKE) rebuild-test
 	@$(MAKE) search-test
@@ -128,6 +130,11 @@ split-test: setup
 .PHONY: push-test
 push-test: setup
 	@STENTOR_PUSH_GROUP=10000 scripts/cargo.sh test --test cli push::large -- --nocapture
+
+.PHONY: presence-test
+presence-test: setup
+	@STENTOR_SEEDS=0..300 scripts/cargo.sh test -p stentor-engine --test engine -- gossip::model
+	@scripts/cargo.sh test -p stentor-engine --test engine -- --ignored --nocapture gossip::fleet
 
 .PHONY: flood-test
 flood-test: build

@@ -19,7 +19,7 @@ use stentor_engine::{
     placement::SlotMap,
     session::cursor_clock::CursorClock,
 };
-use stentor_gossip::Gossip;
+use stentor_gossip::{Gossip, Watch};
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, BrokerId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
@@ -54,7 +54,7 @@ const TICK: Duration = Duration::from_millis(50);
 const LAST_SEEN_PER_TICK: usize = 100;
 
 /// A closed connection whose last-seen time is still to be written.
-type Departure = (Who, Option<Caller>, SessionNo);
+type Departure = (Who, Option<Caller>, SessionNo, Watch);
 
 /// Gateways that a device is told of: some may be gone when it needs them.
 const OTHER_GATEWAYS: usize = 4;
@@ -389,7 +389,10 @@ impl Core {
     /// A device's connection has ended.
     pub(crate) fn left(&self, who: &Who, caller: Option<&Caller>, session_no: SessionNo, device: Device) {
         self.gossip.left(who.app.as_str(), who.user.as_str(), device);
-        self.left.lock().push_back((self.now_ms() + gossip::LINGER_MS, (who.clone(), caller.cloned(), session_no)));
+        // The watch finds out whether the user is connected elsewhere.
+        let watch = self.gossip.watch_user(who.app.as_str(), who.user.as_str());
+        let departure = (who.clone(), caller.cloned(), session_no, watch);
+        self.left.lock().push_back((self.now_ms() + gossip::LINGER_MS, departure));
     }
 
     fn next_left(&self, now_ms: u64) -> Option<Departure> {
@@ -404,7 +407,7 @@ impl Core {
         let now_ms = self.now_ms();
         let mut commands = Vec::new();
         for _ in 0..LAST_SEEN_PER_TICK {
-            let Some((who, caller, session_no)) = self.next_left(now_ms) else { break };
+            let Some((who, caller, session_no, _watch)) = self.next_left(now_ms) else { break };
             // Erasure revokes the user's tokens. The command would write the name into the log again.
             if caller.is_some_and(|caller| self.keys().check(&caller, self.wall_ms() / 1_000) == Err(BadToken::Revoked))
             {

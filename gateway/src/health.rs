@@ -29,6 +29,7 @@ pub(crate) async fn run(core: Arc<Core>) {
             }
             core.metrics.gossip_nodes.set(core.gossip.nodes().iter().filter(|node| node.is_up).count() as i64);
             core.metrics.gossip_users.set(core.gossip.users() as i64);
+            core.metrics.gossip_stalled_links.set(core.gossip.stalled_links() as i64);
         }
         has_begun |= core.links.up() > 0 || started.elapsed() >= STARTING;
         if core.knows_placement() {

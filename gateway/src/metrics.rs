@@ -83,8 +83,10 @@ metrics! {
     shards_without_quorum: Level;
     /// Nodes of the cluster that are up, this one included
     gossip_nodes: Level;
-    /// Users whose presence this gateway knows
+    /// Users whose presence this gateway keeps: as their gateway, their home or their watcher
     gossip_users: Level;
+    /// Nodes that are up but have not answered this one's gossip for over a second
+    gossip_stalled_links: Level;
     /// Packets of other gateways' devices that came here and were passed on
     passed_on: Counter;
     /// Connections that ended because the device broke the protocol or was not let in

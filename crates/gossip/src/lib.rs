@@ -13,6 +13,7 @@ use std::{
     collections::BTreeMap,
     net::SocketAddr,
     sync::{Arc, OnceLock},
+    time::Duration,
 };
 
 use parking_lot::Mutex;
@@ -20,12 +21,16 @@ use stentor_engine::gossip::{self, Device, Node, Seen, keys::KeyRing, user_key};
 use stentor_proto::{
     Bytes,
     internal::{NodeCard, UserStatus},
+    v1::Refusal,
 };
 use stentor_transport::Host;
 use tokio::{sync::Notify, time::Instant};
 
 pub use self::{config::GossipConfig, detour::Detoured, run::start, watch::Watch};
 use self::{detour::OnDetour, watch::Watchers};
+
+/// How long a list of connected users waits for the gateways, and how often it looks for their answers.
+const LISTING: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(2));
 
 /// What all of a node ask, and tell; clones are the same one.
 #[derive(Clone)]
@@ -115,19 +120,62 @@ impl Gossip {
         self.tell(|gossip, now_ms| gossip.announce(now_ms, &topic));
     }
 
-    /// How a user appears; nothing is known of who is not connected.
+    /// What this node has of a user. It is the whole truth only for one who is watched; see [`Self::look_up`].
     pub fn see(&self, app: &str, user: &str) -> Option<Seen> {
         self.0.state.lock().gossip.see(&user_key(app, user))
     }
 
-    /// See [`gossip::Gossip::connections`].
-    pub fn connections(&self, app: &str, user: &str) -> BTreeMap<u64, (String, Device)> {
-        self.0.state.lock().gossip.connections(&user_key(app, user))
+    /// The presence of these users, in their order. Their homes are asked about those who are not watched here.
+    ///
+    /// # Errors
+    /// As [`Watch::until_known`].
+    pub async fn look_up(&self, app: &str, users: &[&str]) -> Result<Vec<Seen>, Refusal> {
+        let keys: Vec<String> = users.iter().map(|user| user_key(app, user)).collect();
+        let see = |gossip: &gossip::Gossip| -> Vec<Seen> {
+            keys.iter().map(|key| gossip.see(key).unwrap_or_default()).collect()
+        };
+        {
+            let state = self.0.state.lock();
+            if keys.iter().all(|key| state.gossip.knows(key)) {
+                return Ok(see(&state.gossip));
+            }
+        }
+        let mut watch = self.watch();
+        watch.set(keys.iter().cloned().collect());
+        watch.until_known().await?;
+        let seen = see(&self.0.state.lock().gossip);
+        Ok(seen)
     }
 
-    /// See [`gossip::Gossip::connected_users`].
-    pub fn connected_users(&self, app: &str, most: usize) -> (Vec<String>, bool) {
-        self.0.state.lock().gossip.connected_users(app, most)
+    /// See [`gossip::Gossip::connections`].
+    ///
+    /// # Errors
+    /// As [`Watch::until_known`].
+    pub async fn connections(&self, app: &str, user: &str) -> Result<BTreeMap<u64, (String, Device)>, Refusal> {
+        let watch = self.watch_user(app, user);
+        watch.until_known().await?;
+        let connections = self.0.state.lock().gossip.connections(&user_key(app, user));
+        Ok(connections)
+    }
+
+    /// Up to `limit` connected users of an app, ascending; and whether there may be more.
+    pub async fn connected_users(&self, app: &str, limit: usize) -> (Vec<String>, bool) {
+        /// Ends the listing also if the caller goes away.
+        struct Listing<'a>(&'a Gossip, u64);
+        impl Drop for Listing<'_> {
+            fn drop(&mut self) {
+                self.0.0.state.lock().gossip.take_listing(self.1);
+            }
+        }
+        let id = self.0.state.lock().gossip.list_connected(app, limit);
+        let (_listing, deadline) = (Listing(self, id), Instant::now() + LISTING.0);
+        self.0.wake.notify_one();
+        let is_listed = || self.0.state.lock().gossip.is_listed(id);
+        while !is_listed() && Instant::now() < deadline {
+            tokio::time::sleep(LISTING.1).await;
+        }
+        let (users, more) = self.0.state.lock().gossip.take_listing(id);
+        (users, more)
     }
 
     /// All nodes that were heard of lately, this one first.
@@ -143,7 +191,12 @@ impl Gossip {
         state.gossip.locate(zone, seed, most, with_own).into_iter().cloned().collect()
     }
 
-    /// Users of whom this node knows anything.
+    /// See [`gossip::Gossip::stalled_links`].
+    pub fn stalled_links(&self) -> usize {
+        self.0.state.lock().gossip.stalled_links()
+    }
+
+    /// See [`gossip::Gossip::users`].
     pub fn users(&self) -> usize {
         self.0.state.lock().gossip.users()
     }
@@ -151,6 +204,13 @@ impl Gossip {
     /// Tells of changes; of nobody's yet.
     pub fn watch(&self) -> Watch {
         Watch::new(self.clone())
+    }
+
+    /// A watch of one user.
+    pub fn watch_user(&self, app: &str, user: &str) -> Watch {
+        let mut watch = self.watch();
+        watch.set([user_key(app, user)].into());
+        watch
     }
 
     fn now_ms(&self) -> u64 {

@@ -1,13 +1,22 @@
 //! Presence watches. A watcher that does not read accumulates at most the names of the users it watches.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc, time::Duration};
 
 use hashbrown::HashMap;
 use parking_lot::Mutex;
 use stentor_engine::gossip;
-use tokio::sync::Notify;
+use stentor_proto::{reason::Reason, v1::Refusal};
+use tokio::{
+    sync::Notify,
+    time::{Instant, timeout},
+};
 
 use crate::Gossip;
+
+/// How long a reader waits for a home. A dead one is replaced sooner.
+const KNOWN_WITHIN: Duration = Duration::from_secs(8);
+/// A user can also become known without a change, when the last node has told its release.
+const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
 struct News {
@@ -15,33 +24,62 @@ struct News {
     notify: Notify,
 }
 
-/// By the key of who is watched.
+impl News {
+    fn tell(&self, key: &str) {
+        self.changed.lock().insert(key.into());
+        self.notify.notify_one();
+    }
+}
+
+/// The slots that a watch follows.
+type Follower = (Range<u16>, Arc<News>);
+
 #[derive(Default)]
-pub(crate) struct Watchers(HashMap<Box<str>, Vec<Arc<News>>>);
+pub(crate) struct Watchers {
+    /// By the key of who is watched; ordered by address, since one user can have very many.
+    users: HashMap<Box<str>, Vec<Arc<News>>>,
+    apps: HashMap<Box<str>, Vec<Follower>>,
+}
 
 impl Watchers {
     /// Hands on who has changed.
     pub(crate) fn tell(&self, changed: BTreeSet<Box<str>>) {
         for key in changed {
-            let of_app = gossip::app_key(&key).and_then(|app| self.0.get(app));
-            for news in self.0.get(&key).into_iter().chain(of_app).flatten() {
-                news.changed.lock().insert(key.clone());
-                news.notify.notify_one();
+            self.users.get(&key).into_iter().flatten().for_each(|news| news.tell(&key));
+            if let Some(followers) = self.apps.get(gossip::app_of(&key)) {
+                let slot = gossip::slot_of(&key).0;
+                followers.iter().filter(|(slots, _)| slots.contains(&slot)).for_each(|(_, news)| news.tell(&key));
             }
         }
     }
 
     fn add(&mut self, gossip: &mut gossip::Gossip, key: &str, news: &Arc<News>) {
         gossip.watch(key);
-        self.0.entry_ref(key).or_default().push(news.clone());
+        let watchers = self.users.entry_ref(key).or_default();
+        if let Err(at) = watchers.binary_search_by_key(&Arc::as_ptr(news), Arc::as_ptr) {
+            watchers.insert(at, news.clone());
+        }
     }
 
     fn remove(&mut self, gossip: &mut gossip::Gossip, key: &str, news: &Arc<News>) {
-        let Some(watchers) = self.0.get_mut(key) else { return };
-        watchers.retain(|other| !Arc::ptr_eq(other, news));
+        let Some(watchers) = self.users.get_mut(key) else { return };
+        if let Ok(at) = watchers.binary_search_by_key(&Arc::as_ptr(news), Arc::as_ptr) {
+            watchers.remove(at);
+        }
         if watchers.is_empty() {
-            self.0.remove(key);
+            self.users.remove(key);
             gossip.unwatch(key);
+        }
+    }
+
+    fn unfollow(&mut self, gossip: &mut gossip::Gossip, app: &str, slots: &Range<u16>, news: &Arc<News>) {
+        gossip.unfollow(app, slots);
+        let Some(followers) = self.apps.get_mut(app) else { return };
+        if let Some(at) = followers.iter().position(|(of, other)| of == slots && Arc::ptr_eq(other, news)) {
+            followers.swap_remove(at);
+        }
+        if followers.is_empty() {
+            self.apps.remove(app);
         }
     }
 }
@@ -50,27 +88,69 @@ impl Watchers {
 pub struct Watch {
     gossip: Gossip,
     keys: BTreeSet<String>,
+    followed: Option<Box<(String, Range<u16>)>>,
     news: Arc<News>,
 }
 
 impl Watch {
     pub(crate) fn new(gossip: Gossip) -> Self {
-        Self { gossip, keys: BTreeSet::new(), news: Arc::default() }
+        Self { gossip, keys: BTreeSet::new(), followed: None, news: Arc::default() }
     }
 
     /// From now on it is about these (`stentor_engine::gossip::user_key`).
     pub fn set(&mut self, keys: BTreeSet<String>) {
+        if keys == self.keys {
+            return;
+        }
         let mut state = self.gossip.0.state.lock();
         let state = &mut *state;
         keys.difference(&self.keys).for_each(|key| state.watchers.add(&mut state.gossip, key, &self.news));
         self.keys.difference(&keys).for_each(|key| state.watchers.remove(&mut state.gossip, key, &self.news));
         self.keys = keys;
+        self.gossip.0.wake.notify_one();
     }
 
-    /// Watches all users of an app instead. Those who are known now count as changed.
-    pub fn set_app(&mut self, app: &str) {
-        self.set([gossip::user_key(app, "")].into());
+    /// Watches all users of an app in these slots, instead of those followed before. The connected ones count as changed.
+    pub fn follow(&mut self, app: &str, slots: Range<u16>) {
+        {
+            let mut state = self.gossip.0.state.lock();
+            state.gossip.follow(app, slots.clone());
+            state.watchers.apps.entry_ref(app).or_default().push((slots.clone(), self.news.clone()));
+        }
+        self.unfollow();
+        self.followed = Some(Box::new((app.to_owned(), slots)));
         self.gossip.0.wake.notify_one();
+    }
+
+    fn unfollow(&mut self) {
+        let Some(followed) = self.followed.take() else { return };
+        let mut state = self.gossip.0.state.lock();
+        let state = &mut *state;
+        state.watchers.unfollow(&mut state.gossip, &followed.0, &followed.1, &self.news);
+        self.gossip.0.wake.notify_one();
+    }
+
+    /// Waits until this node knows the presence of all watched users. It discards their changes so far: read them afterwards.
+    ///
+    /// # Errors
+    /// `UNAVAILABLE` if a home has not answered in time.
+    pub async fn until_known(&self) -> Result<(), Refusal> {
+        let deadline = Instant::now() + KNOWN_WITHIN;
+        let mut unknown: Vec<&String> = self.keys.iter().collect();
+        loop {
+            self.news.changed.lock().clear();
+            {
+                let state = self.gossip.0.state.lock();
+                unknown.retain(|key| !state.gossip.knows(key));
+            }
+            if unknown.is_empty() {
+                return Ok(());
+            }
+            if Instant::now() >= deadline {
+                return Err(Reason::Unavailable.with("presence is unknown at the moment: a node does not answer"));
+            }
+            let _ = timeout(LOOK_AGAIN, self.news.notify.notified()).await;
+        }
     }
 
     /// Who has changed since this was last asked, at least one. Cancel-safe.
@@ -88,5 +168,6 @@ impl Watch {
 impl Drop for Watch {
     fn drop(&mut self) {
         self.set(BTreeSet::new());
+        self.unfollow();
     }
 }

@@ -181,7 +181,7 @@ admin_table! { |api, node, admin, metadata, request|
     get_search_status(GetSearchStatus) for AppAdmin via other_meta_leader =>
         super::search::status(api, &admin, api.is_confined(&metadata)).await,
     change_search(ChangeSearch) for AppAdmin via other_meta_leader => super::search::change(api, &admin.app, &request).await,
-    list_connected(ListConnected) for AppAdmin => Ok(inspect::connected(api, &admin)),
+    list_connected(ListConnected) for AppAdmin => Ok(inspect::connected(api, &admin).await),
 }
 
 async fn change_upgrade(node: &Node, action: UpgradeAction) -> Result<v1::UpgradeResponse, Refusal> {

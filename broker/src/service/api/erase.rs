@@ -58,7 +58,7 @@ pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -
         report.next = erasure.start_at(SLOTS)?.encode_to_vec().into();
     }
     if report.next.is_empty() {
-        erasure.clear_status();
+        erasure.clear_status().await?;
         node.gossip.profile_changed(admin.app.as_str(), user.as_str());
         suspend::forget(node, &admin.app, &user).await?;
     }
@@ -94,11 +94,13 @@ impl Erasure<'_> {
     }
 
     /// Replaces the status that nodes remember of the user with an empty one.
-    fn clear_status(&self) {
-        if let Some(known) = self.node.gossip.see(self.app, self.user).and_then(|seen| seen.status) {
+    async fn clear_status(&self) -> Result<(), Refusal> {
+        let seen = self.node.gossip.look_up(self.app, &[self.user]).await?;
+        if let Some(known) = seen.into_iter().find_map(|seen| seen.status) {
             let empty = UserStatus { version: known.version.saturating_add(1), ..UserStatus::default() };
             self.node.gossip.set(self.app, self.user, &empty);
         }
+        Ok(())
     }
 
     /// Lifts another user's block of this one, so that it does not hit the next user of the id. `blocker` may be empty.

@@ -142,7 +142,7 @@ pub(super) async fn user(api: &Api, admin: &Claims, asked: InspectUserRequest) -
     let shard = api.shard_of(&him.app, &asked.user).map_err(Reason::refusal)?;
     let page = lookup::What::Conversations(ListRequest { after: asked.after, limit: PAGE, ..ListRequest::default() });
     let list = Lookup { only: asked.conversation, ..question(him, shard, page) };
-    let connections = api.node.gossip.connections(him.app.as_str(), &asked.user);
+    let connections = api.node.gossip.connections(him.app.as_str(), &asked.user).await?;
     let mut devices = Vec::new();
     for device in calls.list_devices(him, ListDevicesRequest::default()).await?.devices {
         let mut session = DeviceSession::default();
@@ -179,7 +179,7 @@ pub(super) async fn hold(api: &Api, admin: &Claims, request: GetHoldRequest) -> 
 }
 
 /// Some of the app's users who are connected.
-pub(super) fn connected(api: &Api, admin: &Claims) -> ListConnectedResponse {
-    let (users, more) = api.node.gossip.connected_users(admin.app.as_str(), PAGE as usize);
+pub(super) async fn connected(api: &Api, admin: &Claims) -> ListConnectedResponse {
+    let (users, more) = api.node.gossip.connected_users(admin.app.as_str(), PAGE as usize).await;
     ListConnectedResponse { users, more }
 }

@@ -172,13 +172,16 @@ impl Handlers {
         claims: &Claims,
         users: impl Iterator<Item = UserId>,
     ) -> Result<Vec<Shown>, Refusal> {
-        let looks: Vec<_> = users.map(|user| self.look_at_one(claims, user)).collect();
+        let users: Vec<UserId> = users.collect();
+        let ids: Vec<&str> = users.iter().map(UserId::as_str).collect();
+        let seen = self.cluster.gossip().look_up(claims.app.as_str(), &ids).await?;
+        let looks: Vec<_> =
+            users.into_iter().zip(seen).map(|(user, seen)| self.look_at_one(claims, user, seen)).collect();
         let shown: Vec<_> = stream::iter(looks).buffered(AT_ONCE).collect().await;
         shown.into_iter().collect()
     }
 
-    async fn look_at_one(&self, claims: &Claims, user: UserId) -> Result<Shown, Refusal> {
-        let mut seen = self.cluster.gossip().see(claims.app.as_str(), user.as_str()).unwrap_or_default();
+    async fn look_at_one(&self, claims: &Claims, user: UserId, mut seen: Seen) -> Result<Shown, Refusal> {
         if !seen.is_here() {
             let of = Claims { user: user.clone(), device: None, ..claims.clone() };
             let what = lookup::What::Presence(LastPresence {});

@@ -82,6 +82,7 @@ impl Watching {
     async fn all(&mut self) -> Result<GetPresenceResponse, Refusal> {
         self.has_changed().await;
         self.look().await?;
+        self.watch.until_known().await?;
         self.waiting.clear();
         let users = self.tell(self.users.clone()).await?;
         Ok(GetPresenceResponse { users })

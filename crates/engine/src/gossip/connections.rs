@@ -2,33 +2,118 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Device, Gossip, user_key};
+use stentor_proto::internal::{ConnectedQuery, ConnectedReply, presence_item::Kind};
 
-/// Records that one question looks at.
+use super::{
+    Device, Gossip,
+    buckets::{NodeId, node_id},
+    notices::KEPT,
+    record::Entry,
+    user_key,
+};
+
+/// Records that a node looks at for one query.
 const LOOKED_AT: usize = 10_000;
+/// The most users of one list.
+const MAX_LISTED: usize = 1_000;
 
-impl Gossip {
-    /// A user's devices that are connected to other nodes, by [`Device::id`], each with the name of its node.
-    pub fn connections(&self, key: &str) -> BTreeMap<u64, (String, Device)> {
-        let mut newest = self.see(key).unwrap_or_default().devices;
-        newest.retain(Device::is_here);
-        let mut found = BTreeMap::new();
-        for (card, entry) in self.copies.values().filter_map(|copy| copy.card.as_ref().zip(copy.get(key))) {
-            let here = entry.devices.iter().filter(|device| newest.contains(device));
-            found.extend(here.map(|device| (device.id, (card.name.clone(), *device))));
-        }
-        found
+/// A list of connected users that the gateways are filling.
+pub(super) struct Listing {
+    waiting: BTreeSet<NodeId>,
+    users: BTreeSet<String>,
+    limit: usize,
+    more: bool,
+}
+
+impl Listing {
+    fn new(limit: usize) -> Self {
+        Self { waiting: BTreeSet::new(), users: BTreeSet::new(), limit: limit.min(MAX_LISTED), more: false }
     }
 
-    /// Up to `most` users of an app who are connected to other nodes, ascending; and whether there may be more.
-    pub fn connected_users(&self, app: &str, most: usize) -> (Vec<String>, bool) {
+    fn add(&mut self, user: String) {
+        self.users.insert(user);
+        if self.users.len() > self.limit {
+            self.users.pop_last();
+            self.more = true;
+        }
+    }
+
+    fn scan<'a>(&mut self, app: &str, mut records: impl Iterator<Item = (&'a str, &'a Entry)>) {
         let prefix = user_key(app, "");
-        let records = self.copies.values().filter(|copy| copy.down.is_none()).flat_map(|copy| copy.entries());
-        // Notices of profile changes are no users, and the rings of three nodes would use up the scan.
-        let mut all = records.filter(|(key, _)| !key.starts_with('/'));
-        let here = all.by_ref().take(LOOKED_AT).filter(|(_, entry)| entry.is_here());
-        let users: BTreeSet<&str> = here.filter_map(|(key, _)| key.strip_prefix(&prefix)).collect();
-        let more = users.len() > most || all.next().is_some();
-        (users.into_iter().take(most).map(str::to_owned).collect(), more)
+        let here = records.by_ref().take(LOOKED_AT).filter(|(_, entry)| entry.is_here());
+        here.filter_map(|(key, _)| key.strip_prefix(&prefix)).for_each(|user| self.add(user.to_owned()));
+        self.more |= records.next().is_some();
+    }
+}
+
+impl Gossip {
+    /// A watched user's connected devices, by [`Device::id`], each with the name of its node.
+    pub fn connections(&self, key: &str) -> BTreeMap<u64, (String, Device)> {
+        let view = self.watched.view(key).unwrap_or_default();
+        let has = |entry: Option<&Entry>, device: &Device| entry.is_some_and(|entry| entry.devices.contains(device));
+        let gateway = |device: &Device| {
+            if has(self.own.get(key), device) {
+                return Some(self.own.card());
+            }
+            let mut viewed = view.devices.iter().map(Device::from_proto).zip(&view.gateways);
+            let id = viewed.find(|(viewed, _)| viewed == device).map(|(_, id)| *id);
+            let mut copies = self.copies.iter();
+            copies.find(|(addr, copy)| Some(node_id(**addr)) == id || has(copy.get(key), device))?.1.card.as_ref()
+        };
+        let here = self.see(key).unwrap_or_default().devices.into_iter().filter(Device::is_here);
+        here.filter_map(|device| Some((device.id, (gateway(&device)?.name.clone(), device)))).collect()
+    }
+
+    /// Asks all gateways for up to `limit` connected users of an app. Each call needs one of [`Self::take_listing`].
+    pub fn list_connected(&mut self, app: &str, limit: usize) -> u64 {
+        self.listed += 1;
+        let mut listing = Listing::new(limit);
+        listing.scan(app, self.own.entries());
+        listing.scan(app, self.copies.values().filter(|copy| copy.down.is_none()).flat_map(|copy| copy.entries()));
+        let query = ConnectedQuery { id: self.listed, app: app.to_owned(), limit: listing.limit as u32 };
+        for (&id, peer) in self.peers.iter_mut().filter(|(id, _)| **id != self.id) {
+            let card = self.copies.get(&peer.addr).and_then(|copy| copy.card.as_ref());
+            if card.is_some_and(|card| matches!(&*card.role, "broker" | "worker")) {
+                continue;
+            }
+            if peer.link.is_connected() && peer.session.fixed.len() < KEPT {
+                peer.session.fixed.push_back(Kind::Query(query.clone()));
+                listing.waiting.insert(id);
+            } else {
+                listing.more = true;
+            }
+        }
+        self.listings.insert(self.listed, listing);
+        self.listed
+    }
+
+    /// Whether all gateways have answered.
+    pub fn is_listed(&self, id: u64) -> bool {
+        self.listings.get(&id).is_none_or(|listing| listing.waiting.is_empty())
+    }
+
+    /// The users so far, ascending; and whether there may be more.
+    pub fn take_listing(&mut self, id: u64) -> (Vec<String>, bool) {
+        let Some(Listing { waiting, users, more, .. }) = self.listings.remove(&id) else { return (Vec::new(), true) };
+        (users.into_iter().collect(), more || !waiting.is_empty())
+    }
+
+    pub(super) fn reply(&mut self, to: NodeId, query: &ConnectedQuery) {
+        let Some(peer) = self.peers.get_mut(&to).filter(|peer| peer.session.fixed.len() < KEPT) else { return };
+        let mut listing = Listing::new(query.limit as usize);
+        listing.scan(&query.app, self.own.entries());
+        let (id, more) = (query.id, listing.more);
+        let users = listing.users.into_iter().chain([String::new()]);
+        peer.session.fixed.extend(users.map(|user| Kind::Reply(ConnectedReply { id, user, more })));
+    }
+
+    pub(super) fn take_reply(&mut self, from: NodeId, reply: ConnectedReply) {
+        let Some(listing) = self.listings.get_mut(&reply.id) else { return };
+        if reply.user.is_empty() {
+            listing.waiting.remove(&from);
+            listing.more |= reply.more;
+        } else {
+            listing.add(reply.user);
+        }
     }
 }

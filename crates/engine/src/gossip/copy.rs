@@ -1,10 +1,14 @@
-//! A local copy of another node's records. Changes apply in version order; after a gap, the missing ones are requested.
+//! What a node keeps of another one: its card, whether it is up, and for a node of an earlier release a copy of its records.
+//! Changes apply in version order; after a gap, the missing ones are requested.
 
 use std::collections::BTreeMap;
 
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
-use stentor_proto::internal::{NodeCard, Record, Records, Want};
+use stentor_proto::{
+    Message,
+    internal::{NodeCard, Record, Records, Want},
+};
 
 use super::record::Entry;
 
@@ -13,10 +17,26 @@ const ASK_AGAIN_MS: u64 = 200;
 /// Datagrams that came before their turn and are kept for it: twice as many as come at a time.
 const AHEAD: usize = 64;
 
+/// A datagram below this size had room for further records, so it reaches the owner's last version.
+const LAST_BYTES: usize = 800;
+/// Calls of [`Copy::forget`] that a user who has left outlasts.
+const GONE_ROUNDS: u8 = 3;
+
+/// How a node exchanges presence.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Protocol {
+    /// Only the membership protocol has told of it.
+    #[default]
+    Unknown,
+    Broadcast,
+    Homes,
+}
+
 struct Copied {
     entry: Entry,
     /// In which pass it came last; see [`Copy::begin_anew`].
     pass: u8,
+    gone_rounds: u8,
 }
 
 #[derive(Default)]
@@ -35,6 +55,13 @@ pub(super) struct Copy {
     /// A copy that began anew is whole from here on; 0: it is.
     whole_upto: u64,
     forgotten: u64,
+    /// A version that was the owner's last.
+    last: Option<u64>,
+    /// Whether the copy has had all records at some time.
+    was_whole: bool,
+    /// Whether users were left out for lack of room.
+    is_cut: bool,
+    pub(super) protocol: Protocol,
     pub(super) card: Option<NodeCard>,
     /// Since when the node is gone: by this node's clock, and by the wall.
     pub(super) down: Option<(u64, u64)>,
@@ -53,6 +80,29 @@ impl Copy {
         self.entries.len()
     }
 
+    /// Whether this node may have users that neither the copy nor a home tells of.
+    pub(super) fn may_lack_users(&self) -> bool {
+        match self.protocol {
+            _ if self.down.is_some() => false,
+            Protocol::Unknown => true,
+            Protocol::Broadcast => self.is_cut || !self.was_whole,
+            Protocol::Homes => false,
+        }
+    }
+
+    /// Drops all records.
+    pub(super) fn clear(&mut self, protocol: Protocol) {
+        *self = Self { protocol, card: self.card.take(), down: self.down, ..Self::default() };
+    }
+
+    /// Forgets users who left long ago. Their owner does not tell when it does.
+    pub(super) fn forget(&mut self) {
+        self.entries.retain(|_, copied| {
+            copied.gone_rounds += u8::from(!copied.entry.is_here());
+            copied.gone_rounds <= GONE_ROUNDS
+        });
+    }
+
     /// Takes changes. Calls `changed` for each user; without room no new ones are taken in. True when an answer has come to its end
     /// with this, and there is more: once for each answer, or a question would follow on every datagram.
     pub(super) fn take(
@@ -65,11 +115,14 @@ impl Copy {
         if records.epoch != self.epoch {
             // Another process: nothing of the one before holds.
             let gone = std::mem::take(&mut self.entries);
-            let card = self.card.take();
-            *self = Self { epoch: records.epoch, card, down: self.down, ..Self::default() };
+            self.clear(self.protocol);
+            self.epoch = records.epoch;
             gone.keys().for_each(|key| changed(key, &Entry::default()));
         }
         self.heard = self.heard.max(records.upto);
+        if self.last.is_none() && !records.more && records.encoded_len() < LAST_BYTES {
+            self.last = Some(records.upto);
+        }
         if records.whole_upto > 0 && records.after == 0 {
             self.begin_anew(&records);
         }
@@ -93,6 +146,7 @@ impl Copy {
             // What has come is part of an answer, perhaps, and the rest is on its way.
             self.asked_ms = (self.upto < self.heard).then_some(now_ms);
         }
+        self.was_whole |= self.last.is_some_and(|last| self.upto >= last);
         self.upto > before && self.upto == self.more_at
     }
 
@@ -135,13 +189,13 @@ impl Copy {
                 if is_new {
                     changed(known.key(), &entry);
                 }
-                known.insert(Copied { entry, pass });
+                known.insert(Copied { entry, pass, gone_rounds: 0 });
             }
             hashbrown::hash_map::Entry::Vacant(place) if has_room => {
                 changed(place.key(), &entry);
-                place.insert(Copied { entry, pass });
+                place.insert(Copied { entry, pass, gone_rounds: 0 });
             }
-            hashbrown::hash_map::Entry::Vacant(_) => {}
+            hashbrown::hash_map::Entry::Vacant(_) => self.is_cut = true,
         }
     }
 
@@ -153,7 +207,7 @@ impl Copy {
         }
         self.asked_ms = Some(now_ms);
         let forgotten = if self.whole_upto > 0 { self.forgotten } else { 0 };
-        Some(Want { epoch: self.epoch, after: self.upto, forgotten })
+        Some(Want { epoch: self.epoch, after: self.upto, forgotten, has_homes: false })
     }
 
     /// When to ask again.

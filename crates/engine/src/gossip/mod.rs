@@ -1,18 +1,26 @@
-//! Cluster membership and presence: SWIM (`members`), this node's records (`own`), and a copy of every other node's
-//! (`copy`). Changes are broadcast at once; lost ones are requested when the owner announces its version. There is no
-//! I/O here: the inputs are datagrams, method calls and the time, and the outputs are datagrams.
+//! Cluster membership and presence. SWIM (`members`) tells which nodes are up. A node sends the records of its devices (`own`)
+//! to each user's home node (`buckets`, `home`), and keeps the homes' views of the users whom it watches (`watched`). There
+//! is no I/O here: the inputs are datagrams, method calls and the time, and the outputs are datagrams.
 //!
 //! Times are in ms of the caller's monotonic clock, except `wall_ms`, which is for display.
 
+mod broadcast;
+mod buckets;
 mod connections;
 mod copy;
+mod exchange;
+mod home;
 pub mod keys;
+mod link;
 mod locate;
 mod members;
 mod notices;
 mod own;
+mod peer;
+mod read;
 mod record;
 mod seen;
+mod watched;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,18 +31,28 @@ use std::{
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    internal::{Datagram, Detour, NodeCard, Records, UserStatus, Want, datagram},
+    internal::{Datagram, Detour, NodeCard, UserStatus, datagram},
     v1::PresenceState,
 };
 
 use self::{
-    copy::Copy,
+    broadcast::Broadcast,
+    buckets::{Buckets, Homes, NodeId, bucket_of, node_id},
+    connections::Listing,
+    copy::{Copy, Protocol},
+    exchange::{Stale, session_for},
+    home::Home,
+    link::Link,
     members::{Change, Members, Todo},
+    notices::Notices,
     own::Own,
+    peer::{Peer, Peers},
+    watched::Watched,
 };
 pub use self::{
+    buckets::slot_of,
     notices::profile_topic,
-    record::{Device, app_key, device_hash, user_key},
+    record::{Device, app_of, device_hash, user_key},
     seen::Seen,
 };
 
@@ -42,16 +60,6 @@ pub use self::{
 pub const DATAGRAM_BYTES: usize = 1_200;
 /// Room that a datagram of SWIM leaves for what stands around it.
 const AROUND_BYTES: usize = 40;
-/// Users of whom a node keeps what the others tell. More of them appear as offline.
-pub const USERS: usize = 2_000_000;
-/// Changes go at once, and then no more for so long, in ms: a datagram has room for 25 of them.
-const PUSH_EVERY_MS: u64 = 20;
-/// Datagrams that go to each node at a time: beyond 40,000 changes a second, presence is late.
-const PUSHED: usize = 32;
-/// Datagrams that answer a question.
-const ANSWERED: usize = 32;
-/// After its last change a node says how far its records have come, first after this and then ever more seldom, in ms.
-const HEADS_MS: (u64, u64) = (500, 4_000);
 /// How long a device whose connection ended may take to come back before it is told as gone, in ms.
 pub const LINGER_MS: u64 = 5_000;
 /// How often users who left are forgotten, in ms. Copies that are being made must not begin anew all the time.
@@ -60,6 +68,38 @@ const FORGET_EVERY_MS: u64 = 30_000;
 const NODE_KEPT_MS: u64 = 60_000;
 /// How often a node that knows nobody looks for the others, and one that does, in ms.
 const SEEK_MS: (u64, u64) = (500, 5_000);
+/// How long a new process that has met none of its seeds expects to meet them, in ms.
+const START_MS: u64 = 3_000;
+/// The least time between two introductions to nodes that know this one but are unknown here, in ms.
+const MEET_EVERY_MS: u64 = 20;
+
+/// What tests change.
+#[derive(Debug, Clone, Copy)]
+pub struct Options {
+    /// False: the node speaks only the protocol of 0.2.0.
+    pub has_homes: bool,
+    /// The most users that it keeps while it copies the records of nodes without homes.
+    pub copied_users: usize,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { has_homes: true, copied_users: 2_000_000 }
+    }
+}
+
+/// The users of whom a node keeps something, by the reason. One user can count in several.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Counts {
+    /// Connected here, now or in the last minute.
+    pub own: usize,
+    /// This node is their home, and they are connected or watched somewhere.
+    pub homed: usize,
+    /// Watched or followed here.
+    pub watched: usize,
+    /// At nodes of earlier releases.
+    pub copied: usize,
+}
 
 /// A datagram to be sealed, and who gets it.
 #[derive(Debug, Clone)]
@@ -90,23 +130,36 @@ struct Leaving {
 /// See the module.
 pub struct Gossip {
     addr: SocketAddr,
+    id: NodeId,
+    options: Options,
     members: Members,
-    own: Own,
     copies: BTreeMap<SocketAddr, Copy>,
-    up: Arc<[SocketAddr]>,
+    up: Vec<SocketAddr>,
+    /// A hash of `up` and this node.
+    roster: u64,
     seeds: Vec<SocketAddr>,
     seek_ms: u64,
-    /// Up to where all nodes were told.
-    pushed: u64,
-    push_ms: u64,
-    heads_ms: u64,
-    heads_pause_ms: u64,
+    meet_ms: u64,
+    is_starting: bool,
+    own: Own,
+    home: Home,
+    watched: Watched,
+    homes: Homes,
+    peers: Peers,
+    /// The id of the last link that was opened.
+    link_id: u64,
+    /// The buckets in which this node has the records of all peers.
+    complete: Buckets,
+    stale: Stale,
+    broadcast: Broadcast,
     forget_ms: u64,
     leaving: BTreeMap<(u64, u64), Leaving>,
     left: u64,
-    /// How many notices this node has announced.
-    notices: u64,
-    watched: BTreeSet<Box<str>>,
+    notices: Notices,
+    /// The watched topics of notices.
+    topics: BTreeSet<Box<str>>,
+    listings: BTreeMap<u64, Listing>,
+    listed: u64,
     changed: BTreeSet<Box<str>>,
     out: Vec<Outgoing>,
     /// Packets on a detour that have come, with the gateway that sent them.
@@ -116,23 +169,41 @@ pub struct Gossip {
 impl Gossip {
     /// A node that others reach at `addr`, and that knows nobody yet. `epoch` is when its process began, by the wall clock.
     pub fn new(addr: SocketAddr, epoch: u64, seed: u64) -> Self {
+        Self::with_options(addr, epoch, seed, Options::default())
+    }
+
+    /// As [`Self::new`].
+    pub fn with_options(addr: SocketAddr, epoch: u64, seed: u64, options: Options) -> Self {
+        let id = node_id(addr);
+        let homes = Homes::new(id);
         Self {
             addr,
+            id,
+            options,
             members: Members::new(addr, epoch, seed),
-            own: Own::new(epoch),
             copies: BTreeMap::new(),
-            up: Arc::default(),
+            up: Vec::new(),
+            roster: id,
             seeds: Vec::new(),
             seek_ms: 0,
-            pushed: 0,
-            push_ms: 0,
-            heads_ms: 0,
-            heads_pause_ms: HEADS_MS.0,
+            meet_ms: 0,
+            is_starting: true,
+            own: Own::new(epoch),
+            home: Home::default(),
+            watched: Watched::default(),
+            stale: Stale { buckets: homes.buckets_at(id), ..Stale::default() },
+            homes,
+            peers: [(id, Peer::new(addr, Link::local()))].into(),
+            link_id: epoch << 16,
+            complete: Buckets::default(),
+            broadcast: Broadcast::default(),
             forget_ms: FORGET_EVERY_MS,
             leaving: BTreeMap::new(),
             left: 0,
-            notices: 0,
-            watched: BTreeSet::new(),
+            notices: Notices::default(),
+            topics: BTreeSet::new(),
+            listings: BTreeMap::new(),
+            listed: 0,
             changed: BTreeSet::new(),
             out: Vec::new(),
             detours: Vec::new(),
@@ -152,13 +223,16 @@ impl Gossip {
 
     /// Says something else of itself.
     pub fn set_card(&mut self, card: NodeCard) {
-        self.own.set_card(card);
+        if self.own.set_card(card) {
+            self.sessions().for_each(|session| session.is_card_due = true);
+            self.stale.homes = true;
+        }
     }
 
     /// Takes a device's state on this node: it has come, or is used, or is not. An older connection's is passed over.
     pub fn put(&mut self, now_ms: u64, key: &str, device: Device) {
         if self.own.put(now_ms, key, device) {
-            self.note(key);
+            self.publish(key);
         }
     }
 
@@ -172,26 +246,8 @@ impl Gossip {
     /// Takes what a user has set.
     pub fn set(&mut self, now_ms: u64, key: &str, status: &UserStatus) {
         if self.own.set(now_ms, key, status) {
-            self.note(key);
+            self.publish(key);
         }
-    }
-
-    /// How a user appears; `None` if no node tells anything of him.
-    pub fn see(&self, key: &str) -> Option<Seen> {
-        let own = self.own.get(key).map(|entry| (entry, None));
-        let copies = self.copies.values().filter_map(|copy| Some((copy.get(key)?, copy.down.map(|(_, wall)| wall))));
-        let entries: Vec<_> = own.into_iter().chain(copies).collect();
-        // A status without a device stands with one that nobody has.
-        let nobody = Device { id: 0, session_no: 0, since_ms: 0, state: PresenceState::Offline, seen_ms: 0 };
-        let told = entries.iter().flat_map(|(entry, down)| {
-            let device = move |device: &Device| match down {
-                Some(wall) if device.is_here() => Device { state: PresenceState::Offline, seen_ms: *wall, ..*device },
-                _ => *device,
-            };
-            let devices = entry.devices.iter().map(device).chain(entry.devices.is_empty().then_some(nobody));
-            devices.map(|device| (device, entry.status.as_deref()))
-        });
-        (!entries.is_empty()).then(|| Seen::of(told))
     }
 
     /// All nodes that were heard of lately, this one first.
@@ -204,31 +260,21 @@ impl Gossip {
         [own].into_iter().chain(others).collect()
     }
 
-    /// Users of whom this node knows anything.
+    /// The users of whom this node keeps something.
+    pub fn counts(&self) -> Counts {
+        let copied = self.copies.values().map(Copy::len).sum();
+        Counts { own: self.own.len(), homed: self.home.len(), watched: self.watched.len(), copied }
+    }
+
+    /// The sum of [`Self::counts`].
     pub fn users(&self) -> usize {
-        self.own.len() + self.copies.values().map(Copy::len).sum::<usize>()
+        let Counts { own, homed, watched, copied } = self.counts();
+        own + homed + watched + copied
     }
 
-    /// Makes [`Self::take_changed`] report changes of this user. An [`app_key`] watches all users of the app, and marks those
-    /// that are already known as changed.
-    pub fn watch(&mut self, key: &str) {
-        if !self.watched.contains(key) {
-            self.watched.insert(key.into());
-        }
-        if app_key(key) == Some(key) {
-            let all = self.copies.values().flat_map(Copy::entries).map(|(user, _)| user).chain(self.own.keys());
-            self.changed.extend(all.filter(|user| user.starts_with(key)).map(Box::from));
-        }
-    }
-
-    /// Ends that.
-    pub fn unwatch(&mut self, key: &str) {
-        self.watched.remove(key);
-    }
-
-    /// Watched users who have changed since this was last asked.
-    pub fn take_changed(&mut self) -> BTreeSet<Box<str>> {
-        std::mem::take(&mut self.changed)
+    /// Nodes that are up, but have not answered this one for over a second.
+    pub fn stalled_links(&self) -> usize {
+        self.peers.values().filter(|peer| peer.link.is_stalled()).count()
     }
 
     /// Packets of devices that have come from other gateways.
@@ -251,34 +297,12 @@ impl Gossip {
                 self.members.receive(now_ms, &message, &mut todo);
                 self.carry_out(now_ms, wall_ms, todo);
             }
-            datagram::Message::Records(records) => self.records(now_ms, from, records),
             datagram::Message::Detour(detour) => self.detours.push((from, detour)),
-            datagram::Message::Want(want) => {
-                let after = if want.epoch == self.own.at_head().epoch { want.after } else { 0 };
-                for records in self.own.since(after, want.forgotten, ANSWERED) {
-                    self.send([from].into(), datagram::Message::Records(records));
-                }
-            }
-        }
-    }
-
-    fn records(&mut self, now_ms: u64, from: SocketAddr, records: Records) {
-        let has_room = self.users() < USERS;
-        // Who is not a member, or is gone, is not heard: his records come again when he is one.
-        let Some(copy) = self.copies.get_mut(&from).filter(|copy| copy.down.is_none()) else { return };
-        let (own, watched, changed) = (&mut self.own, &self.watched, &mut self.changed);
-        let more = copy.take(now_ms, records, has_room, |key, entry| {
-            // The user has set it elsewhere, and is here as well: from here it is told longer.
-            if let Some(status) = entry.status.as_ref().filter(|_| !key.starts_with('/') && own.get(key).is_some()) {
-                own.set(now_ms, key, status);
-            }
-            let key = notices::subject(key, entry);
-            if is_watched(watched, key) {
-                changed.insert(key.into());
-            }
-        });
-        if let Some(want) = copy.want(now_ms, more) {
-            self.send([from].into(), datagram::Message::Want(want));
+            _ if from == self.addr => {}
+            datagram::Message::Link(_) if !self.options.has_homes => {}
+            datagram::Message::Link(packet) => self.take_packet(now_ms, wall_ms, from, packet),
+            datagram::Message::Records(records) => self.take_records(now_ms, wall_ms, from, records),
+            datagram::Message::Want(want) => self.take_want(now_ms, from, want),
         }
     }
 
@@ -295,52 +319,49 @@ impl Gossip {
             self.put(now_ms, &key, device);
         }
         if self.forget_ms <= now_ms {
-            self.forget_ms = now_ms + FORGET_EVERY_MS;
-            self.own.forget(now_ms);
-            self.copies.retain(|_, copy| copy.down.is_none_or(|(since, _)| now_ms < since + NODE_KEPT_MS));
+            self.forget(now_ms);
         }
-        self.push(now_ms);
-        let wants: Vec<(SocketAddr, Want)> = self
-            .copies
-            .iter_mut()
-            .filter(|(_, copy)| copy.down.is_none())
-            .filter_map(|(&addr, copy)| Some((addr, copy.want(now_ms, false)?)))
-            .collect();
-        for (addr, want) in wants {
-            self.send([addr].into(), datagram::Message::Want(want));
-        }
+        self.is_starting &= self.up.is_empty() && now_ms < START_MS;
+        self.exchange(now_ms, wall_ms);
+        self.tick_broadcast(now_ms);
     }
 
     /// When [`Self::tick`] has something to do.
     pub fn due_ms(&self) -> u64 {
-        let push = (self.pushed < self.own.head()).then_some(self.push_ms);
-        let heads = (!self.up.is_empty()).then_some(self.heads_ms);
         let leaving = self.leaving.first_key_value().map(|((due, _), _)| *due);
-        let asks = self.copies.values().filter_map(Copy::due_ms).min();
-        let all = [push, heads, leaving, asks, self.members.due_ms()];
+        let all = [leaving, self.broadcast_due_ms(), self.members.due_ms(), Some(self.exchange_due_ms())];
         all.into_iter().flatten().fold(self.seek_ms.min(self.forget_ms), u64::min)
+    }
+
+    fn forget(&mut self, now_ms: u64) {
+        self.forget_ms = now_ms + FORGET_EVERY_MS;
+        let Self { own, peers, homes, .. } = self;
+        own.forget(now_ms, |key| {
+            if let Some(session) = session_for(peers, homes, bucket_of(key)) {
+                session.records.push(key);
+            }
+        });
+        self.home.forget(now_ms, &mut self.peers);
+        self.watched.shrink();
+        self.copies.retain(|_, copy| copy.down.is_none_or(|(since, _)| now_ms < since + NODE_KEPT_MS));
+        self.copies.values_mut().for_each(Copy::forget);
+        self.list_broadcast();
+    }
+
+    /// Introduces this node to one that has greeted it, which is faster than waiting for the membership protocol.
+    fn meet(&mut self, now_ms: u64, wall_ms: u64, stranger: SocketAddr) {
+        if self.meet_ms <= now_ms {
+            self.meet_ms = now_ms + MEET_EVERY_MS;
+            let mut todo = Todo::default();
+            self.members.announce(now_ms, stranger, &mut todo);
+            self.carry_out(now_ms, wall_ms, todo);
+        }
     }
 
     fn seek(&mut self, now_ms: u64, todo: &mut Todo) {
         let missing: Vec<SocketAddr> = self.seeds.iter().copied().filter(|seed| !self.up.contains(seed)).collect();
         missing.into_iter().for_each(|seed| self.members.announce(now_ms, seed, todo));
         self.seek_ms = now_ms + if self.up.is_empty() { SEEK_MS.0 } else { SEEK_MS.1 };
-    }
-
-    fn push(&mut self, now_ms: u64) {
-        if self.pushed < self.own.head() && self.push_ms <= now_ms {
-            self.push_ms = now_ms + PUSH_EVERY_MS;
-            // Nothing that was not told yet can have been forgotten.
-            for records in self.own.since(self.pushed, u64::MAX, PUSHED) {
-                self.pushed = records.upto;
-                self.send(self.up.clone(), datagram::Message::Records(Records { more: false, ..records }));
-            }
-            (self.heads_pause_ms, self.heads_ms) = (HEADS_MS.0, now_ms + HEADS_MS.0);
-        } else if self.heads_ms <= now_ms {
-            self.send(self.up.clone(), datagram::Message::Records(self.own.at_head()));
-            self.heads_pause_ms = (self.heads_pause_ms * 2).min(HEADS_MS.1);
-            self.heads_ms = now_ms + self.heads_pause_ms;
-        }
     }
 
     fn carry_out(&mut self, now_ms: u64, wall_ms: u64, todo: Todo) {
@@ -352,40 +373,46 @@ impl Gossip {
         }
         for change in todo.changes {
             match change {
-                Change::Up(addr) => {
-                    let copy = self.copies.entry(addr).or_default();
-                    copy.down = None;
-                    if let Some(want) = copy.want(now_ms, true) {
-                        self.send([addr].into(), datagram::Message::Want(want));
-                    }
-                    self.note_all(addr);
-                }
+                Change::Up(addr) | Change::Down(addr) if addr == self.addr => {}
+                Change::Up(addr) => self.node_up(now_ms, addr),
                 Change::Down(addr) => {
                     if let Some(copy) = self.copies.get_mut(&addr) {
                         copy.down = Some((now_ms, wall_ms));
                         self.note_all(addr);
+                        self.remove_peer(now_ms, wall_ms, addr);
                     }
                 }
             }
         }
         let up = self.copies.iter().filter(|(_, copy)| copy.down.is_none());
         self.up = up.map(|(&addr, _)| addr).collect();
+        self.stale.homes = true;
+        self.list_broadcast();
     }
 
-    /// A node came or went, and with it all its users.
-    fn note_all(&mut self, addr: SocketAddr) {
-        let Some(copy) = self.copies.get(&addr) else { return };
-        self.changed.extend(self.watched.iter().filter(|key| copy.get(key).is_some()).cloned());
-        if self.watched.iter().any(|key| key.ends_with('/')) {
-            let users = copy.entries().map(|(key, _)| key);
-            self.changed.extend(users.filter(|key| is_watched(&self.watched, key)).map(Box::from));
+    /// A node of unknown release is greeted in both protocols, and its answer decides.
+    fn node_up(&mut self, now_ms: u64, addr: SocketAddr) {
+        let copy = self.copies.entry(addr).or_default();
+        copy.down = None;
+        if !self.options.has_homes {
+            copy.protocol = Protocol::Broadcast;
         }
+        let protocol = copy.protocol;
+        if let Some(want) = copy.want(now_ms, true).filter(|_| protocol != Protocol::Homes) {
+            self.send_want(addr, want);
+        }
+        if protocol != Protocol::Broadcast && !self.peers.contains_key(&node_id(addr)) {
+            self.add_peer(addr);
+        }
+        self.note_all(addr);
     }
 
-    fn note(&mut self, key: &str) {
-        if is_watched(&self.watched, key) {
-            self.changed.insert(key.into());
+    /// This node's record of a user has changed.
+    fn publish(&mut self, key: &str) {
+        if let Some(session) = session_for(&mut self.peers, &self.homes, bucket_of(key)) {
+            session.records.push(key);
         }
+        self.note(key);
     }
 
     fn send(&mut self, to: Arc<[SocketAddr]>, message: datagram::Message) {
@@ -394,10 +421,6 @@ impl Gossip {
         }
         self.out.push(Outgoing { to, bytes: datagram_of(self.addr, message) });
     }
-}
-
-fn is_watched(watched: &BTreeSet<Box<str>>, key: &str) -> bool {
-    watched.contains(key) || app_key(key).is_some_and(|app| watched.contains(app))
 }
 
 /// The datagram with which the gateway at `from` passes a device's packet to another one.

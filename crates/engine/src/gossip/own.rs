@@ -1,5 +1,5 @@
-//! The records that this node owns, ordered by version; a peer that is behind gets their current values. Dropping a
-//! tombstone must raise the version below which copies need a full resync.
+//! The records that this node owns. For nodes of earlier releases they are also ordered by version: one that is behind gets
+//! their current values. Dropping a tombstone must raise the version below which copies need a full resync.
 
 use std::collections::BTreeMap;
 
@@ -33,8 +33,8 @@ pub(super) struct Own {
     head: u64,
     forgotten: u64,
     records: HashMap<Box<str>, Kept, FixedState>,
-    /// By the version of each record; the node itself has the empty key.
-    order: BTreeMap<u64, Box<str>>,
+    /// By the version of each record; the node itself has the empty key. `None` while no node needs it.
+    order: Option<BTreeMap<u64, Box<str>>>,
     card: NodeCard,
     card_version: u64,
 }
@@ -56,11 +56,27 @@ impl Own {
         if card == self.card {
             return false;
         }
-        self.order.remove(&self.card_version);
         self.head += 1;
+        if let Some(order) = &mut self.order {
+            order.remove(&self.card_version);
+            order.insert(self.head, "".into());
+        }
         (self.card, self.card_version) = (card, self.head);
-        self.order.insert(self.head, "".into());
         true
+    }
+
+    /// Builds or drops the order that [`Self::since`] needs.
+    pub(super) fn keep_order(&mut self, is_needed: bool) {
+        if !is_needed {
+            self.order = None;
+        } else if self.order.is_none() {
+            let users = self.records.iter().map(|(key, kept)| (kept.version, key.clone()));
+            self.order = Some(users.chain([(self.card_version, "".into())]).collect());
+        }
+    }
+
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&str, &Entry)> {
+        self.records.iter().map(|(key, kept)| (&**key, &kept.entry))
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&Entry> {
@@ -92,20 +108,25 @@ impl Own {
             return false;
         }
         self.head += 1;
-        let key = self.order.remove(&kept.version).filter(|_| kept.version > 0).unwrap_or_else(|| key.into());
+        if let Some(order) = &mut self.order {
+            let key = order.remove(&kept.version).filter(|_| kept.version > 0).unwrap_or_else(|| key.into());
+            order.insert(self.head, key);
+        }
         kept.version = self.head;
         kept.gone_ms = (!kept.entry.is_here()).then_some(now_ms);
-        self.order.insert(self.head, key);
         true
     }
 
-    /// Forgets those who left long ago.
-    pub(super) fn forget(&mut self, now_ms: u64) {
+    /// Forgets those who left long ago, and calls `gone` with each key.
+    pub(super) fn forget(&mut self, now_ms: u64, mut gone: impl FnMut(&str)) {
         let Self { records, order, forgotten, .. } = self;
-        records.retain(|_, kept| {
+        records.retain(|key, kept| {
             let stays = kept.gone_ms.is_none_or(|since| now_ms < since + GONE_MS);
             if !stays {
-                order.remove(&kept.version);
+                if let Some(order) = order {
+                    order.remove(&kept.version);
+                }
+                gone(key);
                 *forgotten = kept.version.max(*forgotten);
             }
             stays
@@ -122,7 +143,7 @@ impl Own {
             let (records, upto) = self.page(from);
             let whole_upto = if anew && from == 0 { self.head } else { 0 };
             let (epoch, forgotten) = (self.epoch, self.forgotten);
-            pages.push(Records { epoch, after: from, upto, records, whole_upto, forgotten, more: false });
+            pages.push(Records { epoch, after: from, upto, records, whole_upto, forgotten, ..Records::default() });
             from = upto;
         }
         if let Some(last) = pages.last_mut().filter(|last| last.upto < self.head) {
@@ -138,7 +159,7 @@ impl Own {
 
     fn page(&self, after: u64) -> (Vec<Record>, u64) {
         let (mut records, mut bytes) = (Vec::new(), OVERHEAD_BYTES);
-        for (&version, key) in self.order.range(after + 1..) {
+        for (&version, key) in self.order.iter().flat_map(|order| order.range(after + 1..)) {
             let record = match self.records.get(key) {
                 Some(kept) => kept.entry.to_proto(key),
                 None => Record { node: Some(self.card.clone()), ..Record::default() },

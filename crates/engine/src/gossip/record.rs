@@ -1,5 +1,5 @@
-//! A node's record of one user: the devices connected to it and the user's status. Keep it small: every node stores it
-//! for every connected user.
+//! A node's record of one user: the devices connected to it and the user's status. Keep it small: the gateway and the
+//! home store it for every connected user.
 
 use stentor_proto::{
     internal::{DevicePresence, Record, UserStatus},
@@ -8,7 +8,9 @@ use stentor_proto::{
 use twox_hash::XxHash3_64;
 
 /// Devices of one user that one node tells of; of more, those that came last.
-pub(super) const DEVICES: usize = 8;
+const DEVICES: usize = 8;
+/// Devices of one user in a view; of more, those that are online come first.
+pub(super) const VIEWED_DEVICES: usize = 16;
 
 /// Connections that are closer together are ordered by their session numbers, since clocks differ.
 const ID_REUSE_MS: u64 = 250;
@@ -32,6 +34,21 @@ impl Device {
     /// Whether it is connected.
     pub fn is_here(&self) -> bool {
         self.state != PresenceState::Offline
+    }
+
+    /// The device after its connection has ended, at `wall_ms` unless it had ended before.
+    pub(super) fn ended(self, wall_ms: u64) -> Self {
+        if self.is_here() { Self { state: PresenceState::Offline, seen_ms: wall_ms, ..self } } else { self }
+    }
+
+    pub(super) fn to_proto(self) -> DevicePresence {
+        let Self { id, session_no, since_ms, state, seen_ms } = self;
+        DevicePresence { device: id, session_no, since_ms, state: state.into(), seen_ms }
+    }
+
+    pub(super) fn from_proto(device: &DevicePresence) -> Self {
+        let DevicePresence { device: id, session_no, since_ms, seen_ms, .. } = *device;
+        Self { id, session_no, since_ms, state: device.state(), seen_ms }
     }
 
     /// Whether this is later news of the device than `other`. Session numbers begin again after an erasure, so a
@@ -58,9 +75,9 @@ pub fn user_key(app: &str, user: &str) -> String {
     format!("{app}/{user}")
 }
 
-/// The key that watches all users of this user's app. It is the [`user_key`] of the empty id.
-pub fn app_key(user_key: &str) -> Option<&str> {
-    user_key.find('/').filter(|&at| at > 0).map(|at| &user_key[..=at])
+/// The app in a [`user_key`].
+pub fn app_of(key: &str) -> &str {
+    key.split_once('/').unwrap_or_default().0
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -108,26 +125,12 @@ impl Entry {
     }
 
     pub(super) fn to_proto(&self, key: &str) -> Record {
-        let device = |device: &Device| DevicePresence {
-            device: device.id,
-            session_no: device.session_no,
-            since_ms: device.since_ms,
-            state: device.state.into(),
-            seen_ms: device.seen_ms,
-        };
-        let devices = self.devices.iter().map(device).collect();
-        Record { key: key.to_owned(), devices, status: self.status.as_deref().cloned(), node: None }
+        let devices = self.devices.iter().map(|device| device.to_proto()).collect();
+        Record { key: key.to_owned(), devices, status: self.status.as_deref().cloned(), ..Record::default() }
     }
 
     pub(super) fn from_proto(record: Record) -> Self {
-        let device = |device: &DevicePresence| Device {
-            id: device.device,
-            session_no: device.session_no,
-            since_ms: device.since_ms,
-            state: device.state(),
-            seen_ms: device.seen_ms,
-        };
-        let devices = record.devices.iter().take(DEVICES).map(device).collect();
+        let devices = record.devices.iter().take(VIEWED_DEVICES).map(Device::from_proto).collect();
         Self { devices, status: record.status.map(Box::new) }
     }
 }

@@ -1,17 +1,9 @@
-//! Measures gossip's cost at scale, in simulated time. It reads the process's memory, so run it alone:
-//! `cargo test --release -p stentor-engine -- figure_gossip --ignored --nocapture --test-threads=1`.
-
-use std::fs;
+//! Measures gossip among 100 nodes with few users, in simulated time; `fleet` has the figures for many users:
+//! `cargo test --release -p stentor-engine -- figure_gossip --ignored --nocapture`.
 
 use stentor_engine::gossip::user_key;
 
 use super::{Net, all_know_all, cluster, online};
-
-/// Resident memory of this process, in bytes.
-fn memory() -> u64 {
-    let statm = fs::read_to_string("/proc/self/statm").unwrap();
-    statm.split(' ').nth(1).unwrap().parse::<u64>().unwrap() * 4_096
-}
 
 fn connect(net: &mut Net, nodes: usize, users: usize) {
     let now_ms = net.now_ms;
@@ -20,9 +12,9 @@ fn connect(net: &mut Net, nodes: usize, users: usize) {
     }
 }
 
-/// Until all nodes have heard of all users.
+/// Until all users are at their homes.
 fn converges(net: &mut Net, users: usize) -> u64 {
-    let all = |net: &Net| net.nodes.iter().flatten().all(|node| node.users() >= users);
+    let all = |net: &Net| net.nodes.iter().flatten().map(|node| node.counts().homed).sum::<usize>() >= users;
     net.run_until(300_000, |net| net.now_ms.is_multiple_of(20) && all(net)).unwrap()
 }
 
@@ -55,7 +47,7 @@ fn figure_gossip_of_100_gateways_with_10_000_users() {
     };
     rate(&mut net, "at rest", 0);
     connect(&mut net, NODES, 10_000);
-    println!("10,000 users who connect at once are known everywhere after {} ms", converges(&mut net, 10_000));
+    println!("10,000 users who connect at once are at their homes after {} ms", converges(&mut net, 10_000));
     rate(&mut net, "1,000 changes/s", 1_000);
     net.lost_per_mille = 100;
     connect(&mut net, NODES, 10_000);
@@ -63,28 +55,4 @@ fn figure_gossip_of_100_gateways_with_10_000_users() {
     net.run(30_000);
     net.cuts.clear();
     println!("a partition of 30 nodes heals in {:?} ms", net.run_until(60_000, all_know_all));
-}
-
-#[test]
-#[ignore = "a figure"]
-fn figure_gossip_of_a_million_users() {
-    const USERS: usize = 1_000_000;
-    // Each knows the first three by their addresses.
-    let mut net = cluster(3, 1);
-    let before = memory();
-    let now_ms = net.now_ms;
-    for user in 0..USERS {
-        net.node(0).put(now_ms, &user_key("app", &format!("user-{user:07}")), online(now_ms));
-    }
-    let owner = memory() - before;
-    let bytes = net.bytes;
-    let took = converges(&mut net, USERS);
-    let copy = memory() - before - owner;
-    println!(
-        "{USERS} users: known to two other nodes after {} s, {} bytes on the way; memory: {} bytes each at their own node, {} at each other one",
-        took / 1_000,
-        net.bytes - bytes,
-        owner / USERS as u64,
-        copy / 2 / USERS as u64
-    );
 }

@@ -1,15 +1,18 @@
 //! Tests that presence and membership converge quickly on an unreliable network.
 
 mod figures;
+mod fleet;
+mod homes;
+mod model;
 mod net;
 
-use stentor_engine::gossip::{Device, device_hash, user_key};
+use stentor_engine::gossip::{Device, Options, device_hash, user_key};
 use stentor_proto::{
     internal::{NodeCard, UserStatus},
     v1::PresenceState,
 };
 
-use net::{Net, WALL_MS, addr};
+use net::{EARLIER, Net, WALL_MS, addr};
 
 /// Invariant I8.
 const CONVERGES_MS: u64 = 10_000;
@@ -22,10 +25,13 @@ fn online(since_ms: u64) -> Device {
     device("phone", 1, since_ms, PresenceState::Online)
 }
 
-/// How others see a user from a node.
+/// How others see a user from a node that watches the user. Unspecified: the node does not know.
 fn state(net: &Net, node: usize, user: &str) -> PresenceState {
-    let seen = net.nodes[node].as_ref().unwrap().see(&user_key("app", user));
-    seen.unwrap_or_default().shown(user, WALL_MS + net.now_ms, true).state()
+    let (node, key) = (net.nodes[node].as_ref().unwrap(), user_key("app", user));
+    if !node.knows(&key) {
+        return PresenceState::Unspecified;
+    }
+    node.see(&key).unwrap_or_default().shown(user, WALL_MS + net.now_ms, true).state()
 }
 
 fn all_see(net: &Net, user: &str, wanted: PresenceState) -> bool {
@@ -41,8 +47,12 @@ fn all_know_all(net: &Net) -> bool {
 }
 
 fn cluster(nodes: usize, seed: u64) -> Net {
+    cluster_of(&vec![Options::default(); nodes], seed)
+}
+
+fn cluster_of(nodes: &[Options], seed: u64) -> Net {
     let mut net = Net::new(nodes, seed);
-    for node in 0..nodes {
+    for node in 0..nodes.len() {
         let name = format!("node-{node}");
         net.node(node).set_card(NodeCard { name, ..NodeCard::default() });
     }
@@ -53,21 +63,38 @@ fn cluster(nodes: usize, seed: u64) -> Net {
 #[test]
 fn a_change_is_known_everywhere_within_milliseconds() {
     let mut net = cluster(5, 1);
+    net.watch(["ann"]);
+    net.run(1_000);
     let now_ms = net.now_ms;
     net.node(3).put(now_ms, "app/ann", online(WALL_MS));
     let took = net.run_until(1_000, |net| all_see(net, "ann", PresenceState::Online)).unwrap();
     assert!(took <= 30, "{took} ms");
-    net.node(1).watch("app/ann");
+    net.node(2).unwatch("app/ann");
+    net.nodes.iter_mut().flatten().for_each(|node| drop(node.take_changed()));
     let now_ms = net.now_ms;
     net.node(3).put(now_ms, "app/ann", Device { state: PresenceState::Away, ..online(WALL_MS) });
-    assert!(net.run_until(1_000, |net| all_see(net, "ann", PresenceState::Away)).is_some());
+    assert!(net.run_until(1_000, |net| state(net, 1, "ann") == PresenceState::Away).is_some());
+    net.run(100);
     assert_eq!(net.node(1).take_changed().len(), 1, "who watches is told");
     assert_eq!(net.node(2).take_changed().len(), 0);
 }
 
+/// The connected users of the app, as node 0 lists them.
+fn listed(net: &mut Net, limit: usize) -> (Vec<String>, bool) {
+    let id = net.node(0).list_connected("app", limit);
+    net.run_until(1_000, |net| net.nodes[0].as_ref().unwrap().is_listed(id));
+    net.node(0).take_listing(id)
+}
+
 #[test]
 fn a_device_is_connected_where_it_came_last_while_that_node_lives() {
-    let mut net = cluster(3, 1);
+    for last in [Options::default(), EARLIER] {
+        devices_are_located(cluster_of(&[Options::default(), Options::default(), last], 1));
+    }
+}
+
+fn devices_are_located(mut net: Net) {
+    net.watch(["ann", "bob"]);
     let now_ms = net.now_ms;
     for key in ["app/ann", "app/bob", "apple/eve"] {
         net.node(2).put(now_ms, key, online(WALL_MS));
@@ -76,23 +103,27 @@ fn a_device_is_connected_where_it_came_last_while_that_node_lives() {
     net.run(1_000);
     let at = |net: &mut Net, key| net.node(0).connections(key).into_values().map(|(node, _)| node).collect::<Vec<_>>();
     assert_eq!(at(&mut net, "app/ann"), ["node-1"]);
-    assert_eq!(net.node(0).connected_users("app", 2), (vec!["ann".into(), "bob".into()], false));
-    assert_eq!(net.node(0).connected_users("app", 1), (vec!["ann".into()], true));
+    assert_eq!(listed(&mut net, 2), (vec!["ann".into(), "bob".into()], false));
+    assert_eq!(listed(&mut net, 1), (vec!["ann".into()], true));
+    assert_eq!(at(&mut net, "app/bob"), ["node-2"]);
     net.kill(2);
+    assert!(listed(&mut net, 2).1, "a gateway has not answered");
     assert!(net.run_until(2 * CONVERGES_MS, |net| all_see(net, "bob", PresenceState::Offline)).is_some());
     assert_eq!(at(&mut net, "app/bob"), [""; 0]);
-    assert_eq!(net.node(0).connected_users("app", 2), (vec!["ann".into()], false));
+    assert_eq!(listed(&mut net, 2), (vec!["ann".into()], false));
 }
 
 #[test]
 fn many_users_of_one_node_are_known_soon_though_datagrams_overtake_each_other() {
-    let mut net = cluster(3, 1);
+    let mut net = cluster_of(&[Options::default(), Options::default(), EARLIER], 1);
     let now_ms = net.now_ms;
     for user in 0..40_000 {
         net.node(0).put(now_ms, &user_key("app", &format!("u{user}")), online(WALL_MS));
     }
-    let all =
-        |net: &Net| net.now_ms.is_multiple_of(20) && net.nodes.iter().flatten().all(|node| node.users() == 40_000);
+    let all = |net: &Net| {
+        let counts = |node: usize| net.nodes[node].as_ref().unwrap().counts();
+        net.now_ms.is_multiple_of(20) && counts(0).homed + counts(1).homed == 40_000 && counts(2).copied == 40_000
+    };
     let took = net.run_until(10_000, all);
     assert!(took.is_some_and(|took| took <= 2_000), "{took:?}");
 }
@@ -102,6 +133,7 @@ fn what_was_lost_is_found_again() {
     for seed in 0..10 {
         let mut net = cluster(4, seed);
         net.lost_per_mille = 300;
+        net.watch((0..200).map(|user| format!("u{user}")));
         for user in 0..200 {
             let (now_ms, key) = (net.now_ms, user_key("app", &format!("u{user}")));
             net.node(user % 4).put(now_ms, &key, online(WALL_MS + now_ms));
@@ -119,6 +151,7 @@ fn what_was_lost_is_found_again() {
 fn after_a_partition_all_agree_within_ten_seconds() {
     for (seed, away_ms) in (100..112).zip([500, 3_000, 20_000, 100_000].into_iter().cycle()) {
         let mut net = cluster(6, seed);
+        net.watch(["u0", "u1", "u2", "u3", "u4", "u5", "new"]);
         let now_ms = net.now_ms;
         for (node, user) in ["u0", "u1", "u2", "u3", "u4", "u5"].into_iter().enumerate() {
             net.node(node).put(now_ms, &user_key("app", user), online(WALL_MS));
@@ -149,6 +182,7 @@ fn after_a_partition_all_agree_within_ten_seconds() {
 fn users_of_a_dead_node_go_offline_and_come_back_elsewhere_without_a_flicker() {
     for seed in 200..220 {
         let mut net = cluster(5, seed);
+        net.watch(["ann", "bob"]);
         let now_ms = net.now_ms;
         net.node(4).put(now_ms, "app/ann", online(WALL_MS));
         net.node(4).put(now_ms, "app/bob", online(WALL_MS));
@@ -172,6 +206,7 @@ fn users_of_a_dead_node_go_offline_and_come_back_elsewhere_without_a_flicker() {
 #[test]
 fn the_newer_session_decides_and_a_short_absence_is_not_told() {
     let mut net = cluster(3, 7);
+    net.watch(["ann"]);
     let now_ms = net.now_ms;
     let old = device("phone", 1, WALL_MS, PresenceState::Online);
     net.node(0).put(now_ms, "app/ann", old);
@@ -199,7 +234,13 @@ fn the_newer_session_decides_and_a_short_absence_is_not_told() {
 
 #[test]
 fn copies_that_missed_departures_begin_anew() {
-    let mut net = cluster(3, 9);
+    for first in [Options::default(), EARLIER] {
+        departures_are_missed(cluster_of(&[first, Options::default(), Options::default()], 9));
+    }
+}
+
+fn departures_are_missed(mut net: Net) {
+    net.watch((0..300).map(|user| format!("u{user}")));
     for user in 0..300 {
         let now_ms = net.now_ms;
         net.node(0).put(now_ms, &user_key("app", &format!("u{user}")), online(WALL_MS));
@@ -215,15 +256,21 @@ fn copies_that_missed_departures_begin_anew() {
     net.cuts.clear();
     let agreed = |net: &Net| {
         let expected = |user| if user < 150 { PresenceState::Offline } else { PresenceState::Online };
-        (0..300).all(|user| state(net, 2, &format!("u{user}")) == expected(user))
+        net.now_ms.is_multiple_of(50) && (0..300).all(|user| state(net, 2, &format!("u{user}")) == expected(user))
     };
     assert!(net.run_until(CONVERGES_MS, agreed).is_some());
+    for node in net.nodes.iter_mut().flatten() {
+        (0..300).for_each(|user| node.unwatch(&user_key("app", &format!("u{user}"))));
+    }
+    net.run(1_000);
     assert!(net.nodes[2].as_ref().unwrap().users() <= 150, "who has left is forgotten");
 }
 
 #[test]
 fn others_see_what_a_user_lets_them_see() {
     let mut net = cluster(3, 11);
+    net.watch(["ann"]);
+    net.run(1_000);
     let now_ms = net.now_ms;
     net.node(0).put(now_ms, "app/ann", online(WALL_MS));
     let until_ms = WALL_MS + now_ms + 60_000;
@@ -273,10 +320,11 @@ fn notices_reach_watchers_after_a_loss_and_take_bounded_room() {
         net.run(CONVERGES_MS);
         assert_eq!(Vec::from_iter(net.node(1).take_changed()), [Box::<str>::from(ann.as_str())], "round {round}");
     }
-    let now_ms = net.now_ms;
+    let (now_ms, topics) = (net.now_ms, (0..10_000).map(|n| profile_topic("app", &n.to_string())));
+    topics.for_each(|topic| net.node(1).watch(&topic));
     (0..10_000).for_each(|n| net.node(0).announce(now_ms, &profile_topic("app", &n.to_string())));
     net.run(CONVERGES_MS);
-    assert_eq!(net.node(1).users(), 4_096 + 2);
+    assert_eq!((net.node(1).take_changed().len(), net.node(1).users()), (4_096, 0));
 }
 
 #[test]
@@ -287,6 +335,5 @@ fn notices_do_not_count_in_the_scan_for_connected_users() {
         (0..4_096).for_each(|_| net.node(node).announce(now_ms, "/topic"));
     }
     net.run(CONVERGES_MS);
-    assert_eq!(net.node(0).users(), 3 * 4_096);
-    assert_eq!(net.node(0).connected_users("app", 1), (Vec::new(), false));
+    assert_eq!(listed(&mut net, 1), (Vec::new(), false));
 }

@@ -6,10 +6,16 @@ use std::{
 };
 
 use bytes::Bytes;
-use stentor_engine::{gossip::Gossip, session::client::Draws};
+use stentor_engine::{
+    gossip::{Gossip, Options, user_key},
+    session::client::Draws,
+};
 
 /// Where the wall clocks stand when it begins.
 pub(crate) const WALL_MS: u64 = 1_700_000_000_000;
+
+/// A node that speaks only the protocol of 0.2.0.
+pub(crate) const EARLIER: Options = Options { has_homes: false, copied_users: 2_000_000 };
 
 /// See the module.
 pub(crate) struct Net {
@@ -30,9 +36,16 @@ pub(crate) fn addr(node: usize) -> SocketAddr {
     SocketAddr::from(([10, 0, (node / 250) as u8, (node % 250) as u8 + 1], 7411))
 }
 
+/// The reverse of [`addr`].
+pub(crate) fn node_at(addr: SocketAddr) -> usize {
+    let SocketAddr::V4(addr) = addr else { panic!("{addr}") };
+    let [_, _, high, low] = addr.ip().octets();
+    usize::from(high) * 250 + usize::from(low) - 1
+}
+
 impl Net {
     /// Nodes that know the first three by their addresses.
-    pub(crate) fn new(nodes: usize, seed: u64) -> Self {
+    pub(crate) fn new(nodes: &[Options], seed: u64) -> Self {
         let mut net = Self {
             now_ms: 0,
             nodes: Vec::new(),
@@ -44,15 +57,16 @@ impl Net {
             draws: Draws::new(seed),
             lives: 0,
         };
-        net.nodes.resize_with(nodes, || None);
-        (0..nodes).for_each(|node| net.start(node));
+        net.nodes.resize_with(nodes.len(), || None);
+        nodes.iter().enumerate().for_each(|(node, options)| net.start(node, *options));
         net
     }
 
     /// A new process; whatever the one before knew is gone.
-    pub(crate) fn start(&mut self, node: usize) {
+    pub(crate) fn start(&mut self, node: usize, options: Options) {
         self.lives += 1;
-        let mut gossip = Gossip::new(addr(node), WALL_MS + self.now_ms + self.lives, self.draws.draw());
+        let mut gossip =
+            Gossip::with_options(addr(node), WALL_MS + self.now_ms + self.lives, self.draws.draw(), options);
         gossip.set_seeds((0..3).map(addr).collect());
         self.nodes[node] = Some(gossip);
     }
@@ -63,6 +77,13 @@ impl Net {
 
     pub(crate) fn node(&mut self, node: usize) -> &mut Gossip {
         self.nodes[node].as_mut().unwrap()
+    }
+
+    /// All nodes watch these users of the app `app`.
+    pub(crate) fn watch(&mut self, users: impl IntoIterator<Item = impl AsRef<str>>) {
+        for user in users {
+            self.nodes.iter_mut().flatten().for_each(|node| node.watch(&user_key("app", user.as_ref())));
+        }
     }
 
     /// Cuts these off from all others, both ways.
@@ -116,9 +137,7 @@ impl Net {
     fn send(&mut self, from: usize, to: SocketAddr, datagram: &Bytes) {
         self.datagrams += 1;
         self.bytes += datagram.len() as u64;
-        let SocketAddr::V4(to) = to else { return };
-        let [_, _, high, low] = to.ip().octets();
-        let to = usize::from(high) * 250 + usize::from(low) - 1;
+        let to = node_at(to);
         let is_lost = self.draws.below(1_000) < self.lost_per_mille || self.cuts.contains(&(from, to));
         if !is_lost {
             let at = self.now_ms + 1 + self.draws.below(5);

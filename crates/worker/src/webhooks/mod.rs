@@ -12,20 +12,19 @@ use prometheus_client::registry::Registry;
 use stentor_engine::webhook::consumer_name;
 use stentor_proto::{ids::AppId, internal::Integrations, v1::Refusal};
 
-use self::{endpoint::Endpoints, metrics::Metrics, presence::Trackers};
+use self::{endpoint::Endpoints, metrics::Metrics};
 use crate::{Consumer, ShardFeed};
 
 /// The consumer for all webhooks of one worker.
 pub struct Webhooks {
     metrics: Metrics,
     endpoints: Endpoints,
-    trackers: Trackers,
 }
 
 impl Webhooks {
     /// Registers the metrics.
     pub fn new(registry: &mut Registry) -> Self {
-        Self { metrics: Metrics::new(registry), endpoints: Endpoints::new(), trackers: Trackers::default() }
+        Self { metrics: Metrics::new(registry), endpoints: Endpoints::new() }
     }
 }
 

@@ -1,21 +1,17 @@
-//! Best-effort presence events. Every worker hears all changes by gossip, and the one that holds a user's shard sends them, so
-//! a change is sent once however many gateways there are. Nothing is stored, and nothing is retried.
+//! Best-effort presence events. The worker that holds a shard follows its users at their homes and sends their changes, so a
+//! change is sent once however many gateways there are. Nothing is stored, and nothing is retried.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Weak},
-};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
-use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use ring::digest::{SHA256, digest};
 use serde_json::json;
 use stentor_api::Cluster;
 use stentor_engine::{
-    gossip::Seen,
+    gossip::{Seen, slot_of},
     webhook::{OFFLINE, ONLINE, payload, wants_type},
 };
-use stentor_proto::ids::{AppId, ShardId};
+use stentor_proto::ids::{AppId, ShardId, Slot};
 use tokio::{sync::mpsc, task::JoinSet};
 
 use super::{
@@ -33,36 +29,6 @@ struct Change {
     type_name: &'static str,
     user: String,
     time_ms: u64,
-}
-
-type Queues = Arc<Mutex<BTreeMap<ShardId, Vec<mpsc::Sender<Change>>>>>;
-
-/// Follows the users of one app while a webhook wants it.
-struct Tracker {
-    queues: Queues,
-    _task: JoinSet<()>,
-}
-
-/// The trackers of a worker, by app.
-#[derive(Default)]
-pub(super) struct Trackers(Mutex<BTreeMap<AppId, Weak<Tracker>>>);
-
-impl Trackers {
-    /// The changes of a shard's users. They come as long as the tracker is kept.
-    fn subscribe(&self, endpoint: &Endpoint, shard: ShardId) -> (Arc<Tracker>, mpsc::Receiver<Change>) {
-        let mut all = self.0.lock();
-        all.retain(|_, tracker| tracker.strong_count() > 0);
-        let tracker = all.get(&endpoint.app).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let (queues, mut task) = (Queues::default(), JoinSet::new());
-            let dropped = endpoint.webhooks.metrics.presence_dropped.clone();
-            task.spawn(track(endpoint.cluster.clone(), endpoint.app.clone(), queues.clone(), dropped));
-            Arc::new(Tracker { queues, _task: task })
-        });
-        all.insert(endpoint.app.clone(), Arc::downgrade(&tracker));
-        let (sender, receiver) = mpsc::channel(QUEUE);
-        tracker.queues.lock().entry(shard).or_default().push(sender);
-        (tracker, receiver)
-    }
 }
 
 /// The users who are online.
@@ -90,22 +56,33 @@ impl Online {
     }
 }
 
-async fn track(cluster: Arc<dyn Cluster>, app: AppId, queues: Queues, dropped: Counter) {
+fn slots_of(cluster: &dyn Cluster, shard: ShardId) -> Range<u16> {
+    cluster.shard_slots().into_iter().find(|(id, _)| *id == shard).map_or(0..0, |(_, slots)| slots)
+}
+
+/// Queues the changes of an app's users in a shard.
+async fn track(cluster: Arc<dyn Cluster>, app: AppId, shard: ShardId, queue: mpsc::Sender<Change>, dropped: Counter) {
     let mut online = Online { users: BTreeSet::new(), started_ms: cluster.host().wall_ms() };
-    let mut watch = cluster.gossip().watch();
-    watch.set_app(app.as_str());
+    let (mut watch, mut slots) = (cluster.gossip().watch(), slots_of(&*cluster, shard));
+    watch.follow(app.as_str(), slots.clone());
     loop {
         for key in watch.changed().await {
             tokio::task::coop::consume_budget().await;
             let user = key.split_once('/').unwrap_or_default().1;
+            if cluster.shard_of(&app, user).is_ok_and(|of| of != shard) {
+                // The shard was split.
+                if slots.contains(&slot_of(&key).0) {
+                    slots = slots_of(&*cluster, shard);
+                    watch.follow(app.as_str(), slots.clone());
+                    online.users.retain(|user| slots.contains(&Slot::of(app.as_str(), user).0));
+                }
+                continue;
+            }
             let seen = cluster.gossip().see(app.as_str(), user).unwrap_or_default();
             let Some(change) = online.update(cluster.host().wall_ms(), user, &seen) else { continue };
-            let mut queues = queues.lock();
-            let Some(queues) = cluster.shard_of(&app, user).ok().and_then(|shard| queues.get_mut(&shard)) else {
-                continue;
-            };
-            queues.retain(|queue| !queue.is_closed());
-            dropped.inc_by(queues.iter().filter(|queue| queue.try_send(change.clone()).is_err()).count() as u64);
+            if queue.try_send(change).is_err() {
+                dropped.inc();
+            }
         }
     }
 }
@@ -118,7 +95,9 @@ fn wants_presence(config: &Config) -> bool {
 pub(super) async fn deliver(delivery: &Delivery, shard: ShardId) {
     let mut configs = delivery.config.subscribe();
     while configs.wait_for(|config| wants_presence(config)).await.is_ok() {
-        let (_tracker, mut changes) = delivery.endpoint.webhooks.trackers.subscribe(&delivery.endpoint, shard);
+        let (endpoint, (queue, mut changes), mut tracker) = (&delivery.endpoint, mpsc::channel(QUEUE), JoinSet::new());
+        let dropped = endpoint.webhooks.metrics.presence_dropped.clone();
+        tracker.spawn(track(endpoint.cluster.clone(), endpoint.app.clone(), shard, queue, dropped));
         let sending = async {
             while let Some(change) = changes.recv().await {
                 send(delivery, change).await;

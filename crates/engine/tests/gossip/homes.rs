@@ -1,0 +1,148 @@
+//! Tests that a node keeps only its share of presence, and that a change of homes shows no change of users.
+
+use stentor_engine::gossip::{Device, Options, slot_of, user_key};
+use stentor_proto::{
+    internal::{NodeCard, UserStatus},
+    v1::PresenceState::{Away, Offline, Online, Unspecified},
+};
+
+use super::{CONVERGES_MS, EARLIER, Net, WALL_MS, all_see, cluster, cluster_of, online, state};
+
+fn names(count: usize) -> impl Iterator<Item = String> {
+    (0..count).map(|user| format!("u{user}"))
+}
+
+fn connect(net: &mut Net, users: usize, node_of: impl Fn(usize) -> usize, device: Device) {
+    for (n, user) in names(users).enumerate() {
+        let now_ms = net.now_ms;
+        net.node(node_of(n)).put(now_ms, &user_key("app", &user), device);
+    }
+}
+
+fn set_roles(net: &mut Net, roles: &[&str]) {
+    for (node, role) in roles.iter().enumerate() {
+        net.node(node).set_card(NodeCard { role: (*role).into(), ..NodeCard::default() });
+    }
+    net.run(1_000);
+}
+
+#[test]
+fn users_beyond_the_bound_of_copies_are_online_and_a_node_keeps_only_its_share() {
+    // How many of 600 connected users node 0 has as online, and of how many it says that it does not know.
+    let run = |has_homes: [bool; 2]| {
+        let [first, others] = has_homes.map(|has_homes| Options { has_homes, copied_users: 100 });
+        let mut net = cluster_of(&[first, others, others, others, others], 3);
+        connect(&mut net, 600, |user| 1 + user % 4, online(WALL_MS));
+        net.run(2_000);
+        let kept = net.node(0).users();
+        net.watch(names(600));
+        net.run(2_000);
+        let count = |wanted| names(600).filter(|user| state(&net, 0, user) == wanted).count();
+        let missing = names(600).filter(|user| net.nodes[0].as_ref().unwrap().see(&user_key("app", user)).is_none());
+        (kept, missing.count(), [Online, Unspecified, Offline].map(count))
+    };
+    let (_, missing, _) = run([false, false]);
+    assert!(missing > 450, "the protocol of 0.2.0 loses users: {missing}");
+    let (_, missing, states) = run([true, false]);
+    assert_eq!(states, [600 - missing, missing, 0], "among earlier releases they are unknown, not offline");
+    let (kept, missing, states) = run([true, true]);
+    assert_eq!((missing, states), (0, [600, 0, 0]));
+    assert!((60..180).contains(&kept), "{kept}");
+}
+
+#[test]
+fn a_lookup_waits_for_the_successor_of_a_dead_home() {
+    for seed in 0..4 {
+        let mut net = cluster(5, seed);
+        // Away is the hard case: a home tells of a user who is online even before it has all records.
+        connect(&mut net, 100, |user| user % 4, Device { state: Away, ..online(WALL_MS) });
+        net.run(1_000);
+        net.kill(4);
+        net.watch(names(100));
+        net.run(500);
+        assert!(names(100).any(|user| state(&net, 0, &user) == Unspecified));
+        let known = net.run_until(7_500, |net| {
+            let states = || (0..4).flat_map(|node| names(100).map(move |user| state(net, node, &user)));
+            net.now_ms.is_multiple_of(25) && {
+                assert!(states().all(|state| state != Offline), "seed {seed}");
+                states().all(|state| state == Away)
+            }
+        });
+        assert!(known.is_some(), "seed {seed}");
+    }
+}
+
+#[test]
+fn brokers_are_no_homes_and_a_draining_gateway_hands_over_before_it_stops() {
+    let mut net = cluster(4, 5);
+    set_roles(&mut net, &["broker", "gateway", "gateway", "gateway"]);
+    connect(&mut net, 100, |_| 1, Device { state: Away, ..online(WALL_MS) });
+    net.run(200);
+    assert_eq!(net.node(0).users(), 0);
+    assert!(net.node(3).counts().homed > 0);
+    net.node(3).set_card(NodeCard { role: "gateway".into(), draining: true, ..NodeCard::default() });
+    net.run(200);
+    assert_eq!(net.node(3).users(), 0);
+    net.kill(3);
+    net.watch(names(100));
+    net.run(100);
+    assert!(names(100).all(|user| all_see(&net, &user, Away)));
+}
+
+#[test]
+fn a_status_that_was_set_at_another_node_outlasts_that_node() {
+    for gateway in [Options::default(), EARLIER] {
+        let mut net = cluster_of(&[Options::default(), Options::default(), gateway], 8);
+        connect(&mut net, 20, |_| 2, online(WALL_MS));
+        let hidden = UserStatus { hidden: true, version: 1, ..UserStatus::default() };
+        let now_ms = net.now_ms;
+        names(20).for_each(|user| net.node(1).set(now_ms, &user_key("app", &user), &hidden));
+        net.run(2_000);
+        net.start(1, Options::default());
+        net.run(CONVERGES_MS);
+        // Only the gateway's own record counts here.
+        assert!(names(20).all(|user| net.node(2).see(&user_key("app", &user)).unwrap().status == Some(hidden.clone())));
+    }
+}
+
+#[test]
+fn a_follower_gets_only_its_app_and_slots_and_a_quiet_cluster_sends_no_presence() {
+    let mut net = cluster(4, 2);
+    set_roles(&mut net, &["worker", "gateway", "gateway", "gateway"]);
+    let quiet = |net: &mut Net| {
+        net.run(5_000);
+        let before = net.datagrams;
+        net.run(10_000);
+        net.datagrams - before
+    };
+    connect(&mut net, 200, |user| 1 + user % 3, online(WALL_MS));
+    let now_ms = net.now_ms;
+    names(200).for_each(|user| net.node(1).put(now_ms, &user_key("other", &user), online(WALL_MS)));
+    net.run(500);
+    net.node(0).follow("app", 0..4_096);
+    net.run(500);
+    let keys = names(200).map(|user| user_key("app", &user)).filter(|key| slot_of(key).0 < 4_096);
+    assert_eq!(net.node(0).take_changed(), keys.map(Box::<str>::from).collect());
+    let (with_homes, earlier) = (quiet(&mut net), quiet(&mut cluster_of(&[EARLIER; 4], 2)));
+    assert!(with_homes < earlier, "{with_homes} datagrams, {earlier} before");
+    net.node(0).unfollow("app", &(0..4_096));
+    connect(&mut net, 200, |user| 1 + user % 3, online(WALL_MS + 1));
+    net.run(500);
+    assert_eq!((net.node(0).users(), net.node(0).take_changed().len()), (0, 0));
+}
+
+#[test]
+fn a_user_who_changes_all_the_time_costs_few_datagrams() {
+    let mut net = cluster(8, 4);
+    net.watch(["star"]);
+    net.run(5_000);
+    let before = net.datagrams;
+    for change in 0..1_000 {
+        let (now_ms, state) = (net.now_ms, if change % 2 == 0 { Online } else { Away });
+        net.node(0).put(now_ms, "app/star", Device { state, ..online(WALL_MS + change) });
+        net.run(1);
+    }
+    assert!(net.run_until(100, |net| all_see(net, "star", Away)).is_some());
+    // At most 8 links carry a packet every 8 ms, and every second packet is acknowledged.
+    assert!(net.datagrams - before < 1_700, "{}", net.datagrams - before);
+}
