@@ -55,6 +55,9 @@ fn range() -> std::ops::Range<u64> {
 fn seeds_keep_every_promise_and_repeat_bit_for_bit() {
     if let Ok(seed) = env::var("STENTOR_SEED") {
         let (report, wrong) = judged(seed.parse().unwrap(), true);
+        let words = env::var("STENTOR_NOTES").unwrap_or_default();
+        let is_wanted = |line: &&String| words.split_terminator(',').any(|word| line.contains(word));
+        report.lines.iter().filter(is_wanted).for_each(|line| println!("{line}"));
         println!("{report}");
         return assert!(wrong.is_none(), "{}", wrong.unwrap());
     }

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use rand::{RngCore, SeedableRng, rngs::StdRng};
 use serde::Deserialize;
 use stentor_client::{ClientError, ConversationId, Create, Message, feed::Consumer};
-use stentor_proto::ids::SLOTS;
+use stentor_proto::{ids::SLOTS, v1::FeedEntry};
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -187,7 +187,18 @@ async fn split_all(processes: &Processes, target: u64) -> Result<(), String> {
 async fn consume(mut consumer: Consumer, delivered: &Mutex<Delivered>) -> ClientError {
     loop {
         match consumer.next().await {
-            Ok(entries) => entries.iter().for_each(|entry| delivered.lock().add(entry)),
+            Ok(entries) => {
+                for stentor_client::feed::FeedEntry { id, kind, conversation, from_seq, to_seq, .. } in entries {
+                    delivered.lock().add(&FeedEntry {
+                        id,
+                        kind,
+                        conversation,
+                        from_seq,
+                        to_seq,
+                        ..FeedEntry::default()
+                    });
+                }
+            }
             Err(ClientError::Unreachable(_)) => sleep(PAUSE).await,
             Err(error) => return error,
         }

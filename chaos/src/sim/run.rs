@@ -158,6 +158,8 @@ pub struct Report {
     pub judged: Judged,
     /// What was broken, each as a sentence that begins with the invariant.
     pub violations: Vec<String>,
+    /// The placement and the replicas at the end, if the cluster has failed a check.
+    pub replicas: Vec<String>,
     /// Every note, if they were to be kept.
     pub lines: Vec<String>,
 }
@@ -187,6 +189,7 @@ impl fmt::Display for Report {
         )?;
         write!(f, "{}", self.schedule)?;
         self.hits.iter().try_for_each(|aim| writeln!(f, "  hit: {aim:?}"))?;
+        self.replicas.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
         self.violations
             .iter()
             .try_for_each(|violation| writeln!(f, "  {}", violation.chars().take(TOLD).collect::<String>()))
@@ -213,7 +216,7 @@ async fn scenario(seed: u64, plan: &Plan) -> Report {
     let schedule = plan.schedule.clone().unwrap_or_else(|| plan.draw(seed));
     let recorder = Recorder::new();
     let mut violations = Vec::new();
-    let (mut entries, mut splits, mut hits) = (0, 0, Vec::new());
+    let (mut entries, mut splits, mut hits, mut replicas) = (0, 0, Vec::new(), Vec::new());
     match Cluster::start(seed, plan, transcript.clone()).await {
         Err(error) => violations.push(format!("L: {error}")),
         Ok(cluster) => {
@@ -226,6 +229,9 @@ async fn scenario(seed: u64, plan: &Plan) -> Report {
                     .extend(Box::pin(splits::rescue(&cluster, seed)).await.err().map(|what| format!("rescue: {what}")));
             }
             violations.extend(cluster.problems());
+            if !violations.is_empty() {
+                replicas = splits::describe(&cluster).await;
+            }
             (splits, hits) = (cluster.placement().iter().filter(|placed| placed.parent > 0).count(), cluster.hits());
         }
     }
@@ -244,6 +250,7 @@ async fn scenario(seed: u64, plan: &Plan) -> Report {
         hits,
         judged,
         violations,
+        replicas,
         lines: transcript.take_lines(),
     }
 }

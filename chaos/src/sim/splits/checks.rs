@@ -91,6 +91,28 @@ async fn replicas(cluster: &Cluster, broker: usize) -> Result<Vec<ShardStatus>, 
     }
 }
 
+/// One line for each placed shard and each replica, for the report of a failed run.
+pub(in crate::sim) async fn describe(cluster: &Cluster) -> Vec<String> {
+    let placed = |it: &ShardPlacement| {
+        format!("shard {}: {:?} on {:x?}, split {:?}", it.shard, slots(it), it.replicas, it.split)
+    };
+    let mut lines: Vec<_> = cluster.placement().iter().map(placed).collect();
+    for broker in 0..cluster.brokers() {
+        match replicas(cluster, broker).await {
+            Ok(replicas) => lines.extend(replicas.iter().map(|it| {
+                let ShardStatus { shard, first_slot, end_slot, leader, term, voter_ids, learner_ids, .. } = it;
+                format!(
+                    "broker {broker}, shard {shard}: {first_slot}..{end_slot}, leader {leader:?}, term {term}, log {}, applied {}, \
+                     voters {voter_ids:?}, learners {learner_ids:?}",
+                    it.last_log_index, it.applied_index
+                )
+            })),
+            Err(what) => lines.push(what),
+        }
+    }
+    lines
+}
+
 /// Does what `admin verify` does.
 pub(super) async fn verify(cluster: &Cluster) -> Result<(), String> {
     let mut first: BTreeMap<u32, ReplicaReport> = BTreeMap::new();

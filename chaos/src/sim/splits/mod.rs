@@ -15,7 +15,10 @@ pub use stentor_raft_store::SplitStep;
 use stentor_transport::sim::{Death, stream_of};
 use tokio::time::{Instant, sleep, timeout};
 
-pub(super) use self::{checks::settle, rescue::rescue};
+pub(super) use self::{
+    checks::{describe, settle},
+    rescue::rescue,
+};
 use super::{
     Cluster, Fault, Plan, Schedule, Step,
     nemesis::{death, ms},
