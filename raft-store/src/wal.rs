@@ -182,15 +182,21 @@ impl Wal {
 /// Hands operations on after whatever else is ready on the runtime has run: shards that append at the same moment share a
 /// batch, where the first of them alone would wake the thread and the others wait for its fsync. What is queued when the
 /// queue is closed goes before the word that closes it, so that all of it is answered.
+///
+/// Operations that come one at a time wait only for the tasks that were ready before them. Yielding would cost each a system
+/// call, and put a follower's `apply` ahead of its fsync.
 async fn gather(mut ready: mpsc::Receiver<Request>, thread: mpsc::Sender<Request>) {
-    let (mut requests, mut closed) = (Vec::new(), None);
+    let (mut requests, mut closed, mut were_many) = (Vec::new(), None, false);
     while ready.recv_many(&mut requests, limits::WAL_BATCH_OPERATIONS).await > 0 {
-        tokio::task::yield_now().await;
+        if were_many || requests.len() > 1 {
+            tokio::task::yield_now().await;
+        }
         while requests.len() < limits::WAL_BATCH_OPERATIONS
             && let Ok(request) = ready.try_recv()
         {
             requests.push(request);
         }
+        were_many = requests.len() > 1;
         for request in requests.drain(..) {
             if matches!(request, Request::Close(_)) {
                 ready.close();

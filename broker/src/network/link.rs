@@ -235,26 +235,28 @@ impl Lane {
     }
 
     /// How often what else is ready may run before a batch is closed: the heartbeats of all shards, their entries, and the
-    /// answers to both are made by as many tasks at the same moment. Costs no time when nothing else runs.
-    fn gathers(self) -> usize {
+    /// answers to both are made by as many tasks at the same moment. Each time costs a system call, so appends that come one at a
+    /// time go at once.
+    fn gathers(self, are_many: bool) -> usize {
         match self {
             Self::Control => 2,
-            Self::Append => 1,
+            Self::Append => usize::from(are_many),
         }
     }
 }
 
 /// The batches of a queue, a little larger and fewer.
 fn gathered(queue: Arc<FrameQueue<PeerFrame>>, lane: Lane) -> impl Stream<Item = Vec<PeerFrame>> + Send + 'static {
-    futures_util::stream::unfold(Batches::of(queue), move |mut batches| async move {
+    futures_util::stream::unfold((Batches::of(queue), false), move |(mut batches, were_many)| async move {
         let mut frames = batches.next().await?;
-        for _ in 0..lane.gathers() {
+        for _ in 0..lane.gathers(were_many || frames.len() > 1) {
             tokio::task::yield_now().await;
             if let Some(more) = batches.next().now_or_never().flatten() {
                 frames.extend(more);
             }
         }
-        Some((frames, batches))
+        let are_many = frames.len() > 1;
+        Some((frames, (batches, are_many)))
     })
 }
 
@@ -401,6 +403,19 @@ mod tests {
         let batch = control.next().await.unwrap();
         assert_eq!(batch.frames.len(), 3);
         assert!(matches!(batch.frames[2].message, Some(Message::Beat(_))));
+    }
+
+    #[tokio::test]
+    async fn a_lone_append_leaves_at_once_and_several_wait_for_more() {
+        let queue = FrameQueue::new(1000);
+        let mut append = batches(queue.clone(), Lane::Append, BrokerId(1), Host::real()).boxed();
+        for (frames, waits) in [(1, false), (2, true), (1, true), (1, false)] {
+            (0..frames).for_each(|id| assert!(queue.push(PeerFrame { id, ..Default::default() }, 1)));
+            assert_eq!(futures_util::poll!(append.next()).is_pending(), waits);
+            if waits {
+                assert_eq!(append.next().await.unwrap().frames.len() as u64, frames);
+            }
+        }
     }
 
     #[tokio::test]

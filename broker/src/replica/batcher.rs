@@ -277,6 +277,7 @@ struct Batcher {
 
 impl Batcher {
     async fn run(mut self, stop: CancellationToken) {
+        let mut stopped = std::pin::pin!(stop.cancelled());
         loop {
             self.fill();
             if !self.joined.is_empty() {
@@ -310,7 +311,7 @@ impl Batcher {
                     self.progressed = Instant::now();
                     self.parts.idle.wake();
                 }
-                () = stop.cancelled() => return,
+                () = &mut stopped => return,
             }
         }
     }

@@ -203,7 +203,7 @@ async fn serve(node: Arc<Node>, lane: Lane, line: Line) {
     let (writer, mut inbound) = line.split::<PeerBatch>(limits::PEER_MESSAGE_BYTES);
     let mut writing = pin!(writer.carry(batches(queue.clone(), lane, node.broker, node.host.clone())));
     let mut in_flight = FuturesUnordered::new();
-    let stop = node.stop.clone();
+    let mut stopped = pin!(node.stop.cancelled());
     loop {
         let room = in_flight.len() < limits::PEER_REQUESTS_IN_FLIGHT;
         tokio::select! {
@@ -213,7 +213,7 @@ async fn serve(node: Arc<Node>, lane: Lane, line: Line) {
                     break;
                 }
             }
-            () = stop.cancelled() => break,
+            () = &mut stopped => break,
             _ = &mut writing => break,
             batch = next_batch(&mut inbound, &queue), if room => match batch {
                 Ok(Some(batch)) => for mut work in batch.frames.into_iter().filter_map(|frame| begin(&node, frame)) {
