@@ -58,6 +58,8 @@ pub(crate) struct Metrics {
     pub(crate) replicas: Gauge,
     /// Replicas that are parked.
     pub(crate) parked: Gauge,
+    /// Entries that were proposed here and are not applied yet. The batchers wait longer when they are many.
+    pub(crate) bundles_in_flight: Gauge,
     /// Replicas whose election timer runs.
     pub(crate) ticking: Gauge,
     /// Heartbeats and commit notices that replicas of data shards have received.
@@ -145,6 +147,7 @@ impl Metrics {
         broker.register("under_replicated_shards", help, self.under_replicated.clone());
         broker.register("hosted_replicas", "Replicas hosted here", self.replicas.clone());
         broker.register("parked_replicas", "Replicas that are parked", self.parked.clone());
+        broker.register("bundles_in_flight", "Entries proposed and not applied", self.bundles_in_flight.clone());
         broker.register("ticking_replicas", "Replicas whose election timer runs", self.ticking.clone());
         let help = "Heartbeats and commit notices that replicas of data shards have received";
         broker.register("empty_appends", help, self.empty_appends.clone());

@@ -106,6 +106,8 @@ async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step) -> ShardId 
     let attempt = async {
         match step {
             Step::Propose(split) => {
+                // The followers of a parked shard would learn late of the commit, and the child needs them.
+                hosted.idle.wake();
                 hosted.expect_split(split.slot as u16);
                 node.hook.split_reached(shard, SplitStep::Proposed);
                 hosted.proposer.call_at(split::SINCE, command::encode(&split::split(split))).await.is_ok()

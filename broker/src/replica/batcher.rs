@@ -275,6 +275,12 @@ struct Batcher {
     origin: Instant,
 }
 
+impl Drop for Batcher {
+    fn drop(&mut self) {
+        self.parts.metrics.bundles_in_flight.dec_by(self.in_flight.len() as i64);
+    }
+}
+
 impl Batcher {
     async fn run(mut self, stop: CancellationToken) {
         let mut stopped = std::pin::pin!(stop.cancelled());
@@ -300,6 +306,7 @@ impl Batcher {
                 biased;
                 Some(proposal) = self.in_flight.next(), if !self.in_flight.is_empty() => {
                     self.progressed = Instant::now();
+                    self.parts.metrics.bundles_in_flight.dec();
                     self.answer(proposal);
                 }
                 waiting = self.receiver.recv(), if self.held.is_none() => match waiting {
@@ -321,7 +328,8 @@ impl Batcher {
         if self.held.is_some() {
             return Close::Now;
         }
-        self.batch.close(limits::BUNDLE_CLOSE_BYTES, self.origin.elapsed(), self.in_flight.is_empty())
+        let of_broker = u32::try_from(self.parts.metrics.bundles_in_flight.get()).unwrap_or_default();
+        self.batch.close(limits::BUNDLE_CLOSE_BYTES, self.origin.elapsed(), self.in_flight.is_empty(), of_broker)
     }
 
     /// Takes what waits already, as far as it fits.
@@ -389,6 +397,7 @@ impl Batcher {
         if self.in_flight.is_empty() {
             self.progressed = at;
         }
+        self.parts.metrics.bundles_in_flight.inc();
         self.in_flight.push_back(Box::pin(async move { Proposal { replies, at, result: result.await.ok() } }));
     }
 

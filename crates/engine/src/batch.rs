@@ -55,10 +55,11 @@ impl Batch {
         self.bytes += 4 + command_bytes;
     }
 
-    /// What to do with it now. `idle`: the shard has no proposed bundle that is not yet applied.
-    pub fn close(&self, close_bytes: usize, now: Duration, idle: bool) -> Close {
+    /// What to do with it now. `idle`: the shard has no proposed bundle that is not yet applied. `in_flight`: the number of
+    /// such bundles in all shards of the broker.
+    pub fn close(&self, close_bytes: usize, now: Duration, idle: bool, in_flight: u32) -> Close {
         let full = self.bytes >= close_bytes || self.count >= bundle::MAX_COMMANDS;
-        let deadline = self.opened.saturating_add(limits::LINGER);
+        let deadline = self.opened.saturating_add(linger(in_flight));
         match self.count {
             0 => Close::Empty,
             _ if idle || full || now >= deadline => Close::Now,
@@ -70,6 +71,12 @@ impl Batch {
     pub fn closed(&mut self) {
         *self = Self::default();
     }
+}
+
+/// How long a bundle waits for the one before it. On a busy broker it would wait for the CPU anyway, and fewer, larger entries
+/// shorten that wait.
+fn linger(in_flight: u32) -> Duration {
+    limits::LINGER_PER_BUNDLE.saturating_mul(in_flight).clamp(limits::LINGER, limits::LINGER_MOST)
 }
 
 #[cfg(test)]
@@ -84,13 +91,23 @@ mod tests {
     #[test]
     fn a_bundle_lingers_unless_the_shard_is_idle_or_it_is_full() {
         let (mut batch, deadline) = (Batch::default(), NOW + limits::LINGER);
-        assert_eq!(batch.close(CLOSE_BYTES, NOW, true), Close::Empty);
+        assert_eq!(batch.close(CLOSE_BYTES, NOW, true, 1), Close::Empty);
         batch.joined(NOW, 10);
-        assert_eq!(batch.close(CLOSE_BYTES, NOW, true), Close::Now);
-        assert_eq!(batch.close(CLOSE_BYTES, NOW, false), Close::At(deadline));
-        assert_eq!(batch.close(CLOSE_BYTES, deadline, false), Close::Now);
+        assert_eq!(batch.close(CLOSE_BYTES, NOW, true, 1), Close::Now);
+        assert_eq!(batch.close(CLOSE_BYTES, NOW, false, 1), Close::At(deadline));
+        assert_eq!(batch.close(CLOSE_BYTES, deadline, false, 1), Close::Now);
         batch.joined(NOW, CLOSE_BYTES);
-        assert_eq!(batch.close(CLOSE_BYTES, NOW, false), Close::Now);
+        assert_eq!(batch.close(CLOSE_BYTES, NOW, false, 1), Close::Now);
+    }
+
+    #[test]
+    fn a_busy_broker_lingers_longer_but_never_in_an_idle_shard() {
+        let mut batch = Batch::default();
+        batch.joined(NOW, 10);
+        for (in_flight, ms) in [(4, 2), (20, 10), (100, 50), (u32::MAX, 50)] {
+            assert_eq!(batch.close(CLOSE_BYTES, NOW, false, in_flight), Close::At(NOW + Duration::from_millis(ms)));
+            assert_eq!(batch.close(CLOSE_BYTES, NOW, true, in_flight), Close::Now);
+        }
     }
 
     #[test]
@@ -98,7 +115,7 @@ mod tests {
         let mut batch = Batch::default();
         assert_eq!(batch.admit(CLOSE_BYTES, 5_000), Admit::Join);
         batch.joined(NOW, 5_000);
-        assert_eq!(batch.close(CLOSE_BYTES, NOW, false), Close::Now);
+        assert_eq!(batch.close(CLOSE_BYTES, NOW, false, 1), Close::Now);
         assert_eq!(batch.admit(CLOSE_BYTES, 1), Admit::CloseFirst);
         batch.closed();
         assert_eq!(batch.admit(CLOSE_BYTES, limits::MAX_COMMAND_BYTES), Admit::Join);

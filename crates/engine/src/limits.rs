@@ -158,6 +158,10 @@ pub const RUN_LINGER_MS: u64 = 2;
 pub const BUNDLE_CLOSE_BYTES: usize = 32 * 1024;
 /// How long a bundle waits for more commands while another bundle of its shard is in flight.
 pub const LINGER: std::time::Duration = std::time::Duration::from_millis(2);
+/// On a busy broker that wait is this long for each bundle that the broker has in flight.
+pub const LINGER_PER_BUNDLE: std::time::Duration = std::time::Duration::from_micros(500);
+/// Its upper bound.
+pub const LINGER_MOST: std::time::Duration = std::time::Duration::from_millis(50);
 /// The allocation size of the arena for event records: about one bundle's records.
 pub const RECORD_ARENA_BYTES: usize = 64 * 1024;
 
