@@ -100,7 +100,7 @@ fn bundling(c: &mut Criterion) {
                 }
                 builder.push(command);
                 batch.joined(Duration::ZERO, command.len());
-                black_box(batch.close(close_bytes, Duration::ZERO, false) == Close::Now);
+                black_box(batch.close(close_bytes, Duration::ZERO, false, 1) == Close::Now);
             }
             bundles.push(builder.finish(apply::LEVEL, StampMs(1)));
             bundles
