@@ -48,6 +48,7 @@ mod rotation;
 mod search;
 mod sign_in;
 mod slow_link;
+mod splits;
 mod support;
 mod tasks;
 mod tenants;

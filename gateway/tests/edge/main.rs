@@ -12,5 +12,6 @@ mod receipts;
 mod requests;
 mod sends;
 mod signals;
+mod splits;
 mod streams;
 mod support;

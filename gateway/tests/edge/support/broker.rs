@@ -2,6 +2,7 @@
 //! send number rules of `apply`, and fails as a test instructs.
 
 mod apply;
+mod split;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -113,6 +114,11 @@ pub(super) struct State {
     /// For each `ListLinks`, whether it came in `Lookup.query`.
     query_fields: Vec<bool>,
     kept_back: Option<Vec<(String, Bytes)>>,
+    /// The shards by id, once one has been split.
+    split_shards: Vec<internal::ShardPlacement>,
+    redirects: usize,
+    /// The streams of the placement.
+    pub(super) watchers: Vec<mpsc::UnboundedSender<PlacementView>>,
 }
 
 pub(crate) struct World(pub(super) Mutex<State>);
@@ -445,6 +451,9 @@ impl State {
 
     pub(super) fn take(&mut self, stream: u64, broker: BrokerId, frame: GatewayFrame) {
         let leads = broker == self.leader;
+        if let Some(refusal) = self.redirect(frame.frame.as_ref().unwrap()) {
+            return self.tell(stream, refusal);
+        }
         let answer = match frame.frame.unwrap() {
             In::Hello(hello) => {
                 assert_eq!(hello.cluster_id, "test");

@@ -121,7 +121,9 @@ impl Service for Serving {
         _: Request<WatchPlacementRequest>,
     ) -> Result<Response<Answers<PlacementView>>, Status> {
         let first = tokio_stream::once(Ok(self.world.placement()));
-        Ok(Response::new(Box::pin(first.chain(tokio_stream::pending()))))
+        let (watcher, later) = mpsc::unbounded_channel();
+        self.world.0.lock().unwrap().watchers.push(watcher);
+        Ok(Response::new(Box::pin(first.chain(UnboundedReceiverStream::new(later).map(Ok)))))
     }
 }
 
@@ -132,7 +134,7 @@ async fn beat(world: Arc<World>, id: u64) {
         let state = world.0.lock().unwrap();
         let Some(stream) = state.streams.iter().find(|s| s.id == id) else { return };
         if stream.broker == state.leader && !state.script.mute {
-            for shard in [1, 2] {
+            for shard in 1..=4 {
                 let beat = internal::ShardBeat { shard, term: state.term, ..Default::default() };
                 let _ = stream.out.send(BrokerFrame { frame: Some(Out::Beat(beat)) });
             }
