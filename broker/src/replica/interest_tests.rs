@@ -244,3 +244,19 @@ fn heads_of_what_was_dropped_wait_for_room_and_go_in_beats_of_a_bounded_size() {
     interest.beat(9, 700);
     assert_eq!(heads(&mut out), [limits::BEAT_HEADS, 5, 0]);
 }
+
+#[test]
+fn a_split_ends_only_the_interest_in_the_upper_half() {
+    let (interest, metrics) = (ShardInterest::new(ShardId(3), Watched::default()), Metrics::default());
+    let mut ids = ["a", "b"];
+    ids.sort_by_key(|id| Slot::of("app", id));
+    let ([lower, upper], [both, above]) = (ids, ["both", "above"].map(|name| Attached::new(name.into())));
+    let mut out = Batches::of(both.queue.clone());
+    interest.add(&both, Topic::conversation("app", lower));
+    interest.add(&both, Topic::conversation("app", upper));
+    interest.add(&above, Topic::user("app", upper));
+    interest.keep_below(Slot::of("app", upper).0);
+    interest.fan_out(&[event(upper, 1, 10), event(lower, 1, 10)], &metrics);
+    assert!(matches!(&frames(&mut out)[..], [Frame::Live(live)] if live.conversation == lower));
+    assert_eq!((interest.streams(), both.interests.load(Ordering::Relaxed)), (HashSet::from_iter([both.id]), 1));
+}

@@ -80,7 +80,8 @@ impl World {
         while ann.call("Conversations/ListPublic", json!({})).await == Err("NOT_BUILT".into()) {}
         for (room, user) in rooms().into_iter().zip(users()) {
             let (kind, permissions) = ("CONVERSATION_KIND_GROUP", json!({ "public": true }));
-            let create = json!({ "conversation": room, "kind": kind, "participants": ["bob"], "permissions": permissions });
+            let create =
+                json!({ "conversation": room, "kind": kind, "participants": ["bob"], "permissions": permissions });
             ann.ok("Conversations/Create", create).await;
             world.user(&user).ok("Users/UpdateProfile", json!({ "profile": { "name": "Kim" } })).await;
         }
@@ -107,22 +108,23 @@ impl World {
     fn split(&self, shards: impl IntoIterator<Item = u32>) {
         for shard in shards {
             // The previous split may not have ended at every broker.
-            eventually("it can be split", || (self.run(&format!("admin split {shard} --dry-run")).code == 0).then_some(()));
+            eventually("it can be split", || {
+                (self.run(&format!("admin split {shard} --dry-run")).code == 0).then_some(())
+            });
             self.run(&format!("admin split {shard}")).well();
         }
     }
 
     /// The same in the background; `is_done` is set at the end.
     fn split_beside(&self, shards: &'static [u32]) -> (impl Future<Output = ()> + use<>, std::sync::Arc<AtomicBool>) {
-        let (dir, is_done) = (self.cluster.dir.to_str().unwrap().to_owned(), std::sync::Arc::new(AtomicBool::new(false)));
+        let (dir, is_done) =
+            (self.cluster.dir.to_str().unwrap().to_owned(), std::sync::Arc::new(AtomicBool::new(false)));
         let done = is_done.clone();
         let splitting = tokio::task::spawn_blocking(move || {
             for shard in shards.iter().map(u32::to_string) {
                 let split = || crate::support::run(&["admin", "split", &shard, "--dir", &dir, "--json"], b"");
-                eventually("it is split", || {
-                    Some(split()).filter(|ended| ended.error()["reason"] != "MOVE_UNDER_WAY")
-                })
-                .well();
+                eventually("it is split", || Some(split()).filter(|ended| ended.error()["reason"] != "MOVE_UNDER_WAY"))
+                    .well();
             }
         });
         let ended = async move {

@@ -152,7 +152,7 @@ impl Core {
     /// Stores a view, and moves what waits for the upper half of each split shard to its child. The parents stay locked until
     /// the view is stored, so that no proposal reaches a child ahead of an earlier one.
     fn replace_view(&self, before: &View, next: &Arc<View>) {
-        let mut children: BTreeMap<ShardId, Vec<(u16, &Arc<Mutex<Shard>>)>> = BTreeMap::new();
+        let mut children = BTreeMap::<ShardId, Vec<_>>::new();
         for (id, range) in next.slots.cover(slots::ALL).into_iter().rev() {
             let parent = before.slots.shard_of(Slot(range.start)).filter(|_| !before.shards.contains_key(&id));
             if let (Some(parent), Some(child)) = (parent, next.shards.get(&id)) {

@@ -124,7 +124,8 @@ async fn erasures_during_splits_reach_every_conversation() {
 async fn an_app_that_is_removed_during_splits_leaves_nothing() {
     let world = World::new(Processes::up(1, 1)).await;
     let ((private, public), admin) = (token::generate_key().unwrap(), world.at_broker(world.cluster.admin_token()));
-    let put = json!({ "app": { "app": "shop", "keys": [{ "kid": "k", "algorithm": "EdDSA", "publicKeyPem": public }] } });
+    let put =
+        json!({ "app": { "app": "shop", "keys": [{ "kid": "k", "algorithm": "EdDSA", "publicKeyPem": public }] } });
     let expires_s = (SystemTime::now().duration_since(UNIX_EPOCH).unwrap() + Duration::from_secs(3_600)).as_secs();
     let (app, user) = (AppId::new("shop").unwrap(), UserId::new("root").unwrap());
     let claims = Claims { app, user, device: None, admin: true, expires_s };
