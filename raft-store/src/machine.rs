@@ -207,6 +207,12 @@ impl RaftStateMachine<TypeConfig> for ShardMachine {
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
         let snapshot = SnapshotRows::open(&self.core, &self.parts, None).await?;
-        snapshot.map(|snapshot| Ok(Snapshot { meta: snapshot.meta()?, snapshot })).transpose()
+        let Some(snapshot) = snapshot else { return Ok(None) };
+        let (meta, durable) = (snapshot.meta()?, *self.core.durable.borrow());
+        // openraft may purge the log up to it, and the checkpoint of a split that a start has repeated is not flushed.
+        if meta.last_log_id > durable {
+            self.parts.checkpoints.flushed(true).await.map_err(io::Error::other)?;
+        }
+        Ok(Some(Snapshot { meta, snapshot }))
     }
 }
