@@ -19,6 +19,7 @@ use stentor_proto::{
     v1::{Refusal, RescueRequest, RescueResponse, RescuedShard},
 };
 use stentor_transport::{grpc::Channel, status};
+use tokio::time::{Instant, sleep};
 use tonic::{Code, Response, Status};
 
 use super::ask::ask_at;
@@ -26,6 +27,9 @@ use crate::node::{Node, meta_view::MetaView};
 
 /// How long a survivor may take for a step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a survivor may take to open the child of a split.
+const CHILD_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Returns the plan, and carries it out if the request confirms it.
 pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<RescueResponse, Refusal> {
@@ -55,7 +59,9 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
         return Err(Reason::Unavailable.with("the cluster has changed during the rescue; run it again"));
     }
     confirm(&fenced, &plan)?;
-    carry_out(node, &view, &plan).await?;
+    take_over(node, &view, &plan.shards).await?;
+    take_over_children(node, &view, &fenced, &plan).await?;
+    finish(node, &view, &plan).await?;
     Ok(response(&view, &plan, true))
 }
 
@@ -112,14 +118,39 @@ fn check_view(view: &MetaView, peer: BrokerId, report: &SurveyResponse) -> Resul
     Ok(())
 }
 
-async fn carry_out(node: &Arc<Node>, view: &MetaView, plan: &Plan) -> Result<(), Refusal> {
-    let is_meta = |rescued: &&Rescued| ShardId(rescued.takeover.shard) == META_SHARD;
+fn is_meta(rescued: &&Rescued) -> bool {
+    ShardId(rescued.takeover.shard) == META_SHARD
+}
+
+/// Orders the takeovers of the data shards among these that have a replica of their own.
+async fn take_over(node: &Arc<Node>, view: &MetaView, shards: &[Rescued]) -> Result<(), Refusal> {
     let mut by_holder: BTreeMap<BrokerId, Vec<Takeover>> = BTreeMap::new();
-    for rescued in plan.shards.iter().filter(|rescued| !is_meta(rescued) && !rescued.is_split_off) {
+    for rescued in shards.iter().filter(|rescued| !is_meta(rescued) && !rescued.is_split_off) {
         by_holder.entry(rescued.holder.broker).or_default().push(rescued.takeover.clone());
     }
     let orders = by_holder.into_iter().map(|(holder, takeovers)| (holder, RescueOrder { takeovers, finish: None }));
-    try_join_all(orders.map(|(holder, it)| order(node, view, holder, it))).await?;
+    try_join_all(orders.map(|(holder, it)| order(node, view, holder, it))).await.map(drop)
+}
+
+/// A takeover commits the splits in its holder's log. Their children have the parent's old members, and need a takeover too.
+async fn take_over_children(node: &Arc<Node>, view: &MetaView, fenced: &Survey, plan: &Plan) -> Result<(), Refusal> {
+    let deadline = Instant::now() + CHILD_TIMEOUT;
+    let remaining = loop {
+        match survey(node, view, fenced.brokers.clone(), &[]).await {
+            Ok(survey) => break survey.plan(),
+            // A survivor refuses while it opens a child.
+            Err(_) if Instant::now() < deadline => sleep(RETRY_DELAY).await,
+            Err(refusal) => return Err(refusal),
+        }
+    };
+    let mut children = remaining.shards;
+    let is_taken = |shard| plan.shards.iter().any(|it| it.takeover.shard == shard && !it.is_split_off);
+    children.retain(|it| it.takeover.last.is_some() && !is_taken(it.takeover.shard));
+    take_over(node, view, &children).await
+}
+
+/// Takes the meta shard over, or tells its leader that the rescue is complete.
+async fn finish(node: &Arc<Node>, view: &MetaView, plan: &Plan) -> Result<(), Refusal> {
     let meta = plan.shards.iter().find(is_meta);
     let leader = || Some(node.replicas.get(META_SHARD)?.leadership().leader?.broker);
     let last = meta.map(|meta| meta.holder.broker).or_else(leader).ok_or_else(|| Reason::Unavailable.refusal())?;

@@ -3,7 +3,7 @@
 //! A takeover is one append to the running replica, as if from the leader of a later term. Its entries make the replica the
 //! only voter and raise the seq floor. They reach the disk in one batch, so no shard can lead without its floor.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use openraft::{
@@ -30,6 +30,8 @@ use crate::{cluster::open_replicas, node::Node, replica::shard::HostedShard};
 
 /// Replicas that are handled at the same time; they share fsyncs.
 const CONCURRENCY: usize = 64;
+/// How long a replica may take to apply its takeover.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn unavailable(why: impl std::fmt::Display) -> Refusal {
     Reason::Unavailable.with(why.to_string())
@@ -151,7 +153,13 @@ async fn take_over(node: &Arc<Node>, takeover: Takeover, command: Command) -> Re
         "{} continues shard {shard} alone",
         node.config.name
     );
-    Ok(())
+    // The log can have a split that was not applied. Its child must exist before the next survey.
+    let mut applied = hosted.reader.applied();
+    let is_applied = applied.wait_for(|id| shard == META_SHARD || id.is_some_and(|id| id.index > first));
+    match tokio::time::timeout(APPLY_TIMEOUT, is_applied).await.is_ok_and(|applied| applied.is_ok()) {
+        true => Ok(()),
+        false => Err(unavailable(format_args!("shard {shard} is still applying its log; run the rescue again"))),
+    }
 }
 
 /// The replica of a shard; a new, empty one if there is none.
