@@ -126,7 +126,7 @@ impl Applier {
         }
     }
 
-    /// Runs a small job if the thread is idle: waking it, and being woken by it, costs more than such a job. Returns other jobs.
+    /// Runs a small job if the thread is idle: waking it, and being woken by it, costs more than such a job. Returns what is to be queued.
     fn run_inline(&self, job: Job) -> Option<Job> {
         let Job::Apply(job) = job else { return Some(job) };
         let bytes = |(entry, _): &Item| match &entry.payload {
@@ -139,9 +139,9 @@ impl Applier {
         let Some(mut thread) = thread.as_ref().and_then(|thread| thread.try_lock()) else {
             return Some(Job::Apply(job));
         };
-        // A panic drops the job. Its caller then fails, which stops the broker.
-        let _ = catch_unwind(AssertUnwindSafe(|| thread.entries(job, None)));
-        None
+        // A panic ends the thread, as it would there, and that stops the broker.
+        let panic = catch_unwind(AssertUnwindSafe(|| thread.entries(job, None))).err();
+        panic.map(|_| Job::Close(oneshot::channel().0))
     }
 }
 
