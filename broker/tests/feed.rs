@@ -1,5 +1,7 @@
 //! Tests the change feed on real brokers: its entries, leases and notes, waiting while shards park, expiry and metrics.
 
+mod splits;
+
 use std::{collections::BTreeSet, pin::pin};
 
 use futures_util::{

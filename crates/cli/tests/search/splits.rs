@@ -1,9 +1,10 @@
 //! The index across splits: while its nodes are down, and during a scan of history.
 
 use serde_json::json;
+use stentor_transport::grpc;
 
-use super::{Setup, is_built};
-use crate::support::brokers::eventually;
+use super::{Setup, is_built, upkeep::is_on_disk};
+use crate::{api::ways::Way, support::brokers::eventually};
 
 const ROOMS: usize = 16;
 const MESSAGES: usize = 40;
@@ -28,11 +29,16 @@ pub(super) async fn check(setup: &Setup, nodes: &[&str]) {
         doomed.push((room, seqs[0].clone()));
     }
     setup.until_found("bob", &format!("w{}x", MESSAGES - 1), ROOMS).await;
-    let documents = || setup.status()["documents"].as_u64().unwrap();
-    let before = documents();
+    let is_embedded = setup.status()["engine"] == "embedded";
+    assert!(!is_embedded || is_on_disk(setup, "w0x_"));
 
-    // The nodes miss two generations of splits, and a deletion in every room.
+    // The nodes miss a deletion in every room, and then two generations of splits.
     nodes.iter().for_each(|node| drop(setup.run(&format!("cluster stop {node}")).well()));
+    let broker = grpc::channel(setup.cluster.api("broker-1"), &setup.cluster.tls).unwrap();
+    let ann = Way::Http(broker, setup.cluster.token("ann", "desk"));
+    for (room, seq) in &doomed {
+        ann.call("Messages/Delete", &json!({ "conversation": room, "seq": seq })).await.unwrap();
+    }
     split(setup, &[1, 3, 1]);
     for node in nodes {
         let config = std::fs::read_to_string(setup.cluster.config(node)).unwrap();
@@ -40,14 +46,13 @@ pub(super) async fn check(setup: &Setup, nodes: &[&str]) {
         std::fs::write(setup.cluster.config(node), slow).unwrap();
         setup.run(&format!("cluster start {node}")).well();
     }
-    for (room, seq) in &doomed {
-        setup.call("ann", "Messages/Delete", room, json!({ "seq": seq })).await;
+    for (room, _) in &doomed {
         setup.say("ann", room, "afterwards").await;
     }
     setup.until_found("bob", "afterwards", ROOMS).await;
     until_ready(setup, 5);
     assert_eq!((setup.metric("rebuilds_total") as u64, setup.metric("indexed_total") as usize), (0, ROOMS));
-    eventually("the deleted messages are gone", || (documents() == before).then_some(()));
+    eventually("the deleted word leaves the disk", || (!is_embedded || !is_on_disk(setup, "w0x_")).then_some(()));
 
     // Both halves continue a scan.
     let (rebuilds, indexed) = (setup.metric("rebuilds_total"), setup.metric("indexed_total"));
