@@ -1,6 +1,7 @@
 // Numbers, times and names as people read them.
 
 const NUMBER = new Intl.NumberFormat(undefined, { maximumFractionDigits: 0 });
+const TENTHS = new Intl.NumberFormat(undefined, { maximumFractionDigits: 1 });
 const CLOCK = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" });
 const MOMENT = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 /** The last time that a `Date` can hold. Senders may claim any. */
@@ -29,4 +30,15 @@ export function words(name: string | undefined): string {
 
 export function shardName(shard: number): string {
   return shard === 0 ? "Meta shard" : `Shard ${shard}`;
+}
+
+export function size(bytes: bigint): string {
+  const units = ["kB", "MB", "GB", "TB"];
+  const power = Math.min(units.length, Math.floor((String(bytes).length - 1) / 3));
+  return power === 0 ? count(bytes, "byte") : `${TENTHS.format(Number(bytes) / 1_000 ** power)} ${units[power - 1]}`;
+}
+
+/** The first and the last slot. The meta shard has none. */
+export function slots({ firstSlot, endSlot }: { firstSlot: number; endSlot: number }): string {
+  return firstSlot < endSlot ? `${firstSlot}–${endSlot - 1}` : "–";
 }

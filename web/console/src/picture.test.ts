@@ -36,6 +36,13 @@ test("a shard that comes back does not count its whole log as new", () => {
   expect(nextPicture(back, status({ lastLogIndex: 9_100n }), 3_000).rates.get(1)).toBe(50);
 });
 
+test("a split shows while it is under way, and once as a change", () => {
+  expect(health(status({ splittingInto: 2 }))).toEqual({ tone: "warn", text: "1 shard splitting" });
+  const child = status({ shard: 2, parent: 1 });
+  const after = nextPicture(nextPicture(nextPicture(undefined, status(), 0), child, 1), child, 2);
+  expect(after.changes.map(({ text }) => text)).toEqual(["Shard 2 was split off shard 1"]);
+});
+
 test("a page that stays open keeps a bounded past", () => {
   let picture = nextPicture(undefined, status(), 0);
   for (let n = 1; n < 3 * KEPT; n++) picture = nextPicture(picture, status({ quorum: n % 2 === 0 }), n);

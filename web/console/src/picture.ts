@@ -51,6 +51,7 @@ export function nodeState(status: StatusResponse, node: NodeStatus): State {
 export function shardState(shard: ShardStatus): State {
   if (!shard.quorum) return { tone: "bad", text: "no leader" };
   if (!tellsReplicas(shard)) return { tone: "plain", text: "has a leader" };
+  if (shard.splittingInto) return { tone: "warn", text: "splitting" };
   if (!shard.settled) return { tone: "warn", text: "moving" };
   const isWhole = shard.voters.every((voter) => lagOf(shard, voter) !== undefined);
   return isWhole ? { tone: "good", text: "healthy" } : { tone: "warn", text: "degraded" };
@@ -65,6 +66,7 @@ export function health({ nodes, shards }: StatusResponse): State {
     leaderless > 0 && `${count(leaderless, "shard")} without a leader`,
     degraded > 0 && `${count(degraded, "shard")} degraded`,
     moving > 0 && `${count(moving, "shard")} moving`,
+    such("splitting") > 0 && `${count(such("splitting"), "shard")} splitting`,
   ].filter(Boolean);
   if (troubles.length === 0) return { tone: "good", text: "Healthy" };
   return { tone: leaderless > 0 ? "bad" : "warn", text: troubles.join(" · ") };
@@ -99,6 +101,9 @@ export function nextPicture(before: Picture | undefined, status: StatusResponse,
   const changes = [...nodeChanges(before.status, status)];
   for (const shard of status.shards) {
     const old = known.get(shard.shard);
+    if (shard.parent && !old?.parent) {
+      changes.push({ tone: "plain", text: `${shardName(shard.shard)} was split off shard ${shard.parent}` });
+    }
     if (!old) continue;
     changes.push(...shardChanges(old, shard));
     if (!old.quorum || !shard.quorum || atMs <= before.atMs) continue;

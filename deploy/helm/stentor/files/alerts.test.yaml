@@ -111,6 +111,14 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorShardsUnderReplicated"}', value: 1}]}
 
+  - name: a split does not finish
+    interval: 30s
+    input_series:
+      - {series: 'stentor_broker_splitting_shards{namespace="chat",job="broker",instance="b1"}', values: "0 1x12"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 2m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: [{labels: '{alertname="StentorSplitStuck"}', value: 1}]}
+
   - name: a node crashes and starts again
     interval: 30s
     input_series:

@@ -43,6 +43,16 @@ groups:
           description: "{{ $value }} shards have had too few reachable, up-to-date voters for 15 minutes. They survive the loss of fewer brokers."
           runbook_url: docs/operations/runbook.md#stentorshardsunderreplicated
 
+      - alert: StentorSplitStuck
+        expr: max by (namespace) (stentor_broker_splitting_shards) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A split does not finish
+          description: "{{ $value }} shards have been splitting for 5 minutes. Requests for their upper slots may fail."
+          runbook_url: docs/operations/runbook.md#stentorsplitstuck
+
       - alert: StentorRestarting
         expr: changes(process_start_time_seconds[1h]) > 2 and on (job, instance) stentor_build_info
         labels:

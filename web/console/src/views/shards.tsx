@@ -4,7 +4,8 @@ import type { ShardStatus } from "@stentor/client/api";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { MoveReplica, TransferLeader } from "../actions/placement.js";
-import { number, shardName } from "../format.js";
+import { AutoSplitCard, SplitShard } from "../actions/split.js";
+import { number, shardName, size, slots } from "../format.js";
 import { useLive } from "../live.js";
 import { Badge, Title } from "../parts/basic.js";
 import { Action } from "../parts/confirm.js";
@@ -34,6 +35,7 @@ export function Shards({ only }: { only: string }): VNode {
         />
       </Title>
       <List key={text} shards={shards.filter(matches)} />
+      <AutoSplitCard />
     </>
   );
 }
@@ -54,6 +56,12 @@ function List({ shards }: { shards: ShardStatus[] }): VNode {
           State: (shard) => <Badge {...shardState(shard)} />,
           Leader: (shard) => leaderOf(shard) || "–",
           Replicas: (shard) => <Replicas shard={shard} />,
+          Slots: (shard) => (
+            <span>
+              {slots(shard)} {shard.parent > 0 && <small class="quiet">from {shard.parent}</small>}
+            </span>
+          ),
+          Size: ({ bytes }) => size(bytes),
           Term: ({ term }) => number(term),
           Log: ({ lastLogIndex }) => number(lastLogIndex),
           "Entries/s": ({ shard }) => (rates.has(shard) ? number(rates.get(shard) ?? 0) : "–"),
@@ -65,6 +73,11 @@ function List({ shards }: { shards: ShardStatus[] }): VNode {
               <Action text="Move" of={`a replica of ${shardName(shard)}`}>
                 <MoveReplica shard={shard} voters={voters} />
               </Action>
+              {shard > 0 && (
+                <Action text="Split" of={shardName(shard)}>
+                  <SplitShard shard={shard} />
+                </Action>
+              )}
             </div>
           ),
         }}
