@@ -94,7 +94,7 @@ failed=$((failed + $?))
 
 if promtool=$(find_promtool); then
   step "alert rules" "$promtool" check rules "$files/alerts.yaml"
-  step "alert rules fire and are silent" "$promtool" test rules "$files/alerts.test.yaml"
+  step "alert rules fire and are silent" "$promtool" test rules "$files"/*.test.yaml
 else
   skip "alert rules" "promtool is missing; install Prometheus"
 fi

@@ -206,13 +206,24 @@ def config_faults(items: list[Object], stentor: str, certificates: dict[str, str
         for key, path in certificates.items():
             if key.startswith(role) and ("PUBLIC" not in key or "public_tls" in text):
                 variables[key.partition(":")[2]] = path
-        with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
-            file.write(text)
-            file.flush()
-            check = [stentor, "config", "check", file.name, "--role", role]
-            told = subprocess.run(check, env=variables, capture_output=True, text=True)
-        if told.returncode != 0:
-            yield f"{role}: {told.stdout}{told.stderr}"
+        if fault := config_fault(stentor, role, text, tuple(variables.items())):
+            yield fault
+
+
+@functools.cache
+def config_fault(stentor: str, role: str, text: str, variables: tuple[tuple[str, str], ...]) -> str:
+    """What a node has against a configuration. Most cases have the same ones."""
+    with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
+        file.write(text)
+        file.flush()
+        check = [stentor, "config", "check", file.name, "--role", role]
+        told = subprocess.run(check, env=dict(variables), capture_output=True, text=True)
+    return f"{role}: {told.stdout}{told.stderr}" if told.returncode != 0 else ""
+
+
+@functools.cache
+def print_help(stentor: str, *args: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([stentor, *args, "--help"], capture_output=True, text=True)
 
 
 def command_faults(items: list[Object], stentor: str) -> Iterator[str]:
@@ -221,7 +232,7 @@ def command_faults(items: list[Object], stentor: str) -> Iterator[str]:
         for container in pod["spec"]["containers"] + pod["spec"].get("initContainers", []):
             # Kubernetes puts the values of variables in.
             args = [re.sub(r"\$\(\w+\)", "x", arg) for arg in container["args"]]
-            told = subprocess.run([stentor, *args, "--help"], capture_output=True, text=True)
+            told = print_help(stentor, *args)
             if told.returncode != 0:
                 yield f"{' '.join(container['args'])}: {told.stderr.splitlines()[0]}"
 

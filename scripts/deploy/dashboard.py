@@ -149,7 +149,7 @@ def sections(page: Path) -> set[str]:
 
 def check_alerts(metrics: Metrics) -> Iterator[str]:
     """Queries, tests and runbook sections of all alerts."""
-    tests = (FILES / "alerts.test.yaml").read_text()
+    tests = "".join(path.read_text() for path in FILES.glob("*.test.yaml"))
     alerts = alerts_of(FILES / "alerts.yaml")
     if not alerts:
         yield "alerts.yaml has no alerts"
@@ -162,7 +162,7 @@ def check_alerts(metrics: Metrics) -> Iterator[str]:
         if not (ROOT / page).is_file() or section not in sections(ROOT / page):
             yield f"{alert.name}: no runbook section {page}#{section}"
         if not re.search(rf'alertname(="|: ){alert.name}\b', tests):
-            yield f"{alert.name}: alerts.test.yaml does not make it fire"
+            yield f"{alert.name}: no unit test makes it fire"
 
 
 def check_dashboard(metrics: Metrics) -> Iterator[str]:

@@ -1,5 +1,5 @@
 # Alerts for a cluster. Every one has a section in docs/operations/runbook.md. Clusters are told apart by the label
-# `namespace`: Kubernetes sets it, elsewhere the scrape configuration may. `promtool test rules alerts.test.yaml` tests them.
+# `namespace`: Kubernetes sets it, elsewhere the scrape configuration may. `promtool test rules *.test.yaml` tests them.
 groups:
   - name: stentor-cluster
     rules:
