@@ -127,7 +127,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=64))]
     pub(crate) gateways: u32,
     /// Data shards of a local cluster
-    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=4096))]
+    #[arg(long, value_name = "N", default_value_t = limits::SHARDS, value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(crate) shards: u32,
     /// How long one repeat is measured
     #[arg(long, value_name = "S", default_value_t = 10.0, value_parser = seconds)]
