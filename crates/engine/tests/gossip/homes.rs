@@ -42,7 +42,8 @@ fn users_beyond_the_bound_of_copies_are_online_and_a_node_keeps_only_its_share()
         (kept, missing.count(), [Online, Unspecified, Offline].map(count))
     };
     let (_, missing, _) = run([false, false]);
-    assert!(missing > 450, "the protocol of 0.2.0 loses users: {missing}");
+    // The bound is checked once per batch of datagrams, so a node keeps somewhat more than 100.
+    assert!(missing > 400, "the protocol of 0.2.0 loses users: {missing}");
     let (_, missing, states) = run([true, false]);
     assert_eq!(states, [600 - missing, missing, 0], "among earlier releases they are unknown, not offline");
     let (kept, missing, states) = run([true, true]);

@@ -107,7 +107,8 @@ fn devices_are_located(mut net: Net) {
     assert_eq!(listed(&mut net, 1), (vec!["ann".into()], true));
     assert_eq!(at(&mut net, "app/bob"), ["node-2"]);
     net.kill(2);
-    assert!(listed(&mut net, 2).1, "a gateway has not answered");
+    let is_asked = net.node(0).counts().copied == 0;
+    assert_eq!(listed(&mut net, 2).1, is_asked, "a gateway with homes has not answered; an earlier one is not asked");
     assert!(net.run_until(2 * CONVERGES_MS, |net| all_see(net, "bob", PresenceState::Offline)).is_some());
     assert_eq!(at(&mut net, "app/bob"), [""; 0]);
     assert_eq!(listed(&mut net, 2), (vec!["ann".into()], false));

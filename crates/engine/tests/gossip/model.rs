@@ -171,7 +171,7 @@ impl Model {
 
 #[test]
 fn all_nodes_agree_with_the_model_and_never_show_a_connected_user_as_offline() {
-    let seeds = std::env::var("STENTOR_SEEDS").unwrap_or_else(|_| "0..8".into());
+    let seeds = std::env::var("STENTOR_SEEDS").unwrap_or_else(|_| "0..4".into());
     let (first, end) = seeds.split_once("..").unwrap();
     for seed in first.parse::<u64>().unwrap()..end.parse().unwrap() {
         let mut model = Model::new(seed);

@@ -15,7 +15,7 @@ use stentor_proto::ids::{AppId, ShardId, Slot};
 use tokio::{sync::mpsc, task::JoinSet};
 
 use super::{
-    endpoint::{Config, Endpoint, Sent},
+    endpoint::{Config, Sent},
     shard::Delivery,
 };
 
