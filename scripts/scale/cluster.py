@@ -65,7 +65,10 @@ class Cluster:
         return next(node for node in nodes if node["name"] == name)
 
     def kill(self) -> None:
-        for name in ("gateway-1", *BROKERS):
+        names = ["gateway-1", *BROKERS]
+        with suppress(OSError, ValueError):
+            names += [node["name"] for node in self.description()["nodes"] if node["name"] not in names]
+        for name in names:
             with suppress(Failure):
                 self.run("cluster", "kill", name)
 
