@@ -29,6 +29,7 @@ help:
 	@echo "make scale-test    check that costs do not grow with the data; needs 30 GB of disk (ARGS=--help: all options)"
 	@echo "make trickle-test  compare 256 shards with 16, and lone messages and failover with an older binary (ARGS='--old PATH')"
 	@echo "make devices-test  connect 100,000 devices and kill a gateway (ARGS='--devices 5k'; ARGS=--help: all options)"
+	@echo "make sizing        recompute docs/operations/sizing.md; make sizing-measure measures its unit costs first"
 	@echo "make inbox-test    measure the server CPU of the first inbox page of 5,000 conversations (ARGS=--help: all options)"
 	@echo "make directory-test  measure directory searches at 10,000 and 100,000 users (ARGS=--help: all options)"
 	@echo "make search-test   measure message search with a million messages (ARGS='--messages 50k --data DIR'; ARGS=--help: all)"
@@ -136,6 +137,13 @@ trickle-test: $(if $(STENTOR_BIN),,build)
 .PHONY: devices-test
 devices-test: $(if $(STENTOR_BIN),,build)
 	@. scripts/env.sh && exec python3 -B scripts/scale/devices.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
+
+.PHONY: sizing sizing-measure
+sizing:
+	@python3 -B scripts/scale/sizing.py
+
+sizing-measure: $(if $(STENTOR_BIN),,build)
+	@. scripts/env.sh && exec python3 -B scripts/scale/sizing.py --measure $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
 
 .PHONY: push-test
 push-test: setup

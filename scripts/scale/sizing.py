@@ -1,0 +1,189 @@
+#!/usr/bin/env python3
+"""Recomputes the tables of docs/operations/sizing.md from its assumptions and the measured unit costs.
+
+The inputs are table rows of that page, of docs/performance.md and of docs/search.md. With --measure, the page's own unit
+costs are measured first, which takes about 3 minutes.
+"""
+
+import argparse
+import math
+import re
+import sys
+import tempfile
+from pathlib import Path
+
+from cluster import Cluster, Failure, Object
+from harness import Results, Row, conduct, install, log, running
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGE = ROOT / "docs/operations/sizing.md"
+SIZES = {"1 million": 1e6, "10 million": 1e7, "100 million": 1e8}
+REPLICAS = 3
+# Shards hold between half of the split size and all of it.
+SHARD_FILL = 0.75
+FOLLOWED, FOLLOW_REPEATS = 1000, 12
+
+Figures = dict[str, float]
+
+
+def find(path: Path, pattern: str) -> str:
+    if not (match := re.search(pattern, path.read_text(), re.MULTILINE)):
+        raise Failure(f"{path.relative_to(ROOT)} has no match of {pattern}")
+    return match[1]
+
+
+def cell(label: str, path: Path = PAGE) -> float:
+    """The number in the second cell of the table row with this label."""
+    return float(find(path, rf"^\| {re.escape(label)} \| ([\d,.]+) \|").replace(",", ""))
+
+
+def limit(name: str) -> int:
+    """A constant of the engine that is a number, a product or a shift."""
+    text = find(ROOT / "crates/engine/src/limits.rs", rf"^pub const {name}: \w+ = ([\d_ *<]+);")
+    product, _, shift = text.partition("<<")
+    return math.prod(map(int, product.split("*"))) << int(shift or 0)
+
+
+def rounded(value: float) -> str:
+    """Three significant digits."""
+    return f"{float(f'{value:.3g}'):,.6f}".rstrip("0").rstrip(".")
+
+
+def measure(binary: Path, folder: Path) -> Figures:
+    def bench(cluster: Cluster, scenario: str, *options: object) -> list[Object]:
+        log(scenario)
+        runs: list[Object] = cluster.json("bench", scenario, *options)["phases"][0]["runs"]
+        if any(run["errors"] or not run["count"] for run in runs):
+            raise Failure(f"`bench {scenario}` had errors")
+        return runs
+
+    def cpu_us(run: Object, role: str) -> float:
+        spent = [spent for name, spent in run["processes"].items() if name.startswith(role)]
+        return float(sum(each["user_us"] + each["system_us"] for each in spent) / run["count"])
+
+    costs = {}
+    with running(binary, folder, "--shards", 256) as cluster:
+        options = ("--conversations", 2000, "--size", 256, "--rate", 100, "--repeats", 1, "--seconds", 15)
+        (send,), (steady,) = bench(cluster, "send", *options), bench(cluster, "steady", *options)
+    for role in ("broker", "gateway"):
+        costs[f"{role} CPU per message, µs"] = cpu_us(send, role)
+        costs[f"{role} CPU per delivery, µs"] = max(cpu_us(steady, role) - cpu_us(send, role), 0)
+    with running(binary, folder) as cluster:
+        timing = ("--warm-up", 0, "--seconds", 0.1, "--repeats", FOLLOW_REPEATS)
+        first, *_, last = bench(cluster, "idle", "--devices", 1, "--conversations", FOLLOWED, *timing)
+        growth_kib = last["processes"]["gateway-1"]["anonymous_kib"] - first["processes"]["gateway-1"]["anonymous_kib"]
+        costs["gateway memory per followed conversation, bytes"] = growth_kib * 1024 / FOLLOWED / (FOLLOW_REPEATS - 1)
+        (back,) = bench(cluster, "connect", "--back", "--repeats", 1, "--warm-up", 1, "--seconds", 4)
+        costs["gateway CPU per reconnect, µs"] = cpu_us(back, "gateway")
+    with running(binary, folder) as cluster:
+        (fill,) = bench(cluster, "send", "--size", 256, "--repeats", 1, "--warm-up", 0, "--seconds", 8)
+        cluster.settle()
+        costs["disk per message and replica, bytes"] = cluster.stored() / fill["count"]
+    return costs
+
+
+def size(devices: float) -> tuple[Figures, Figures]:
+    """The resources for so many devices, and the share of each limit that they use."""
+    performance, search = ROOT / "docs/performance.md", ROOT / "docs/search.md"
+    per_day = devices * cell("messages per device and day")
+    messages = per_day / 86_400 * cell("peak rate by mean rate")
+    deliveries = messages * cell("deliveries per message")
+    kept = per_day * cell("days of history")
+    load, followed = cell("planned use of CPU, memory and disk, %") / 100, cell("conversations that a device follows")
+
+    def cores(role: str) -> float:
+        return (
+            messages * cell(f"{role} CPU per message, µs") + deliveries * cell(f"{role} CPU per delivery, µs")
+        ) / 1e6
+
+    gateway_cores = cores("gateway") + devices * cell("idle CPU of the gateways per device, µs/s", performance) / 1e6
+    device_bytes = cell("memory per device at the gateways, kB", performance) * 1e3
+    device_bytes += followed * cell("gateway memory per followed conversation, bytes")
+    memory, disk = cell("memory of a gateway, GB") * 1e9, cell("disk of a broker or search node, TB") * 1e12
+    connections = memory / limit("MEMORY_PER_CONNECTION_BYTES")
+    needs = (gateway_cores / cell("cores of a gateway") / load, devices * device_bytes / memory / load)
+    gateways = math.ceil(max(*needs, devices / connections)) + 1
+    data = kept * cell("disk per message and replica, bytes")
+    needs = (cores("broker") / cell("cores of a broker") / load, REPLICAS * data / disk / load)
+    brokers = max(math.ceil(max(needs)), REPLICAS)
+    wanted = max(math.ceil(data / limit("SPLIT_BYTES") / SHARD_FILL), brokers * limit("SHARDS_PER_BROKER"))
+    shards, each = min(wanted, limit("MAX_SHARDS")), devices / gateways
+    reconnect_cpu_s = each * cell("gateway CPU per reconnect, µs") / 1e6
+    index = kept * float(find(search, r"size of the index \| \d+ s; (\d+) MB"))
+    resources = {
+        "messages per second at the peak": messages,
+        "deliveries per second at the peak": deliveries,
+        "busy cores of all gateways": gateway_cores,
+        "used memory of all gateways, GB": devices * device_bytes / 1e9,
+        "**gateways**, one of them spare": gateways,
+        "devices per gateway": each,
+        "CPU time for the devices of a lost gateway to reconnect, s": reconnect_cpu_s,
+        "busy cores of all brokers": cores("broker"),
+        "data of all replicas, TB": REPLICAS * data / 1e12,
+        "**brokers**": brokers,
+        "**shards**": shards,
+        "data per shard, GB": data / shards / 1e9,
+        "time to move a replica, minutes": data / shards / limit("SNAPSHOT_BYTES_PER_S") / 60,
+        "connections between gateways and brokers": gateways * brokers,
+        "leader heartbeats that a broker sends per second": gateways * shards / brokers * 1e3 / limit("SHARD_BEAT_MS"),
+        "search index, TB": index / 1e12,
+    }
+    shares = {
+        "disk of the embedded search index": index / disk,
+        "number of shards": wanted / limit("MAX_SHARDS"),
+        "simulated number of nodes": (gateways + brokers) / cell("nodes in the simulation of gossip"),
+        "followed conversations per gateway and broker": each * followed / brokers / limit("GATEWAY_INTERESTS"),
+        "writes per shard": (messages + 2 * deliveries) / shards / limit("SPLIT_WRITES_PER_S"),
+    }
+    return resources, shares
+
+
+def table(title: str, rows: dict[str, list[str]]) -> str:
+    lines = [f"| {' | '.join((label, *cells))} |\n" for label, cells in ({title: list(SIZES)} | rows).items()]
+    return "".join([lines[0], "|---" * (len(SIZES) + 1) + "|\n", *lines[1:]])
+
+
+def compute() -> None:
+    resources, shares = zip(*map(size, SIZES.values()), strict=True)
+    needed = {label: [rounded(each[label]) for each in resources] for label in resources[0]}
+    used = {label: [f"{each[label] * 100:,.0f} %" for each in shares] for label in shares[0]}
+    first: list[str] = []
+    passed: set[str] = set()
+    for each in shares:
+        first.append(max((share, label) for label, share in each.items() if label not in passed)[1])
+        passed |= {label for label, share in each.items() if share >= 1}
+    text = PAGE.read_text()
+    for title, rows in (("connected devices", needed), ("use of a limit", used | {"**first limit**": first})):
+        text, found = re.subn(rf"(?m)^\| {title} \|.*\n(\|.*\n)*", table(title, rows), text)
+        if found != 1:
+            raise Failure(f"the page has no table `{title}`")
+        print(table(title, rows))
+    PAGE.write_text(text)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--measure", type=Path, metavar="BINARY", help="measure the unit costs with this binary")
+    parser.add_argument("--dir", type=Path, default=tempfile.gettempdir(), help="where the temporary clusters go")
+    args = parser.parse_args()
+
+    def run(folder: Path, results: Results) -> None:
+        costs = measure(install(args.measure, folder / "bin"), folder)
+        results.table("unit cost", [Row(*cost) for cost in costs.items()])
+        text = PAGE.read_text()
+        for label, value in costs.items():
+            text = re.sub(rf"(?m)^\| {re.escape(label)} \|[^|]*\|", f"| {label} | {rounded(value)} |", text)
+        PAGE.write_text(text)
+
+    if args.measure and conduct("sizing", args.dir, run):
+        return 1
+    try:
+        compute()
+    except Failure as error:
+        log(f"FAILED: {error}")
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
