@@ -45,7 +45,9 @@ def limit(name: str) -> int:
 
 
 def rounded(value: float) -> str:
-    """Three significant digits."""
+    """Three significant digits, or all digits of a count."""
+    if isinstance(value, int):
+        return f"{value:,}"
     return f"{float(f'{value:.3g}'):,.6f}".rstrip("0").rstrip(".")
 
 
@@ -150,7 +152,8 @@ def compute() -> None:
     first: list[str] = []
     passed: set[str] = set()
     for each in shares:
-        first.append(max((share, label) for label, share in each.items() if label not in passed)[1])
+        most, name = max(((share, label) for label, share in each.items() if label not in passed), default=(1, "none"))
+        first.append(name if most >= 1 else f"not reached: {name}")
         passed |= {label for label, share in each.items() if share >= 1}
     text = PAGE.read_text()
     for title, rows in (("connected devices", needed), ("use of a limit", used | {"**first limit**": first})):
