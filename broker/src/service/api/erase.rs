@@ -7,6 +7,7 @@ use std::time::Duration;
 use stentor_engine::{
     command,
     effect::Outcome,
+    rules::LEVEL_5,
     slots::{self, Slots, is_wrong_shard},
 };
 use stentor_proto::{
@@ -17,7 +18,7 @@ use stentor_proto::{
     v1::{EraseUserRequest, EraseUserResponse, Refusal},
 };
 use stentor_transport::token::Claims;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::{ledgers, revoke, suspend};
 use crate::node::{Node, meta_view::MetaView, redirect, router};
@@ -58,7 +59,7 @@ pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -
         report.next = erasure.start_at(SLOTS)?.encode_to_vec().into();
     }
     if report.next.is_empty() {
-        erasure.clear_status().await?;
+        erasure.clear_status().await;
         node.gossip.profile_changed(admin.app.as_str(), user.as_str());
         suspend::forget(node, &admin.app, &user).await?;
     }
@@ -93,14 +94,18 @@ impl Erasure<'_> {
         Ok(ErasurePlace { shard: shard.0, stage: stage.into(), ..ErasurePlace::default() })
     }
 
-    /// Replaces the status that nodes remember of the user with an empty one.
-    async fn clear_status(&self) -> Result<(), Refusal> {
-        let seen = self.node.gossip.look_up(self.app, &[self.user]).await?;
-        if let Some(known) = seen.into_iter().find_map(|seen| seen.status) {
-            let empty = UserStatus { version: known.version.saturating_add(1), ..UserStatus::default() };
-            self.node.gossip.set(self.app, self.user, &empty);
+    /// Replaces the status that nodes remember of the user with an empty one. The erasure goes on if the user's home is silent.
+    async fn clear_status(&self) {
+        let gossip = &self.node.gossip;
+        let watch = gossip.watch_user(self.app, self.user);
+        let is_known = matches!(timeout(WORK, watch.until_known()).await, Ok(Ok(())));
+        let seen = gossip.see(self.app, self.user).and_then(|seen| seen.status);
+        let after_seen = seen.map(|status| status.version.saturating_add(1));
+        // Since level 5 versions follow the clock, so the time is above that of a status which this node has not seen.
+        let after_unseen = (!is_known && self.node.levels.active() >= LEVEL_5).then(|| self.node.wall_ms());
+        if let Some(version) = after_seen.max(after_unseen) {
+            gossip.set(self.app, self.user, &UserStatus { version, ..UserStatus::default() });
         }
-        Ok(())
     }
 
     /// Lifts another user's block of this one, so that it does not hit the next user of the id. `blocker` may be empty.
