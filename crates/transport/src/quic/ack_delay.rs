@@ -18,6 +18,8 @@ use quinn_proto::{
 pub(super) const USUAL: Duration = Duration::from_millis(25);
 /// A gateway waits this long, beyond the round trip, before it repeats the last packet of a burst.
 const DEVICE: Duration = Duration::from_millis(100);
+/// A device acknowledges this much before [`DEVICE`]. Timers fire late, and a gateway's probe timeout allows only 1 ms for that.
+const TIMER_MARGIN: Duration = Duration::from_millis(10);
 /// Half of the smallest congestion window: with more in flight, a gateway may have to wait for the acknowledgement.
 const URGENT_BYTES: u32 = 1_200;
 /// Shorter datagrams are taken for acknowledgements, which get none themselves.
@@ -84,6 +86,8 @@ pub(super) fn expire(connection: &mut Connection, due: Instant) -> bool {
 pub(super) struct Unacknowledged {
     since: Option<Instant>,
     bytes: u32,
+    /// When the connection's own timer ends a delay of [`DEVICE`].
+    timer: Option<Instant>,
 }
 
 impl Unacknowledged {
@@ -94,8 +98,19 @@ impl Unacknowledged {
         }
     }
 
+    /// Notes the connection's next timer, if the packets that came at `now` have started a delay of [`DEVICE`].
+    pub(super) fn note_timer(&mut self, now: Instant, next: Option<Instant>) {
+        if next == Some(now + DEVICE) {
+            self.timer = next;
+        }
+    }
+
     /// When it must be acknowledged ahead of the connection's own timer.
     pub(super) fn due(&self) -> Option<Instant> {
+        self.urgent_at().into_iter().chain(self.timer.and_then(|timer| timer.checked_sub(TIMER_MARGIN))).min()
+    }
+
+    fn urgent_at(&self) -> Option<Instant> {
         self.since.filter(|_| self.bytes >= URGENT_BYTES).map(|since| since + USUAL)
     }
 
@@ -103,6 +118,9 @@ impl Unacknowledged {
     pub(super) fn hurry(&mut self, connection: &mut Connection, now: Instant) -> bool {
         if self.due().is_none_or(|due| due > now) {
             return false;
+        }
+        if self.urgent_at().is_none_or(|due| due > now) {
+            return self.timer.take().is_some_and(|timer| expire(connection, timer));
         }
         if !std::mem::take(self).since.is_some_and(|since| expire(connection, since + DEVICE)) {
             // Any packet carries it.
@@ -124,5 +142,15 @@ mod tests {
         assert_eq!(unacknowledged.due(), None);
         unacknowledged.received(began + 4 * USUAL, 350);
         assert_eq!(unacknowledged.due(), Some(began + 2 * USUAL), "counted from the first packet with data");
+    }
+
+    #[test]
+    fn a_delayed_acknowledgement_leaves_before_the_announced_time() {
+        let (mut unacknowledged, began) = (Unacknowledged::default(), Instant::now());
+        unacknowledged.note_timer(began, Some(began + USUAL));
+        assert_eq!(unacknowledged.due(), None, "another timer");
+        unacknowledged.note_timer(began, Some(began + DEVICE));
+        unacknowledged.note_timer(began + USUAL, Some(began + DEVICE));
+        assert_eq!(unacknowledged.due(), Some(began + Duration::from_millis(90)));
     }
 }

@@ -167,7 +167,10 @@ impl Core {
                 state.unacknowledged.received(now, bytes);
             }
         }
-        if self.endpoint.is_server && state.deadline.is_some_and(|at| at > now + Duration::from_millis(IDLE_MS)) {
+        if !self.endpoint.is_server {
+            let next = state.proto.poll_timeout();
+            state.unacknowledged.note_timer(now, next);
+        } else if state.deadline.is_some_and(|at| at > now + Duration::from_millis(IDLE_MS)) {
             // Mostly a keep-alive or a cursor move. No answer would carry the acknowledgement, and its timer costs a wake-up.
             ack_delay::expire(&mut state.proto, now + ack_delay::USUAL);
         }

@@ -506,6 +506,6 @@ async fn a_device_delays_the_acknowledgement_of_few_bytes_only() {
             break;
         }
     }
-    assert!(few.unwrap().0 >= Duration::from_millis(100) && few.unwrap().1 <= Duration::from_millis(100), "{few:?}");
+    assert!(few.unwrap().0 >= Duration::from_millis(90) && few.unwrap().1 <= Duration::from_millis(90), "{few:?}");
     assert!(many.unwrap().1 <= Duration::from_millis(25), "{many:?}");
 }
