@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use stentor_engine::{command, rules::LEVEL_5};
+use stentor_engine::{command, rules::LEVEL_5, slots};
 use stentor_proto::{
     Bytes, Message, feed,
     ids::{AppId, META_SHARD, ShardId},
@@ -72,7 +72,10 @@ impl Handlers {
     /// Reads events of one conversation as entries, with the ids and the content that [`Self::read_feed`] gives them.
     pub async fn read_feed_events(&self, app: &AppId, read: FeedEventsRead) -> Result<FeedEvents, Refusal> {
         let shard = self.shard_of(app, conversation_id(&read.conversation)?.as_str())?;
-        self.ask_feed::<feed::Events>(app, shard, &read).await
+        // After a split the parent would find no events, and the consumer would take them for deleted.
+        let slots = slots::stated(&slots::of_id(app.as_str(), &read.conversation));
+        let lookup = Lookup { slots, ..self.feed_lookup::<feed::Events>(app, shard, &read)? };
+        decode_response(self.run_query(lookup).await?)
     }
 
     /// Saves positions and notes in one command, all or none. `holder` is the lease of each item that names none; 0 skips
@@ -127,11 +130,15 @@ impl Handlers {
         shard: ShardId,
         request: &M::Request,
     ) -> Result<M::Response, Refusal> {
+        let lookup = self.feed_lookup::<M>(app, shard, request)?;
+        decode_response(self.run_query(lookup).await?)
+    }
+
+    fn feed_lookup<M: Method>(&self, app: &AppId, shard: ShardId, request: &M::Request) -> Result<Lookup, Refusal> {
         self.check_level(LEVEL_5)?;
         let what = Some(What::Query(Rpc { method: M::PATH.into(), request: request.encode_to_vec().into() }));
         let (app, user) = (app.to_string(), READER.to_owned());
-        let lookup = Lookup { shard: shard.0, app, user, admin: true, what, ..Lookup::default() };
-        decode_response(self.run_query(lookup).await?)
+        Ok(Lookup { shard: shard.0, app, user, admin: true, what, ..Lookup::default() })
     }
 
     async fn change_feed(&self, app: &AppId, shard: ShardId, change: ChangeFeed) -> Result<(), Refusal> {
