@@ -4,7 +4,10 @@
 use std::{collections::BTreeSet, ops::Range};
 
 use stentor_api::Handlers;
-use stentor_engine::webhook::{consumer_name, notes};
+use stentor_engine::{
+    slots::is_wrong_shard,
+    webhook::{consumer_name, notes},
+};
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, ShardId, Slot},
@@ -53,6 +56,12 @@ fn being_split() -> Refusal {
     Reason::Unavailable.with("a shard is being split")
 }
 
+/// Call it after reading a shard's notes. It asks the leader, since a worker can learn of a split before the placement has it.
+async fn check_slots(handlers: &Handlers, shard: ShardId, slots: &Range<u16>) -> Result<(), Refusal> {
+    let confirmed = Box::pin(handlers.confirm_slots(shard, slots)).await;
+    confirmed.map_err(|refusal| if is_wrong_shard(&refusal) { being_split() } else { refusal })
+}
+
 /// A shard in which the consumer is not open yet has no dead letters.
 fn or_none(listed: Result<Vec<FeedNote>, Refusal>) -> Result<Vec<FeedNote>, Refusal> {
     listed
@@ -79,9 +88,10 @@ pub(crate) async fn list(
             }));
             after = page.get(NOTES as usize - 1).map(|last| last.key.clone());
         }
-    }
-    if placed(&handlers)? != shards {
-        return Err(being_split());
+        check_slots(&handlers, *shard, slots).await?;
+        if found.len() > limit {
+            break;
+        }
     }
     let next = if found.len() > limit { found[limit - 1].0.clone() } else { String::new() };
     let dead_letters = found.into_iter().take(limit).map(|(_, letter)| letter).collect();
@@ -109,7 +119,10 @@ pub(crate) async fn resolve(
     }
     let (name, handlers) = (consumer_name(&super::get(api, app, &request.webhook).await?.id), api.handlers());
     let (shards, mut resolved) = (placed(&handlers)?, 0);
-    for (shard, slots) in shards.iter().cloned() {
+    for (shard, slots) in shards {
+        if !ids.iter().any(|(slot, _)| slots.contains(slot)) {
+            continue;
+        }
         let mut changes = Vec::new();
         for &id in ids.iter().filter(|(slot, _)| slots.contains(slot)) {
             let prefix = notes::dead_key(id.1, "");
@@ -121,6 +134,7 @@ pub(crate) async fn resolve(
             changes.push(FeedNote { key: found.key, value: Bytes::new() });
             resolved += 1;
         }
+        check_slots(&handlers, shard, &slots).await?;
         if !changes.is_empty() {
             let (consumer, end_slot) = (name.clone(), slots.end.into());
             let progress = FeedProgress { consumer, notes: changes, end_slot, ..FeedProgress::default() };
@@ -129,9 +143,6 @@ pub(crate) async fn resolve(
                 saved => saved?,
             }
         }
-    }
-    if placed(&handlers)? != shards {
-        return Err(being_split());
     }
     // Also if nothing was found: the first attempt of this request may have ended before this step.
     super::wake(api, app, &request.webhook).await?;
