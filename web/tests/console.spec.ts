@@ -319,18 +319,15 @@ test("a shard is split as previewed, and automatic splits are switched off", asy
   await press("Change automatic splits");
   await page.getByLabel("Split shards automatically").uncheck();
   await page.getByLabel("Largest shard").fill("2.5");
-  await screenshot(page, "console-auto-split");
   await confirm("Automatic splits are off");
   expect(JSON.parse(await call("Admin/GetAutoSplit", {}))).not.toHaveProperty("enabled");
   await press("Split Shard 1");
   await expect(rows("Halves")).toContainText(["0–1023", /9 \(new\)\s*1024–2047/]);
   await expectUsable();
-  await screenshot(page, "console-split");
   expect(await shards()).toHaveLength(9);
   await confirm("upper slots to shard 9");
   await expect(row("Shards", "from 1")).toContainText("1024–2047");
   await expect(page.getByRole("region", { name: "Automatic splits" })).toContainText("2.5 GB");
-  await screenshot(page, "console-shards");
 });
 
 async function expectShownSoon(broker: string, which: NodeJS.Signals): Promise<void> {
