@@ -186,7 +186,10 @@ impl RaftStateMachine<TypeConfig> for ShardMachine {
                 return Some(checkpoint);
             }
             if !force {
-                self.core.asked_ms.store(0, Relaxed);
+                // A split refuses every checkpoint until its indexes are rebuilt: to ask again at once would be a busy loop.
+                if !self.core.state.lock().is_splitting() {
+                    self.core.asked_ms.store(0, Relaxed);
+                }
                 return None;
             }
             thawed.await;

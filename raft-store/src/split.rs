@@ -4,7 +4,10 @@
 //! That checkpoint is not flushed. The log instead records the child together with the commit of the split, so a start
 //! applies the split again before the child can open (`bounds.rs`).
 
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::Range,
+    sync::{Arc, atomic::Ordering::Relaxed},
+};
 
 use stentor_engine::{
     feed::{self, split::Origin},
@@ -174,6 +177,7 @@ pub(crate) fn index(
             Ok(tasks) => {
                 state.cache.indexed(tasks);
                 state.is_indexing = false;
+                core.asked_ms.store(0, Relaxed);
             }
             Err(error) => drop(state.stopped.get_or_insert(error.to_string())),
         }
