@@ -147,15 +147,20 @@ impl Store {
         // After a crash, a parent and its child both have the child's slots on disk, and the parent must open.
         let is_inside = |inner: &Range<u16>, outer: &Range<u16>| outer.start < inner.start && inner.start < outer.end;
         let blocks = |other: &Range<u16>| is_inside(&slots, other) || found.is_none() && is_inside(other, &slots);
-        let others: Vec<_> = {
+        let candidates = || -> BTreeMap<ShardId, Range<u16>> {
             let state = ranges.state.lock();
             let others = state.recorded.iter().flatten().filter(|(_, other)| blocks(other));
             others.map(|(id, other)| (*id, other.clone())).collect()
         };
-        for (other, recorded) in others {
-            if blocks(&stored(other, &recorded)?) {
+        let others = candidates();
+        for (&other, recorded) in &others {
+            if blocks(&stored(other, recorded)?) {
                 return Err(StoreError::Overlap { shard, other });
             }
+        }
+        // One of them may just have given the slots to a child that is this shard's ancestor.
+        if let Some(other) = candidates().into_keys().find(|other| !others.contains_key(other)) {
+            return Err(StoreError::Overlap { shard, other });
         }
         // Checked last: a split reserves its child before it writes the checkpoint that ends the overlap.
         match ranges.state.lock().children.contains_key(&shard) {
