@@ -6,6 +6,7 @@ use clap::{Args, builder::BoolishValueParser};
 use serde_json::{Value, json};
 use stentor_cli_core::{args::ContextArgs, failure::Failure, files::size, output::Output};
 use stentor_proto::{
+    ids::SLOTS,
     method::admin,
     v1::{AutoSplit, GetAutoSplitRequest, SetAutoSplitRequest, ShardHalf, SplitShardRequest, SplitShardResponse},
 };
@@ -120,7 +121,7 @@ fn print(split: &SplitShardResponse, dry_run: bool, output: Output) -> Result<()
 
 /// The first and the last slot of a shard; empty for the meta shard.
 pub(super) fn slots(first_slot: u32, end_slot: u32) -> String {
-    if first_slot < end_slot { format!("{first_slot}-{}", end_slot - 1) } else { String::new() }
+    if first_slot < end_slot.min(SLOTS.into()) { format!("{first_slot}-{}", end_slot - 1) } else { String::new() }
 }
 
 /// Changes the settings that are given, and prints all.

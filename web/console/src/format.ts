@@ -38,7 +38,7 @@ export function size(bytes: bigint): string {
   return power === 0 ? count(bytes, "byte") : `${TENTHS.format(Number(bytes) / 1_000 ** power)} ${units[power - 1]}`;
 }
 
-/** The first and the last slot. The meta shard has none. */
+/** The first and the last slot. */
 export function slots({ firstSlot, endSlot }: { firstSlot: number; endSlot: number }): string {
-  return firstSlot < endSlot ? `${firstSlot}–${endSlot - 1}` : "–";
+  return `${firstSlot}–${endSlot - 1}`;
 }

@@ -58,7 +58,8 @@ function List({ shards }: { shards: ShardStatus[] }): VNode {
           Replicas: (shard) => <Replicas shard={shard} />,
           Slots: (shard) => (
             <span>
-              {slots(shard)} {shard.parent > 0 && <small class="quiet">from {shard.parent}</small>}
+              {shard.shard > 0 ? slots(shard) : "–"}{" "}
+              {shard.parent > 0 && <small class="quiet">from {shard.parent}</small>}
             </span>
           ),
           Size: ({ bytes }) => size(bytes),
