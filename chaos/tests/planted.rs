@@ -133,12 +133,12 @@ fn an_event_that_the_feed_lacks_is_found() {
 
 /// With slow disks, the leader accepts sends between the proposal of a split and its apply.
 #[test]
-fn a_write_to_the_parent_of_a_split_is_found_as_a_loss() {
+fn a_write_to_the_parent_of_a_split_is_found_by_the_comparison_of_replicas() {
     let disks = (0..3).map(|broker| at(1, Fault::SlowDisk { broker, sync: ms(100), lasts: s(3) }));
     let splits = [0, 16_383].map(|slot| at(2, Fault::Split { slot, aim: None }));
     let plan = busy(disks.chain(splits).collect());
     let workload = workload::Plan { operations: 60, sends_only: true, ..plan.workload.clone() };
-    found_bug(Bug::ParentKeepsWriting, "I1", &Plan { workload, ..plan });
+    found_bug(Bug::ParentKeepsWriting, "agreement", &Plan { workload, ..plan });
 }
 
 /// Broker 1 has voted for a new leader and taken its entries. Without that vote it lets the old leader overwrite them,
