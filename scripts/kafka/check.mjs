@@ -1,5 +1,5 @@
-// Runs the Kafka sink against a real broker on loopback: a missing topic, order and partitions, size limits, an outage, TLS
-// and SASL. `make kafka-test` calls it, with STENTOR_BIN set.
+// Runs the Kafka sink against a real broker on loopback: a missing topic, order and partitions, size limits, an outage with
+// splits, TLS and SASL. `make kafka-test` calls it, with STENTOR_BIN set.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -77,9 +77,18 @@ async function outage() {
   send("bb", ["still here"]);
   const deletedMs = Date.now();
   await until("an attempt after the deletion", (it) => it.last_error_ms > deletedMs);
+  const waiting = Array.from({ length: 12 }, (_, n) => `split-${n}`);
+  for (const name of waiting) {
+    stentor(["conversation", "create", `--id=${name}`, "--user=ann"]);
+    send(name, ["before"]);
+  }
+  for (const shard of ["1", "2", "3", "4"]) stentor(["admin", "split", shard]);
+  for (const name of waiting) send(name, ["after"]);
   kafka("start");
   await caughtUp();
-  assert.deepEqual(texts(records("chat"), "bb").slice(100), [undefined, undefined, "still here"]);
+  const all = records("chat");
+  assert.deepEqual(texts(all, "bb").slice(100), [undefined, undefined, "still here"]);
+  for (const name of waiting) assert.deepEqual(texts(all, name), ["before", "after"], name);
 }
 
 async function tlsAndSasl() {

@@ -16,7 +16,9 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
-    internal::{BrokerState, Command, ResignRequest, SettledRequest, ShardPlacement, peer_client::PeerClient},
+    internal::{
+        BrokerState, Command, ResignRequest, SettledRequest, SettledResponse, ShardPlacement, peer_client::PeerClient,
+    },
     reason::Reason,
     v1::Refusal,
 };
@@ -236,17 +238,23 @@ pub(crate) async fn resign(node: &Node, shard: ShardId, successor: ReplicaId) {
 
 /// Who leads each shard whose members are those of the placement, as far as brokers answer.
 pub(crate) async fn settled(node: &Node, view: &MetaView) -> BTreeMap<ShardId, BrokerId> {
+    let leaders = |(broker, response): (BrokerId, SettledResponse)| {
+        response.shards.into_iter().map(move |shard| (ShardId(shard), broker))
+    };
+    ask_settled(node, view).await.into_iter().flat_map(leaders).collect()
+}
+
+/// The responses of this broker and of the others that answer.
+pub(crate) async fn ask_settled(node: &Node, view: &MetaView) -> Vec<(BrokerId, SettledResponse)> {
     let placement_version = view.version();
     let others = node.links.peers().into_iter().map(|peer| async move {
         let mut client = PeerClient::new(node.links.channel(peer)?);
         let asked = client.settled(SettledRequest { placement_version });
         let answer = tokio::time::timeout(ASK_TIMEOUT, asked).await.ok()?.ok()?;
-        Some((peer, answer.into_inner().shards))
+        Some((peer, answer.into_inner()))
     });
     let told = join_all(others).await.into_iter().flatten();
-    let here = (node.broker, settled_here(node, placement_version));
-    let all = told.chain([here]);
-    all.flat_map(|(broker, shards)| shards.into_iter().map(move |shard| (ShardId(shard), broker))).collect()
+    told.chain([(node.broker, settled_here(node, placement_version))]).collect()
 }
 
 /// The shards of which nobody has said so, and those that are being split.
@@ -259,8 +267,16 @@ pub(crate) fn unsettled<'a>(
     view.placement.shards.iter().filter(is_unsettled).map(|placed| ShardId(placed.shard))
 }
 
+/// Answers `Peer/Settled`.
+pub(crate) fn settled_here(node: &Node, version: u64) -> SettledResponse {
+    let replicas = node.replicas.all();
+    let children = replicas.iter().flat_map(|hosted| hosted.reader.splits()).map(|split| split.child);
+    let highest_shard = replicas.iter().map(|hosted| hosted.shard.0).chain(children).max().unwrap_or(0);
+    SettledResponse { shards: settled_leaders(node, version), highest_shard }
+}
+
 /// The shards led here that have the members of a placement at least as new as this one, and have committed them.
-pub(crate) fn settled_here(node: &Node, version: u64) -> Vec<u32> {
+fn settled_leaders(node: &Node, version: u64) -> Vec<u32> {
     let Some(view) = node.meta.view().filter(|view| view.version() >= version) else { return Vec::new() };
     let committed = |hosted: &crate::replica::shard::HostedShard| {
         let metrics = hosted.raft.metrics();

@@ -83,14 +83,22 @@ async fn round(node: &Node, view: &MetaView, (planner, settings): (&mut Planner,
     if planner.plan(now_ms, settings, &view.placement.shards, |shard| complete.contains(&shard)).0.is_empty() {
         return;
     }
-    let settled = moves::settled(node, view).await;
-    let is_ready = |shard: ShardId| complete.contains(&shard) && settled.contains_key(&shard);
+    let Ok(settled) = settled(node, view).await else { return };
+    let is_ready = |shard: ShardId| complete.contains(&shard) && settled.contains(&shard);
     let (planned, shards) = planner.plan(now_ms, settings, &view.placement.shards, is_ready);
     if !planned.is_empty()
         && let Err(refusal) = begin(node, view, shards, &planned).await
     {
         tracing::debug!(reason = refusal.reason, "no shard is split yet");
     }
+}
+
+/// The shards that have a leader and are not moving. Refuses while a broker has a shard that the placement lacks.
+async fn settled(node: &Node, view: &MetaView) -> Result<BTreeSet<ShardId>, Refusal> {
+    let responses = moves::ask_settled(node, view).await;
+    let highest = responses.iter().map(|(_, response)| response.highest_shard).max().unwrap_or(0);
+    split::check_listed(&view.placement.shards, ShardId(highest))?;
+    Ok(responses.into_iter().flat_map(|(_, response)| response.shards).map(ShardId).collect())
 }
 
 fn answers(node: &Node, broker: BrokerId) -> bool {
@@ -169,7 +177,7 @@ async fn attempt(node: &Node, request: &SplitShardRequest) -> Result<(Arc<MetaVi
     }
     let parent = begun.iter().find(|placed| placed.shard == shard.0);
     let split = parent.and_then(|parent| parent.split).ok_or(Reason::Internal)?;
-    if !moves::settled(node, &view).await.contains_key(&shard) {
+    if !settled(node, &view).await?.contains(&shard) {
         return Err(Reason::MoveUnderWay.with(format!("shard {shard} is moving, or has no leader")));
     }
     if !request.dry_run {

@@ -156,8 +156,7 @@ impl Peer for PeerService {
     }
 
     async fn settled(&self, request: Request<SettledRequest>) -> Result<Response<SettledResponse>, Status> {
-        let shards = moves::settled_here(&self.node, request.into_inner().placement_version);
-        Ok(Response::new(SettledResponse { shards }))
+        Ok(Response::new(moves::settled_here(&self.node, request.into_inner().placement_version)))
     }
 
     async fn spare(&self, request: Request<SpareRequest>) -> Result<Response<SpareResponse>, Status> {

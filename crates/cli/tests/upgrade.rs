@@ -151,6 +151,18 @@ fn the_second_release_is_upgraded_and_serves_its_calls_in_every_mix() {
     crate::support::run(&["admin", "backup", "drill", &place], b"").well();
 }
 
+/// Splits all four shards. A released gateway cannot follow a split, so it has to be replaced first.
+fn split_once_no_gateway_is_old(cluster: &Mixed) {
+    let split = |shard, options: &[&str]| cluster.run(Build::This, &[&["admin", "split", shard], options].concat());
+    cluster.replace("gateway-1", Build::Released);
+    eventually("the old gateway is seen", || split("1", &["--dry-run"]).stderr.contains("gateway-1").then_some(()));
+    assert!(split("1", &[]).stderr.contains("NOT_BUILT"));
+    cluster.replace("gateway-1", Build::This);
+    for shard in ["1", "2", "3", "4"] {
+        eventually("the shard is split", || (split(shard, &[]).code == 0).then_some(()));
+    }
+}
+
 /// Upgrades a cluster from `level`, rolls it back, and upgrades it for good. `check` runs after each replaced node.
 fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed)) {
     let replace = |node, build| {
@@ -180,6 +192,8 @@ fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed)) {
     // The other way round it works too.
     replace("gateway-1", Build::This);
     eventually("the level rises", || (cluster.upgrade("finalize")["active_level"] == LEVEL.0).then_some(()));
+    check(cluster);
+    split_once_no_gateway_is_old(cluster);
     check(cluster);
     let sent = traffic.stop();
     assert!(sent > 100);

@@ -28,8 +28,7 @@ pub const SINCE: ApplyLevel = LEVEL_5;
 /// # Errors
 /// `UNKNOWN_SHARD`, `CANNOT_SPLIT`, or `MOVE_UNDER_WAY` if the shard has not started yet or is being split.
 pub fn begin(shards: &[ShardPlacement], shard: ShardId) -> Result<Vec<ShardPlacement>, stentor_proto::v1::Refusal> {
-    let ids = shards.iter().flat_map(|placed| [placed.shard, placed.split.map_or(0, |split| split.child)]);
-    let child = ids.max().unwrap_or(0) + 1;
+    let child = next_child(shards);
     let mut shards = shards.to_vec();
     let placed = shards.iter_mut().find(|placed| placed.shard == shard.0).ok_or(Reason::UnknownShard)?;
     if shard == META_SHARD {
@@ -49,6 +48,23 @@ pub fn begin(shards: &[ShardPlacement], shard: ShardId) -> Result<Vec<ShardPlace
     }
     placed.split = Some(Split { child, slot: placed.first_slot.midpoint(placed.end_slot) });
     Ok(shards)
+}
+
+fn next_child(shards: &[ShardPlacement]) -> u32 {
+    let ids = shards.iter().flat_map(|placed| [placed.shard, placed.split.map_or(0, |split| split.child)]);
+    ids.max().unwrap_or(0) + 1
+}
+
+/// Checks that the next child's id is above the `highest` shard on the brokers. A rescue of the meta shard can lose splits,
+/// and their children are missing from the placement until the leaders of their parents have finished them again.
+///
+/// # Errors
+/// `MOVE_UNDER_WAY` otherwise.
+pub fn check_listed(shards: &[ShardPlacement], highest: ShardId) -> Result<(), stentor_proto::v1::Refusal> {
+    if highest.0 < next_child(shards) {
+        return Ok(());
+    }
+    Err(Reason::MoveUnderWay.with(format!("the split that created shard {highest} is unfinished")))
 }
 
 /// The split, under way or complete, that `shard` had when its slots ended at `end_slot`.
@@ -223,6 +239,13 @@ mod tests {
         let outcome = apply(&mut MemoryRows::default(), ApplyLevel(4), &command::put_placement(both, 0));
         assert_eq!(outcome, Outcome::refused(Reason::Malformed));
         assert_eq!(Reason::from(begin(&started(limits::MAX_SHARDS), ShardId(1)).unwrap_err()), Reason::CannotSplit);
+    }
+
+    #[test]
+    fn no_split_begins_while_the_placement_lacks_the_highest_child() {
+        let (lost, known) = (started(2), begin(&started(2), ShardId(1)).unwrap());
+        assert_eq!(Reason::from(check_listed(&lost, ShardId(3)).unwrap_err()), Reason::MoveUnderWay);
+        assert_eq!([check_listed(&lost, ShardId(2)), check_listed(&known, ShardId(3))], [Ok(()), Ok(())]);
     }
 
     #[test]
