@@ -2,6 +2,8 @@
 //! command only after a quorum has fsynced it and the leader has applied it.
 
 #![forbid(unsafe_code)]
+// The layout of a routed lookup's future is nested more deeply than the default allows.
+#![recursion_limit = "256"]
 
 mod base;
 mod cluster;

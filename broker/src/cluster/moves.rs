@@ -272,7 +272,8 @@ pub(crate) fn settled_here(node: &Node, version: u64) -> SettledResponse {
     let replicas = node.replicas.all();
     let children = replicas.iter().flat_map(|hosted| hosted.reader.splits()).map(|split| split.child);
     let highest_shard = replicas.iter().map(|hosted| hosted.shard.0).chain(children).max().unwrap_or(0);
-    SettledResponse { shards: settled_leaders(node, version), highest_shard }
+    let old_gateway = node.moves.old_gateway().as_deref().unwrap_or_default().to_owned();
+    SettledResponse { shards: settled_leaders(node, version), highest_shard, old_gateway }
 }
 
 /// The shards led here that have the members of a placement at least as new as this one, and have committed them.

@@ -93,9 +93,13 @@ async fn round(node: &Node, view: &MetaView, (planner, settings): (&mut Planner,
     }
 }
 
-/// The shards that have a leader and are not moving. Refuses while a broker has a shard that the placement lacks.
+/// The shards that have a leader and are not moving. Refuses while a broker has a shard that the placement lacks, or a
+/// gateway of release 0.1, which gossip does not show.
 async fn settled(node: &Node, view: &MetaView) -> Result<BTreeSet<ShardId>, Refusal> {
     let responses = moves::ask_settled(node, view).await;
+    if let Some(name) = responses.iter().map(|(_, response)| &response.old_gateway).find(|name| !name.is_empty()) {
+        return Err(Reason::NotBuilt.with(format!("{name} runs a release that does not support splits")));
+    }
     let highest = responses.iter().map(|(_, response)| response.highest_shard).max().unwrap_or(0);
     split::check_listed(&view.placement.shards, ShardId(highest))?;
     Ok(responses.into_iter().flat_map(|(_, response)| response.shards).map(ShardId).collect())

@@ -156,7 +156,7 @@ async fn serve(node: Arc<Node>, line: Line) {
     let outgoing = Batches::of(stream.queue.clone()).map(|frames| BrokerBatch { frames });
     let mut writing = pin!(writer.carry(outgoing));
     node.metrics.gateways.inc();
-    let mut session = GatewayStream { node: node.clone(), stream: stream.clone(), greeted: false };
+    let mut session = GatewayStream { node: node.clone(), stream: stream.clone(), greeted: false, outdated: None };
     let mut work: FuturesUnordered<Work> = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -192,6 +192,8 @@ struct GatewayStream {
     node: Arc<Node>,
     stream: Arc<Attached>,
     greeted: bool,
+    /// Set if the caller cannot follow splits.
+    outdated: Option<Arc<str>>,
 }
 
 impl GatewayStream {
@@ -233,6 +235,7 @@ impl GatewayStream {
         }
         if fits {
             self.greeted = true;
+            self.outdated = (!hello.follows_splits).then(|| self.node.moves.add_old_gateway(&hello.gateway));
             tracing::debug!(caller = hello.gateway, "attached");
         } else if ours.is_none() {
             tracing::debug!(caller = hello.gateway, "this directory has no cluster yet");

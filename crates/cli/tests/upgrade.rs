@@ -114,7 +114,7 @@ impl Traffic {
 #[test]
 #[ignore = "needs a released binary: make upgrade-test"]
 fn the_first_release_is_upgraded_under_load_and_can_return_until_it_is_finalized() {
-    upgrade_and_roll_back(&Mixed::start("ba6ca41"), 3, |_| {});
+    upgrade_and_roll_back(&Mixed::start("ba6ca41"), 3, |_| {}, || {});
 }
 
 #[test]
@@ -137,17 +137,21 @@ fn the_second_release_is_upgraded_and_serves_its_calls_in_every_mix() {
     let reads = ["history tea", "message scheduled tea", "conversation link list tea", "conversation bans tea"];
     let reads = [&reads[..], &["conversation explain tea bob", "profile show ann --user bob", "block"]].concat();
     let expected: Vec<String> = reads.iter().map(|line| old(&format!("{line} --json"))).collect();
-    upgrade_and_roll_back(&cluster, 4, |cluster| {
+    let check = |cluster: &Mixed| {
         for (line, expected) in reads.iter().zip(&expected) {
             let args: Vec<_> = line.split(' ').chain(["--json"]).collect();
             assert_eq!(&cluster.run(Build::Released, &args).well().stdout, expected, "{line}");
             cluster.run(Build::This, &args).well();
         }
-    });
-    // The act leaves an audit record, which the released backup job does not know.
-    old("admin revoke --user carol");
+    };
     let place = cluster.folder.path().join("backups").display().to_string();
-    old(&format!("admin backup create {place}"));
+    upgrade_and_roll_back(&cluster, 4, check, || {
+        // The act leaves an audit record, which the released backup job does not know.
+        old("admin revoke --user carol");
+        old(&format!("admin backup create {place}"));
+    });
+    let after_splits = cluster.run(Build::Released, &["admin", "backup", "create", &place]);
+    assert_ne!(after_splits.code, 0, "the released job cannot follow splits");
     crate::support::run(&["admin", "backup", "drill", &place], b"").well();
 }
 
@@ -163,8 +167,8 @@ fn split_once_no_gateway_is_old(cluster: &Mixed) {
     }
 }
 
-/// Upgrades a cluster from `level`, rolls it back, and upgrades it for good. `check` runs after each replaced node.
-fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed)) {
+/// Upgrades a cluster from `level`, rolls it back, upgrades it for good and splits it. `check` runs after each replaced node.
+fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), before_splits: impl FnOnce()) {
     let replace = |node, build| {
         cluster.replace(node, build);
         check(cluster);
@@ -193,6 +197,7 @@ fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed)) {
     replace("gateway-1", Build::This);
     eventually("the level rises", || (cluster.upgrade("finalize")["active_level"] == LEVEL.0).then_some(()));
     check(cluster);
+    before_splits();
     split_once_no_gateway_is_old(cluster);
     check(cluster);
     let sent = traffic.stop();

@@ -84,8 +84,9 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     if *core.draining.borrow() {
         return Err(Reason::Draining.refusal());
     }
-    // QUIC counts its own before; those that come by WebSocket come on top.
-    if core.metrics.connections.get() > core.config.limits.max_connections() as i64 {
+    // The listener counts only QUIC. This connection is counted already, and `Subscribe` streams are only among the sessions.
+    let limit = core.config.limits.max_connections() as i64;
+    if core.metrics.connections.get() > limit || core.metrics.sessions.get() >= limit {
         return Err(Reason::Overloaded.refusal());
     }
     if timeout(PLACEMENT_TIMEOUT, core.placement_known()).await.is_err() {
