@@ -212,3 +212,17 @@ async fn quic_and_websocket_share_the_limit_of_an_address() {
     drop(first);
     until("a closed connection stops counting", async || websocket().await.is_ok()).await;
 }
+
+#[tokio::test]
+async fn a_subscribe_stream_takes_the_place_of_a_device() {
+    let cluster = Cluster::with(1, |limits| limits.connections = Some(1)).await;
+    let channel = stentor_transport::grpc::channel(cluster.quic, &cluster.tls).unwrap();
+    let mut request = tonic::Request::new(v1::SubscribeRequest::default());
+    let bearer = format!("Bearer {}", cluster.token("bob", "backend"));
+    request.metadata_mut().insert("authorization", bearer.parse().unwrap());
+    let _stream = v1::messages_client::MessagesClient::new(channel).subscribe(request).await.unwrap();
+    until("the stream counts", async || cluster.metric("stentor_gateway_sessions").await > 0.5).await;
+    let mut device = cluster.connect().await;
+    device.hello(cluster.token("ann", "phone"), [7; 16]).await;
+    assert_eq!(device.fatal().await, "OVERLOADED");
+}
