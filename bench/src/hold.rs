@@ -152,21 +152,23 @@ async fn connect(target: &Target, tls: &ClientTls, user: &UserId, n: usize, talk
 /// Keeps one device's part of the counts.
 async fn watch(client: Client, census: Census) {
     let (mut connected_to, mut counted_at, mut has_message) = (None::<String>, None, false);
+    // On the first connection, the stream can begin after `UpToDate`.
+    let (mut has_stream, mut is_up_to_date) = (false, false);
     while let Some(incoming) = client.next().await {
         match incoming {
-            Incoming::Connected { gateway } => connected_to = Some(gateway),
-            Incoming::UpToDate => {
-                if let Some(gateway) = connected_to.take() {
-                    census.arrive(&gateway);
-                    counted_at = Some(gateway);
-                }
-            }
+            Incoming::Connected { gateway } => (connected_to, is_up_to_date) = (Some(gateway), false),
+            Incoming::State { .. } => has_stream = true,
+            Incoming::UpToDate => is_up_to_date = true,
             Incoming::Disconnected { reason } => census.lose(counted_at.take(), reason),
             Incoming::Event { event, .. } if event.kind == EventKind::Message && !has_message => {
                 has_message = true;
                 census.0.lock().delivered += 1;
             }
             _ => {}
+        }
+        if let Some(gateway) = connected_to.take_if(|_| has_stream && is_up_to_date) {
+            census.arrive(&gateway);
+            counted_at = Some(gateway);
         }
     }
     if let Some(refusal) = client.ended() {

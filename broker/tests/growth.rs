@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, time::Duration};
 use stentor_broker::{BrokerConfig, status};
 use stentor_proto::ids::BrokerId;
 use stentor_proto::v1::{
-    BrokerAction, ChangeBrokerRequest, ChangeBrokerResponse, MoveReplicaRequest, StatusResponse,
-    admin_client::AdminClient,
+    BrokerAction, ChangeBrokerRequest, ChangeBrokerResponse, MoveReplicaRequest, ShardPosition, StatusResponse,
+    VerifyLocalRequest, admin_client::AdminClient,
 };
 use stentor_transport::Address;
 use tonic::Status;
@@ -255,5 +255,25 @@ async fn a_broker_that_has_joined_follows_an_earlier_one_to_its_new_address() {
         nodes.iter().any(|node| node.name == cluster.configs[3].name && node.state == "up").then_some(())
     })
     .await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn verify_stops_waiting_for_a_replica_that_moves_away() {
+    let mut cluster = Cluster::start(3, 1).await;
+    let new = cluster.add("");
+    cluster.start_one(new).await;
+    let token = cluster.token("operator", None, true);
+    let admin = || AdminClient::new(cluster.api(0));
+    let never = vec![ShardPosition { shard: 1, applied_index: u64::MAX }];
+    let verify =
+        async { admin().verify_local(with_token(VerifyLocalRequest { at: never, wait_ms: 60_000 }, &token)).await };
+    let request = MoveReplicaRequest { shard: 1, from: "broker-1".into(), to: "broker-4".into() };
+    let moving = eventually("the move begins", || async {
+        admin().move_replica(with_token(request.clone(), &token)).await.ok()
+    });
+    let both = tokio::time::timeout(Duration::from_secs(50), async { tokio::join!(verify, moving) });
+    let response = both.await.expect("verify ends before its wait does").0.unwrap().into_inner();
+    assert_eq!((response.replicas, response.problems), (vec![], vec![]));
     cluster.stop().await;
 }

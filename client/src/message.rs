@@ -461,7 +461,8 @@ pub enum Incoming {
         /// The reason.
         refusal: Refusal,
     },
-    /// The client has received everything that happened while the device was offline.
+    /// The client has received everything that happened while the device was offline. A new stream from the head can begin
+    /// later: [`Self::State`] marks its start.
     UpToDate,
     /// A conversation's stream has ended, for example because the user was removed or the conversation does not exist.
     Ended {

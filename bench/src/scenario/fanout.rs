@@ -196,8 +196,8 @@ impl FanoutLoad {
         self.stuck.extend(clients.split_off(s.devices));
         let mut all_seen = Vec::new();
         for client in clients {
-            // Its stream begins after the head of this moment.
-            up_to_date(&client).await?;
+            // `UpToDate` does not wait for a stream that starts at the head.
+            skip_until(&client, |incoming| matches!(incoming, Incoming::State { .. })).await?;
             let seen = Arc::new(Seen::default());
             let reader = Reader {
                 client: client.clone(),
@@ -384,11 +384,11 @@ impl Users<'_> {
     }
 }
 
-/// Waits until the device's streams have begun.
-pub(super) async fn up_to_date(client: &Client) -> Result<(), BenchError> {
+/// Waits for the notice that the device's streams have begun.
+pub(super) async fn skip_until(client: &Client, is_notice: fn(&Incoming) -> bool) -> Result<(), BenchError> {
     loop {
         match client.next().await {
-            Some(Incoming::UpToDate) => return Ok(()),
+            Some(incoming) if is_notice(&incoming) => return Ok(()),
             Some(Incoming::Ended { refusal, .. }) => {
                 return Err(BenchError::Cluster(format!("a stream was refused: {}", refusal.message)));
             }

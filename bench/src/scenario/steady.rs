@@ -10,12 +10,12 @@ use std::{
 use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
-use stentor_client::{Client, ConversationId, EventKind, From, Incoming, UserId};
+use stentor_client::{Client, ConversationId, EventKind, From, Incoming, Seq, UserId};
 use tokio::task::JoinSet;
 
 use super::{
     Stop, Tasks,
-    fanout::{Seen, up_to_date},
+    fanout::{Seen, skip_until},
     lane::{LATE, Lane, SENT},
     send,
     spread::SENDS_PER_SESSION,
@@ -163,10 +163,10 @@ fn share<T: Clone>(all: &[T], n: usize, owners: usize) -> Vec<T> {
 async fn connect(target: &Target, user: &UserId, n: usize, talks: Vec<Arc<Talk>>) -> Result<Client, BenchError> {
     let mut builder = target.device(user, "phone", n)?;
     for talk in &talks {
-        builder = builder.subscribe(&talk.id, From::Head);
+        builder = builder.subscribe(&talk.id, From::Seq(Seq(0)));
     }
     let client = builder.connect().await.map_err(BenchError::client(format!("connect {user}")))?;
-    up_to_date(&client).await?;
+    skip_until(&client, |incoming| matches!(incoming, Incoming::UpToDate)).await?;
     Ok(client)
 }
 

@@ -356,7 +356,8 @@ async fn verify(
 ) -> Result<ReplicaReport, (&'static str, String)> {
     let mut applied = hosted.reader.applied();
     let reached = applied.wait_for(|id| id.map_or(0, |id| id.index) >= position);
-    if tokio::time::timeout_at(deadline, reached).await.is_err() {
+    // A replica that is removed meanwhile never gets there.
+    if !matches!(hosted.end.run_until_cancelled(tokio::time::timeout_at(deadline, reached)).await, Some(Ok(_))) {
         return Err(("lagging", format!("the replica has not applied entry {position}")));
     }
     match hosted.reader.verify().await {
