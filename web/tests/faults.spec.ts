@@ -34,8 +34,11 @@ async function expectAll(cluster: Cluster, users: string[], tabs: Tab[], ...writ
 async function freeze({ page }: Tab): Promise<() => Promise<unknown>> {
   const debug = await page.context().newCDPSession(page);
   await debug.send("Debugger.enable");
-  await Promise.all([new Promise((paused) => debug.once("Debugger.paused", paused)), debug.send("Debugger.pause")]);
-  return () => debug.send("Debugger.resume");
+  const paused = new Promise((resolve) => debug.once("Debugger.paused", resolve));
+  // `Debugger.pause` would wait until the page runs a statement of its own.
+  const statement = debug.send("Runtime.evaluate", { expression: "debugger" });
+  await paused;
+  return () => Promise.all([debug.send("Debugger.resume"), statement]);
 }
 
 async function another(tab: Tab): Promise<Tab> {

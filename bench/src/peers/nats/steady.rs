@@ -42,14 +42,17 @@ impl Nats {
             Box::pin(async move { context.publish(subject, body).await.map(drop).map_err(|error| error.to_string()) })
         });
         let outcome = self.deliver(&spread, publish, Some(rate_per_s), timing).await?;
-        let (deadline, mut acknowledged) = (Instant::now() + READY_WITHIN, 0);
-        for (consumer, _) in &connected {
-            acknowledged += acknowledged_by(consumer, deadline).await?;
-        }
-        let stored = self.messages(&stream.name).await?;
-        if acknowledged != stored {
-            let wrong = format!("{} has {stored} messages, and its readers acknowledged {acknowledged}", stream.name);
-            return Err(BenchError::Wrong(wrong).into());
+        let (deadline, stored) = (Instant::now() + READY_WITHIN, self.messages(&stream.name).await?);
+        // The last acknowledgements count only when they are replicated.
+        while let acknowledged = acknowledged(&connected).await?
+            && acknowledged != stored
+        {
+            if Instant::now() > deadline {
+                let wrong =
+                    format!("{} has {stored} messages, and its readers acknowledged {acknowledged}", stream.name);
+                return Err(BenchError::Wrong(wrong).into());
+            }
+            sleep(LOOK_EVERY).await;
         }
         drop(connected);
         self.remove(run, 1).await?;
@@ -80,16 +83,11 @@ impl Nats {
     }
 }
 
-/// Waits until a consumer has nothing pending, and returns its number of acknowledged deliveries.
-async fn acknowledged_by(consumer: &Consumer<push::Config>, deadline: Instant) -> Result<u64, PeerError> {
-    loop {
-        let info = consumer.get_info().await.map_err(|e| failed("look at a consumer")(&e))?;
-        if info.num_pending == 0 && info.num_ack_pending == 0 {
-            return Ok(info.ack_floor.consumer_sequence);
-        }
-        if Instant::now() > deadline {
-            return Err(BenchError::Late(format!("the last acknowledgement of {}", info.name)).into());
-        }
-        sleep(LOOK_EVERY).await;
+/// The number of deliveries that all consumers have acknowledged.
+async fn acknowledged(readers: &[(Consumer<push::Config>, Device)]) -> Result<u64, PeerError> {
+    let mut sum = 0;
+    for (consumer, _) in readers {
+        sum += consumer.get_info().await.map_err(|e| failed("look at a consumer")(&e))?.ack_floor.consumer_sequence;
     }
+    Ok(sum)
 }
