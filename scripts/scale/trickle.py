@@ -9,6 +9,7 @@ figure could not be measured.
 import argparse
 import json
 import os
+import random
 import signal
 import statistics
 import sys
@@ -137,7 +138,10 @@ class Trickle:
                 return sending.done() or cluster.metrics("gateway-1", "stentor_gateway_sends_total")[0] >= FAILOVER_RATE
 
             wait_for("the first sends", has_begun, 60)
-            os.kill(cluster.node(statistics.mode(leaders(cluster)))["pid"], fault)
+            victim = cluster.node(statistics.mode(leaders(cluster)))["pid"]
+            # The fault should fall anywhere between the brokers' periodic messages.
+            time.sleep(random.uniform(0, 0.3))
+            os.kill(victim, fault)
             try:
                 run = sending.result(timeout=60)
             except TimeoutError:
