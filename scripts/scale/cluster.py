@@ -129,11 +129,10 @@ class Cluster:
                 total += path.stat().st_size
         return total
 
-    def settle(self) -> None:
-        """Waits until all brokers have checkpointed everything and have stopped writing."""
+    def settle(self, checkpointed: bool = True) -> None:
+        """Waits until all brokers have stopped writing and, with `checkpointed`, have checkpointed everything."""
         pending = (
-            "stentor_store_undurable_log_bytes",
-            "stentor_store_dirty_rows_bytes",
+            *(("stentor_store_undurable_log_bytes", "stentor_store_dirty_rows_bytes") if checkpointed else ()),
             "stentor_broker_apply_lag_entries",
             "stentor_broker_replication_lag_entries",
             'stentor_broker_task_backlog{kind="outbox"}',

@@ -205,8 +205,9 @@ def run(args: argparse.Namespace, folder: Path, results: Results) -> None:
         with connecting(cluster, args) as devices:
             devices.wait("connected", lambda: devices.sum("connected").total(), args.devices)
             setup = Row("time to create the conversations and connect all, s", time.monotonic() - began)
-            log("all are connected; waiting for the brokers' checkpoints")
-            cluster.settle()
+            log("all are connected; waiting for the brokers to become idle")
+            # Each device is marked as used about once a day, so some shard always has an entry after its checkpoint.
+            cluster.settle(checkpointed=False)
             rows = idle(args, devices, groups | {"load generators": devices.pids()}, empty)
             results.table(f"{args.devices:,} devices on {args.gateways} gateways", [setup, *rows])
             results.table("one gateway is killed", kill_gateway(args, cluster, devices))

@@ -152,9 +152,9 @@ def compute() -> None:
     first: list[str] = []
     passed: set[str] = set()
     for each in shares:
-        most, name = max(((share, label) for label, share in each.items() if label not in passed), default=(1, "none"))
-        first.append(name if most >= 1 else f"not reached: {name}")
-        passed |= {label for label, share in each.items() if share >= 1}
+        most, name = max(((share, label) for label, share in each.items() if label not in passed), default=(2, "none"))
+        first.append(name if most > 1 else f"not reached: {name}")
+        passed |= {label for label, share in each.items() if share > 1}
     text = PAGE.read_text()
     for title, rows in (("connected devices", needed), ("use of a limit", used | {"**first limit**": first})):
         text, found = re.subn(rf"(?m)^\| {title} \|.*\n(\|.*\n)*", table(title, rows), text)
