@@ -4,7 +4,9 @@
 use std::{collections::BTreeMap, convert::Infallible, net::SocketAddr, num::NonZeroUsize, time::Duration};
 
 use bytes::Bytes;
-use foca::{Config, Foca, Identity, NoCustomBroadcast, Notification, PeriodicParams, PostcardCodec, Runtime, Timer};
+use foca::{
+    Config, Foca, Identity, Member, NoCustomBroadcast, Notification, PeriodicParams, PostcardCodec, Runtime, Timer,
+};
 use rand_core::TryRng;
 use serde::{Deserialize, Serialize};
 
@@ -132,6 +134,13 @@ impl Members {
     /// Takes a message of another node. One that cannot be read is dropped.
     pub(super) fn receive(&mut self, now_ms: u64, message: &[u8], todo: &mut Todo) {
         self.with(now_ms, todo, |swim, runtime| swim.handle_data(message, runtime));
+    }
+
+    /// Marks these nodes as gone, and tells the others. One that is alive comes back under a higher number.
+    pub(super) fn declare_down(&mut self, now_ms: u64, nodes: &[SocketAddr], todo: &mut Todo) {
+        let members = self.swim.iter_members().filter(|member| nodes.contains(&member.id().addr));
+        let gone: Vec<Member<Life>> = members.map(|member| Member::down(member.id().clone())).collect();
+        self.with(now_ms, todo, |swim, runtime| swim.apply_many(gone.into_iter(), true, runtime));
     }
 
     /// Does what is due.

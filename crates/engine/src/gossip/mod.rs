@@ -19,6 +19,7 @@ mod own;
 mod peer;
 mod read;
 mod record;
+mod roster;
 mod seen;
 mod watched;
 
@@ -137,6 +138,7 @@ pub struct Gossip {
     up: Vec<SocketAddr>,
     /// A hash of `up` and this node.
     roster: u64,
+    compare_ms: u64,
     seeds: Vec<SocketAddr>,
     seek_ms: u64,
     meet_ms: u64,
@@ -184,6 +186,7 @@ impl Gossip {
             copies: BTreeMap::new(),
             up: Vec::new(),
             roster: id,
+            compare_ms: 0,
             seeds: Vec::new(),
             seek_ms: 0,
             meet_ms: 0,
@@ -310,6 +313,7 @@ impl Gossip {
     pub fn tick(&mut self, now_ms: u64, wall_ms: u64) {
         let mut todo = Todo::default();
         self.members.tick(now_ms, &mut todo);
+        self.compare_rosters(now_ms, &mut todo);
         if self.seek_ms <= now_ms {
             self.seek(now_ms, &mut todo);
         }
@@ -330,7 +334,7 @@ impl Gossip {
     pub fn due_ms(&self) -> u64 {
         let leaving = self.leaving.first_key_value().map(|((due, _), _)| *due);
         let all = [leaving, self.broadcast_due_ms(), self.members.due_ms(), Some(self.exchange_due_ms())];
-        all.into_iter().flatten().fold(self.seek_ms.min(self.forget_ms), u64::min)
+        all.into_iter().flatten().fold(self.seek_ms.min(self.forget_ms).min(self.compare_ms), u64::min)
     }
 
     fn forget(&mut self, now_ms: u64) {

@@ -6,7 +6,7 @@ use stentor_proto::{
     v1::PresenceState::{Away, Offline, Online, Unspecified},
 };
 
-use super::{CONVERGES_MS, EARLIER, Net, WALL_MS, all_see, cluster, cluster_of, online, state};
+use super::{CONVERGES_MS, EARLIER, Net, WALL_MS, addr, all_see, cluster, cluster_of, online, state};
 
 fn names(count: usize) -> impl Iterator<Item = String> {
     (0..count).map(|user| format!("u{user}"))
@@ -146,4 +146,31 @@ fn a_user_who_changes_all_the_time_costs_few_datagrams() {
     assert!(net.run_until(100, |net| all_see(net, "star", Away)).is_some());
     // At most 8 links carry a packet every 8 ms, and every second packet is acknowledged.
     assert!(net.datagrams - before < 1_700, "{}", net.datagrams - before);
+}
+
+#[test]
+fn a_node_that_misses_the_news_of_a_death_catches_up() {
+    const NODES: usize = 30;
+    const DEAD: usize = NODES - 1;
+    let has_noticed = |net: &Net, node: usize| {
+        let known = net.nodes[node].as_ref().unwrap().nodes();
+        known.iter().any(|other| other.addr == addr(DEAD) && !other.is_up)
+    };
+    for seed in 0..3 {
+        let mut net = cluster(NODES, seed);
+        connect(&mut net, 100, |_| DEAD, online(WALL_MS));
+        net.watch(names(100));
+        net.run(1_000);
+        net.kill(DEAD);
+        net.run_until(CONVERGES_MS, |net| (0..DEAD).any(|node| has_noticed(net, node))).unwrap();
+        let deaf = (0..DEAD).rfind(|&node| !has_noticed(&net, node)).unwrap();
+        net.cuts.extend((0..DEAD).map(|node| (node, deaf)));
+        net.run(2_000);
+        net.cuts.clear();
+        net.run(CONVERGES_MS);
+        assert!(has_noticed(&net, deaf), "seed {seed}");
+        for node in 0..DEAD {
+            assert!(names(100).all(|user| state(&net, node, &user) == Offline), "seed {seed}, node {node}");
+        }
+    }
 }
