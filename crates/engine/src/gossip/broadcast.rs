@@ -42,6 +42,14 @@ impl Gossip {
         self.broadcast.to = to;
     }
 
+    /// The nodes of earlier releases that count as up, but whose regular datagram is overdue.
+    pub(super) fn silent_broadcasters(&self, now_ms: u64) -> impl Iterator<Item = SocketAddr> {
+        let is_silent = move |addr: &SocketAddr| {
+            self.copies.get(addr).is_some_and(|copy| now_ms > copy.received_ms + HEADS_MS.1 + HEADS_MS.0)
+        };
+        self.broadcast.to.iter().copied().filter(is_silent)
+    }
+
     /// The process at this address has homes. Nothing of an earlier process there holds.
     pub(super) fn stop_broadcast(&mut self, addr: SocketAddr) {
         self.note_all(addr);
@@ -85,6 +93,7 @@ impl Gossip {
         let has_room = counts.own + counts.copied < self.options.copied_users;
         // Who is not a member, or is gone, is not heard: his records come again when he is one.
         let Some(copy) = self.copies.get_mut(&from).filter(|copy| copy.down.is_none()) else { return };
+        copy.received_ms = now_ms;
         let is_first = std::mem::replace(&mut copy.protocol, Protocol::Broadcast) != Protocol::Broadcast;
         let (own, watched, changed, mut adopted) = (&self.own, &self.watched, &mut self.changed, Vec::new());
         let more = copy.take(now_ms, records, has_room, |key, entry| {

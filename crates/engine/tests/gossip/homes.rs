@@ -156,8 +156,10 @@ fn a_node_that_misses_the_news_of_a_death_catches_up() {
         let known = net.nodes[node].as_ref().unwrap().nodes();
         known.iter().any(|other| other.addr == addr(DEAD) && !other.is_up)
     };
-    for seed in 0..3 {
-        let mut net = cluster(NODES, seed);
+    for (seed, dead) in [(0, Options::default()), (1, EARLIER)] {
+        let mut nodes = [Options::default(); NODES];
+        nodes[DEAD] = dead;
+        let mut net = cluster_of(&nodes, seed);
         connect(&mut net, 100, |_| DEAD, online(WALL_MS));
         net.watch(names(100));
         net.run(1_000);
