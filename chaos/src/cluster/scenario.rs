@@ -49,7 +49,7 @@ pub enum Kind {
     Growth,
     /// 4 shards become 64 and 3 brokers 6, while a random node is killed every 3 s under the mixed workload.
     Split,
-    /// 4 shards become 64 without kills. No send may wait over 500 ms.
+    /// 4 shards become 64 and 3 brokers 6, without kills. No send may wait over 500 ms.
     SplitWait,
     /// A shard of 1 GB becomes 4 without kills. No send may wait over 500 ms.
     SplitLarge,

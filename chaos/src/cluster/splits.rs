@@ -26,7 +26,7 @@ use crate::{
 
 /// The longest wait of a send in a run without kills.
 const WAIT_LIMIT: Duration = Duration::from_millis(500);
-/// The brokers at the end of a run with kills.
+/// The brokers at the end of a run that adds some.
 const BROKERS: usize = 6;
 /// How long the splits may make no progress.
 const SPLIT_WITHIN: Duration = Duration::from_secs(120);
@@ -90,7 +90,7 @@ impl Scenario {
         };
         let (after, wait) = (shards(processes).await?, workload.longest_send());
         let hosts: std::collections::BTreeSet<_> = after.iter().flat_map(|shard| &shard.voters).collect();
-        if has_kills && hosts.len() < BROKERS {
+        if self.kind != Kind::SplitLarge && hosts.len() < BROKERS {
             missing.push(format!("{} of {BROKERS} brokers have replicas", hosts.len()));
         }
         if !has_kills && wait > WAIT_LIMIT {
@@ -107,7 +107,7 @@ impl Scenario {
         Ok(Ran { faults, longest_stall: None, missing, splits: Some(splits) })
     }
 
-    /// Splits, and in a run with kills also kills and adds nodes. Returns the faults, and what was not achieved.
+    /// Splits, and adds and kills nodes as the run requires. Returns the faults, and what was not achieved.
     async fn operate(&self, processes: &Processes, target: u64) -> Result<(Vec<Fault>, Vec<String>), ClusterError> {
         let progress = Progress::begun();
         let splitting = async {
@@ -116,7 +116,15 @@ impl Scenario {
             missing
         };
         if self.kind != Kind::Split {
-            let missing = splitting.await;
+            let growing = async {
+                while self.kind == Kind::SplitWait && processes.nodes("broker")?.len() < BROKERS {
+                    grow(processes, target, progress.is_finished()).await?;
+                    sleep(PAUSE).await;
+                }
+                Ok::<_, ClusterError>(())
+            };
+            let (missing, ()) = tokio::try_join!(async { Ok(splitting.await) }, growing)?;
+            processes.run(&["admin", "rebalance"]).await?;
             sleep(AFTERMATH).await;
             return Ok((Vec::new(), missing.into_iter().collect()));
         }
@@ -126,7 +134,7 @@ impl Scenario {
         Ok((faults, missing.into_iter().collect()))
     }
 
-    /// Kills one node after the other, and adds a broker after each quarter of the shards.
+    /// Kills one node after the other, and adds brokers.
     async fn kill_and_grow(
         &self,
         processes: &Processes,
@@ -135,11 +143,8 @@ impl Scenario {
     ) -> Result<Vec<Fault>, ClusterError> {
         let (mut dice, mut faults) = (Dice::new(self.seed).fork("nemesis"), Vec::new());
         loop {
-            let (brokers, is_done) = (processes.nodes("broker")?, progress.is_finished());
-            let quarters = shards(processes).await.map_or(0, |shards| 4 * shards.len() / target as usize);
-            if brokers.len() < BROKERS && (is_done || brokers.len() < 3 + quarters) {
-                processes.run(&["cluster", "add", "--role", "broker"]).await?;
-            } else if is_done && faults.len() as u64 >= self.faults {
+            let is_done = progress.is_finished();
+            if !grow(processes, target, is_done).await? && is_done && faults.len() as u64 >= self.faults {
                 return Ok(faults);
             }
             let nodes = processes.nodes(if dice.chance(1, 5) { "gateway" } else { "broker" })?;
@@ -151,6 +156,17 @@ impl Scenario {
             sleep(ALIVE_FOR).await;
         }
     }
+}
+
+/// Adds a broker after each quarter of the shards. Returns whether it has added one.
+async fn grow(processes: &Processes, target: u64, is_done: bool) -> Result<bool, ClusterError> {
+    let brokers = processes.nodes("broker")?.len();
+    let quarters = shards(processes).await.map_or(0, |shards| 4 * shards.len() / target as usize);
+    let is_due = brokers < BROKERS && (is_done || brokers < 3 + quarters);
+    if is_due {
+        processes.run(&["cluster", "add", "--role", "broker"]).await?;
+    }
+    Ok(is_due)
 }
 
 /// The data shards.
