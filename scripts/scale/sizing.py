@@ -154,7 +154,7 @@ def compute() -> None:
     for each in shares:
         most, name = max(((share, label) for label, share in each.items() if label not in passed), default=(2, "none"))
         first.append(name if most > 1 else f"not reached: {name}")
-        passed |= {label for label, share in each.items() if share > 1}
+        passed |= {name} if most > 1 else set()
     text = PAGE.read_text()
     for title, rows in (("connected devices", needed), ("use of a limit", used | {"**first limit**": first})):
         text, found = re.subn(rf"(?m)^\| {title} \|.*\n(\|.*\n)*", table(title, rows), text)

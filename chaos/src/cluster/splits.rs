@@ -9,7 +9,7 @@ use rand::{RngCore, SeedableRng, rngs::StdRng};
 use serde::Deserialize;
 use stentor_client::{ClientError, ConversationId, Create, Message, feed::Consumer};
 use stentor_proto::{ids::SLOTS, v1::FeedEntry};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     ClusterError, Fault, Kind, Scenario,
@@ -30,6 +30,7 @@ const WAIT_LIMIT: Duration = Duration::from_millis(500);
 const BROKERS: usize = 6;
 /// How long the splits may make no progress.
 const SPLIT_WITHIN: Duration = Duration::from_secs(120);
+const REBALANCE_WITHIN: Duration = Duration::from_secs(600);
 /// The pause after each attempt to split.
 const PAUSE: Duration = Duration::from_millis(500);
 /// How long the load continues after the last split, while indexes are rebuilt.
@@ -124,14 +125,13 @@ impl Scenario {
                 Ok::<_, ClusterError>(())
             };
             let (missing, ()) = tokio::try_join!(async { Ok(splitting.await) }, growing)?;
-            processes.run(&["admin", "rebalance"]).await?;
+            let missing = missing.into_iter().chain(rebalance(processes).await?).collect();
             sleep(AFTERMATH).await;
-            return Ok((Vec::new(), missing.into_iter().collect()));
+            return Ok((Vec::new(), missing));
         }
         let killing = self.kill_and_grow(processes, target, &progress);
         let (missing, faults) = tokio::try_join!(async { Ok(splitting.await) }, killing)?;
-        processes.run(&["admin", "rebalance"]).await?;
-        Ok((faults, missing.into_iter().collect()))
+        Ok((faults, missing.into_iter().chain(rebalance(processes).await?).collect()))
     }
 
     /// Kills one node after the other, and adds brokers.
@@ -167,6 +167,12 @@ async fn grow(processes: &Processes, target: u64, is_done: bool) -> Result<bool,
         processes.run(&["cluster", "add", "--role", "broker"]).await?;
     }
     Ok(is_due)
+}
+
+/// Waits until all replicas have moved. Returns a complaint if that takes too long.
+async fn rebalance(processes: &Processes) -> Result<Option<String>, ClusterError> {
+    let done = timeout(REBALANCE_WITHIN, processes.run(&["admin", "rebalance"])).await.ok().transpose()?;
+    Ok(done.is_none().then(|| format!("replicas still move after {} s", REBALANCE_WITHIN.as_secs())))
 }
 
 /// The data shards.

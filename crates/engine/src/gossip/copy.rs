@@ -62,7 +62,7 @@ pub(super) struct Copy {
     /// Whether users were left out for lack of room.
     is_cut: bool,
     pub(super) protocol: Protocol,
-    /// When its last records came.
+    /// When its last records came, or when it came up.
     pub(super) received_ms: u64,
     pub(super) card: Option<NodeCard>,
     /// Since when the node is gone: by this node's clock, and by the wall.

@@ -48,6 +48,7 @@ use self::{
     notices::Notices,
     own::Own,
     peer::{Peer, Peers},
+    roster::Comparison,
     watched::Watched,
 };
 pub use self::{
@@ -138,7 +139,7 @@ pub struct Gossip {
     up: Vec<SocketAddr>,
     /// A hash of `up` and this node.
     roster: u64,
-    compare_ms: u64,
+    comparison: Comparison,
     seeds: Vec<SocketAddr>,
     seek_ms: u64,
     meet_ms: u64,
@@ -186,7 +187,7 @@ impl Gossip {
             copies: BTreeMap::new(),
             up: Vec::new(),
             roster: id,
-            compare_ms: 0,
+            comparison: Comparison::default(),
             seeds: Vec::new(),
             seek_ms: 0,
             meet_ms: 0,
@@ -334,7 +335,7 @@ impl Gossip {
     pub fn due_ms(&self) -> u64 {
         let leaving = self.leaving.first_key_value().map(|((due, _), _)| *due);
         let all = [leaving, self.broadcast_due_ms(), self.members.due_ms(), Some(self.exchange_due_ms())];
-        all.into_iter().flatten().fold(self.seek_ms.min(self.forget_ms).min(self.compare_ms), u64::min)
+        all.into_iter().flatten().fold(self.seek_ms.min(self.forget_ms).min(self.comparison.due_ms), u64::min)
     }
 
     fn forget(&mut self, now_ms: u64) {
@@ -397,7 +398,7 @@ impl Gossip {
     /// A node of unknown release is greeted in both protocols, and its answer decides.
     fn node_up(&mut self, now_ms: u64, addr: SocketAddr) {
         let copy = self.copies.entry(addr).or_default();
-        copy.down = None;
+        (copy.down, copy.received_ms) = (None, now_ms);
         if !self.options.has_homes {
             copy.protocol = Protocol::Broadcast;
         }

@@ -8,24 +8,39 @@ use super::{Gossip, buckets::node_id, members::Todo, peer::Peer};
 /// How often a node compares its roster with those of its peers, in ms.
 const COMPARE_EVERY_MS: u64 = 1_000;
 
+#[derive(Default)]
+pub(super) struct Comparison {
+    pub(super) due_ms: u64,
+    /// The nodes that the last comparison has found silent and missing from most rosters.
+    missing: Vec<SocketAddr>,
+}
+
 impl Gossip {
-    /// A node is declared gone on two grounds together: it is silent, and a peer no longer counts it.
+    /// Declares nodes gone that are silent and that most peers do not count. It takes two comparisons in a row, since the peers
+    /// may not have heard of a node that has just come.
     pub(super) fn compare_rosters(&mut self, now_ms: u64, todo: &mut Todo) {
-        if now_ms < self.compare_ms {
+        if now_ms < self.comparison.due_ms {
             return;
         }
-        self.compare_ms = now_ms + COMPARE_EVERY_MS;
+        let next = Comparison { due_ms: now_ms + COMPARE_EVERY_MS, missing: Vec::new() };
+        let missing_before = std::mem::replace(&mut self.comparison, next).missing;
         let others = self.peers.values().filter(|peer| peer.addr != self.addr);
         let (stalled, answering): (Vec<&Peer>, Vec<&Peer>) = others.partition(|peer| peer.link.is_stalled());
-        let silent: Vec<SocketAddr> =
-            stalled.iter().map(|peer| peer.addr).chain(self.silent_broadcasters(now_ms)).collect();
-        let rosters: Vec<u64> = answering.iter().map(|peer| peer.session.roster).collect();
+        let silent: Vec<_> = stalled.iter().map(|peer| peer.addr).chain(self.silent_broadcasters(now_ms)).collect();
+        // 0: the peer has sent none yet.
+        let rosters: Vec<_> = answering.iter().map(|peer| peer.session.roster).filter(|&roster| roster != 0).collect();
+        let count = |wanted: u64| rosters.iter().filter(|&&roster| roster == wanted).count();
+        if rosters.is_empty() || 2 * count(self.roster) >= rosters.len() {
+            return;
+        }
         let without_silent = silent.iter().map(|&addr| node_id(addr)).fold(self.roster, u64::wrapping_sub);
-        if !silent.is_empty() && rosters.contains(&without_silent) {
-            self.members.declare_down(now_ms, &silent, todo);
-        } else if rosters.iter().any(|&roster| roster != self.roster) {
+        if 2 * count(without_silent) <= rosters.len() {
             // Only a link with something to send can stall.
             self.sessions().for_each(|session| session.is_roster_due = true);
+        } else if silent == missing_before {
+            self.members.declare_down(now_ms, &silent, todo);
+        } else {
+            self.comparison.missing = silent;
         }
     }
 }

@@ -176,3 +176,27 @@ fn a_node_that_misses_the_news_of_a_death_catches_up() {
         }
     }
 }
+
+#[test]
+fn a_new_node_stays_up_although_one_node_cannot_reach_it_and_another_has_not_heard_of_it() {
+    const NEW: usize = 7;
+    const BLOCKED: usize = 4;
+    const DEAF: usize = 5;
+    let is_up_at = |net: &Net, node: usize| {
+        let known = net.nodes[node].as_ref().unwrap().nodes();
+        known.iter().any(|other| other.addr == addr(NEW) && other.is_up)
+    };
+    for seed in 0..8 {
+        let mut net = cluster(NEW, seed);
+        net.run(1_000);
+        net.cuts.extend([(NEW, BLOCKED), (BLOCKED, NEW)]);
+        net.cuts.extend((0..=NEW).map(|node| (node, DEAF)));
+        net.nodes.push(None);
+        net.start(NEW, Options::default());
+        net.node(NEW).set_card(NodeCard { name: "new".into(), ..NodeCard::default() });
+        net.run_until(1_000, |net| is_up_at(net, 0)).unwrap();
+        net.run(1_500);
+        net.cuts.retain(|&(from, to)| to != DEAF || from == NEW);
+        assert_eq!(net.run_until(3_000, |net| !is_up_at(net, 0)), None, "seed {seed}");
+    }
+}
