@@ -85,6 +85,9 @@ async fn timers_come_by_due_time_from_memory_and_disk(place: fn() -> Place) {
 
     propose(&mut replica, times.iter().map(|at_ms| schedule(*at_ms, true))).await;
     assert_timers(&replica, &[]).await;
+    // A database that a detached thread closes while the process exits makes RocksDB abort.
+    store.close().await;
+    other.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -113,4 +116,5 @@ async fn an_erased_name_leaves_the_files_of_the_index() {
     leave_the_files(&store, &mut replica).await;
     assert!(!store.position(ShardId(1)).unwrap().is_stale);
     assert_eq!((files_with(dir.path(), user.as_str()), replica.shard.reader.task_backlog(TaskKind::UserBlock)), (0, 1));
+    store.close().await;
 }

@@ -41,9 +41,13 @@ test("a conversation opens at its first unread message, and is read as far as it
   await expect(nina.list.getByRole("heading", { name: "New messages" })).toBeInViewport();
   await expect(nina.texts.filter({ hasText: /^line 1$/ })).toBeInViewport();
   await expect.poll(() => unread(phone, "news")).toBeLessThan(90);
-  const left = await unread(phone, "news");
-  await expect(nina.message(`line ${90 - left}`)).toBeInViewport({ ratio: 0.6 });
-  await expect(nina.message(`line ${92 - left}`)).not.toBeInViewport();
+  let left = 0;
+  // The read cursor can reach the last shown message in more than one step.
+  await expect(async () => {
+    left = await unread(phone, "news");
+    await expect(nina.message(`line ${90 - left}`)).toBeInViewport({ ratio: 0.6, timeout: 1_000 });
+    await expect(nina.message(`line ${92 - left}`)).not.toBeInViewport({ timeout: 1_000 });
+  }).toPass({ timeout: 30_000 });
   await expectStaysUnread(nina, "news", left);
   await expect(nina.page.locator(".to-end .badge")).toHaveText(String(left));
   await screenshot(nina.page, "unread-wide");
