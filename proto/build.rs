@@ -21,6 +21,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/integrations.proto",
         "stentor/internal/v1/ledger.proto",
         "stentor/internal/v1/push.proto",
+        "stentor/internal/v1/rtc.proto",
     ];
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("no OUT_DIR")?);
     let mut compiler = protox::Compiler::new(["proto"])?;
@@ -51,6 +52,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.CompleteFile.file")
         .boxed(".stentor.v1.Event.details")
         .boxed(".stentor.v1.Event.erasure")
+        .boxed(".stentor.v1.Event.call")
         .boxed(".stentor.v1.Report.message")
         .boxed(".stentor.v1.Conversation.details")
         .boxed(".stentor.internal.v1.LookupDone.result.user_data")

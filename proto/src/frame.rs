@@ -133,6 +133,7 @@ frames!(
         ViewChanged = 200,
         Expired = 210,
         ContactsChanged = 213,
+        SignalRefused = 214,
     }
 );
 

@@ -26,6 +26,7 @@ pub mod record;
 #[cfg(feature = "server")]
 pub mod released_lookups;
 #[cfg(feature = "server")]
+pub mod rtc_queries;
 pub mod search_queries;
 pub mod text;
 

@@ -182,6 +182,12 @@ reasons! {
     AddressDenied = 270, "ADDRESS_DENIED", false, "the URL is not https, or its host has a private address that `[outbound]` does not allow";
     WrongShard = 275, "WRONG_SHARD", true, "the shard was split, and the placement that the node has used is out of date";
     CannotSplit = 276, "CANNOT_SPLIT", false, "the shard has a single slot, the cluster has 4,096 shards, or a restore is unfinished";
+    CallEnded = 290, "CALL_ENDED", false, "the call has ended";
+    CallFull = 291, "CALL_FULL", false, "the call has its most devices: 4 peer to peer, or 100 through LiveKit";
+    CallAnswered = 292, "CALL_ANSWERED", false, "another device of the user is in the call";
+    NotInCall = 293, "NOT_IN_CALL", false, "the device is not in the call";
+    NoTurnServer = 294, "NO_TURN_SERVER", false, "a relay-only call needs a TURN server, and `[calls]` names none";
+    MediaUnavailable = 295, "MEDIA_UNAVAILABLE", true, "LiveKit cannot be reached, or this node is not configured for it";
 }
 
 impl Reason {

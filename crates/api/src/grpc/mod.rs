@@ -42,7 +42,7 @@ use crate::{
 };
 
 /// The services that [`Api`] serves. Brokers implement `Admin` themselves, and gateways pass it on.
-pub(crate) const SERVICES: [&str; 10] = [
+pub(crate) const SERVICES: [&str; 11] = [
     "stentor.v1.Conversations",
     "stentor.v1.Messages",
     "stentor.v1.Users",
@@ -52,6 +52,7 @@ pub(crate) const SERVICES: [&str; 10] = [
     "stentor.v1.Push",
     "stentor.v1.Search",
     "stentor.v1.Moderation",
+    "stentor.v1.Calls",
     "stentor.v1.Gateways",
 ];
 
