@@ -27,6 +27,7 @@ pub mod record;
 pub mod released_lookups;
 #[cfg(feature = "server")]
 pub mod rtc_queries;
+#[cfg(feature = "server")]
 pub mod search_queries;
 pub mod text;
 
