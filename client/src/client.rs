@@ -164,7 +164,8 @@ impl Client {
         let (conversation, content_type, body) = (conversation.as_str().to_owned(), content_type.into(), body.into());
         let size = Reason::BodyTooLarge.at_most("body", content_type.len() + body.len(), limits::SIGNAL_BYTES, "bytes");
         size.map_err(|refusal| ClientError::Refused(refusal.into()))?;
-        self.command(Command::Signal { signal: Box::new(v1::Signal { conversation, content_type, body }) }).await
+        let signal = Box::new(v1::Signal { conversation, content_type, body, ..Default::default() });
+        self.command(Command::Signal { signal }).await
     }
 
     /// Moves the session to a new connection immediately, for example after a switch from mobile data to Wi-Fi. It does

@@ -344,7 +344,7 @@ impl Core {
             F::Live(live) => view.slots.shard_of_id(&live.app, &live.conversation),
             F::Head(hint) if hint.user.is_empty() => view.slots.shard_of_id(&hint.app, &hint.conversation),
             F::Head(hint) => view.slots.shard_of_id(&hint.app, &hint.user),
-            F::Signal(signal) => Some(ShardId(signal.shard)),
+            F::Signal(signal) | F::AddressedSignal(signal) => Some(ShardId(signal.shard)),
             F::Received(received) => Some(ShardId(received.shard)),
             F::Expired(expired) => Some(ShardId(expired.shard)),
             F::ReadMoved(moved) => Some(ShardId(moved.shard)),

@@ -202,7 +202,7 @@ impl Shard {
         match frame.frame {
             Some(F::Live(live)) => self.live(live, around),
             Some(F::Proposed(done)) => self.proposed(from, done, around),
-            Some(F::Signal(signal)) => self.signaled(signal, around),
+            Some(F::Signal(signal) | F::AddressedSignal(signal)) => self.signaled(signal, around),
             Some(F::Received(received)) => self.received(received, around),
             Some(F::Expired(expired)) => self.expired(expired, around),
             Some(F::ReadMoved(moved)) => self.read_moved(moved, around),

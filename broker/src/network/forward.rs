@@ -103,6 +103,7 @@ impl Forwarder {
             | In::Beat(_)
             | In::Head(_)
             | In::Signal(_)
+            | In::AddressedSignal(_)
             | In::Received(_)
             | In::ReadMoved(_)
             | In::Expired(_) => return,

@@ -20,6 +20,8 @@ impl Query for Signal {
             device: cx.lookup.device.clone(),
             content_type: self.content_type.clone(),
             body: self.body.clone(),
+            to_user: self.to_user.clone(),
+            to_device: self.to_device.clone(),
         };
         let signal =
             internal::Signal { shard: cx.hosted.shard.0, app: cx.lookup.app.clone(), signaled: Some(signaled) };

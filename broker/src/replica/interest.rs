@@ -418,9 +418,11 @@ impl ShardInterest {
         let Some(signaled) = &signal.signaled else { return };
         let (state, bytes) = (self.state.lock(), signal.encoded_len() + FRAME_BYTES);
         let streams = state.topics.get(&Topic::conversation(&signal.app, &signaled.conversation));
+        // A gateway that does not know addresses would hand the signal to every follower. It skips a frame of this kind.
+        let frame = if signaled.to_user.is_empty() { Frame::Signal } else { Frame::AddressedSignal };
         for other in streams.into_iter().flatten().filter(|interested| Some(interested.stream.id) != from) {
             // Without room it is lost, as it may be anywhere on its way.
-            let _ = other.stream.queue.try_push(BrokerFrame { frame: Some(Frame::Signal(signal.clone())) }, bytes);
+            let _ = other.stream.queue.try_push(BrokerFrame { frame: Some(frame(signal.clone())) }, bytes);
         }
     }
 

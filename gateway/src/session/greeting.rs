@@ -179,5 +179,6 @@ fn welcome(core: &Core, who: &Who, greeting: &Greeting, session_no: SessionNo) -
         server_ms: core.wall_ms(),
         gateway: core.config.name.clone(),
         gateways: core.other_gateways(),
+        addressed_signals: false,
     }
 }

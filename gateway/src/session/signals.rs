@@ -113,8 +113,8 @@ impl Session {
 
     fn signaled(&self, signal: v1::Signal) -> v1::Signaled {
         let (user, device) = (self.who.user.as_str().into(), self.who.device.as_str().into());
-        let v1::Signal { conversation, content_type, body } = signal;
-        v1::Signaled { conversation, user, device, content_type, body }
+        let v1::Signal { conversation, content_type, body, to_user, to_device, .. } = signal;
+        v1::Signaled { conversation, user, device, content_type, body, to_user, to_device }
     }
 
     fn drop_signal(&self) {

@@ -8,7 +8,7 @@ use super::support::{Cluster, Device, until};
 async fn signal(device: &mut Device, conversation: &str, body: &'static str) {
     let (conversation, content_type, body) =
         (conversation.into(), "typing".into(), Bytes::from_static(body.as_bytes()));
-    device.send(v1::Signal { conversation, content_type, body }).await;
+    device.send(v1::Signal { conversation, content_type, body, ..Default::default() }).await;
 }
 
 async fn signaled(device: &mut Device) -> (String, String, Bytes) {

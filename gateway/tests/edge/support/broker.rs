@@ -178,6 +178,7 @@ impl World {
             device: "phone".into(),
             content_type: "typing".into(),
             body: Bytes::copy_from_slice(body.as_bytes()),
+            ..Default::default()
         };
         let signal = internal::Signal { shard: shard_of(conversation), app: "app".into(), signaled: Some(signaled) };
         self.tell_interested(conversation, &Out::Signal(signal));
