@@ -87,6 +87,9 @@ pub struct RegisterArgs {
     /// APNs: the token is from a development build
     #[arg(long)]
     sandbox: bool,
+    /// APNs: the PushKit token, for the rings of calls
+    #[arg(long, value_name = "VOIP_TOKEN")]
+    voip_token: Option<String>,
     /// The device's time zone, such as Europe/Berlin [default: UTC]
     #[arg(long, value_name = "NAME")]
     time_zone: Option<String>,
@@ -179,8 +182,14 @@ async fn register(args: RegisterArgs) -> Result<PushSettings, Failure> {
         Provider::Custom => PushProvider::Custom,
     };
     let (p256dh, auth) = (args.p256dh.unwrap_or_default(), args.auth.unwrap_or_default());
-    let token =
-        Some(PushToken { provider: provider.into(), token: args.push_token, p256dh, auth, sandbox: args.sandbox });
+    let token = Some(PushToken {
+        provider: provider.into(),
+        token: args.push_token,
+        p256dh,
+        auth,
+        sandbox: args.sandbox,
+        voip_token: args.voip_token.unwrap_or_default(),
+    });
     let (time_zone, shared) = (args.time_zone.unwrap_or_default(), args.shared);
     api(&args.context)?
         .call::<push::Register>(RegisterPushRequest { token, time_zone, shared, ..Default::default() })

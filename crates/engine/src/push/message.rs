@@ -226,6 +226,7 @@ pub fn payload(
         mention: message.mentions(user),
         badge: None,
         tag: tag(place.app, user, place.conversation),
+        ..PushPayload::default()
     }
 }
 

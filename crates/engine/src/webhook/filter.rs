@@ -3,7 +3,7 @@
 use stentor_proto::{
     reason::Reason,
     text::quoted,
-    v1::{ConversationKind, DeliveryFilter, Event, EventKind, FeedEntry, FeedEntryKind, Refusal, Relation},
+    v1::{CallStep, ConversationKind, DeliveryFilter, Event, EventKind, FeedEntry, FeedEntryKind, Refusal, Relation},
 };
 
 /// A user's first device has connected.
@@ -33,6 +33,12 @@ pub const TYPES: &[&str] = &[
     "conversation.permissions_changed",
     "conversation.link_changed",
     "conversation.cleared",
+    "call.started",
+    "call.joined",
+    "call.declined",
+    "call.left",
+    "call.moved",
+    "call.ended",
     "user.erased",
     "history.erased",
     "history.expired",
@@ -79,6 +85,15 @@ fn event_type(event: &Event) -> &'static str {
         (_, Relation::Link) => "conversation.link_changed",
         (_, Relation::Cleared) => "conversation.cleared",
         (_, Relation::Erased) => "user.erased",
+        (_, Relation::Call) => match event.call.as_ref().map(|call| call.step()).unwrap_or_default() {
+            CallStep::Started => "call.started",
+            CallStep::Joined => "call.joined",
+            CallStep::Declined => "call.declined",
+            CallStep::Left => "call.left",
+            CallStep::Moved => "call.moved",
+            CallStep::Ended => "call.ended",
+            CallStep::Unspecified => "event.unknown",
+        },
         (_, Relation::Unspecified | Relation::Reply) => "event.unknown",
     }
 }
