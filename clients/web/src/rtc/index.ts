@@ -1,0 +1,4 @@
+// Voice and video calls: `@stentor/client/calls`. Gateways serve it as /stentor-calls.js.
+
+export { type CallDevice, CallMode, type CallState, Calls } from "../gen/stentor/v1/api_pb.js";
+export type * from "./types.js";
