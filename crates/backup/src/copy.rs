@@ -312,6 +312,7 @@ impl<'a, T: Target> Copying<'a, T> {
         (head.event_bytes, head.messages) = (self.event_bytes, self.messages);
         // The copy may end earlier, so the inbox reads its events until the next message.
         (head.last_ms, head.last_seq, head.run_seq, head.prior_seq, head.deletion) = (0, 0, 0, 0, 0);
+        (head.call, head.last_call_seq) = (0, 0);
         self.done.participants = head.participants;
         self.part.rows.push((Kind::Conversation as u8, Bytes::new(), Row::from(head).message().into()));
         self.send().await?;

@@ -175,6 +175,16 @@ impl Entity {
         self.key(Kind::FileTimer, &[&at_ms.to_be_bytes(), &no.to_be_bytes()])
     }
 
+    /// The running call.
+    pub fn call(&self) -> RowKey {
+        self.key(Kind::Call, &[])
+    }
+
+    /// A deadline of the running call, or the task that deletes a LiveKit room.
+    pub fn call_timer(&self, at_ms: u64, number: u64) -> RowKey {
+        self.key(Kind::CallTimer, &[&at_ms.to_be_bytes(), &number.to_be_bytes()])
+    }
+
     /// The number of a user's unsent files.
     pub fn uploads(&self, user: &str) -> RowKey {
         self.key(Kind::Uploads, &[user.as_bytes()])

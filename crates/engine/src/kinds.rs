@@ -301,6 +301,10 @@ row_kinds! {
     0x1d Uploads: Uploads(UploadsRow),                             5 User      ByKey(6)  Never   Rows     Put;
     /// The picture of a group or channel.
     0x1e Avatar: Avatar(AvatarRow),                                5 Empty     NoName    Never   Rows     Put;
+    /// The running call.
+    0x1f Call: Call(CallRow, Box),                                 5 Empty     OnLeave   Stale   Local    Refused;
+    /// The next deadline of the running call, or a LiveKit room to delete.
+    0x20 CallTimer: CallTimer(CallTimerRow),                       5 Time      NoName    Never   Local    Refused;
     /// A user's counters and status.
     0x21 User: User(UserRow),                                      1 Empty     Owned     Never   Rows     Merged;
     /// A device and its session. Sub key: device.

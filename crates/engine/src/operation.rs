@@ -200,6 +200,7 @@ operations! {
     RemoveConversation RemoveApp
     CreateFile CompleteFile RemoveUpload ExpireUpload ReleaseFiles
     DeleteConversation Clear Purge DeleteForMe
+    ChangeCall CallDue
     ReadThread Forget ForgetUser PutRetention
     PutAppConfig PutIntegrations PutSafeguards Suspend
     PutSignInCode UseSignInCode

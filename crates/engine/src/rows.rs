@@ -82,7 +82,11 @@ impl Row {
     /// A row that a backup carries; `None` if it is none.
     pub(crate) fn restored(told: &RestoredRow) -> Option<(Kind, Self)> {
         let kind = Kind::from_number(told.kind)?;
-        let row = Self::decode_message(kind, &told.value).ok()?;
+        let mut row = Self::decode_message(kind, &told.value).ok()?;
+        if let Self::Conversation(head) = &mut row {
+            // No call survives a restore.
+            head.call = 0;
+        }
         row.is_sound().then_some((kind, row))
     }
 
@@ -93,7 +97,7 @@ impl Row {
         match self {
             Self::Conversation(row) => {
                 let counts = row.owners <= row.participants && row.participants < u32::MAX / 2;
-                let activity = small(&[row.last_seq, row.run_seq, row.prior_seq]);
+                let activity = small(&[row.last_seq, row.run_seq, row.prior_seq, row.last_call_seq]);
                 counts
                     && activity
                     && small(&[row.first_seq, row.next_seq, row.version, row.epoch, row.event_bytes, row.messages])
@@ -134,7 +138,7 @@ impl Row {
             _ if level >= crate::rules::LEVEL_5 => {}
             Self::Conversation(row) => {
                 (row.last_ms, row.last_seq, row.run_seq, row.prior_seq, row.deletion) = (0, 0, 0, 0, 0);
-                row.files = false;
+                (row.files, row.last_call_seq) = (false, 0);
             }
             Self::Participant(row) => row.own = None,
             Self::UserConversation(row) => {

@@ -1,6 +1,8 @@
 //! The limits that `apply` enforces. Replicas of different builds apply the same entries, so a value must never change
 //! for a released level; changing one needs a new level. Values that only tune a node are in `limits`.
 
+use std::ops::RangeInclusive;
+
 use stentor_proto::ids::ApplyLevel;
 
 use crate::{limits, planner::META_REPLICAS};
@@ -127,6 +129,23 @@ const FOURTH: Rules = Rules { stays_make_room: true, devices: 512, ..FIRST };
 pub const LEVEL_4: ApplyLevel = ApplyLevel(4);
 /// The level of release 0.3.0.
 pub const LEVEL_5: ApplyLevel = ApplyLevel(5);
+
+/// How long a call rings by default.
+pub const CALL_RING_MS: u32 = 45_000;
+/// How long a caller can let it ring.
+pub const CALL_RING_RANGE_MS: RangeInclusive<u32> = 2_000..=120_000;
+/// Calls do not ring in larger groups.
+pub const CALL_RING_PARTICIPANTS: u32 = 32;
+/// How long a device stays in a call without renewing, by default.
+pub const CALL_LEASE_MS: u32 = 90_000;
+/// The leases that a device can choose.
+pub const CALL_LEASE_RANGE_MS: RangeInclusive<u32> = 3_000..=90_000;
+/// Devices of a peer-to-peer call, in which each uploads once per peer.
+pub const CALL_PEER_DEVICES: u32 = 4;
+/// Devices of a call through LiveKit.
+pub const CALL_LIVEKIT_DEVICES: u32 = 100;
+/// Users who have had a token for one LiveKit room. One more moves the call to a new room, which bounds its row.
+pub const CALL_ADMITTED_USERS: usize = 256;
 
 impl Rules {
     /// The limits at a level.

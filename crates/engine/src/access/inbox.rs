@@ -77,6 +77,12 @@ impl View {
         if self.stays().last().is_some_and(|stay| stay.from <= last) { last } else { 0 }
     }
 
+    /// The seq of the latest start or end of a call; 0 if the reader's present stay has none. Its event may be hidden.
+    pub fn last_call_seq(&self) -> u64 {
+        let last = self.conversation.last_call_seq;
+        if self.stays().last().is_some_and(|stay| stay.from <= last) { last } else { 0 }
+    }
+
     /// Nothing up to this seq is unread for a reader with this cursor.
     pub fn unread_after(&self, read: Seq) -> Seq {
         let sent = self.own().map_or(0, |own| own.sent_seq);
@@ -108,6 +114,7 @@ impl View {
             is_space: false,
             time_ms: match (last_message_seq, joined_ms) {
                 (1.., _) => head.last_ms,
+                (0, _) if self.records_activity() && self.last_call_seq() > 0 => head.last_ms.max(joined_ms),
                 (0, 0) => head.created_ms,
                 (0, _) => joined_ms,
             },

@@ -18,6 +18,8 @@ use crate::{delivery::header, session::frames::stretch};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Audience {
     Everybody,
+    /// Everybody, since devices in a call must learn of its changes. Concealed participants are not named.
+    Call,
     /// Those who may see the event with this seq.
     ReadersOf(u64),
     /// Those who may know who takes part.
@@ -93,6 +95,7 @@ impl Restricted {
         let is_mute = change.restriction() == Restriction::Mute;
         let audience = match relation {
             Relation::Erased => Audience::Erasure { from: header.from_seq },
+            Relation::Call => Audience::Call,
             // Mutes, and events of earlier releases, which all participants have got.
             Relation::Link | Relation::AskedToJoin | Relation::Restricted if !header.confidential => Audience::Listers,
             Relation::Link | Relation::AskedToJoin => Audience::Inviters,
@@ -118,7 +121,7 @@ impl Restricted {
         let (is_sender, is_subject) = (self.sender == screen.user, self.subject == screen.user);
         let (is_own, conceals) = (is_sender || is_subject, screen.sight.conceals(screen.list_subscribers));
         let is_for_reader = match self.audience {
-            Audience::Everybody => true,
+            Audience::Everybody | Audience::Call => true,
             #[cfg(feature = "planted")]
             Audience::ReadersOf(_) if crate::planted::is_planted(crate::planted::Bug::EditReachesLateJoiner) => true,
             Audience::ReadersOf(seq) => covers(seq)?,
@@ -141,7 +144,7 @@ impl Restricted {
 
     fn item(&self, shown: Shown, record: &Bytes) -> Item {
         // The subject of a change to a message is the user whose reaction or vote a moderator has removed.
-        let hides_subject = matches!(self.audience, Audience::ReadersOf(_));
+        let hides_subject = matches!(self.audience, Audience::ReadersOf(_) | Audience::Call);
         let anonymous = || record::without_names(record, true, hides_subject).ok().map(Bytes::from);
         let record = match shown {
             Shown::Whole => Some(record.clone()),

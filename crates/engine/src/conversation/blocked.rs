@@ -3,12 +3,12 @@
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, UserId},
-    internal::{Blocked, Command, ConversationRow, DetailsRow, ParticipantRow, command::Op},
+    internal::{Actor, Blocked, Command, ConversationRow, DetailsRow, ParticipantRow, command::Op},
     reason::Reason,
     v1::ConversationKind,
 };
 
-use super::load;
+use super::{load, rtc::Expulsion};
 use crate::{
     access,
     apply::Txn,
@@ -57,9 +57,12 @@ impl Operation for Blocked {
             None => row.blocked.push(Blocked { user: state::own(&self.user), ..self.clone() }),
         }
         let is_blocked = row.blocked.iter().any(|told| !told.lifted);
+        // The event names no sender, so that it does not reveal who blocks.
+        let expulsion = is_blocked.then(|| Expulsion::read(txn, &entity, &head, &Actor::default())).transpose()?;
         txn.rows.put(entity.details(), row.into());
         let head = state::change::<ConversationRow>(txn.rows, &entity.head())?;
         (head.details, head.blocked) = (true, is_blocked);
+        expulsion.unwrap_or_default().write(txn, &entity)?;
         Ok(Outcome::Done)
     }
 }

@@ -8,13 +8,14 @@ use stentor_proto::{
         change_participant::Change, command::Op,
     },
     reason::Reason,
-    v1::{ConversationKind, EventHeader, EventKind, Refusal, Role},
+    v1::{ConversationKind, EventHeader, EventKind, Permission, Refusal, Role},
 };
 
 use super::{
     accepted, client_id, default_role,
     guard::{Gate, hands_over, rights_of},
     load, max_participants, next_header, outbox, prefetch_client_key, public,
+    rtc::Expulsion,
 };
 use crate::{
     access,
@@ -105,9 +106,18 @@ impl Operation for ChangeParticipant {
             let (conversation, invitee) = ((&entity, &head), (&subject, new_role));
             return super::invitation::instead_of_adding(txn, (self, actor), conversation, invitee, insert);
         }
+        let user = command::text(&self.user);
+        let expulsion = match self.change() {
+            Change::Remove => Expulsion::read(txn, &entity, &head, actor)?.of_removed(user),
+            Change::Role if new_role < rights.needed(Permission::Send) => {
+                Expulsion::read(txn, &entity, &head, actor)?.of_silenced(user)
+            }
+            _ => Expulsion::default(),
+        };
         let seq = Seq(head.next_seq);
         let version = head.version + 1;
         write(txn, self, &entity, (&head, &subject), new_role)?;
+        expulsion.write(txn, &entity)?;
         if let Some(insert) = insert {
             insert.write_change(txn, seq, version, None);
         }

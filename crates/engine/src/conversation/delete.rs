@@ -12,7 +12,9 @@ use stentor_proto::{
 };
 use twox_hash::XxHash3_64;
 
-use super::{accepted, client_id, guard::rights_of, load, next_header, prefetch_actor, purge, relate::view};
+use super::{
+    accepted, client_id, guard::rights_of, load, next_header, prefetch_actor, purge, relate::view, rtc::Running,
+};
 use crate::{
     apply::{ApplyError, Txn},
     command,
@@ -93,8 +95,10 @@ impl Operation for DeleteConversation {
             return Err(Reason::PermissionDenied.into());
         }
         let count = removable_events(txn, &entity, (actor, &head))?;
+        let call = Running::read(txn, &entity, &head, actor)?;
         purge::start(txn, &entity, Seq(head.next_seq))?;
         // From here on nothing is read.
+        call.into_iter().for_each(|call| call.discard(txn));
         let (seq, next_seq, version) = (Seq(head.next_seq), head.next_seq + 1, head.version);
         let tombstone = ConversationRow { first_seq: next_seq, next_seq, version, deletion, ..Default::default() };
         // Stored seqs stay dense, so that the store and incremental backups treat it like an expiry.

@@ -39,6 +39,7 @@ fn actor(op: &Op) -> Option<&Actor> {
         Op::CompleteFile(op) => op.actor.as_ref(),
         Op::Clear(op) => op.actor.as_ref(),
         Op::DeleteForMe(op) => op.actor.as_ref(),
+        Op::ChangeCall(op) => op.actor.as_ref(),
         _ => None,
     }
 }

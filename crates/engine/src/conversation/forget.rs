@@ -23,6 +23,7 @@ use super::{
     change_participant::{self, Subject, judge_remove},
     erase, load, next_header, outbox_key,
     relate::is_empty,
+    rtc::Expulsion,
     send::crc_of,
 };
 use crate::{
@@ -214,7 +215,9 @@ impl Operation for Forget {
         match &self.step {
             Some(Step::Leave(step)) => {
                 let links = links_of_others(txn, &entity, &self.user)?;
+                let expulsion = Expulsion::read(txn, &entity, &head, &Actor::default())?;
                 leave(txn, &entity, head, (&self.user, &step.heir))?;
+                expulsion.of_erased(command::text(&self.user)).write(txn, &entity)?;
                 links.into_iter().for_each(|row| txn.rows.put(entity.links(), row.into()));
             }
             Some(Step::Events(events)) if seqs(events).into_iter().flatten().all(|&seq| seq < head.next_seq) => {

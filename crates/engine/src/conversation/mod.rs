@@ -30,6 +30,7 @@ pub mod receive;
 pub mod relate;
 pub(crate) mod remove;
 pub(crate) mod restore;
+pub mod rtc;
 pub(crate) mod schedule;
 pub(crate) mod send;
 pub mod tally;

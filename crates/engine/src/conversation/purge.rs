@@ -20,9 +20,9 @@ use crate::{
 };
 
 /// What a deletion keeps or removes otherwise. Send states stay, so that devices keep counting and a late retry is no new
-/// message. The outbox empties by itself, and a restored tombstone needs its gaps.
-const NOT_PURGED: [Kind; 6] =
-    [Kind::Conversation, Kind::EventBlock, Kind::SendState, Kind::Outbox, Kind::Gaps, Kind::Purge];
+/// message. The outbox empties by itself, a restored tombstone needs its gaps, and a call's room is still to be deleted.
+const NOT_PURGED: [Kind; 7] =
+    [Kind::Conversation, Kind::EventBlock, Kind::SendState, Kind::Outbox, Kind::Gaps, Kind::Purge, Kind::CallTimer];
 
 /// One step of the task that has this `seq`.
 pub fn purge(app: &AppId, conversation: &ConversationId, step: Purge) -> Command {

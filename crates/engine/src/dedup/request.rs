@@ -9,7 +9,8 @@ use stentor_proto::{
     Message,
     ids::ApplyLevel,
     internal::{
-        ChangeDetails, ChangeParticipant, Clear, Create, Relate, RequestHashes, RunItem, Schedule, SetPermissions,
+        ChangeCall, ChangeDetails, ChangeParticipant, Clear, Create, Relate, RequestHashes, RunItem, Schedule,
+        SetPermissions, change_call,
     },
 };
 use twox_hash::XxHash3_64;
@@ -151,6 +152,16 @@ pub(crate) fn schedule(schedule: &Schedule) -> RequestHash {
 
 pub(crate) fn clear(clear: &Clear) -> RequestHash {
     keys::hash_of_access(171, &Clear { actor: None, client_key: None, ..clear.clone() }).into()
+}
+
+/// The device is included: the result is its place in the call.
+pub(crate) fn change_call(change: &ChangeCall) -> RequestHash {
+    let mut request = ChangeCall { client_key: None, ..change.clone() };
+    request.actor.iter_mut().for_each(|actor| actor.admin = false);
+    if let Some(change_call::Change::Start(start)) = &mut request.change {
+        (start.group_mode, start.room_salt) = (0, 0);
+    }
+    keys::hash_of_access(200, &request).into()
 }
 
 #[cfg(test)]

@@ -40,7 +40,8 @@ fn sample(kind: Kind) -> Option<Row> {
     let result = SendResult { send_no: 1, seq: OLD, ..Default::default() };
     Some(match kind {
         Kind::Conversation => ConversationRow {
-            kind: ConversationKind::Group as i32, first_seq: OLD, next_seq: FIRST + 5, participants: 1, ..Default::default()
+            kind: ConversationKind::Group as i32, first_seq: OLD, next_seq: FIRST + 5, participants: 1, call: 1,
+            ..Default::default()
         }.into(),
         Kind::Participant => ParticipantRow {
             role: Role::Writer as i32, stays: vec![Stay { from: OLD, to: 0 }], ..Default::default()
@@ -75,6 +76,13 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Attached => internal::AttachedRow { files: vec![Attachment { id: FILE.into(), ..Default::default() }], deleted: false }.into(),
         Kind::FileTimer => internal::FileTimerRow { id: FILE.into() }.into(),
         Kind::Uploads => internal::UploadsRow { count: 1 }.into(),
+        Kind::Call => internal::CallRow {
+            call: OLD, started_by: USER.into(), answered_ms: 1, ring_until_ms: 9, silenced: vec![USER.into()],
+            mode: stentor_proto::v1::CallMode::Livekit as i32, admitted: vec![USER.into(), "ann".into()],
+            devices: [USER, "ann"].map(|user| internal::CallLease { user: user.into(), until_ms: 9, ..Default::default() }).into(),
+            ..Default::default()
+        }.into(),
+        Kind::CallTimer => internal::CallTimerRow::default().into(),
         Kind::Purge => internal::PurgeRow { seq: OLD }.into(),
         Kind::Scheduled => internal::ScheduledRow::default().into(),
         Kind::UsedLinks => internal::UsedLinksRow::default().into(),
@@ -256,7 +264,7 @@ fn restore_follows_the_table() {
         let (key, Policy { backup, restore, .. }) = (key(kind), kind.policy());
         let mut row = sample(kind);
         if let Some(Row::Conversation(head)) = &mut row {
-            head.first_seq = head.next_seq;
+            (head.first_seq, head.call) = (head.next_seq, 0);
         }
         let value = row.as_ref().map(Row::message).unwrap_or_default().into();
         let carried = vec![RestoredRow { kind: kind as u32, sub: key.name().sub, value }];

@@ -29,6 +29,8 @@ pub enum TaskKind {
     Invitation,
     /// Expires an upload, or removes the files that a legal hold has kept.
     File,
+    /// Ends the ringing or a lease of a call, or deletes a room in LiveKit.
+    Call,
 }
 
 /// How the tasks of one kind are stored and retried.
@@ -46,8 +48,16 @@ pub struct Declaration {
 
 impl TaskKind {
     /// All kinds, in the order of the enum.
-    pub const ALL: [Self; 7] =
-        [Self::Outbox, Self::Timer, Self::UserBlock, Self::Purge, Self::Contact, Self::Invitation, Self::File];
+    pub const ALL: [Self; 8] = [
+        Self::Outbox,
+        Self::Timer,
+        Self::UserBlock,
+        Self::Purge,
+        Self::Contact,
+        Self::Invitation,
+        Self::File,
+        Self::Call,
+    ];
 
     /// Its storage and retry rules.
     pub fn declaration(self) -> Declaration {
@@ -56,6 +66,7 @@ impl TaskKind {
             Self::Timer => ("timer", Kind::Due, true, |_| true),
             Self::UserBlock => ("block", Kind::Blocked, false, |row| matches!(row, Row::Blocked(it) if !it.told)),
             Self::File => ("file", Kind::FileTimer, true, |_| true),
+            Self::Call => ("call", Kind::CallTimer, true, |_| true),
             Self::Purge => ("purge", Kind::Purge, false, |_| true),
             Self::Contact => ("contact", Kind::Contact, false, |row| matches!(row, Row::Contact(it) if it.pending)),
             Self::Invitation => {

@@ -15,6 +15,7 @@ use crate::{
     conversation::{
         change_participant::{Subject, judge_remove, write},
         prefetch_actor,
+        rtc::Expulsion,
         schedule::Queue,
     },
     dedup::client_id as keys,
@@ -95,10 +96,15 @@ fn mute<R: Rows>(
     if is_same(before_ms, until_ms, txn.ctx.shown()) {
         return change.unchanged(txn);
     }
+    let expulsion = match restrict.lift {
+        true => Expulsion::default(),
+        false => Expulsion::read(txn, &change.entity, &change.head, change.actor)?,
+    };
     let insert = change.admit(txn)?;
     state::change::<ParticipantRow>(txn.rows, &key)?.muted_until_ms = until_ms;
     let about = (Relation::Restricted, &restrict.user);
     let seq = change.tell(txn, restrict.client_key.as_ref(), about, &told(restrict, until_ms))?;
+    expulsion.of_silenced(command::text(&restrict.user)).write(txn, &change.entity)?;
     Ok(change.end(txn, insert, seq))
 }
 
@@ -119,6 +125,7 @@ fn ban<R: Rows>(
     }
     let has_queue = txn.ctx.level >= LEVEL_5 && change.head.due && !restrict.lift;
     let queue = has_queue.then(|| Queue::read(txn, &change.entity, user)).transpose()?;
+    let expulsion = Expulsion::read(txn, &change.entity, &change.head, change.actor)?.of_removed(user);
     let insert = change.admit(txn)?;
     if let Some(mut queue) = queue {
         queue.fail_all(Reason::Banned);
@@ -142,6 +149,7 @@ fn ban<R: Rows>(
             ..ChangeParticipant::default()
         };
         write(txn, &removal, &change.entity, (&change.head, subject), role)?;
+        expulsion.write(txn, &change.entity)?;
         change.head.version += 1;
     }
     Ok(change.end(txn, insert, seq))

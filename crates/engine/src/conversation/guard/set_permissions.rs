@@ -4,14 +4,14 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId},
     internal::{AccessRow, Command, SetPermissions, command::Op},
     reason::Reason,
-    v1::{AccessChange, Permissions, Refusal, Relation, Role},
+    v1::{AccessChange, Permission, Permissions, Refusal, Relation, Role},
 };
 
 use super::Change;
 use crate::{
     apply::Txn,
     command,
-    conversation::{prefetch_actor, public},
+    conversation::{prefetch_actor, public, rtc::Expulsion},
     dedup::request,
     effect::Outcome,
     key::{Entity, RowKey},
@@ -77,6 +77,8 @@ impl Operation for SetPermissions {
         if then == now {
             return change.unchanged(txn);
         }
+        let expulsion = Expulsion::read(txn, &change.entity, &change.head, change.actor)?;
+        let expulsion = expulsion.of_roles_below(txn, &change.entity, after.needed(Permission::Send))?;
         let insert = change.admit(txn)?;
         let key = change.entity.access();
         change.head.ruled = then != Permissions::default();
@@ -88,6 +90,7 @@ impl Operation for SetPermissions {
         let told = AccessChange { permissions: Some(asked), ..AccessChange::default() };
         let about = (Relation::Permissions, &bytes::Bytes::new());
         let seq = change.tell(txn, self.client_key.as_ref(), about, &told)?;
+        expulsion.write(txn, &change.entity)?;
         Ok(change.end(txn, insert, seq))
     }
 }

@@ -1,0 +1,1 @@
+//! Calls: their life, their races, and the operations that remove users from them.
