@@ -8,7 +8,7 @@ use stentor_proto::{Message, internal::ApnsCredentials};
 use stentor_transport::outbound::{Outbound, Request, Response};
 
 use crate::{
-    Notification, Outcome,
+    Notification, Outcome, Purpose,
     cache::{Cache, Token},
     credentials::sign_es256,
     notification::DATA_MEMBER,
@@ -75,7 +75,8 @@ impl Apns {
             Arc::new(Session { outbound: self.outbound.with_own_connections(), tokens: Mutex::default() })
         });
         let mut headers = headers(notification, device.as_bytes(), now_ms);
-        headers.push(("apns-topic", apns.topic.clone()));
+        let suffix = if notification.purpose == Purpose::VoipRing { ".voip" } else { "" };
+        headers.push(("apns-topic", format!("{}{suffix}", apns.topic)));
         let body = notification.fit(MAX_PAYLOAD_BYTES, payload)?.to_string();
         let request = Request::post(format!("{}/3/device/{device}", base_url(apns, is_sandbox)), headers, body);
         let token = session.tokens.lock().get(apns, None, now_ms)?;
@@ -112,9 +113,15 @@ pub(crate) fn headers(notification: &Notification, salt: &[u8], now_ms: u64) -> 
         0 => 0,
         ttl_s => now_ms / 1_000 + ttl_s,
     };
+    let (push_type, is_urgent) = match notification.purpose {
+        Purpose::VoipRing => ("voip", true),
+        // APNs refuses an urgent push that shows nothing.
+        Purpose::Stop => ("background", false),
+        Purpose::Message | Purpose::Ring | Purpose::Missed => ("alert", notification.is_urgent),
+    };
     let mut headers = vec![
-        ("apns-push-type", "alert".to_owned()),
-        ("apns-priority", if notification.is_urgent { "10" } else { "5" }.to_owned()),
+        ("apns-push-type", push_type.to_owned()),
+        ("apns-priority", if is_urgent { "10" } else { "5" }.to_owned()),
         ("apns-expiration", expiration.to_string()),
     ];
     headers.extend(notification.collapse_id(salt).map(|id| ("apns-collapse-id", id)));
@@ -136,10 +143,26 @@ pub(crate) fn aps(notification: &Notification) -> Value {
     aps
 }
 
-fn payload(notification: &Notification) -> Value {
+/// The whole dictionary `aps`.
+pub(crate) fn full_aps(notification: &Notification) -> Value {
     let mut aps = aps(notification);
     aps["alert"] = json!({ "title": notification.title, "body": notification.body });
-    json!({ "aps": aps, DATA_MEMBER: notification.data })
+    match notification.purpose {
+        Purpose::Message => {}
+        Purpose::Ring => {
+            aps["interruption-level"] = json!("time-sensitive");
+            aps["category"] = json!("STENTOR_CALL");
+        }
+        // It wakes an app that still rings.
+        Purpose::Missed => aps["content-available"] = json!(1),
+        Purpose::VoipRing => return json!({}),
+        Purpose::Stop => return json!({ "content-available": 1 }),
+    }
+    aps
+}
+
+fn payload(notification: &Notification) -> Value {
+    json!({ "aps": full_aps(notification), DATA_MEMBER: notification.data })
 }
 
 fn code_of(response: &Response) -> String {

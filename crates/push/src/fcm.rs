@@ -8,7 +8,7 @@ use stentor_transport::outbound::{Outbound, Request, Response};
 use tokio::{sync::Mutex, time::Instant};
 
 use crate::{
-    Notification, Outcome, apns,
+    Notification, Outcome, Purpose, apns,
     cache::{Cache, Token},
     credentials::sign_rs256,
     notification::DATA_MEMBER,
@@ -131,9 +131,18 @@ fn render(notification: &Notification, device: &str, now_ms: u64) -> Value {
     }
     let headers = apns::headers(notification, device.as_bytes(), now_ms);
     let headers: Map<String, Value> = headers.into_iter().map(|(name, text)| (name.to_owned(), json!(text))).collect();
+    let data = json!({ DATA_MEMBER: Value::Object(notification.data.clone()).to_string() });
+    if notification.purpose != Purpose::Message {
+        // Android shows a message that has `notification` without waking the app, which then cannot ring or stop.
+        if let Some(android) = android.as_object_mut() {
+            android.remove("notification");
+        }
+        let apns = json!({ "headers": headers, "payload": { "aps": apns::full_aps(notification) } });
+        return json!({ "data": data, "android": android, "apns": apns });
+    }
     json!({
         "notification": { "title": notification.title, "body": notification.body },
-        "data": { DATA_MEMBER: Value::Object(notification.data.clone()).to_string() },
+        "data": data,
         "android": android,
         "apns": { "headers": headers, "payload": { "aps": apns::aps(notification) } },
     })

@@ -17,7 +17,7 @@ mod web_push;
 
 pub use self::{
     credentials::{generate_vapid_key, vapid_public_key},
-    notification::Notification,
+    notification::{Notification, Purpose},
     outcome::Outcome,
     providers::Providers,
     quiet::{check_time_zone, is_quiet},

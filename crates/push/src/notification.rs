@@ -15,9 +15,27 @@ const MAX_TTL: Duration = Duration::from_secs(28 * 86_400);
 /// The member that holds [`Notification::data`] in the payloads of APNs and FCM.
 pub(crate) const DATA_MEMBER: &str = "stentor";
 
+/// What a notification is for. On Android, the app itself presents those of calls.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Purpose {
+    /// A message.
+    #[default]
+    Message,
+    /// A call rings.
+    Ring,
+    /// A call rings, and the target is a PushKit token. iOS ends an app that does not ring after such a push.
+    VoipRing,
+    /// A ring ends, and nothing is shown.
+    Stop,
+    /// A call was missed.
+    Missed,
+}
+
 /// What a device shows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Notification {
+    /// What it is for.
+    pub purpose: Purpose,
     /// The title that APNs and FCM show. Web Push sends only `data`.
     pub title: String,
     /// The text that APNs and FCM show.

@@ -6,7 +6,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use jiff::Timestamp;
 use ring::digest::{SHA256, digest};
 use serde_json::{Map, Value, json};
-use stentor_engine::push::webhook_url;
+use stentor_engine::push::{rtc, webhook_url};
 use stentor_proto::{
     internal::{Integrations, PushRegistration},
     reason::Reason,
@@ -18,7 +18,7 @@ use stentor_transport::{
 };
 
 use crate::{
-    Notification, Outcome, Providers, Target,
+    Notification, Outcome, Providers, Purpose, Target,
     outcome::{describe, json_of},
 };
 
@@ -32,6 +32,11 @@ pub fn target_of(token: &PushToken) -> Result<Option<Target>, Refusal> {
         let bytes = URL_SAFE_NO_PAD.decode(text.trim_end_matches('=').replace('+', "-").replace('/', "_"));
         bytes.map_err(|_| Reason::BadPushToken.with(format!("`token.{field}` is not base64url")))
     };
+    if !token.voip_token.is_empty() && voip_target(token).is_none_or(|target| target.check().is_err()) {
+        return Err(
+            Reason::BadPushToken.with("`token.voipToken` needs the provider APNs, and up to 512 hexadecimal digits")
+        );
+    }
     let text = token.token.clone();
     let target = match token.provider() {
         PushProvider::Web => {
@@ -44,6 +49,11 @@ pub fn target_of(token: &PushToken) -> Result<Option<Target>, Refusal> {
     };
     target.check().map_err(|refusal| Reason::BadPushToken.with(refusal.message))?;
     Ok(Some(target))
+}
+
+fn voip_target(token: &PushToken) -> Option<Target> {
+    let is_set = token.provider() == PushProvider::Apns && !token.voip_token.is_empty();
+    is_set.then(|| Target::Apns { token: token.voip_token.clone(), sandbox: token.sandbox })
 }
 
 /// Whether the app can send by this provider.
@@ -74,6 +84,10 @@ fn to_json(payload: &PushPayload) -> Map<String, Value> {
         ("body", json!(payload.body)),
         ("mention", json!(payload.mention)),
         ("tag", json!(payload.tag)),
+        ("call", json!(payload.call)),
+        ("video", json!(payload.video)),
+        ("ringUntilMs", json!(payload.ring_until_ms)),
+        ("stopReason", json!(payload.stop_reason)),
     ];
     let empty = [json!(""), json!(0), json!(false)];
     let members = members.into_iter().filter(|(_, value)| !empty.contains(value));
@@ -109,7 +123,15 @@ impl Sender {
             Ok(None) => return Box::pin(self.post(integrations, (&to.device, &token.token), payload, now_ms)).await,
             Err(refusal) => return Outcome::DeadToken(refusal.message),
         };
+        let ring_left = Duration::from_millis(payload.ring_until_ms.saturating_sub(now_ms));
+        let (purpose, ttl) = match payload.kind.as_str() {
+            rtc::RING => (Purpose::Ring, ring_left),
+            rtc::STOPPED => (Purpose::Stop, ring_left),
+            rtc::MISSED => (Purpose::Missed, TTL),
+            _ => (Purpose::Message, TTL),
+        };
         let notification = Notification {
+            purpose,
             title: payload.title.clone(),
             body: payload.body.clone(),
             data: to_json(payload),
@@ -118,8 +140,16 @@ impl Sender {
             badge: payload.badge,
             sound: true,
             is_urgent: true,
-            ttl: TTL,
+            ttl,
         };
+        if let Some(voip) = voip_target(&token).filter(|_| purpose == Purpose::Ring) {
+            let ring = Notification { purpose: Purpose::VoipRing, ..notification.clone() };
+            let outcome = self.providers.send(integrations, &voip, &ring, now_ms).await;
+            // A refused PushKit token says nothing about the other token, which then gets the ring as an alert.
+            if matches!(outcome, Outcome::Sent | Outcome::RetryAfter { .. }) {
+                return outcome;
+            }
+        }
         self.providers.send(integrations, &target, &notification, now_ms).await
     }
 

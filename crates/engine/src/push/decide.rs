@@ -5,7 +5,10 @@ use stentor_proto::{
     v1::{PushLevel, PushPreferences, QuietHours},
 };
 
-use super::{MAX_AGE_MS, message::Message};
+use super::{
+    MAX_AGE_MS,
+    message::{Kind, Message},
+};
 
 macro_rules! verdicts {
     ($($name:ident $code:literal $text:literal;)*) => {
@@ -115,6 +118,8 @@ impl Judge<'_> {
 
     fn by_state(&self, message: &Message) -> Option<Verdict> {
         let (reader, user, seq) = (self.reader, self.user, message.seq);
+        // An open tab reads a call's start at once, and the phone must still ring.
+        let is_call = matches!(message.kind, Kind::VoiceCall | Kind::VideoCall);
         first([
             (message.sender == user.user, Verdict::OwnMessage),
             // A late joiner who may read the whole history has a stay from its beginning.
@@ -124,7 +129,7 @@ impl Judge<'_> {
             (user.blocked.contains(&message.sender), Verdict::Blocked),
             (user.declined, Verdict::Declined),
             (reader.deleted.contains(&seq), Verdict::Deleted),
-            (seq <= reader.read.max(user.read), Verdict::Read),
+            (!is_call && seq <= reader.read.max(user.read), Verdict::Read),
             (user.muted_until_ms > self.now_ms, Verdict::Muted),
         ])
     }

@@ -32,6 +32,8 @@ pub enum Kind {
     Poll,
     Location,
     Contact,
+    VoiceCall,
+    VideoCall,
 }
 
 impl Kind {
@@ -49,6 +51,7 @@ impl Kind {
             Self::Poll => ("poll", "Poll"),
             Self::Location => ("location", "Location"),
             Self::Contact => ("contact", "Contact"),
+            Self::VoiceCall | Self::VideoCall => (super::rtc::RING, ""),
         }
     }
 

@@ -5,7 +5,9 @@ pub mod attempts;
 pub mod decide;
 pub mod message;
 pub mod queue;
+pub mod rings;
 pub mod rounds;
+pub mod rtc;
 pub mod schedule;
 #[cfg(test)]
 mod tests;

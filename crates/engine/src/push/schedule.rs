@@ -70,6 +70,11 @@ impl Schedule {
         self.position = self.position.max(position);
     }
 
+    /// The position after the latest entry.
+    pub fn position(&self) -> u64 {
+        self.position
+    }
+
     /// Whether more entries may be added.
     pub fn has_room(&self) -> bool {
         self.delayed.len() + self.due.len() < WAITING

@@ -70,6 +70,7 @@ pub fn check_token(token: &PushToken) -> Result<(), Refusal> {
         return Err(reason.with("`token.token` is empty or has control characters"));
     }
     reason.at_most("token.token", token.token.len(), MAX_TOKEN_BYTES, "bytes")?;
+    reason.at_most("token.voipToken", token.voip_token.len(), MAX_TOKEN_BYTES, "bytes")?;
     reason.at_most("token.p256dh", token.p256dh.len(), MAX_KEY_BYTES, "bytes")?;
     reason.at_most("token.auth", token.auth.len(), MAX_KEY_BYTES, "bytes")
 }

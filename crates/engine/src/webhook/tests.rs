@@ -37,6 +37,13 @@ fn every_event_has_a_documented_type() {
         let entry = FeedEntry { event: Some(Event { kind, relation, ..Event::default() }), ..message("c", 1, 0) };
         assert!(TYPES.contains(&type_of(&entry).unwrap()));
     }
+    let of_step = |step| {
+        let call = Some(Box::new(stentor_proto::v1::CallChange { step, ..Default::default() }));
+        let event = Event { relation: stentor_proto::v1::Relation::Call.into(), call, ..Event::default() };
+        type_of(&FeedEntry { event: Some(event), ..message("c", 1, 0) }).unwrap()
+    };
+    let steps = "call.started call.joined call.declined call.left call.moved call.ended event.unknown";
+    assert_eq!((1..8).map(of_step).collect::<Vec<_>>().join(" "), steps);
     assert!(TYPES.iter().all(|name| docs.contains(&format!("`{name}`"))));
     let gone = Event { seq: 1, deleted: true, ..Event::default() };
     assert_eq!(type_of(&FeedEntry { event: Some(gone), ..message("c", 1, 0) }), None);

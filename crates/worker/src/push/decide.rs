@@ -11,6 +11,7 @@ use stentor_engine::push::{
     decide::{Judge, Pass, Verdict},
     message::{Message, Place, payload},
     rounds::Step,
+    rtc::{News, Rung},
     schedule::Batch,
 };
 use stentor_proto::{
@@ -29,7 +30,7 @@ use tokio::{
 use super::app::App;
 
 /// How long the conversation's own shard is waited for, and a shard of some of its users.
-const CONVERSATION_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const CONVERSATION_TIMEOUT: Duration = Duration::from_secs(60);
 const USERS_TIMEOUT: Duration = Duration::from_secs(15);
 /// After this time, a notification goes without the sender's name or the badge.
 const EXTRAS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -61,10 +62,19 @@ pub(super) struct Sink {
     pub(super) unsent: mpsc::Sender<()>,
 }
 
-/// Messages of one conversation.
-struct Subject {
+impl Sink {
+    pub(super) async fn send(&self, notice: Notice) {
+        // Without a dispatcher, the shard's loop ends too.
+        let _ = self.queue.send(Notice { unsent: Some(self.unsent.clone()), ..notice }).await;
+    }
+}
+
+/// Messages of one conversation, or the start of a call.
+pub(super) struct Subject {
     query: PushAudienceRequest,
     messages: Vec<Message>,
+    /// Only of a call.
+    news: Option<News>,
     senders: Vec<String>,
     /// The first page of the audience. Its readers are taken out.
     audience: PushAudience,
@@ -77,7 +87,7 @@ impl App {
         let Batch { conversation, after_seq, upto_seq, .. } = batch.clone();
         let query = PushAudienceRequest { conversation, after_seq, upto_seq, ..Default::default() };
         let Some(mut subject) = self.subject(query).await else { return false };
-        let mut readers = std::mem::take(&mut subject.audience.readers);
+        let mut readers = self.all_readers(&mut subject).await;
         let is_large = subject.audience.participants > SMALL_PARTICIPANTS;
         if is_large {
             let mentioned: BTreeSet<String> = subject.messages.iter().flat_map(|it| it.mentioned.clone()).collect();
@@ -87,7 +97,13 @@ impl App {
                 readers.extend(self.audience(&query).await.unwrap_or_default().readers);
             }
         }
-        // Former participants keep their rows, so a small conversation can have several pages.
+        self.fan_out(&subject, readers, if is_large { Pass::Mentions } else { Pass::All }, sink).await;
+        is_large
+    }
+
+    /// Former participants keep their rows, so a small conversation can have several pages.
+    pub(super) async fn all_readers(&self, subject: &mut Subject) -> Vec<PushReader> {
+        let mut readers = std::mem::take(&mut subject.audience.readers);
         let mut after = subject.audience.next.clone();
         while !after.is_empty() {
             let query = PushAudienceRequest { after, ..subject.query.clone() };
@@ -95,8 +111,7 @@ impl App {
             readers.extend(page.readers);
             after = page.next;
         }
-        self.fan_out(&subject, readers, if is_large { Pass::Mentions } else { Pass::All }, sink).await;
-        is_large
+        readers
     }
 
     /// Notifies one page of a round. Returns where the round continues; empty at its end.
@@ -119,6 +134,9 @@ impl App {
 
     /// Decides a notice again, since the message may have been read or deleted, or the device signed out.
     pub(super) async fn decide_again(&self, old: &Notice) -> Option<Notice> {
+        if old.payload.call != 0 {
+            return Box::pin(self.decide_call_again(old)).await;
+        }
         let PushPayload { conversation, seq, user, .. } = old.payload.clone();
         let query = PushAudienceRequest {
             conversation,
@@ -143,17 +161,40 @@ impl App {
         if messages.iter().any(|message| message.mentions_all) {
             query.min_read = 0;
         }
+        self.subject_of(query, messages, None).await
+    }
+
+    pub(super) async fn subject_of(
+        &self,
+        query: PushAudienceRequest,
+        messages: Vec<Message>,
+        news: Option<News>,
+    ) -> Option<Subject> {
         let senders: BTreeSet<String> = messages.iter().map(|message| message.sender.clone()).collect();
         let audience = self.audience(&query).await?;
-        Some(Subject { query, messages, senders: senders.into_iter().collect(), audience, names: OnceCell::new() })
+        Some(Subject {
+            query,
+            messages,
+            news,
+            senders: senders.into_iter().collect(),
+            audience,
+            names: OnceCell::new(),
+        })
     }
 
     async fn audience(&self, query: &PushAudienceRequest) -> Option<PushAudience> {
         self.read(CONVERSATION_TIMEOUT, || self.handlers.push_audience(&self.id, query)).await
     }
 
-    /// Asks each shard once per [`USERS`] readers. A shard that is slow delays only its own users.
-    async fn fan_out(&self, subject: &Subject, readers: Vec<PushReader>, pass: Pass, sink: &Sink) {
+    /// Asks each shard once per [`USERS`] readers. A shard that is slow delays only its own users. For a call, it returns the
+    /// devices that are notified.
+    pub(super) async fn fan_out(
+        &self,
+        subject: &Subject,
+        readers: Vec<PushReader>,
+        pass: Pass,
+        sink: &Sink,
+    ) -> Vec<Rung> {
         let mut by_shard = BTreeMap::<ShardId, Vec<Vec<PushReader>>>::new();
         for reader in readers {
             let Ok(shard) = self.cluster.shard_of(&self.id, &reader.user) else { continue };
@@ -166,16 +207,20 @@ impl App {
         let lookups: Vec<_> =
             by_shard.into_values().flatten().map(|chunk| self.notices(subject, chunk, pass)).collect();
         let mut lookups = stream::iter(lookups).buffer_unordered(LOOKUPS_AT_ONCE);
+        let mut told = Vec::new();
         while let Some(notices) = lookups.next().await {
             for notice in notices {
-                // Without a dispatcher, the shard's loop ends too.
-                let _ = sink.queue.send(Notice { unsent: Some(sink.unsent.clone()), ..notice }).await;
+                if subject.news.is_some() && notice.verdict == Verdict::Notify {
+                    told.push(Rung { to: notice.to.clone(), payload: notice.payload.clone() });
+                }
+                sink.send(notice).await;
             }
         }
+        told
     }
 
     /// The verdicts for readers of one shard.
-    async fn notices(&self, subject: &Subject, readers: Vec<PushReader>, pass: Pass) -> Vec<Notice> {
+    pub(super) async fn notices(&self, subject: &Subject, readers: Vec<PushReader>, pass: Pass) -> Vec<Notice> {
         let request = PushUsersRequest {
             users: readers.iter().map(|reader| reader.user.clone()).collect(),
             conversation_id: subject.query.conversation.clone(),
@@ -227,7 +272,11 @@ impl App {
         for to in &user.registrations {
             let Some((message, verdict)) = judge.choose(&subject.messages, to, pass) else { continue };
             let preview = verdict == Verdict::Notify && judge.has_preview(to);
-            let payload = payload(place, &user.user, message, names.get(&message.sender).map(String::as_str), preview);
+            let mut payload =
+                payload(place, &user.user, message, names.get(&message.sender).map(String::as_str), preview);
+            if let Some(news) = subject.news {
+                payload = news.payload(message, payload);
+            }
             let mut notice = Notice {
                 verdict,
                 to: to.clone(),
@@ -244,9 +293,11 @@ impl App {
         notices
     }
 
-    /// A badge costs a pass over the user's list, so a round has none.
+    /// A badge costs a pass over the user's list, so rounds and calls have none.
     async fn with_badge(&self, claims: Claims, mut notices: Vec<Notice>, deadline: Instant) -> Vec<Notice> {
-        if Instant::now() < deadline && notices.iter().any(|it| it.verdict == Verdict::Notify && !it.is_bulk) {
+        if Instant::now() < deadline
+            && notices.iter().any(|it| it.verdict == Verdict::Notify && !it.is_bulk && it.payload.call == 0)
+        {
             let total =
                 timeout_at(deadline, Box::pin(self.handlers.count_unread(&claims, CountUnreadRequest::default())))
                     .await;

@@ -109,7 +109,9 @@ impl State {
         }
         let target = notice.to.token.as_ref().and_then(|token| target_of(token).ok().flatten());
         let lane = target.map(|target| target.service()).unwrap_or_default();
-        let (user, conversation) = (notice.payload.user.clone(), notice.payload.conversation.clone());
+        let (user, mut conversation) = (notice.payload.user.clone(), notice.payload.conversation.clone());
+        // Calls and messages do not replace each other. No id has a line break.
+        conversation += if notice.payload.call == 0 { "" } else { "\ncall" };
         let (key, is_bulk) = (Key { user, device: notice.to.device.clone(), conversation }, notice.is_bulk);
         for dropped in self.queue.push(&lane, key, is_bulk, notice) {
             self.count(&dropped, "DROPPED", "too many notifications wait for this push service");
@@ -121,7 +123,7 @@ impl State {
         match &outcome {
             Some(outcome) => self.count(&notice, push_result(outcome), outcome.reason()),
             None if notice.verdict == Verdict::Notify => {
-                self.count(&notice, "DROPPED", "the message or the token is gone")
+                self.count(&notice, "DROPPED", "the message or the token is gone, or the ring is over")
             }
             None => self.skip(&notice),
         }
@@ -177,7 +179,8 @@ impl State {
 /// Without an outcome, the push service was not called.
 async fn attempt(app: Arc<App>, ticket: Ticket, mut notice: Notice) -> (Ticket, Notice, Option<Outcome>) {
     let _unsent = notice.unsent.take();
-    if ticket.attempts > 0 || app.now_ms().saturating_sub(notice.decided_ms) > FRESH_MS {
+    let is_over = (1..=app.now_ms()).contains(&notice.payload.ring_until_ms);
+    if ticket.attempts > 0 || is_over || app.now_ms().saturating_sub(notice.decided_ms) > FRESH_MS {
         match Box::pin(app.decide_again(&notice)).await {
             Some(fresh) if fresh.verdict == Verdict::Notify => notice = fresh,
             other => return (ticket, other.unwrap_or(notice), None),

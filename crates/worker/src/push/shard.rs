@@ -1,4 +1,4 @@
-//! Follows one shard's feed, and runs its batches and rounds when the engine says that they are due.
+//! Follows one shard's feed, and runs its batches, rounds and rings when the engine says that they are due.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,15 +10,17 @@ use futures_util::{
 use stentor_engine::push::{
     MAX_AGE_MS, delay_ms,
     message::may_notify,
+    rings::Rings,
     round_ms,
     rounds::{Rounds, Step},
+    rtc::Task,
     schedule::{Batch, Schedule},
 };
 use stentor_proto::{
     Message,
     internal::{FeedItem, FeedNote, PushRound},
     reason::Reason,
-    v1::{FeedEntryKind, Refusal},
+    v1::{FeedEntry, FeedEntryKind, Refusal},
 };
 use tokio::{
     sync::mpsc,
@@ -31,6 +33,8 @@ use crate::ShardFeed;
 const READ_ENTRIES: u32 = 1_024;
 /// The longest wait for first attempts, before the feed's position moves on or a round takes its next step.
 const SEND_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same before a call's next task. A slow service for one device delays the stops of the others by this much.
+const RING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The end of a job.
 enum Done {
@@ -38,18 +42,22 @@ enum Done {
     Decided(Batch, bool, mpsc::Receiver<()>),
     Sent(Batch),
     Stepped(Step, String),
+    Rang(Box<Task>),
 }
 
 pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<(), Refusal> {
     let (app, progress) = (dispatcher.app.clone(), feed.progress());
     let notes = feed.own_notes(b"", |key| std::str::from_utf8(key).ok()).await?;
     let mut rounds = Rounds::new(notes.into_iter().filter_map(saved_round).collect());
-    let mut schedule = Schedule::new(feed.position());
+    let (mut schedule, mut rings) = (Schedule::new(feed.position()), Rings::default());
     // As a stream, a read goes on while other branches complete.
     let mut reads = stream::unfold(feed, read).boxed();
     let mut jobs: FuturesUnordered<BoxFuture<'static, Done>> = FuturesUnordered::new();
     loop {
         let (now_ms, integrations) = (app.now_ms(), app.integrations());
+        while let Some(task) = rings.poll(now_ms) {
+            jobs.push(Box::pin(ring(dispatcher.clone(), task)));
+        }
         while let Some(batch) = schedule.poll(now_ms) {
             jobs.push(Box::pin(notify(dispatcher.clone(), batch)));
         }
@@ -62,8 +70,8 @@ pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<
                 None => progress.remove_note(conversation),
             }
         }
-        progress.done(schedule.done());
-        let due_ms = schedule.due_ms().into_iter().chain(rounds.due_ms()).min();
+        progress.done(schedule.done().min(rings.hold().unwrap_or(u64::MAX)));
+        let due_ms = schedule.due_ms().into_iter().chain(rounds.due_ms()).chain(rings.due_ms()).min();
         let wait = Duration::from_millis(due_ms.unwrap_or_default().saturating_sub(now_ms));
         tokio::select! {
             biased;
@@ -78,9 +86,10 @@ pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<
                 }
                 Done::Sent(batch) => schedule.release(batch.hold),
                 Done::Stepped(step, next) => rounds.stepped(&step.conversation, next),
+                Done::Rang(task) => rings.finish(*task),
             },
-            Some(items) = reads.next(), if schedule.has_room() => {
-                add(&mut schedule, items?, app.now_ms(), delay_ms(&app.integrations()).into());
+            Some(items) = reads.next(), if schedule.has_room() && rings.has_room() => {
+                add(&mut schedule, &mut rings, items?, app.now_ms(), delay_ms(&app.integrations()).into());
             }
             () = sleep(wait), if due_ms.is_some() => {}
         }
@@ -103,11 +112,14 @@ async fn read(mut feed: ShardFeed) -> Option<(Result<Vec<FeedItem>, Refusal>, Sh
     Some((items, feed))
 }
 
-fn add(schedule: &mut Schedule, items: Vec<FeedItem>, now_ms: u64, delay_ms: u64) {
+fn add(schedule: &mut Schedule, rings: &mut Rings, items: Vec<FeedItem>, now_ms: u64, delay_ms: u64) {
     for FeedItem { position, entry } in items {
         // Restored and imported history has another kind.
         let entry =
             entry.filter(|it| it.kind() == FeedEntryKind::Event && now_ms.saturating_sub(it.time_ms) <= MAX_AGE_MS);
+        if let Some(FeedEntry { conversation, event: Some(event), .. }) = &entry {
+            rings.add(schedule.position(), conversation, event, now_ms);
+        }
         match entry.filter(|it| it.event.as_ref().is_some_and(may_notify)) {
             Some(entry) => {
                 schedule.add(position, entry.conversation, entry.to_seq, entry.time_ms.min(now_ms) + delay_ms)
@@ -126,6 +138,14 @@ async fn notify(dispatcher: Arc<Dispatcher>, batch: Batch) -> Done {
     let (sink, unsent) = sink(&dispatcher);
     let needs_round = dispatcher.app.notify(&batch, &sink).await;
     Done::Decided(batch, needs_round, unsent)
+}
+
+async fn ring(dispatcher: Arc<Dispatcher>, mut task: Task) -> Done {
+    let (sink, mut unsent) = sink(&dispatcher);
+    dispatcher.app.run_call_task(&mut task, &sink).await;
+    drop(sink);
+    let _ = timeout(RING_TIMEOUT, unsent.recv()).await;
+    Done::Rang(Box::new(task))
 }
 
 /// The wait for the attempts paces a channel.

@@ -117,6 +117,9 @@ impl Handlers {
         }
         let mut found = Vec::new();
         if !page.items.is_empty() {
+            if let Some(call) = self.push_call(&subject.app, id.as_str(), seq).await? {
+                return Ok(call);
+            }
             found = self.push_messages(&subject.app, id.as_str(), (seq - 1, seq)).await?;
         }
         found.pop().ok_or_else(|| Reason::UnknownEvent.refusal())

@@ -8,17 +8,19 @@ use stentor_engine::{
     push::{
         CONSUMER,
         message::{Kind, Message},
+        rtc,
     },
     slots,
 };
 use stentor_proto::{
     ids::{AppId, Slot, UserId},
     internal::{
-        PushAttemptsRequest, PushAudience, PushAudienceRequest, PushRecord, PushUser, PushUsers, PushUsersRequest,
-        SendersQuery, social_query::Query,
+        CallRowRequest, CallRowResponse, PushAttemptsRequest, PushAudience, PushAudienceRequest, PushRecord, PushUser,
+        PushUsers, PushUsersRequest, SendersQuery, social_query::Query,
     },
     push_queries::{Attempts, Audience, SENDERS, Users},
     reason::Reason,
+    rtc_queries,
     v1::{Event, GetProfilesRequest, HistoryRequest, PushAttempt, Refusal, Relation, event::Content},
 };
 use stentor_transport::token::Claims;
@@ -88,6 +90,34 @@ impl Handlers {
             }
         }
         Ok(messages)
+    }
+
+    /// The start of a call; `None` if the event is another one or gone, or if the call did not ring.
+    pub async fn push_call(&self, app: &AppId, conversation: &str, call: u64) -> Result<Option<Message>, Refusal> {
+        let request = HistoryRequest {
+            conversation: conversation.into(),
+            seqs: vec![call],
+            at_least_seq: call,
+            ..Default::default()
+        };
+        let page = self.history(&reader(app)?, request, limits::PAGE_BYTES).await?;
+        Ok(event::named(app.as_str(), conversation, &page.items)?.first().and_then(rtc::message))
+    }
+
+    /// The state of a conversation after this call's start. It has a row only while this call runs.
+    pub async fn push_call_state(
+        &self,
+        app: &AppId,
+        conversation: &str,
+        call: u64,
+    ) -> Result<CallRowResponse, Refusal> {
+        let request = CallRowRequest { conversation: conversation.into() };
+        let mut state = self.query::<rtc_queries::Row>(&reader(app)?, conversation, &request).await?;
+        if state.head < call {
+            return Err(Reason::Unavailable.with("the replica has not applied the call's start yet"));
+        }
+        state.row.take_if(|row| row.call != call);
+        Ok(state)
     }
 
     /// A page of a conversation's participants.

@@ -1,0 +1,99 @@
+//! Runs the tasks of calls: rings from the call's present row, stops, and missed calls. It writes nothing.
+
+use stentor_engine::{
+    conversation::rtc::view,
+    push::{
+        decide::{Pass, Verdict},
+        rtc::{MISSED, News, Rung, STOPPED, Task, Work},
+    },
+};
+use stentor_proto::internal::{CallRowResponse, PushAudienceRequest};
+
+use super::{
+    app::App,
+    decide::{CONVERSATION_TIMEOUT, Notice, Sink, Subject},
+};
+
+fn stop(Rung { to, payload }: Rung, decided_ms: u64) -> Notice {
+    Notice { verdict: Verdict::Notify, to, payload, is_bulk: false, decided_ms, unsent: None }
+}
+
+/// How much longer the call rings for a user.
+fn rings_for_ms(state: &CallRowResponse, user: &str) -> u64 {
+    state.row.as_ref().map_or(0, |row| view(row, user, state.now_ms).rings_for_ms)
+}
+
+impl App {
+    /// Queues a task's notifications, and updates its list of ringing devices.
+    pub(super) async fn run_call_task(&self, task: &mut Task, sink: &Sink) {
+        if task.work == Work::Ring {
+            task.rung = self.ring(task, sink).await.unwrap_or_default();
+            return;
+        }
+        let told = if task.has_missed() { self.missed(task, sink).await.unwrap_or_default() } else { Vec::new() };
+        let now_ms = self.now_ms();
+        for rung in task.stops(&told, now_ms) {
+            sink.send(stop(rung, now_ms)).await;
+        }
+    }
+
+    async fn ring(&self, task: &Task, sink: &Sink) -> Option<Vec<Rung>> {
+        let state = self.call_state(&task.conversation, task.call).await?;
+        let news = self.ring_news(&state)?;
+        let mut subject = self.call_subject(&task.conversation, task.call, news, Vec::new()).await?;
+        let mut readers = self.all_readers(&mut subject).await;
+        readers.retain(|reader| rings_for_ms(&state, &reader.user) > 0);
+        Some(self.fan_out(&subject, readers, Pass::All, sink).await)
+    }
+
+    async fn missed(&self, task: &Task, sink: &Sink) -> Option<Vec<Rung>> {
+        let news = News::Missed { seq: task.seq, time_ms: task.time_ms };
+        let mut subject = self.call_subject(&task.conversation, task.call, news, Vec::new()).await?;
+        let mut readers = self.all_readers(&mut subject).await;
+        // The row knows of answers that the feed has not delivered yet.
+        let row = self.call_state(&task.conversation, task.call).await?.row.unwrap_or_default();
+        let is_over = matches!(task.work, Work::Over { .. });
+        let has_acted =
+            |user: &String| row.devices.iter().any(|it| it.user == *user) || is_over && row.silenced.contains(user);
+        readers.retain(|reader| task.is_missed_by(&reader.user) && !has_acted(&reader.user));
+        Some(self.fan_out(&subject, readers, Pass::All, sink).await)
+    }
+
+    /// Decides a call's notice again. A ring and its stop end with the ring's time.
+    pub(super) async fn decide_call_again(&self, old: &Notice) -> Option<Notice> {
+        let (payload, now_ms) = (&old.payload, self.now_ms());
+        let news = match payload.kind.as_str() {
+            MISSED => News::Missed { seq: payload.seq, time_ms: payload.time_ms },
+            _ if payload.ring_until_ms <= now_ms => return None,
+            STOPPED => return Some(stop(Rung { to: old.to.clone(), payload: payload.clone() }, now_ms)),
+            _ => {
+                let state = self.call_state(&payload.conversation, payload.call).await?;
+                (rings_for_ms(&state, &payload.user) > 0).then_some(News::Ring { until_ms: payload.ring_until_ms })?
+            }
+        };
+        let mut subject =
+            self.call_subject(&payload.conversation, payload.call, news, vec![payload.user.clone()]).await?;
+        let readers = self.all_readers(&mut subject).await;
+        self.notices(&subject, readers, Pass::All).await.into_iter().find(|new| new.to.device == old.to.device)
+    }
+
+    /// The row counts in cluster time, and devices by the wall clock.
+    fn ring_news(&self, state: &CallRowResponse) -> Option<News> {
+        let left_ms = state.row.as_ref()?.ring_until_ms.checked_sub(state.now_ms)?;
+        Some(News::Ring { until_ms: self.now_ms().saturating_add(left_ms) })
+    }
+
+    /// It has no row if the call has ended.
+    async fn call_state(&self, conversation: &str, call: u64) -> Option<CallRowResponse> {
+        self.read(CONVERSATION_TIMEOUT, || self.handlers.push_call_state(&self.id, conversation, call)).await
+    }
+
+    /// `None` if the call did not ring, or if its start was erased.
+    async fn call_subject(&self, conversation: &str, call: u64, news: News, only: Vec<String>) -> Option<Subject> {
+        let start = self.read(CONVERSATION_TIMEOUT, || self.handlers.push_call(&self.id, conversation, call)).await??;
+        // What a user has read plays no part.
+        let (conversation, after_seq) = (conversation.to_owned(), call.saturating_sub(1));
+        let query = PushAudienceRequest { conversation, after_seq, upto_seq: u64::MAX, only, ..Default::default() };
+        self.subject_of(query, vec![start], Some(news)).await
+    }
+}
