@@ -7,9 +7,7 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
-use stentor_engine::limits;
-use stentor_proto::{reason::Reason, v1};
+use stentor_proto::v1;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::{
@@ -147,25 +145,6 @@ impl Client {
     /// Stops a conversation's stream. Events that are already buffered are still returned.
     pub async fn unsubscribe(&self, conversation: &ConversationId) -> Result<()> {
         self.command(Command::Unsubscribe { conversation: conversation.clone() }).await
-    }
-
-    /// Sends an ephemeral message, such as a typing indicator, to the devices that currently follow the conversation. It
-    /// arrives as [`Incoming::Signal`] at most once, and a loss is not reported. This device must follow the conversation
-    /// and be allowed to write in it.
-    ///
-    /// # Errors
-    /// [`Reason::BodyTooLarge`](crate::Reason::BodyTooLarge) above 16 KiB.
-    pub async fn signal(
-        &self,
-        conversation: &ConversationId,
-        content_type: impl Into<String>,
-        body: impl Into<Bytes>,
-    ) -> Result<()> {
-        let (conversation, content_type, body) = (conversation.as_str().to_owned(), content_type.into(), body.into());
-        let size = Reason::BodyTooLarge.at_most("body", content_type.len() + body.len(), limits::SIGNAL_BYTES, "bytes");
-        size.map_err(|refusal| ClientError::Refused(refusal.into()))?;
-        let signal = Box::new(v1::Signal { conversation, content_type, body, ..Default::default() });
-        self.command(Command::Signal { signal }).await
     }
 
     /// Moves the session to a new connection immediately, for example after a switch from mobile data to Wi-Fi. It does

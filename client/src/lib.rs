@@ -53,8 +53,10 @@ mod relations;
 mod released;
 mod reports;
 pub mod rpc;
+mod rtc;
 mod search;
 mod shared;
+mod signals;
 mod token;
 mod users;
 
@@ -70,6 +72,8 @@ pub use extras::Extras;
 pub use inbox::{FilteredPage, HistoryFilter};
 pub use message::{About, Event, From, Hidden, Incoming, Message, Related, SendOptions, Sent, Signal, Text};
 pub use released::*;
+pub use rtc::CallOptions;
+pub use signals::SignalOptions;
 pub use stentor_engine::session::client::{Backoff, Full};
 pub use stentor_proto::ids::{
     AppId, ClientId, ConversationId, DeviceId, Epoch, SendNo, Seq, SessionNo, StampMs, UserId, Version,

@@ -13,6 +13,7 @@ use stentor_proto::{
 use crate::{
     AccessChange, ConversationKind, ConversationView, Details, Erasure, EventKind, Extras, HiddenReason, PollResult,
     Reaction, ReceivedPosition, Refusal, Role, StoreError, TextEntity, UserPresence, extras, released::list,
+    rpc::CallChange,
 };
 
 /// A message to send.
@@ -257,6 +258,8 @@ pub enum About {
     Access(Box<AccessChange>),
     /// A user was erased. Drop what it names from all copies of earlier events.
     Erasure(Box<Erasure>),
+    /// A step of a voice or video call. It can be old: [`crate::Client::running_call`] says whether the call rings now.
+    Call(Box<CallChange>),
 }
 
 impl About {
@@ -279,6 +282,7 @@ impl About {
             }
             Relation::Erased => Erasure::decode(event.body.clone()).map(|erasure| Self::Erasure(Box::new(erasure))),
             Relation::Cleared => Some(Self::Cleared),
+            Relation::Call => CallChange::decode(event.body.clone()).ok().map(|change| Self::Call(Box::new(change))),
             Relation::Details => {
                 Details::decode(event.body.clone()).ok().map(|details| Self::Details(Box::new(details)))
             }
@@ -483,6 +487,26 @@ pub enum Incoming {
     },
     /// The cursor store failed. The client continues, but events may be delivered again after a restart.
     StoreFailed(StoreError),
+    /// A signal for this user or device alone; see [`crate::Client::signal_with`]. A hint.
+    #[non_exhaustive]
+    AddressedSignal {
+        /// The conversation.
+        conversation: ConversationId,
+        /// The signal and its sender.
+        signal: Signal,
+        /// False if it went to all devices of the user.
+        only_this_device: bool,
+    },
+    /// A signal with an id was not passed on. A hint.
+    #[non_exhaustive]
+    SignalRefused {
+        /// The conversation.
+        conversation: ConversationId,
+        /// The id of [`crate::SignalOptions`].
+        id: u64,
+        /// The reason.
+        refusal: Refusal,
+    },
 }
 
 /// Where a subscription starts.

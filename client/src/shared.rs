@@ -193,6 +193,8 @@ impl Shared {
                 Incoming::State { .. }
                 | Incoming::CursorsMoved { .. }
                 | Incoming::Signal { .. }
+                | Incoming::AddressedSignal { .. }
+                | Incoming::SignalRefused { .. }
                 | Incoming::Received { .. }
                 | Incoming::Expired { .. }
                 | Incoming::ViewChanged { .. }

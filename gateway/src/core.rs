@@ -426,8 +426,16 @@ impl Core {
     }
 
     /// Hands a signal to everybody else who watches its conversation; see [`Shard::signal`].
-    pub(crate) fn signal(&self, place: Place, from: SessionPlace, signaled: v1::Signaled) {
-        self.at(place, |shard, slot, around| shard.signal(slot, from, signaled, around));
+    pub(crate) fn signal(
+        &self,
+        app: &AppId,
+        from: SessionPlace,
+        signaled: v1::Signaled,
+        is_reported: bool,
+    ) -> Result<(), Reason> {
+        let id = self.shard_of(app, &signaled.conversation)?;
+        self.with(id, |shard, around| shard.signal(app, from, signaled, is_reported, around))
+            .ok_or(Reason::Unavailable)?
     }
 
     /// Bytes of the proposals without an answer, in the shard that has most.

@@ -355,6 +355,11 @@ impl Fanout {
         }
     }
 
+    /// The sessions that watch a topic.
+    pub(crate) fn watchers(&self, slot: Slot) -> &[SessionPlace] {
+        self.get(slot).map(|watched| watched.watchers.places()).unwrap_or_default()
+    }
+
     /// Hands a signal, or how far participants have come, to all sessions that watch the conversation, but the one that it
     /// came from.
     pub(crate) fn hint(&self, slot: Slot, from: Option<SessionPlace>, hint: &ServerFrame, around: &Around<'_>) {

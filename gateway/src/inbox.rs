@@ -72,8 +72,8 @@ pub(crate) enum Purpose {
     Pull { stream: u32 },
     /// Heads for streams that begin.
     Start { shard: ShardId, streams: Vec<u32> },
-    /// Whether the user may write where he signals.
-    Signal { signal: v1::Signal },
+    /// The user's rights in a conversation, for which signals wait.
+    Signals { conversation: Box<str> },
     /// Whether the device is still signed in.
     SignIn,
     /// A page of the user's conversations, for a resume.
@@ -117,6 +117,8 @@ pub(crate) struct News {
     pub(crate) refused: Vec<(Place, v1::Refusal)>,
     /// Signals of other devices and how far participants have come, as whole frames.
     pub(crate) hints: Vec<(Place, Bytes)>,
+    /// Signals that are addressed to the session, as whole frames. They have their own room.
+    pub(crate) addressed: Vec<(Place, Bytes)>,
     /// A newer session of the same device took over on this gateway.
     pub(crate) superseded: bool,
     /// The session's token is good no longer.
@@ -197,6 +199,18 @@ impl Inbox {
         kept
     }
 
+    /// A signal that is addressed to the session. False: there is no room.
+    pub(crate) fn addressed(&self, place: Place, frame: &Bytes) -> bool {
+        let mut kept = false;
+        self.tell(|news| {
+            kept = news.addressed.len() < limits::SIGNALS_WAITING;
+            if kept {
+                news.addressed.push((place, frame.clone()));
+            }
+        });
+        kept
+    }
+
     /// A conversation's interest was refused for good.
     pub(crate) fn refused(&self, place: Place, refusal: v1::Refusal) {
         self.tell(|news| news.refused.push((place, refusal)));
@@ -222,6 +236,7 @@ impl Inbox {
         news.heads.remove(&place);
         news.refused.retain(|(of, _)| *of != place);
         news.hints.retain(|(of, _)| *of != place);
+        news.addressed.retain(|(of, _)| *of != place);
     }
 
     /// A newer session took over.

@@ -1,6 +1,7 @@
 //! A gateway's state for one shard: the route to its leader, unanswered proposals and queries, and the sessions that
 //! watch its conversations. Every request is kept until the broker responds or it times out.
 
+mod signals;
 mod split;
 mod watch;
 
@@ -108,8 +109,7 @@ pub(crate) struct Shard {
     divided: Vec<Ticket>,
     next_query: u64,
     fanout: Fanout,
-    /// Of signals that went to other gateways since the last tick.
-    signal_bytes: usize,
+    relayed: signals::Relayed,
     /// The broker whose stream carries this shard now.
     attached: Option<BrokerId>,
     /// Counts attachments and re-registrations, so that an answer to an older registration is known as such.
@@ -147,7 +147,7 @@ impl Shard {
             divided: Vec::new(),
             next_query: first,
             fanout: Fanout::new(place),
-            signal_bytes: 0,
+            relayed: Default::default(),
             attached: None,
             epoch: 0,
             attached_ms: 0,
@@ -260,7 +260,7 @@ impl Shard {
 
     /// Time passes: silent leaders are left, what waited too long gets a retryable refusal.
     pub(crate) fn tick(&mut self, around: &Around<'_>) {
-        self.signal_bytes = 0;
+        self.relayed = Default::default();
         let lost = self.lost.clone();
         let patience_ms = if lost.is_some() { limits::LOST_SHARD_MS } else { limits::ANSWER_WITHIN_MS };
         let before_ms = around.now_ms.saturating_sub(patience_ms);

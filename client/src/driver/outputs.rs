@@ -63,7 +63,10 @@ impl Driver {
                 }
                 Output::Expired { conversation, first } => self.notify(Incoming::Expired { conversation, first }),
                 Output::Signaled { conversation, signaled } => {
-                    self.notify(Incoming::Signal { conversation, signal: signaled.into() });
+                    self.notify(crate::signals::incoming(conversation, signaled));
+                }
+                Output::SignalRefused { conversation, id, refusal } => {
+                    self.notify(Incoming::SignalRefused { conversation, id, refusal: refusal.into() });
                 }
             }
         }

@@ -2,6 +2,7 @@
 //! the terminal.
 
 pub mod parts;
+pub mod rtc;
 pub mod words;
 
 use std::{collections::BTreeMap, fmt::Display};
@@ -102,6 +103,7 @@ fn about(about: &About) -> BTreeMap<&'static str, Value> {
         }
         About::Details(changed) => [("details", details(&(**changed).clone().into()))].into(),
         About::Access(changed) => access(changed),
+        About::Call(change) => [("call", rtc::value(change))].into(),
         About::Erasure(erasure) => {
             let lists = [&erasure.contents, &erasure.senders, &erasure.subjects];
             let [contents, senders, subjects] = lists.map(|seqs| seqs.iter().map(|seq| seq.0).collect::<Vec<_>>());
@@ -269,7 +271,8 @@ fn human(event: &Event, files: &Descriptions) -> String {
     let text = words::content(event).unwrap_or_else(|| String::from_utf8_lossy(&event.body).into_owned());
     let separator = if text.is_empty() || event.files().is_empty() { "" } else { " " };
     let text = one_line(&format!("{text}{separator}{}", files.words(event)));
-    let (sender, subject) = (one_line(words::name(&event.sender)), one_line(words::name(&event.subject)));
+    let sender = if rtc::is_anonymous(event) { "" } else { words::name(&event.sender) };
+    let (sender, subject) = (one_line(sender), one_line(words::name(&event.subject)));
     let blanks = " ".repeat(SENDER.saturating_sub(columns(&sender)));
     let said = match (event.kind, &event.about) {
         _ if event.deleted => "-- deleted".to_owned(),
@@ -280,7 +283,7 @@ fn human(event: &Event, files: &Descriptions) -> String {
         (EventKind::ParticipantAdded, _) => format!("-- added {subject}"),
         (EventKind::ParticipantRemoved, _) => format!("-- removed {subject}"),
         (_, Some(About::Edit(seq))) => format!("-- edited {seq}: {text}"),
-        (_, Some(about)) => format!("-- {}", done(about, &event.subject)),
+        (_, Some(about)) => format!("-- {}", rtc::sentence(event).unwrap_or_else(|| done(about, &event.subject))),
         (kind, _) => format!("-- {} {}", kind_name(kind), one_line(&event.subject)).trim_end().to_owned(),
     };
     let notes = one_line(&words::notes(event));
@@ -310,6 +313,7 @@ pub fn done(about: &About, subject: &str) -> String {
             None => "changed the conversation's details".to_owned(),
         },
         About::Access(changed) => access_done(changed, &one_line(words::name(subject))),
+        About::Call(change) => rtc::done(change, subject),
         About::Erasure(_) => "was removed from earlier events".to_owned(),
         _ => "did something that this version does not know".to_owned(),
     }

@@ -61,14 +61,16 @@ pub const SIGNAL_BYTES: usize = 16 * 1024;
 pub const SIGNALS_WAITING: usize = 64;
 /// Signal bytes per shard that a gateway relays in one tick (50 ms); further ones are dropped.
 pub const SIGNALS_BYTES: usize = 64 * 1024;
+/// The same for addressed signals. So many bytes of them can also wait for one device, beside its events.
+pub const ADDRESSED_SIGNALS_BYTES: usize = 192 * 1024;
 /// Conversations for which a session caches its permission to signal.
 pub const SIGNAL_RIGHTS: usize = 8;
 /// How long that permission is cached: a demoted writer can still signal for this long.
 pub const SIGNAL_RIGHT_MS: u64 = 60_000;
-/// The same in a direct conversation, where a block must stop signals soon.
-pub const DIRECT_SIGNAL_RIGHT_MS: u64 = 1_000;
-/// Signals of a direct conversation that wait while that permission is renewed.
-pub const DIRECT_SIGNALS_WAITING: usize = 16;
+/// The same in a direct conversation, where a block must stop signals soon, and for a session that is not at the head.
+pub const SHORT_SIGNAL_RIGHT_MS: u64 = 1_000;
+/// Bytes of the signals that wait in a session while that permission is looked up.
+pub const SIGNALS_WAITING_BYTES: usize = 192 * 1024;
 /// Conversations of one session: as many as a `Resume` frame can name.
 pub const SESSION_SUBSCRIPTIONS: usize = 10_000;
 /// Further conversations that a device can use while it follows all of its user's.

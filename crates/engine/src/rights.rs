@@ -83,6 +83,20 @@ pub fn writes(shown: &Conversation) -> bool {
     shown.role() >= needed && !shown.muted && !shown.request_pending
 }
 
+/// As [`writes`], with the reason that [`Rights::may_signal`] would give.
+///
+/// # Errors
+/// `NOT_A_PARTICIPANT`, `MUTED`, `MESSAGE_REQUEST_PENDING` or `PERMISSION_DENIED`.
+pub fn may_signal(shown: &Conversation) -> Result<(), Reason> {
+    match shown.role() {
+        _ if writes(shown) => Ok(()),
+        Role::Unspecified => Err(Reason::NotAParticipant),
+        _ if shown.muted => Err(Reason::Muted),
+        _ if shown.request_pending => Err(Reason::MessageRequestPending),
+        _ => Err(Reason::PermissionDenied),
+    }
+}
+
 /// Whether somebody with this ban may come in; 0: he has none.
 pub(crate) fn check_ban(until_ms: u64, now: StampMs) -> Result<(), Denied> {
     if until_ms > now.0 { Err(Denied::until(Reason::Banned, until_ms)) } else { Ok(()) }

@@ -60,7 +60,8 @@ impl Session {
             streams: Streams::default(),
             calls: Default::default(),
             screening: Default::default(),
-            rights: Default::default(),
+            signals: Default::default(),
+            in_calls: Default::default(),
             here: None,
             watched: Default::default(),
             profiles: Default::default(),
@@ -179,6 +180,6 @@ fn welcome(core: &Core, who: &Who, greeting: &Greeting, session_no: SessionNo) -
         server_ms: core.wall_ms(),
         gateway: core.config.name.clone(),
         gateways: core.other_gateways(),
-        addressed_signals: false,
+        addressed_signals: true,
     }
 }

@@ -70,7 +70,8 @@ impl Session {
                 self.out.push(v1::CursorsMoved { refused: refused.collect(), ..Default::default() });
             }
             // SDKs send these by themselves, and expect no response.
-            ClientFrame::Activity(_) | ClientFrame::Signal(_) => {}
+            ClientFrame::Activity(_) | ClientFrame::Signal(v1::Signal { id: 0, .. }) => {}
+            ClientFrame::Signal(signal) => self.refuse_signal(&signal.conversation, signal.id, refusal()),
             _ => return Err(refusal()),
         }
         Ok(None)

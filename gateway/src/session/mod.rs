@@ -11,6 +11,7 @@ mod presence;
 mod profiles;
 mod rates;
 mod requests;
+mod rtc;
 mod screening;
 mod sends;
 mod sign_in;
@@ -28,6 +29,7 @@ use stentor_engine::{
         lifetime::Lifetime,
         listing::Listing,
         server::{Credit, Cursors, Server},
+        signals::Gate,
     },
 };
 use stentor_proto::{
@@ -55,7 +57,6 @@ use presence::{Here, Watched};
 use profiles::WatchedProfiles;
 use rates::Rates;
 use requests::Waiting;
-use signals::Rights;
 use streams::Streams;
 
 /// Frames that are taken from one device before the brokers' news are looked at again.
@@ -93,7 +94,8 @@ struct Session {
     rates: Rates,
     /// Set if the app limits devices per kind: reads whether this one was signed out.
     sign_in: Option<Box<Listing>>,
-    rights: Rights,
+    signals: Gate<signals::Passing>,
+    in_calls: rtc::InCalls,
     lifetime: Lifetime,
     /// A device that others see; callers without one are not seen.
     here: Option<Here>,
@@ -221,7 +223,7 @@ impl Session {
                 frame = reader.next(), if self.wants_frames(now_ms) => self.frames(frame, reader),
                 () = self.inbox.changed() => {}
                 run = self.screening.next() => self.propose_screened(*run),
-                (id, answer) = self.calls.next() => self.respond(id, answer),
+                done = self.calls.next() => self.call_done(done),
                 (asked, told) = self.watched.next(), if wants_presence => self.presence_told(asked, told),
                 users = self.profiles.next(), if wants_profiles => self.profiles_changed(&users),
                 () = &mut timer => {}
@@ -329,6 +331,7 @@ impl Session {
         news.heads.iter().for_each(|(&place, &head)| self.head(place, head));
         news.refused.into_iter().for_each(|(place, refusal)| self.place_refused(place, refusal));
         news.hints.iter().for_each(|(place, frame)| self.hint_came(*place, frame));
+        news.addressed.into_iter().for_each(|(place, frame)| self.addressed_signal_came(place, frame));
         begins.into_iter().for_each(|answer| self.answer(answer));
         self.begin_again();
         if news.superseded {
@@ -355,7 +358,7 @@ impl Session {
             Purpose::Start { shard, streams } => self.heads(shard, streams, result),
             Purpose::Conversations => self.conversations(result),
             Purpose::SignIn => self.sign_in_answered(result),
-            Purpose::Signal { signal } => self.signal_answered(signal, result),
+            Purpose::Signals { conversation } => self.rights_answered(&conversation, result),
         }
     }
 
@@ -407,6 +410,7 @@ impl Session {
     }
 
     fn fatal(&mut self, refusal: Refusal) {
+        self.leave_calls_for(&refusal);
         if !self.lifetime.is_ending() {
             self.core.metrics.fatals.inc();
             tracing::debug!(user = %self.who.user, device = %self.who.device, reason = refusal.reason, "session ends");

@@ -1,9 +1,11 @@
 //! The ordered write queue of one device. Small frames are encoded into a buffer; shared frames are referenced. Callers
-//! must check for space before they queue events; responses are bounded by the limits on requests.
+//! must check for space before they queue events; responses are bounded by the limits on requests. Addressed signals
+//! are counted apart, so that neither they nor events use up the other's room.
 
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
+use stentor_engine::limits;
 use stentor_proto::frame::ServerFrame;
 
 /// Frames that are handed to the writer at a time.
@@ -11,10 +13,13 @@ const BATCH_CHUNKS: usize = 64;
 
 #[derive(Debug, Default)]
 pub(super) struct Outgoing {
-    chunks: VecDeque<Bytes>,
+    /// With whether each is an addressed signal.
+    chunks: VecDeque<(Bytes, bool)>,
     tail: BytesMut,
     waiting_bytes: usize,
     writing_bytes: usize,
+    /// Of the addressed signals that wait.
+    addressed_bytes: usize,
 }
 
 impl Outgoing {
@@ -29,10 +34,21 @@ impl Outgoing {
     pub(super) fn push_shared(&mut self, frame: Bytes) {
         self.close_tail();
         self.waiting_bytes += frame.len();
-        self.chunks.push_back(frame);
+        self.chunks.push_back((frame, false));
     }
 
-    /// Bytes that wait or are being written.
+    /// Appends the encoded frame of an addressed signal. False: there is no room.
+    pub(super) fn push_addressed(&mut self, frame: Bytes) -> bool {
+        let fits = self.addressed_bytes + frame.len() <= limits::ADDRESSED_SIGNALS_BYTES;
+        if fits {
+            self.close_tail();
+            self.addressed_bytes += frame.len();
+            self.chunks.push_back((frame, true));
+        }
+        fits
+    }
+
+    /// Bytes that wait or are being written, without addressed signals.
     pub(super) fn bytes(&self) -> usize {
         self.waiting_bytes + self.writing_bytes
     }
@@ -41,9 +57,13 @@ impl Outgoing {
     pub(super) fn fill(&mut self, batch: &mut Vec<Bytes>) {
         self.close_tail();
         let count = self.chunks.len().min(BATCH_CHUNKS);
-        for chunk in self.chunks.drain(..count) {
-            self.waiting_bytes -= chunk.len();
-            self.writing_bytes += chunk.len();
+        for (chunk, is_addressed) in self.chunks.drain(..count) {
+            if is_addressed {
+                self.addressed_bytes -= chunk.len();
+            } else {
+                self.waiting_bytes -= chunk.len();
+                self.writing_bytes += chunk.len();
+            }
             batch.push(chunk);
         }
         if self.chunks.is_empty() {
@@ -59,7 +79,7 @@ impl Outgoing {
 
     fn close_tail(&mut self) {
         if !self.tail.is_empty() {
-            self.chunks.push_back(std::mem::take(&mut self.tail).freeze());
+            self.chunks.push_back((std::mem::take(&mut self.tail).freeze(), false));
         }
     }
 }
@@ -85,5 +105,18 @@ mod tests {
         assert_eq!(out.bytes(), expected.len());
         out.written();
         assert_eq!(out.bytes(), 0);
+    }
+
+    #[test]
+    fn addressed_signals_have_room_of_their_own() {
+        let mut out = Outgoing::default();
+        out.push_shared(vec![1; limits::SESSION_QUEUE_BYTES].into());
+        let half = Bytes::from(vec![2; limits::ADDRESSED_SIGNALS_BYTES / 2]);
+        assert_eq!([(); 3].map(|()| out.push_addressed(half.clone())), [true, true, false]);
+        assert_eq!(out.bytes(), limits::SESSION_QUEUE_BYTES);
+        let mut batch = Vec::new();
+        out.fill(&mut batch);
+        assert_eq!(batch.iter().map(|chunk| chunk[0]).collect::<Vec<_>>(), [1, 2, 2]);
+        assert!(out.push_addressed(half));
     }
 }

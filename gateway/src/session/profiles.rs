@@ -41,7 +41,7 @@ impl Session {
                 Ok(page) => response::Result::Rpc(page.encode_to_vec().into()),
                 Err(refusal) => response::Result::Refusal(refusal),
             };
-            (id, result)
+            (id, result, None)
         }));
         Ok(())
     }

@@ -12,13 +12,16 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::Session;
+use super::{Session, rtc::Joined};
 
 /// Upper bound of what a frame adds to an encoded response: prefix, id, tag and length.
 const RESPONSE_OVERHEAD_BYTES: usize = 32;
 
-/// A call under way; ends with its id and its answer.
-type UnderWay = Pin<Box<dyn Future<Output = (u64, response::Result)> + Send>>;
+/// A request's id and its answer, and the voice or video call that the device is in because of it.
+type Done = (u64, response::Result, Option<Joined>);
+
+/// A call under way.
+type UnderWay = Pin<Box<dyn Future<Output = Done> + Send>>;
 
 /// A session's calls under way; nearly all have none, which must cost nothing.
 #[derive(Debug, Default)]
@@ -30,7 +33,7 @@ impl Waiting {
     }
 
     /// The next one that is answered. Cancel-safe.
-    pub(super) async fn next(&mut self) -> (u64, response::Result) {
+    pub(super) async fn next(&mut self) -> Done {
         let answered = match &mut self.0 {
             Some(calls) => calls.next().await,
             None => None,
@@ -66,7 +69,7 @@ impl Session {
         if self.is_guest() {
             return self
                 .calls
-                .push(Box::pin(async move { (id, handlers.guest_request(&claims, call, max_bytes).await) }));
+                .push(Box::pin(async move { (id, handlers.guest_request(&claims, call, max_bytes).await, None) }));
         }
         if let Some(v1::request::Call::Rpc(rpc)) = &call
             && rpc.method == WatchProfiles::PATH
@@ -76,7 +79,19 @@ impl Session {
             }
             return;
         }
-        self.calls.push(Box::pin(async move { (id, handlers.request(&claims, call, max_bytes).await) }));
+        let joins = Joined::asked_in(call.as_ref());
+        self.calls.push(Box::pin(async move {
+            let result = handlers.request(&claims, call, max_bytes).await;
+            let joined = joins.and_then(|conversation| Joined::of(conversation, &result));
+            (id, result, joined)
+        }));
+    }
+
+    pub(super) fn call_done(&mut self, (id, result, joined): Done) {
+        if let Some(joined) = joined {
+            self.joined_call(joined);
+        }
+        self.respond(id, result);
     }
 
     pub(super) fn claims(&self) -> Claims {

@@ -1,67 +1,92 @@
-//! Signals: ephemeral messages to a conversation's current followers. The sender must be allowed to write and each
-//! receiver to read; when in doubt, or when a queue is full, the signal is dropped.
+//! Signals: ephemeral messages to a conversation's current followers, or to one user or device among them. The sender must be
+//! allowed to write and each receiver to read; when in doubt, or when a queue is full, the signal is dropped.
 
-use stentor_engine::{limits, rate::Cost, rights};
+use stentor_engine::{
+    limits,
+    rate::Cost,
+    rights,
+    rules::LEVEL_5,
+    session::signals::{self, Admission, Need, Right},
+};
 use stentor_proto::{
     Bytes,
-    ids::{ConversationId, DIRECT_PREFIX},
+    ids::ConversationId,
     internal::{Lookup, gateway_frame::Frame, lookup, lookup_done},
-    v1::{self, Refusal},
+    reason::Reason,
+    v1::{self, Refusal, Role},
 };
 
-use super::Session;
+use super::{Session, unexpected};
 use crate::{
     fanout::Place,
     inbox::{Purpose, Reply},
 };
 
-/// Where this session may signal.
-#[derive(Debug, Default)]
-pub(super) struct Rights {
-    /// Until when that need not be asked again, in ms. Few, the oldest first.
-    until_ms: Vec<(ConversationId, u64)>,
-    /// A question is under way; one at a time, and a shard that gives no answer holds up nothing else.
-    asking: bool,
-    /// The direct conversation that the question is about, and its further signals. Its right is renewed so often that
-    /// dropping them would break call set-up.
-    waiting: Option<(String, Vec<v1::Signal>)>,
-}
-
-impl Rights {
-    fn has(&self, conversation: &str, now_ms: u64) -> bool {
-        self.until_ms.iter().any(|(of, until_ms)| of.as_str() == conversation && *until_ms > now_ms)
-    }
-
-    fn grant(&mut self, conversation: ConversationId, now_ms: u64) {
-        self.until_ms.retain(|(of, until_ms)| *of != conversation && *until_ms > now_ms);
-        if self.until_ms.len() >= limits::SIGNAL_RIGHTS {
-            self.until_ms.remove(0);
-        }
-        let is_direct = conversation.direct_users().is_some();
-        let lasts_ms = if is_direct { limits::DIRECT_SIGNAL_RIGHT_MS } else { limits::SIGNAL_RIGHT_MS };
-        self.until_ms.push((conversation, now_ms + lasts_ms));
-    }
+/// A signal that needs a right of the session's user.
+#[derive(Debug)]
+pub(super) enum Passing {
+    /// From the device.
+    Out(v1::Signal),
+    /// Addressed to the device, as a whole frame.
+    In(Bytes),
 }
 
 impl Session {
-    /// Hands a signal on, or asks first whether the user may write there.
+    /// Passes on a signal of the device, after a lookup if it is not known that the user may write there.
     pub(super) fn signal(&mut self, signal: v1::Signal) {
-        let bytes = signal.content_type.len() + signal.body.len();
-        // What comes to nothing costs its sender as much.
-        let may = self.charge(Cost::signal(bytes)).is_ok() && bytes <= limits::SIGNAL_BYTES;
-        let Some(place) = self.reads(&signal.conversation).filter(|_| may) else { return self.drop_signal() };
-        if self.rights.has(&signal.conversation, self.core.now_ms()) {
-            return self.core.signal(place, self.place, self.signaled(signal));
+        let bytes = signals::size(&signal);
+        // A refused signal costs its sender as much.
+        if let Err(refusal) = self.charge(Cost::signal(bytes)).and_then(|()| signals::check(&signal)) {
+            return self.refuse_signal(&signal.conversation, signal.id, refusal);
         }
-        if let Some((of, waiting)) = &mut self.rights.waiting
-            && *of == signal.conversation
-            && waiting.len() < limits::DIRECT_SIGNALS_WAITING
-        {
-            return waiting.push(signal);
+        // A broker of an earlier release would relay it without its address.
+        if !signal.to_user.is_empty() && self.core.level() < LEVEL_5 {
+            let refusal = Reason::NotBuilt.with("`toUser` needs all brokers to be upgraded");
+            return self.refuse_signal(&signal.conversation, signal.id, refusal);
         }
-        let watched = self.core.watched(place).filter(|_| !self.rights.asking);
-        let Some((shard, _)) = watched else { return self.drop_signal() };
-        let show = v1::ShowRequest { conversation: signal.conversation.clone(), linearizable: false };
+        let conversation = signal.conversation.clone();
+        let is_live = self.reads(&conversation).is_some_and(|place| !self.streams.outside.contains(&place));
+        self.admit_signal(
+            Need { conversation: &conversation, right: Right::Send, is_live, bytes },
+            Passing::Out(signal),
+        );
+    }
+
+    /// A signal that is addressed to this device or its user. A session that is catching up may have been removed from the
+    /// conversation since, so it looks that up first.
+    pub(super) fn addressed_signal_came(&mut self, place: Place, frame: Bytes) {
+        if self.streams.outside.contains(&place) || !self.follows_at(place) {
+            return self.drop_signal();
+        }
+        let is_live = self.reads_at(place);
+        if is_live && self.signals.is_idle() {
+            return self.pass_signal(Passing::In(frame));
+        }
+        let Some((_, conversation)) = self.core.watched(place) else { return self.drop_signal() };
+        let need = Need { conversation: conversation.as_str(), right: Right::Receive, is_live, bytes: frame.len() };
+        self.admit_signal(need, Passing::In(frame));
+    }
+
+    fn admit_signal(&mut self, need: Need<'_>, signal: Passing) {
+        match self.signals.admit(need, signal, self.core.now_ms()) {
+            Admission::Pass(signal) => self.pass_signal(signal),
+            Admission::LookUp => self.look_up_rights(need.conversation),
+            Admission::Wait => {}
+            Admission::Full(Passing::In(_)) => self.drop_signal(),
+            Admission::Full(Passing::Out(signal)) => {
+                let refusal = Reason::Overloaded.with("too many signals wait for a check of their permission");
+                self.refuse_signal(&signal.conversation, signal.id, refusal);
+            }
+        }
+    }
+
+    fn look_up_rights(&self, conversation: &str) {
+        let ticket = self.ticket(Purpose::Signals { conversation: conversation.into() });
+        let shard = match self.core.shard_of(&self.who.app, conversation) {
+            Ok(shard) => shard,
+            Err(reason) => return ticket.answer(Err(reason.refusal())),
+        };
+        let show = v1::ShowRequest { conversation: conversation.into(), linearizable: false };
         let frame = Frame::Lookup(Lookup {
             shard: shard.0,
             app: self.who.app.as_str().into(),
@@ -70,30 +95,56 @@ impl Session {
             writes: true,
             ..Default::default()
         });
-        self.rights.asking = true;
-        let is_direct = signal.conversation.starts_with(DIRECT_PREFIX);
-        self.rights.waiting = is_direct.then(|| (signal.conversation.clone(), Vec::new()));
-        self.core.ask(shard, frame, self.ticket(Purpose::Signal { signal }));
+        self.core.ask(shard, frame, ticket);
     }
 
     /// The conversation's shard has said what the user is there.
-    pub(super) fn signal_answered(&mut self, signal: v1::Signal, result: Result<Reply, Refusal>) {
-        self.rights.asking = false;
-        let waiting = self.rights.waiting.take().map(|(_, waiting)| waiting).unwrap_or_default();
-        let writes = matches!(&result, Ok(Reply::Lookup(lookup_done::Result::Show(shown))) if rights::writes(shown));
-        let (place, id) = (self.reads(&signal.conversation), ConversationId::new(&signal.conversation));
-        match (place, id) {
-            (Some(place), Ok(id)) if writes => {
-                self.rights.grant(id, self.core.now_ms());
-                for signal in [signal].into_iter().chain(waiting) {
-                    self.core.signal(place, self.place, self.signaled(signal));
-                }
+    pub(super) fn rights_answered(&mut self, conversation: &str, result: Result<Reply, Refusal>) {
+        let (takes_part, sends) = match result {
+            Ok(Reply::Lookup(lookup_done::Result::Show(shown))) => {
+                (shown.role() != Role::Unspecified, rights::may_signal(&shown).map_err(Reason::refusal))
             }
-            _ => (0..=waiting.len()).for_each(|_| self.drop_signal()),
+            other => (false, Err(unexpected(other))),
+        };
+        let right = if sends.is_ok() { Some(Right::Send) } else { takes_part.then_some(Right::Receive) };
+        for signal in self.signals.looked_up(conversation, right, self.core.now_ms()) {
+            match (signal, &sends) {
+                (Passing::Out(signal), Err(refusal)) => self.refuse_signal(conversation, signal.id, refusal.clone()),
+                (Passing::In(_), _) if !takes_part || !self.follows(conversation) => self.drop_signal(),
+                (signal, _) => self.pass_signal(signal),
+            }
         }
     }
 
-    /// Another device's signal, or how far participants have come, as a whole frame.
+    fn pass_signal(&mut self, signal: Passing) {
+        match signal {
+            Passing::In(frame) => {
+                if !self.out.push_addressed(frame) {
+                    self.drop_signal();
+                }
+            }
+            Passing::Out(v1::Signal { conversation, content_type, body, to_user, to_device, id }) => {
+                let (user, device) = (self.who.user.as_str().into(), self.who.device.as_str().into());
+                let name = if id == 0 { String::new() } else { conversation.clone() };
+                let signaled = v1::Signaled { conversation, user, device, content_type, body, to_user, to_device };
+                if let Err(reason) = self.core.signal(&self.who.app, self.place, signaled, id != 0) {
+                    self.refuse_signal(&name, id, reason.refusal());
+                }
+            }
+        }
+    }
+
+    /// Drops a signal of the device, and tells it why if the signal has an id.
+    pub(super) fn refuse_signal(&mut self, conversation: &str, id: u64, refusal: Refusal) {
+        self.drop_signal();
+        if id != 0 {
+            // An invalid name can be as long as a frame.
+            let conversation = ConversationId::check_field("conversation", conversation.as_bytes()).unwrap_or_default();
+            self.out.push(v1::SignalRefused { conversation: conversation.into(), id, refusal: Some(refusal) });
+        }
+    }
+
+    /// Another device's signal to everybody, or how far participants have come, as a whole frame.
     pub(super) fn hint_came(&mut self, place: Place, frame: &Bytes) {
         if self.screen_hint(place, frame) {
             return;
@@ -111,32 +162,7 @@ impl Session {
         }
     }
 
-    fn signaled(&self, signal: v1::Signal) -> v1::Signaled {
-        let (user, device) = (self.who.user.as_str().into(), self.who.device.as_str().into());
-        let v1::Signal { conversation, content_type, body, to_user, to_device, .. } = signal;
-        v1::Signaled { conversation, user, device, content_type, body, to_user, to_device }
-    }
-
     fn drop_signal(&self) {
         self.core.metrics.dropped_signals.inc();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rights_are_few_and_end() {
-        let id = |n: usize| ConversationId::new(format!("c{n}")).unwrap();
-        let mut rights = Rights::default();
-        for n in 0..=limits::SIGNAL_RIGHTS {
-            rights.grant(id(n), 0);
-            rights.grant(id(n), 0);
-        }
-        assert!(!rights.has("c0", 0), "the oldest made room");
-        assert!(rights.has("c1", limits::SIGNAL_RIGHT_MS - 1) && !rights.has("c1", limits::SIGNAL_RIGHT_MS));
-        rights.grant(id(0), limits::SIGNAL_RIGHT_MS);
-        assert_eq!(rights.until_ms.len(), 1);
     }
 }

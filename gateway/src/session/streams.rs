@@ -251,6 +251,16 @@ impl Session {
         self.streams.at(self.core.find(&self.who.app, conversation)?)
     }
 
+    /// Whether a conversation has a stream, which may be behind or not yet checked for access.
+    pub(super) fn follows(&self, conversation: &str) -> bool {
+        self.followed(conversation).is_some()
+    }
+
+    /// As [`Self::follows`], by place.
+    pub(super) fn follows_at(&self, place: Place) -> bool {
+        self.streams.at(place).is_some()
+    }
+
     /// Where a conversation stands whose events the device gets.
     pub(super) fn reads(&self, conversation: &str) -> Option<Place> {
         self.core.find(&self.who.app, conversation).filter(|&place| self.reads_at(place))
@@ -466,6 +476,7 @@ impl Session {
         let is_gone =
             [Reason::NotAParticipant, Reason::UnknownConversation].iter().any(|it| refusal.reason == it.code());
         let again = is_gone && stream.added > delivered;
+        self.signals.forget(conversation.as_str());
         self.out.push(refused_state(conversation.as_str(), refusal));
         self.remove(id);
         if again {

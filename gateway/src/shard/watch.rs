@@ -1,9 +1,8 @@
-//! The watched topics of one shard: registers interest with its leader, and passes live events, signals and receipts on
-//! to the watching sessions.
+//! The watched topics of one shard: registers interest with its leader, and passes live events and receipts on to the
+//! watching sessions.
 
 use stentor_engine::limits;
 use stentor_proto::{
-    Message,
     ids::{AppId, BrokerId, ConversationId, Seq, ShardId},
     internal::{self, GatewayFrame, gateway_frame::Frame, interest_state},
     v1,
@@ -92,28 +91,6 @@ impl Shard {
         if let Err(bad) = self.fanout.live(live, around) {
             tracing::warn!(event = "events_unusable", shard = %self.id, error = %bad.error, "unusable live events");
             self.register_one(bad.slot, around);
-        }
-    }
-
-    /// A signal of a session here, which may write there: to all others, here and at other gateways.
-    pub(crate) fn signal(&mut self, slot: Slot, from: SessionPlace, signaled: v1::Signaled, around: &Around<'_>) {
-        let bytes = signaled.encoded_len();
-        if self.attached.is_none() || self.signal_bytes + bytes > limits::SIGNALS_BYTES {
-            around.metrics.dropped_signals.inc();
-        } else {
-            self.signal_bytes += bytes;
-            let (app, signaled) = (self.fanout.name(slot).app, Some(signaled.clone()));
-            let mut frames = vec![frame(Frame::Signal(internal::Signal { shard: self.id.0, app, signaled }))];
-            self.out(&mut frames, around);
-        }
-        self.fanout.hint(slot, Some(from), &signaled.into(), around);
-    }
-
-    /// A signal from another gateway.
-    pub(super) fn signaled(&self, signal: internal::Signal, around: &Around<'_>) {
-        let Some(signaled) = signal.signaled else { return };
-        if let Some(slot) = self.fanout.find(&signal.app, Topic::Conversation(&signaled.conversation)) {
-            self.fanout.hint(slot, None, &signaled.into(), around);
         }
     }
 

@@ -169,12 +169,14 @@ impl Handlers {
         Ok(page)
     }
 
-    /// Sends a signal to the conversation's current followers.
+    /// Sends a signal to the conversation's current followers, or to those that it is addressed to.
     pub async fn signal(&self, claims: &Claims, signal: Signal) -> Result<SignalResponse, Refusal> {
-        let conversation = conversation_id(&signal.conversation)?;
-        let bytes = signal.content_type.len() + signal.body.len();
-        Reason::BodyTooLarge.at_most("contentType` with `body", bytes, limits::SIGNAL_BYTES, "bytes")?;
-        self.query::<messages::Signal>(claims, conversation.as_str(), &signal).await
+        stentor_engine::session::signals::check(&signal)?;
+        // A broker of an earlier release would relay it without its address.
+        if !signal.to_user.is_empty() {
+            self.check_level(LEVEL_5)?;
+        }
+        self.query::<messages::Signal>(claims, &signal.conversation, &signal).await
     }
 
     /// Notes how far the caller has read the replies to an event.

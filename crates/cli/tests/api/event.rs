@@ -2,7 +2,10 @@
 //! `reactionsSeq`, so they are missing.
 
 use stentor_client::{About, Event, Hidden, Item};
-use stentor_proto::v1::{self, Relation, event::Content};
+use stentor_proto::{
+    Message,
+    v1::{self, Relation, event::Content},
+};
 
 use super::{access, ways::list_of};
 
@@ -56,6 +59,7 @@ fn named(event: Event) -> v1::Event {
         Some(About::Details(details)) => told.details = Some(Box::new((*details).into())),
         Some(About::Access(change)) => told.access = Some(Box::new((*change).into())),
         Some(About::Opened { from, .. }) => told.from_seq = from.0,
+        Some(About::Call(change)) => told.call = Some(Box::new(Message::decode(&change.encode_to_vec()[..]).unwrap())),
         _ => {}
     }
     told
@@ -76,6 +80,7 @@ fn relation(about: Option<&About>) -> (Relation, u64) {
         None => return (Relation::Unspecified, 0),
         Some(About::Details(_)) => return (Relation::Details, 0),
         Some(About::Cleared) => return (Relation::Cleared, 0),
+        Some(About::Call(_)) => return (Relation::Call, 0),
         Some(About::Access(change)) => return (access::relation(change), 0),
         Some(About::Reply(seq)) => (Relation::Reply, seq),
         Some(About::Edit(seq)) => (Relation::Edit, seq),

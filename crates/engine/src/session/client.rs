@@ -23,6 +23,7 @@ use hashbrown::HashMap;
 use stentor_proto::{
     frame::ClientFrame,
     ids::{ConversationId, SendNo, Seq},
+    reason::Reason,
     v1::{self, request::Call},
 };
 
@@ -173,6 +174,8 @@ struct Limits {
     in_flight: usize,
     /// Sends in one run; 0 where the gateway knows none.
     run_sends: usize,
+    /// The gateway enforces the address of a signal.
+    addressed_signals: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -289,14 +292,27 @@ impl<S, R> DeviceSession<S, R> {
         }
     }
 
-    /// Signals to whoever follows the conversation now. False: it goes nowhere, since there is no connection or too much
-    /// waits on this one.
+    /// Signals to whoever follows the conversation now. False: it goes nowhere, which is reported like a gateway's refusal.
     pub fn signal(&mut self, signal: v1::Signal) -> bool {
-        let goes = self.phase == Phase::Open && self.control.len() < limits::SIGNALS_WAITING;
-        if goes {
+        let refusal = if self.phase != Phase::Open {
+            Reason::Unavailable.with("the device is not connected")
+        } else if !signal.to_user.is_empty() && !self.limits.addressed_signals {
+            Reason::NotBuilt.with("the gateway would send an addressed signal to everybody; it must be upgraded")
+        } else if self.control.len() >= limits::SIGNALS_WAITING {
+            Reason::Overloaded.with("too many frames wait for the connection")
+        } else {
             self.control.push_back(signal.into());
+            return true;
+        };
+        if signal.id != 0 {
+            self.signal_refused(&signal.conversation, signal.id, refusal);
         }
-        goes
+        false
+    }
+
+    fn signal_refused(&mut self, conversation: &str, id: u64, refusal: v1::Refusal) {
+        let conversation = ConversationId::new(conversation);
+        self.outputs.extend(conversation.map(|conversation| Output::SignalRefused { conversation, id, refusal }));
     }
 
     /// The application has taken this many event bytes: the gateway may send as many again.

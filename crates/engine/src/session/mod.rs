@@ -1,6 +1,7 @@
 //! The device's and the gateway's side of the session protocol, as state machines without I/O or clocks.
 
 pub mod client;
+pub mod signals;
 
 cfg_if::cfg_if! {
     if #[cfg(feature = "server")] {

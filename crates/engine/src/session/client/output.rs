@@ -95,6 +95,15 @@ pub enum Output<S, R> {
         /// Who, and what.
         signaled: v1::Signaled,
     },
+    /// A signal with an id was not passed on.
+    SignalRefused {
+        /// Which conversation.
+        conversation: ConversationId,
+        /// The signal's id.
+        id: u64,
+        /// Why.
+        refusal: v1::Refusal,
+    },
     /// Participants have received or read more of a conversation than before.
     Received {
         /// Which conversation.

@@ -39,6 +39,9 @@ impl<S, R> DeviceSession<S, R> {
                 let conversation = ConversationId::new(&signaled.conversation);
                 self.outputs.extend(conversation.map(|conversation| Output::Signaled { conversation, signaled }));
             }
+            (Phase::Open, ServerFrame::SignalRefused(refused)) => {
+                self.signal_refused(&refused.conversation, refused.id, refused.refusal.unwrap_or_default());
+            }
             (Phase::Open, ServerFrame::Received(v1::Received { conversation, positions })) => {
                 let conversation = ConversationId::new(&conversation);
                 self.outputs.extend(conversation.map(|conversation| Output::Received { conversation, positions }));
@@ -76,6 +79,7 @@ impl<S, R> DeviceSession<S, R> {
             frame_bytes: welcome.max_frame_bytes as usize,
             in_flight: (welcome.max_in_flight as usize).max(1),
             run_sends: welcome.max_run_sends as usize,
+            addressed_signals: welcome.addressed_signals,
         };
         self.outputs.push_back(Output::Welcome(welcome));
         self.resume(now);
