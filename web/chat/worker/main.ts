@@ -1,4 +1,4 @@
-// The chat's service worker: shows push notifications, and leads from a notification to its conversation. It has no
+// The chat's service worker: shows push notifications and rings, and leads from them to their conversation. It has no
 // `fetch` handler and no cache, so the chat always comes from the gateway. Its settings are the query of its own URL.
 
 import {
@@ -6,19 +6,27 @@ import {
   onScreen,
   type PageAnswer,
   present,
+  presentRing,
+  type Ring,
   type Subject,
   setBadge,
   type WorkerMessage,
   withdraw,
+  withdrawRing,
 } from "../src/model/notice.js";
-import { type Payload, parsePayload, wordsOf } from "../src/text/push.js";
+import { type Payload, parsePayload, textsOf, wordsOf } from "../src/text/push.js";
 
 declare const self: ServiceWorkerGlobalScope;
 
 /** A frozen tab never answers. */
 const ANSWER_MS = 300;
+/** How long a tab may take to load and sign in. */
+const OPEN_MS = 20_000;
+/** How long the end of a ring is shown. Chromium shows a notice of its own after a push that leaves nothing on screen. */
+const STOPPED_MS = 3_000;
 
 const settings = new URLSearchParams(self.location.search);
+const language = settings.get("language") ?? "";
 
 /** The chat's tabs, the most recently focused one first. */
 async function pages(): Promise<WindowClient[]> {
@@ -39,14 +47,32 @@ function ask(page: WindowClient, subject: Subject): Promise<PageAnswer | undefin
   });
 }
 
-async function onPush(payload: Payload): Promise<void> {
+/** It must not wait for the ring's end: Chromium delivers the next push only after this one. */
+async function onCall(payload: Payload): Promise<void> {
+  const { user = "", conversation = "", call = 0, kind, ringUntilMs = 0 } = payload;
+  const ring: Ring = { user, conversation, call };
+  if (kind === "call_stopped") {
+    await presentRing(self.registration, { ...ring, ...wordsOf(payload, language), isSilent: true });
+    return void setTimeout(() => withdrawRing(self.registration, ring), STOPPED_MS);
+  }
+  if (kind !== "call" || ringUntilMs <= Date.now()) {
+    await withdrawRing(self.registration, ring);
+    return onMessage({ ...payload, kind: "call_missed" });
+  }
+  const isSilent = settings.get("sound") === "off" || (await pages()).some(({ focused }) => focused);
+  const { buttons } = textsOf(language).calls;
+  await presentRing(self.registration, { ...ring, ...wordsOf(payload, language), isSilent }, buttons);
+  await tell({ rings: ring });
+}
+
+async function onMessage(payload: Payload): Promise<void> {
   const { user = "", conversation = "", seq = 0, timeMs = Date.now() } = payload;
   const subject = { user, conversation, seq };
   const answers = conversation ? await Promise.all((await pages()).map((page) => ask(page, subject))) : [];
   const isHandled = answers.some((answer) => answer?.user === user && answer.isHandled);
   const before = await onScreen(self.registration);
   const isSilent = isHandled || settings.get("sound") === "off";
-  const notice: Notice = { ...subject, ...wordsOf(payload, settings.get("language") ?? ""), timeMs, isSilent };
+  const notice: Notice = { ...subject, ...wordsOf(payload, language), timeMs, isSilent };
   await present(self.registration, notice);
   // The user has dismissed the page's notification, or has read the message since.
   const wasShown = before.some(({ data }) => data?.user === user && data.conversation === conversation);
@@ -67,13 +93,37 @@ async function bringUp(subject: Subject): Promise<unknown> {
   return page.focus();
 }
 
+async function pageOf(subject: Subject): Promise<WindowClient | undefined> {
+  const all = await pages();
+  const answers = await Promise.all(all.map((page) => ask(page, subject)));
+  return all.find((_, at) => answers[at]?.user === subject.user);
+}
+
+/** The worker has no token, so a tab answers or declines. Only one tab does, once it is signed in. */
+async function onButton(subject: Subject & Ring, action: "answer" | "decline"): Promise<unknown> {
+  const { user, conversation, call } = subject;
+  let page = await pageOf(subject);
+  const result = page && action === "decline" ? undefined : await bringUp(subject);
+  for (const deadline = Date.now() + OPEN_MS; !page && Date.now() < deadline; ) {
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    page = await pageOf(subject);
+  }
+  page?.postMessage({ call: { conversation, call, action }, user } satisfies WorkerMessage);
+  return result;
+}
+
 self.addEventListener("install", () => self.skipWaiting());
 
-self.addEventListener("push", (event) => event.waitUntil(onPush(parsePayload(event.data?.text()))));
+self.addEventListener("push", (event) => {
+  const payload = parsePayload(event.data?.text());
+  event.waitUntil(payload.call ? onCall(payload) : onMessage(payload));
+});
 
 self.addEventListener("notificationclick", (event) => {
-  event.notification.close();
-  event.waitUntil(bringUp(event.notification.data));
+  const { action, notification } = event;
+  notification.close();
+  const isButton = action === "answer" || action === "decline";
+  event.waitUntil(isButton ? onButton(notification.data, action) : bringUp(notification.data));
 });
 
 // The worker has no token. An open tab registers a new subscription at once, and otherwise the next visit does.

@@ -197,8 +197,9 @@ impl Ringing {
 
 /// The start went to an earlier worker, or the call did not ring. The task finds that out.
 fn end_of_unknown(event: &Event, change: &CallChange) -> Option<Work> {
-    let is_missed =
-        change.step() == CallStep::Ended && change.duration_ms == 0 && change.reason() != CallReason::Declined;
+    let is_missed = change.step() == CallStep::Ended
+        && change.duration_ms == 0
+        && !matches!(change.reason(), CallReason::Declined | CallReason::HungUp);
     is_missed.then(|| Work::Over { settled: BTreeSet::new() })
 }
 

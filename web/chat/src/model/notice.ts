@@ -15,6 +15,13 @@ export interface Notice extends Subject {
   isSilent: boolean;
 }
 
+/** A call that rings for a user. */
+export interface Ring {
+  user: string;
+  conversation: string;
+  call: number;
+}
+
 /** From the service worker to a page. A page answers `ask` on the message's port. */
 export interface WorkerMessage {
   ask?: Subject;
@@ -23,6 +30,10 @@ export interface WorkerMessage {
   /** The conversation of a clicked notification. */
   open?: string;
   user?: string;
+  /** A button of a ring's notification. It is never part of an address, where a link could switch the camera on. */
+  call?: { conversation: string; call: number; action: "answer" | "decline" };
+  /** A ring's notification is on screen now. */
+  rings?: Ring;
   /** The push subscription has changed. */
   resubscribe?: boolean;
 }
@@ -83,6 +94,50 @@ export async function withdraw(
   const close = async (): Promise<void> => {
     const shown = await registration?.getNotifications({ tag: tagOf(of) });
     for (const notification of shown ?? []) if (isOver(Number(notification.data?.seq))) notification.close();
+  };
+  if (registration) await locked(close);
+}
+
+function ringTagOf(ring: Ring): string {
+  return `call:${tagOf(ring)}`;
+}
+
+/** Shows a ring, which alerts once for each call. Without `buttons`, it tells why the ring has stopped. */
+export function presentRing(
+  registration: ServiceWorkerRegistration,
+  ring: Ring & Pick<Notice, "title" | "body" | "isSilent">,
+  buttons?: { answer: string; decline: string },
+): Promise<void> {
+  const { user, conversation, call } = ring;
+  return locked(async () => {
+    const tag = ringTagOf(ring);
+    const shown = await registration.getNotifications({ tag });
+    const isNew = !!buttons && !shown.some(({ data }) => data?.call >= call);
+    // Pushes can arrive out of order, and each must show something.
+    const newer = shown.find(({ data }) => data?.call > call || (data?.call === call && data.isOver));
+    const data = newer?.data ?? { user, conversation, seq: call, call, isOver: !buttons, buttons };
+    const options = {
+      tag,
+      data,
+      body: newer?.body ?? ring.body,
+      actions: data.buttons ? ["answer", "decline"].map((action) => ({ action, title: data.buttons[action] })) : [],
+      requireInteraction: !data.isOver,
+      renotify: isNew,
+      silent: !isNew || ring.isSilent,
+      icon: "icon-192.png",
+      badge: "badge.png",
+      dir: "auto" as const,
+    };
+    if (!("renotify" in Notification.prototype)) for (const old of shown) old.close();
+    await registration.showNotification(newer?.title ?? ring.title, options);
+  });
+}
+
+/** Closes the notification of this ring, or of an earlier one in its conversation. */
+export async function withdrawRing(registration: ServiceWorkerRegistration | undefined, ring: Ring): Promise<void> {
+  const close = async (): Promise<void> => {
+    const shown = await registration?.getNotifications({ tag: ringTagOf(ring) });
+    for (const notification of shown ?? []) if (notification.data?.call <= ring.call) notification.close();
   };
   if (registration) await locked(close);
 }

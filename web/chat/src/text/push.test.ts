@@ -12,6 +12,14 @@ test("a payload is worded in the user's language", () => {
   expect(wordsOf({ kind: "constructor", text: "hi", senderName: "Ann" }, "fr")).toEqual({ title: "Ann", body: "hi" });
 });
 
+test("a call is worded by its step", () => {
+  const call = { senderName: "Ann", conversationTitle: "Team", video: true };
+  expect(wordsOf({ ...call, kind: "call" }, "en").body).toBe("Ann: Incoming video call");
+  expect(wordsOf({ kind: "call_missed", senderName: "Ann" }, "zh")).toEqual({ title: "Ann", body: "未接语音通话" });
+  expect(wordsOf({ kind: "call_stopped", stopReason: "answered" }, "en").body).toBe("Answered on another device");
+  expect(wordsOf({ kind: "call_stopped", stopReason: "later reason" }, "en").body).toBe("Call ended");
+});
+
 test("a push without a usable payload still has words", () => {
   for (const json of [undefined, "", "{", "null", "7"])
     expect(wordsOf(parsePayload(json), "en")).toEqual({ title: "Stentor", body: "New message" });

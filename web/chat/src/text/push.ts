@@ -15,6 +15,10 @@ export interface Payload {
   kind?: string;
   text?: string;
   badge?: number;
+  call?: number;
+  video?: boolean;
+  ringUntilMs?: number;
+  stopReason?: string;
 }
 
 /** Anything else than a JSON object gives an empty payload, since every push must show a notification. */
@@ -26,13 +30,24 @@ export function parsePayload(json = ""): Payload {
   }
 }
 
+export function textsOf(language: string): typeof en {
+  return language === "zh" ? zh : en;
+}
+
+function kindWords({ kind = "hidden", video = false, stopReason }: Payload, { kinds, calls }: typeof en): string {
+  if (kind === "call") return calls.incoming(video);
+  if (kind === "call_missed") return calls.missed(video);
+  if (kind !== "call_stopped") return Object.hasOwn(kinds, kind) ? (kinds[kind] ?? "") : "";
+  if (stopReason === "answered") return calls.answered;
+  return stopReason === "declined" ? calls.declined : calls.ended;
+}
+
 export function wordsOf(payload: Payload, language: string): { title: string; body: string } {
-  const texts = language === "zh" ? zh : en;
-  const { kind = "hidden", text = "", senderName: sender = "", conversation = "" } = payload;
+  const texts = textsOf(language);
+  const { kind, text = "", senderName: sender = "", conversation = "" } = payload;
   // As in the chat's list, a group without a title is named by its id.
   const group = payload.conversationTitle || (conversation.startsWith("direct/") ? "" : conversation);
   if (kind === "test") return { title: "Stentor", body: texts.test };
-  const what = Object.hasOwn(texts.kinds, kind) ? texts.kinds[kind] : "";
-  const words = [what, text].filter(Boolean).join(" · ") || texts.newMessage;
+  const words = [kindWords(payload, texts), text].filter(Boolean).join(" · ") || texts.newMessage;
   return { title: group || sender || "Stentor", body: group && sender ? texts.from(sender, words) : words };
 }

@@ -57,8 +57,10 @@ export class ApnsService extends Service {
     if (this.#expired.has(token)) return apnsError(403, "ExpiredProviderToken");
     const team = this.#authenticate(token, request.socket.remotePort);
     check(header("apns-topic"), 400, "MissingTopic");
-    check(header("apns-topic") === team.topic, 400, "TopicDisallowed");
-    check(PUSH_TYPES.includes(header("apns-push-type")), 400, "InvalidPushType");
+    const type = header("apns-push-type");
+    check(header("apns-topic") === team.topic + (type === "voip" ? ".voip" : ""), 400, "TopicDisallowed");
+    check(type !== "background" || header("apns-priority") === "5", 400, "BadPriority");
+    check(PUSH_TYPES.includes(type), 400, "InvalidPushType");
     check(["", "1", "5", "10"].includes(header("apns-priority")), 400, "BadPriority");
     const expiration = Number(header("apns-expiration"));
     check(expiration === 0 || isWithin(expiration, 0, 30 * 86_400), 400, "BadExpirationDate");

@@ -4,6 +4,14 @@ export const pushed = {
   newMessage: "New message",
   test: "Notifications work in this browser.",
   from: (sender: string, words: string): string => `${sender}: ${words}`,
+  calls: {
+    incoming: (video: boolean): string => `Incoming ${video ? "video" : "voice"} call`,
+    missed: (video: boolean): string => `Missed ${video ? "video" : "voice"} call`,
+    answered: "Answered on another device",
+    declined: "Declined on another device",
+    ended: "Call ended",
+    buttons: { answer: "Answer", decline: "Decline" },
+  },
   /** By the `kind` of a payload. */
   kinds: {
     picture: "Photo",

@@ -6,6 +6,14 @@ export const pushed: typeof en = {
   newMessage: "新消息",
   test: "此浏览器可以正常接收通知。",
   from: (sender, words) => `${sender}：${words}`,
+  calls: {
+    incoming: (video) => `${video ? "视频" : "语音"}来电`,
+    missed: (video) => `未接${video ? "视频" : "语音"}通话`,
+    answered: "已在其他设备上接听",
+    declined: "已在其他设备上拒绝",
+    ended: "通话已结束",
+    buttons: { answer: "接听", decline: "拒绝" },
+  },
   kinds: {
     picture: "图片",
     video: "视频",
