@@ -157,13 +157,14 @@ fn begin(
     // A receiver may still have the tables of a transfer from before this start.
     links.transfers.store(host.wall_ms() << 20 | 1, Ordering::Relaxed);
     let keys = Credentials::load(&config.tls)?;
+    let media_servers = config.calls.open(config.outbound.ca.clone())?;
     metrics.describe(&config.name, keys.clone());
     let (server_tls, api_tls) = (keys.peer_server()?, keys.api_server()?);
     let tls = Outgoing { peers: keys.peer_client(Some(config.allows(&[Role::Broker])))?, api: keys.api_client()? };
     let search_tls = keys.peer_client(Some(config.allows(&[Role::Gateway])))?;
     tasks.spawn(keys.follow(host.clone()));
     let parts = NodeParts { config, environment, store, hook, clocks, metrics, links, tls, gossip, started };
-    let node = Node::new(parts);
+    let node = Node::new(parts, media_servers);
     node.search.set_tls(search_tls);
     scrape::begin(&node);
     let mut servers = JoinSet::new();

@@ -154,6 +154,14 @@ impl Cluster for Core {
         &self.outbound
     }
 
+    fn media_servers(&self) -> &stentor_transport::rtc::MediaServers {
+        &self.media_servers
+    }
+
+    fn rtc_counters(&self) -> stentor_api::RtcCounters {
+        self.metrics.rtc()
+    }
+
     fn content_checks(&self, app: &AppId) -> Option<Arc<stentor_api::screening::Checks>> {
         self.screener.checks(app, self.keys().integrations(app))
     }

@@ -31,6 +31,7 @@ pub(crate) fn origins(config: &GatewayConfig, gossip: Gossip) -> Result<Origins,
     let listed = Origins::new(&config.origins).map_err(|bad| ConfigError::Contradiction(bad.to_string()))?;
     // Also those that are down: their pages are the ones that come here.
     let gateways = move || gossip.nodes().into_iter().map(|node| node.card.devices).collect();
-    let provider = config.pages.oidc.as_ref().map(Oidc::origins).unwrap_or_default();
+    let mut provider = config.pages.oidc.as_ref().map(Oidc::origins).unwrap_or_default();
+    provider.extend(config.calls.page_origins());
     Ok(listed.with_loopback(config.development).with_provider(provider).with_gateways(gateways))
 }

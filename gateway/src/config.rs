@@ -21,6 +21,7 @@ use stentor_transport::{
     config::{self, NodeConfig, Written, broker_number},
     origins::Origins,
     outbound::OutboundConfig,
+    rtc::CallsConfig,
     tls::{PublicFiles, TlsFiles},
 };
 
@@ -89,6 +90,9 @@ pub struct GatewayConfig {
     /// Which private addresses webhooks, hooks and push endpoints may have.
     #[serde(default, skip_serializing_if = "OutboundConfig::is_default")]
     pub outbound: OutboundConfig,
+    /// STUN, TURN and LiveKit for voice and video calls.
+    #[serde(default, skip_serializing_if = "CallsConfig::is_default")]
+    pub calls: CallsConfig,
     /// Where traces of single messages go; unless given, there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traces: Option<TracesConfig>,
@@ -193,7 +197,8 @@ impl GatewayConfig {
         self.search = std::mem::take(&mut self.search).in_folder(folder);
         self.zone_file.iter_mut().for_each(|path| config::beside(folder, path));
         let public_tls = self.public_tls.map(|files| files.in_folder(folder));
-        Self { tls: self.tls.in_folder(folder), public_tls, files: self.files.in_folder(folder), ..self }
+        let calls = self.calls.in_folder(folder);
+        Self { tls: self.tls.in_folder(folder), public_tls, calls, files: self.files.in_folder(folder), ..self }
     }
 
     /// Which connections the gateway admits.
@@ -214,6 +219,7 @@ impl NodeConfig for GatewayConfig {
         let mut found: Vec<String> = origins.into_iter().chain(proxies).collect();
         found.extend(self.pages.oidc.iter().flat_map(|oidc| oidc.problems(self.development)));
         found.extend(self.files.contradictions());
+        found.extend(self.calls.contradictions());
         found.extend(self.search.contradictions());
         found.extend(self.worker.contradictions());
         let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));

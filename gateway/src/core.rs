@@ -31,6 +31,7 @@ use stentor_telemetry::Traces;
 use stentor_transport::{
     Address, Host,
     outbound::Outbound,
+    rtc::MediaServers,
     token::{BadToken, Caller, Keys, UnknownKeys},
 };
 use tokio::{sync::watch, time::Instant};
@@ -116,6 +117,7 @@ pub(crate) struct Core {
     /// `None` without a file store.
     pub(crate) files: Option<Arc<Files>>,
     pub(crate) outbound: Outbound,
+    pub(crate) media_servers: MediaServers,
     pub(crate) search_route: stentor_api::SearchRoute,
     /// Set at the start if this node has the search index.
     pub(crate) search: std::sync::OnceLock<Arc<stentor_worker::search::SearchNode>>,
@@ -166,6 +168,7 @@ impl Core {
             audit: Default::default(),
             traces,
             files: None,
+            media_servers: MediaServers::default(),
             acks: Default::default(),
             search_route: stentor_api::SearchRoute::default(),
             search: std::sync::OnceLock::new(),
@@ -181,8 +184,8 @@ impl Core {
         }
     }
 
-    pub(crate) fn with_files(self, files: Option<Arc<Files>>) -> Self {
-        Self { files, ..self }
+    pub(crate) fn with_media(self, files: Option<Arc<Files>>, media_servers: MediaServers) -> Self {
+        Self { files, media_servers, ..self }
     }
 
     /// Monotonic time since the start, in ms.

@@ -146,6 +146,7 @@ pub async fn start(config: GatewayConfig, assets: &[File]) -> Result<Gateway, St
 pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Result<Gateway, StartError> {
     config.check()?;
     config.outbound.check()?;
+    let media_servers = config.calls.open(config.outbound.ca.clone())?;
     let brokers = Allowed { roles: &[Role::Broker], without: true };
     let keys = Credentials::load(&config.tls)?.with_public(config.public_tls.as_ref())?;
     let peer_tls = keys.peer_client(Some(brokers))?;
@@ -188,7 +189,7 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     if let Some(files) = files.clone() {
         tasks.spawn(files.check_store());
     }
-    let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces).with_files(files));
+    let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces).with_media(files, media_servers));
     scrape::begin(&core);
     core.peer_tls.get_or_init(|| peer_tls.clone());
     let (callers, health) = Callers::serve(&core, api, &keys, assets, (&origins, admission.clone()))?;

@@ -75,6 +75,10 @@ metrics! {
     content_rewrites: Counter;
     /// Calls of a hook without a valid response in time
     send_hook_failures: Counter;
+    /// Devices that have started or joined a voice or video call
+    rtc_joins: Counter;
+    /// Requests to LiveKit that have failed
+    livekit_failures: Counter;
     /// Calls that devices made
     calls: Counter;
     /// Times that a shard's leader was looked for elsewhere
@@ -150,6 +154,11 @@ impl Metrics {
     pub(crate) fn checks(&self) -> stentor_api::screening::Counters {
         let (refused, rewritten) = (self.content_refusals.clone(), self.content_rewrites.clone());
         stentor_api::screening::Counters { refused, rewritten, hook_failures: self.send_hook_failures.clone() }
+    }
+
+    /// The counters of voice and video calls.
+    pub(crate) fn rtc(&self) -> stentor_api::RtcCounters {
+        stentor_api::RtcCounters { joins: self.rtc_joins.clone(), livekit_failures: self.livekit_failures.clone() }
     }
 
     /// A device sent this frame.

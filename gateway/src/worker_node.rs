@@ -101,6 +101,7 @@ impl WorkerNodeConfig {
             search: self.search,
             gossip: self.gossip,
             outbound: self.outbound,
+            calls: Default::default(),
             address: None,
             public_tls: None,
             token_audience: None,

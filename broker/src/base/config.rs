@@ -19,6 +19,7 @@ use stentor_transport::{
     for_app::OPERATOR_APP,
     outbound::OutboundConfig,
     role::{Allowed, Role},
+    rtc::CallsConfig,
     tls::TlsFiles,
 };
 
@@ -94,6 +95,9 @@ pub struct BrokerConfig {
     /// Which private addresses webhooks, hooks and push endpoints may have.
     #[serde(default, skip_serializing_if = "OutboundConfig::is_default")]
     pub outbound: OutboundConfig,
+    /// STUN, TURN and LiveKit for voice and video calls.
+    #[serde(default, skip_serializing_if = "CallsConfig::is_default")]
+    pub calls: CallsConfig,
     /// Where traces of single messages go; unless given, there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traces: Option<TracesConfig>,
@@ -272,7 +276,7 @@ impl BrokerConfig {
             }
             app.ca.iter_mut().for_each(|ca| config::beside(folder, ca));
         }
-        Self { tls: self.tls.in_folder(folder), ..self }
+        Self { tls: self.tls.in_folder(folder), calls: self.calls.in_folder(folder), ..self }
     }
 
     /// After how long without news a shard parks.
@@ -335,7 +339,7 @@ impl BrokerConfig {
 
 impl NodeConfig for BrokerConfig {
     fn contradictions(&self) -> Vec<String> {
-        let mut found = Vec::new();
+        let mut found = self.calls.contradictions();
         let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));
         unless(
             !(1..PARK_AFTER_LEAST_MS).contains(&self.park_after_ms),

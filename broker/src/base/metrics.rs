@@ -24,6 +24,8 @@ pub(crate) struct Metrics {
     pub(crate) audit_records_lost: Counter,
     /// Of word filters and hooks.
     pub(crate) checks: stentor_api::screening::Counters,
+    /// Of voice and video calls.
+    pub(crate) rtc: stentor_api::RtcCounters,
     /// Entries that were proposed.
     pub(crate) bundles: Counter,
     /// Commands of one entry.
@@ -121,6 +123,12 @@ impl Metrics {
         broker.register("content_refusals", "Requests that a word filter or the hook has refused", checks.refused);
         broker.register("content_rewrites", "Messages that a word filter or the hook has changed", checks.rewritten);
         broker.register("send_hook_failures", "Calls of a hook without a valid response in time", checks.hook_failures);
+        broker.register(
+            "rtc_joins",
+            "Devices that have started or joined a voice or video call",
+            self.rtc.joins.clone(),
+        );
+        broker.register("livekit_failures", "Requests to LiveKit that have failed", self.rtc.livekit_failures.clone());
         broker.register("bundles", "Entries proposed", self.bundles.clone());
         broker.register(
             "bundle_commands",

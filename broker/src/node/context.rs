@@ -12,7 +12,7 @@ use stentor_proto::{
     internal::SigningKey,
 };
 use stentor_raft_store::Store;
-use stentor_transport::{Host, tls::ClientTls, token::UnknownKeys};
+use stentor_transport::{Host, rtc::MediaServers, tls::ClientTls, token::UnknownKeys};
 use tokio::{
     sync::{Notify, RwLock, watch},
     task::JoinSet,
@@ -43,6 +43,7 @@ pub(crate) struct Node {
     pub(crate) links: Arc<Links>,
     pub(crate) tls: Outgoing,
     pub(crate) outbound: stentor_transport::outbound::Outbound,
+    pub(crate) media_servers: MediaServers,
     pub(crate) screener: stentor_api::screening::Screener,
     pub(crate) acks: stentor_api::Acks,
     pub(crate) search: stentor_api::SearchRoute,
@@ -114,7 +115,7 @@ impl Node {
         own_ms.saturating_add_signed(ahead_ms.saturating_neg())
     }
 
-    pub(crate) fn new(parts: NodeParts) -> Arc<Self> {
+    pub(crate) fn new(parts: NodeParts, media_servers: MediaServers) -> Arc<Self> {
         let NodeParts { config, environment, store, hook, clocks, metrics, links, tls, gossip, started } = parts;
         let outbound = stentor_transport::outbound::Outbound::new(&config.outbound, config.development);
         let (host, max_body_bytes) = (environment.host.clone(), stentor_engine::limits::DEFAULT_MAX_BODY_BYTES);
@@ -129,6 +130,7 @@ impl Node {
                 metrics.checks.clone(),
             ),
             outbound,
+            media_servers,
             config,
             host: environment.host.clone(),
             environment,

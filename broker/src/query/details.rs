@@ -26,6 +26,7 @@ impl Query for ShowRequest {
         let (of, mut shown) = ((&caller.entity, &caller.view), caller.view.show(&self.conversation)?);
         add_details(cx.hosted, of, cx.lookup.read.is_some(), &mut shown).await?;
         shown.last_message_seq = cx.lookup.read.map_or(0, |_| caller.view.last_message_seq());
+        shown.last_call_seq = cx.lookup.read.map_or(0, |_| caller.view.last_call_seq());
         match cx.lookup.read {
             Some(read) => unread::add(cx, of, (&cx.lookup.user, Seq(read)), &mut shown).await?,
             None => permissions::add(cx.hosted, of, cx.now, &mut shown).await?,

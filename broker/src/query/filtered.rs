@@ -86,6 +86,16 @@ pub(super) async fn last_message(cx: Context<'_>, conversation: &str, hint: u64)
     Ok(page.finish())
 }
 
+/// A page with one event if the caller sees it, or an empty one.
+pub(super) async fn event(cx: Context<'_>, conversation: &str, seq: u64) -> Result<HistoryResponse, NotRead> {
+    let request = HistoryRequest { conversation: conversation.into(), ..Default::default() };
+    let read = Read { app: cx.lookup.app.clone(), user: cx.lookup.user.clone(), ..Read::default() };
+    let at = Circumstances { now: cx.now, list_subscribers: cx.list_subscribers };
+    let mut page = Collector::new(cx.hosted, &read, &request, at);
+    page.pick(&[seq], 1).await?;
+    Ok(page.finish())
+}
+
 /// The first visible seq whose time is at least `time_ms`, or the one after the head. It is a binary search, so it is
 /// approximate where a clock was set back.
 async fn first_from(page: &Collector<'_>, conversation: &str, time_ms: u64) -> Result<u64, NotRead> {

@@ -212,7 +212,13 @@ impl Query for InboxEntryRequest {
             true => Some(filtered::last_message(cx, &self.conversation, conversation.last_message_seq).await?),
             false => None,
         };
-        Ok(InboxEntryResponse { conversation: Some(conversation), last_message, vanishes_ms })
+        let last_call = match caller.view.last_call_seq() {
+            seq if self.with_last_message && seq > 0 => {
+                Some(Box::pin(filtered::event(cx, &self.conversation, seq)).await?)
+            }
+            _ => None,
+        };
+        Ok(InboxEntryResponse { conversation: Some(conversation), last_message, vanishes_ms, last_call })
     }
 }
 

@@ -33,6 +33,7 @@ mod reactions;
 pub(crate) mod reader;
 mod receipts;
 mod related;
+mod rtc;
 mod scheduled;
 pub(crate) mod screen;
 mod sign_in_code;
@@ -104,6 +105,8 @@ public_queries! {
     stentor_proto::push_queries::Audience,
     stentor_proto::push_queries::Owners,
     stentor_proto::push_queries::Users,
+    stentor_proto::method::calls::Get,
+    stentor_proto::rtc_queries::Row,
     messages::CountReceipts,
     messages::ListPins,
     messages::ListReactions,

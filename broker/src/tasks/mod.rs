@@ -10,6 +10,7 @@ mod ledgers;
 mod outbox;
 mod purge;
 pub(crate) mod retention;
+mod rtc;
 pub(crate) mod runner;
 mod timers;
 mod user_blocks;

@@ -122,6 +122,7 @@ impl Cluster {
             zone_file: None,
             gossip: Default::default(),
             outbound: Default::default(),
+            calls: Default::default(),
             traces: None,
             bootstrap: Some(bootstrap.clone()),
             replicas: stentor_engine::limits::REPLICAS,

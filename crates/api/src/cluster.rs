@@ -107,6 +107,12 @@ pub trait Cluster: Send + Sync + 'static {
     /// The client for the addresses in an app's integrations.
     fn outbound(&self) -> &Outbound;
 
+    /// The STUN, TURN and LiveKit servers of this node's configuration.
+    fn media_servers(&self) -> &stentor_transport::rtc::MediaServers;
+
+    /// This node's metrics of voice and video calls.
+    fn rtc_counters(&self) -> crate::RtcCounters;
+
     /// The word filters and the hook of an app, if it has any.
     fn content_checks(&self, app: &AppId) -> Option<Arc<crate::screening::Checks>>;
 

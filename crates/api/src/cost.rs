@@ -58,6 +58,8 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         | "Conversations/AnswerApplicant" => writes(1).and(Meter::Additions, 1),
         // Reading causes these. They must not use up the sends.
         "Users/MoveCursors" | "Messages/ReadThread" => read,
+        // A user without sends left can still stay in a call, and hang up.
+        "Calls/Decline" | "Calls/Leave" | "Calls/End" | "Calls/Renew" => read,
         // Drafts are saved while the user types.
         "Users/SetView" => read.and(Meter::SendBytes, bytes),
         "Conversations/Inbox" => match count::<conversations::Inbox>(call, |request| request.conversations.len()) {
@@ -118,8 +120,10 @@ mod tests {
         }
         let mut check = Check(Vec::new());
         method::visit_all(&mut check);
-        let listed = ["/stentor.v1.Messages/ReadThread", "/stentor.v1.Users/MoveCursors", "/stentor.v1.Users/SetView"];
-        assert_eq!(check.0, listed);
+        check.0.sort_unstable();
+        let calls = ["Calls/Decline", "Calls/End", "Calls/Leave", "Calls/Renew"];
+        let listed = calls.into_iter().chain(["Messages/ReadThread", "Users/MoveCursors", "Users/SetView"]);
+        assert_eq!(check.0, listed.map(|name| format!("/stentor.v1.{name}")).collect::<Vec<_>>());
     }
 
     #[test]

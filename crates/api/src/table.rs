@@ -124,7 +124,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
     Ok(handler)
 }
 
-/// The handlers of files, the feed, push, search and moderation.
+/// The handlers of files, the feed, push, search, moderation and calls.
 fn integration_handler(path: &str) -> Result<Handler, Refusal> {
     let handler: Handler = table! { path or query_handler, |h, claims, request, via|
         method::feed::CreateGroup => {
@@ -156,6 +156,13 @@ fn integration_handler(path: &str) -> Result<Handler, Refusal> {
         method::push::Explain => h.explain_push(claims, request),
         method::push::Test => h.test_push(claims, request),
         files::Copy => h.cluster.copy_file(h, claims, request),
+        method::calls::Start => h.start_call(claims, request),
+        method::calls::Join => h.join_call(claims, request),
+        method::calls::Decline => h.decline_call(claims, request),
+        method::calls::Leave => h.leave_call(claims, request),
+        method::calls::End => h.end_call(claims, request),
+        method::calls::Renew => h.renew_call(claims, request),
+        method::calls::Get => h.get_call(claims, request),
         method::moderation::Report => h.report(claims, request),
         files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
     };

@@ -27,6 +27,7 @@ cfg_if::cfg_if! {
         pub mod config;
         pub mod datagram;
         pub mod line;
+        pub mod rtc;
         mod sealed;
 
         pub use self::auth::{for_app, join_token, jwks, revoked::erased_name, suspended, token, token_rules};

@@ -98,6 +98,7 @@ impl Cluster {
             zone_file: None,
             gossip: Default::default(),
             outbound: Default::default(),
+            calls: Default::default(),
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),

@@ -199,6 +199,14 @@ impl Cluster for Api {
         &self.node.outbound
     }
 
+    fn media_servers(&self) -> &stentor_transport::rtc::MediaServers {
+        &self.node.media_servers
+    }
+
+    fn rtc_counters(&self) -> stentor_api::RtcCounters {
+        self.node.metrics.rtc.clone()
+    }
+
     fn content_checks(&self, app: &AppId) -> Option<Arc<stentor_api::screening::Checks>> {
         self.node.screener.checks(app, self.integrations(app))
     }

@@ -86,6 +86,7 @@ impl Cluster {
             zone_file: None,
             gossip: Default::default(),
             outbound: Default::default(),
+            calls: Default::default(),
             traces: None,
             bootstrap: (n < founders).then(|| Bootstrap {
                 cluster_id: "simulated".into(),
@@ -124,6 +125,7 @@ impl Cluster {
             zone_file: None,
             gossip: Default::default(),
             outbound: Default::default(),
+            calls: Default::default(),
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),

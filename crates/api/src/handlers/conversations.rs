@@ -181,7 +181,7 @@ impl Handlers {
         let mut conversations = Vec::new();
         while let Some(shown) = shown.next().await {
             match shown {
-                Ok(listed) if is_hidden(listed.view.as_ref(), listed.last_message_seq) => {}
+                Ok(listed) if is_hidden(listed.view.as_ref(), listed.last_message_seq, listed.last_call_seq) => {}
                 Ok(conversation) => conversations.push(conversation),
                 Err(refusal) if is_gone(&refusal) => {}
                 // Half a list must not look like a whole one.

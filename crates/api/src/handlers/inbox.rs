@@ -125,7 +125,7 @@ impl Handlers {
             request.after = page.next;
         }
         let mut all = self.rank(claims, listed, find_spaces).await?;
-        all.retain(|it| !is_hidden(it.view.as_ref(), it.activity.last_message_seq));
+        all.retain(|it| !is_hidden(it.view.as_ref(), it.activity.last_message_seq, it.activity.last_call_seq));
         Ok(all)
     }
 
@@ -241,11 +241,15 @@ impl Handlers {
     ) -> Result<InboxEntry, Refusal> {
         let last_message =
             event::of_page(claims.app.as_str(), &listed.id, &described.last_message.unwrap_or_default())?.pop();
+        let last_call =
+            event::of_page(claims.app.as_str(), &listed.id, &described.last_call.unwrap_or_default())?.pop();
+        let last_call = last_call.filter(|call| last_message.as_ref().is_none_or(|message| message.seq < call.seq));
         let max_body_bytes = self.cluster.max_body_bytes() as u32;
         let conversation = described.conversation.map(|shown| Conversation { view, max_body_bytes, ..shown });
         Ok(InboxEntry {
             conversation,
             last_message,
+            last_call,
             activity_ms: listed.activity.time_ms,
             vanishes_ms: described.vanishes_ms,
         })

@@ -24,6 +24,7 @@ pub(crate) mod query;
 mod reach;
 mod relations;
 mod reports;
+mod rtc;
 mod schedule;
 pub(crate) mod search;
 mod sign_in;
@@ -35,6 +36,7 @@ mod watch;
 
 pub use profile_watch::ProfileWatch;
 pub use push::push_result;
+pub use rtc::RtcCounters;
 pub use watch::PresenceChanges;
 
 use std::{collections::BTreeMap, sync::Arc};

@@ -43,6 +43,13 @@ pub(crate) fn spawn(
         command.envs(layout::file_store::variable(dir, &node.name));
         command.envs(layout::search::variables(dir, file, &node.name));
     }
+    if node.role == Role::Worker {
+        // A worker would refuse these keys.
+        let names = std::env::vars_os().map(|(name, _)| name);
+        for name in names.filter(|name| name.to_string_lossy().starts_with("STENTOR__CALLS")) {
+            command.env_remove(name);
+        }
+    }
     let config = layout::config_path(dir, &node.name);
     command
         .arg(node.role.name())

@@ -12,6 +12,7 @@ use stentor_cli_core::{
     failure::Failure,
 };
 use stentor_gateway::{Gateway, GatewayConfig, GatewayLimits};
+use stentor_transport::rtc::CallsConfig;
 
 use super::Home;
 use crate::{
@@ -49,6 +50,7 @@ impl DevCluster {
             layout::check_made_with(dir, "brokers", brokers, Some(file.count(Role::Broker)))?;
             layout::check_made_with(dir, "shards", shards, file.shards)?;
         }
+        let calls = CallsConfig::from_environment().map_err(Failure::misuse)?;
         layout::search::choose(dir, has_search)?;
         let mut ports = Ports::lock();
         let usual = Size::default();
@@ -61,14 +63,15 @@ impl DevCluster {
         let layout = layout::plan(dir, size, before.as_ref(), &mut ports)?;
         let Layout { mut file, brokers: broker_configs, gateways: gateway_configs, .. } = layout;
         let (mut brokers, mut gateways) = (Vec::new(), Vec::new());
-        for config in broker_configs {
+        for mut config in broker_configs {
+            config.calls = calls.clone();
             brokers.push(Box::pin(stentor_broker::start(config)).await.map_err(Failure::failed)?);
         }
         for config in gateway_configs {
             // It ends with Ctrl-C; nobody waits for devices to find another gateway.
             let limits = GatewayLimits { drain_ms: 0, ..config.limits };
             let search = layout::search::config_of(dir, &file, &config.name);
-            let mut config = GatewayConfig { limits, search, ..config };
+            let mut config = GatewayConfig { limits, search, calls: calls.clone(), ..config };
             config.worker.enabled &= has_consumers;
             gateways.push(Box::pin(stentor_gateway::start(config, ASSETS)).await.map_err(Failure::failed)?);
         }

@@ -55,6 +55,7 @@ impl World {
             zone_file: None,
             gossip: Default::default(),
             outbound: Default::default(),
+            calls: Default::default(),
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),

@@ -9,9 +9,9 @@ use stentor_proto::{
 use super::{Segment, View};
 use crate::conversation::erase::stretch_of;
 
-/// Whether a user has hidden a conversation, and no message has arrived since.
-pub fn is_hidden(view: Option<&ConversationView>, last_message_seq: u64) -> bool {
-    view.is_some_and(|view| view.hidden_seq > 0 && last_message_seq <= view.hidden_seq)
+/// Whether a user has hidden a conversation, and no message or call has arrived since.
+pub fn is_hidden(view: Option<&ConversationView>, last_message_seq: u64, last_call_seq: u64) -> bool {
+    view.is_some_and(|view| view.hidden_seq > 0 && last_message_seq.max(last_call_seq) <= view.hidden_seq)
 }
 
 impl View {
@@ -119,6 +119,7 @@ impl View {
                 (0, _) => joined_ms,
             },
             last_message_seq,
+            last_call_seq: self.last_call_seq(),
             read: read.0.max(self.own().map_or(0, |own| own.sent_seq)),
             unread: count(from, head.last_seq).saturating_sub(for_all + own.count() as u64),
             is_lower_bound: !self.records_activity() || head.prior_seq > after || from > first_unread,

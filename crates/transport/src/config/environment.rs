@@ -60,6 +60,11 @@ impl Variable {
         &self.name
     }
 
+    /// Whether it belongs to a section at the top.
+    pub(crate) fn is_in(&self, section: &str) -> bool {
+        self.path.first().is_some_and(|first| first == section)
+    }
+
     /// Its value: TOML, or a text if it is none.
     pub(super) fn value(&self) -> DeValue<'_> {
         let value = self.value.trim();

@@ -1,5 +1,5 @@
 //! Serves the web assets that are embedded in the binary. Their content security policy lets a page load only these files
-//! and connect only to gateways.
+//! and connect only to gateways, the identity provider and LiveKit.
 
 use std::{
     future::ready,
@@ -24,6 +24,9 @@ use crate::origins::Origins;
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; \
     media-src 'self' blob:; worker-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; \
     frame-ancestors 'none'; require-trusted-types-for 'script'; connect-src 'self'";
+
+/// Only the page itself may capture sound and pictures, and no frame in it.
+const PERMISSIONS: &str = "camera=(self), microphone=(self), display-capture=(self)";
 
 /// A file. One that is called `index.html` is also its folder's page.
 #[derive(Debug, Clone, Copy)]
@@ -84,6 +87,7 @@ impl Served {
         // Also with "not modified": the policy changes with the cluster's gateways.
         let mut answer = Response::builder()
             .header(header::CONTENT_SECURITY_POLICY, format!("{POLICY}{}", self.origins.destinations()))
+            .header("permissions-policy", PERMISSIONS)
             // Weak, since it stands for both encodings.
             .header(header::ETAG, format!("W/{tag}"))
             .header(header::CACHE_CONTROL, "no-cache")
@@ -167,6 +171,7 @@ mod tests {
         for (name, value) in [
             ("content-security-policy", &*format!("{POLICY} https://g2.example:7443 wss://g2.example:7443")),
             ("content-type", "text/html; charset=utf-8"),
+            ("permissions-policy", PERMISSIONS),
             ("cache-control", "no-cache"),
             ("x-content-type-options", "nosniff"),
             ("referrer-policy", "no-referrer"),

@@ -41,7 +41,7 @@ pub struct BadOrigin(String);
 pub struct Origins {
     listed: Arc<[HeaderValue]>,
     loopback: bool,
-    /// Origins of the identity provider, which the gateway's own pages may call.
+    /// Origins of the identity provider and of LiveKit, which the gateway's own pages may call.
     provider: Arc<[String]>,
     gateways: Option<Arc<dyn Fn() -> Vec<String> + Send + Sync>>,
 }
