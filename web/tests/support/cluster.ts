@@ -23,8 +23,12 @@ export class Cluster {
   /** More variables for commands, and for the nodes that they start. */
   readonly env: Record<string, string> = {};
 
-  static async up({ brokers = 3, gateways = 1, shards = 4 } = {}): Promise<Cluster> {
-    const cluster = new Cluster();
+  /** `enter` stands before each command, to run it in a network namespace. */
+  constructor(readonly enter: string[] = []) {}
+
+  static async up({ brokers = 3, gateways = 1, shards = 4, env = {}, enter = [] as string[] } = {}): Promise<Cluster> {
+    const cluster = new Cluster(enter);
+    Object.assign(cluster.env, env);
     await cluster.run("cluster", "up", `--brokers=${brokers}`, `--gateways=${gateways}`, `--shards=${shards}`);
     return cluster;
   }
@@ -33,16 +37,21 @@ export class Cluster {
     return JSON.parse(readFileSync(join(this.dir, "cluster.json"), "utf8"));
   }
 
+  #command(words: string[]): [string, string[]] {
+    const [program = STENTOR, ...rest] = [...this.enter, STENTOR, ...words];
+    return [program, rest];
+  }
+
   /** Runs a command of `stentor` in this cluster, and returns what it prints. */
   async run(...words: string[]): Promise<string> {
     const options = { env: { ...process.env, ...this.env, STENTOR_DIR: this.dir }, maxBuffer: 256 << 20 };
-    return (await promisify(execFile)(STENTOR, words, options)).stdout.trim();
+    return (await promisify(execFile)(...this.#command(words), options)).stdout.trim();
   }
 
   /** Sends each line as a message of this user. */
   async send(user: string, conversation: string, lines: string[]): Promise<void> {
     const words = ["send", conversation, "--stdin", "--user", user, "--dir", this.dir];
-    const sending = promisify(execFile)(STENTOR, words, { maxBuffer: 256 << 20 });
+    const sending = promisify(execFile)(...this.#command(words), { maxBuffer: 256 << 20 });
     sending.child.stdin?.end(lines.join("\n"));
     await sending;
   }
