@@ -3,6 +3,7 @@
 mod decisions;
 mod delivery;
 mod large;
+mod rtc;
 
 use std::{
     collections::BTreeSet,

@@ -122,6 +122,7 @@ mod tests {
             Event { vanishes_ms: 9, ..said(3) },
             Event { files: vec![Attachment::default()], ..said(4) },
             about(5, Relation::ReactionAdded),
+            Event { content: None, call: Some(Box::default()), ..about(9, Relation::Call) },
             about(6, Relation::Edit),
             about(7, Relation::Deleted),
         ];

@@ -107,14 +107,14 @@ export class PushBrowser {
     );
   }
 
-  /** Clicks a notification. Only a real click may focus or open a window, so it returns what the worker tried. */
-  click(title: string): Promise<string> {
+  /** Clicks a notification or its button. Only a real click may focus or open a window, so it returns what the worker tried. */
+  click(title: string, action = ""): Promise<string> {
     return this.worker.evaluate(`(async () => {
       const notification = (await registration.getNotifications()).find(({ title }) => title === ${JSON.stringify(title)});
       WindowClient.prototype.focus = async () => "focus";
       clients.openWindow = async (url) => new URL(url, location.href).href;
       return new Promise((waitUntil) =>
-        dispatchEvent(Object.assign(new NotificationEvent("notificationclick", { notification }), { waitUntil })));
+        dispatchEvent(Object.assign(new NotificationEvent("notificationclick", { notification, action: "${action}" }), { waitUntil })));
     })()`);
   }
 }
