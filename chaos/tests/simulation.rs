@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use std::{
+    collections::BTreeSet,
     env,
     sync::{
         Mutex,
@@ -119,6 +120,25 @@ fn print_hits(hits: &[Aim]) -> [Vec<usize>; SplitStep::ALL.len()] {
         println!("  {:<13} {}", format!("{step:?}"), cells.join(", "));
         counts.into_iter().flat_map(|(_, kills, cuts)| [kills, cuts]).collect()
     })
+}
+
+/// Calls with little else, under the faults and splits of each seed. `STENTOR_SEEDS` runs others.
+#[test]
+fn calls_keep_their_rules_and_take_every_step() {
+    let workload = workload::Plan { operations: 1, ..workload::Plan::small(0) };
+    let plan = Plan { calls: true, background: false, shards: 1, splits: 2, workload, ..Plan::default() };
+    let mut steps = BTreeSet::new();
+    for seed in if env::var("STENTOR_SEEDS").is_ok() { range() } else { 0..12 } {
+        let report = run(seed, &plan);
+        assert!(report.violations.is_empty(), "{report}");
+        steps.extend(report.call_steps);
+    }
+    println!("{steps:?}");
+    let ends = ["HungUp", "Missed", "Cancelled", "Declined", "Timeout"].map(|reason| format!("Ended {reason}"));
+    let others = ["Left HungUp", "Left Timeout", "Left Removed", "CALL_FULL", "CALL_ANSWERED", "CALL_ENDED"];
+    for step in ends.iter().map(String::as_str).chain(others) {
+        assert!(steps.contains(step), "no seed has reached {step}");
+    }
 }
 
 /// Slow ways and disks hold up answers until others have overtaken them: devices that are added and removed all the time

@@ -7,6 +7,7 @@ mod history;
 mod membership;
 mod promises;
 mod recorder;
+mod rtc;
 mod verdict;
 
 pub use case::{Case, Conversation, MessageKey, Sighting};
@@ -18,4 +19,5 @@ pub use history::{
 pub use membership::{Membership, Stay};
 pub use promises::{Fact, Promises};
 pub use recorder::{OperationId, Recorder, StreamId};
+pub use rtc::{CallEvent, CallLog, CallSnapshot};
 pub use verdict::{Judged, Verdict, Violation, Violations, judge};

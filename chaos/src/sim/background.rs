@@ -45,7 +45,7 @@ pub(super) struct Background<'a> {
     promises: Mutex<Promises>,
 }
 
-fn user(name: &str) -> UserId {
+pub(super) fn user(name: &str) -> UserId {
     UserId::new(name).unwrap_or_else(|error| unreachable!("{name}: {error}"))
 }
 
@@ -54,7 +54,7 @@ async fn connect(cluster: &Cluster, name: &str, gateway: usize) -> Result<Client
 }
 
 /// Waits for a random time of up to `max_ms`, then makes the call.
-async fn call<T: Clone>(
+pub(super) async fn call<T: Clone>(
     dice: &mut Dice,
     max_ms: u64,
     call: impl Future<Output = Result<T, ClientError>>,

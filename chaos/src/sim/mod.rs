@@ -7,6 +7,7 @@ mod background;
 mod cluster;
 mod feed;
 mod nemesis;
+mod rtc;
 mod run;
 mod splits;
 

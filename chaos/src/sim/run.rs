@@ -1,7 +1,7 @@
 //! One simulated run: cluster, workload, faults, healing and verdict. It passes only with progress after healing, a
 //! final read of every conversation, and agreement of all replicas.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
 
 use futures_util::future::OptionFuture;
 use stentor_broker::StoreTuning;
@@ -13,7 +13,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::{Aim, Cluster, Fault, Schedule, background::Background, feed::Feed, splits};
+use super::{Aim, Cluster, Fault, Schedule, background::Background, feed::Feed, rtc::Calls, splits};
 use crate::{
     oracle::{Device, Judged, Recorder, Verdict, judge},
     workload::{self, Connect, Workload},
@@ -69,6 +69,8 @@ pub struct Plan {
     /// Whether other users block, schedule, let messages vanish and expire, and are erased meanwhile, and whether a
     /// consumer reads the change feed.
     pub background: bool,
+    /// Whether other users make voice and video calls meanwhile.
+    pub calls: bool,
     /// Keep every note of the transcript, to see where two runs part.
     pub lines: bool,
 }
@@ -97,13 +99,15 @@ impl Default for Plan {
             disks: DiskFaults::default(),
             workload,
             background: true,
+            calls: false,
             lines: false,
         }
     }
 }
 
 impl Plan {
-    /// The plan of an ordinary seed. Every one has splits; five of ten add an absence, joins, an upgrade or a rescue.
+    /// The plan of an ordinary seed. Every one has splits; five of ten add an absence, joins, an upgrade or a rescue, and
+    /// one adds calls.
     pub fn of(seed: u64) -> Self {
         let plan = Self { shards: 1 + (seed % 2) as u32, splits: 2, ..Self::default() };
         // Such logs are purged within seconds, so a replica that was away needs snapshots.
@@ -120,6 +124,7 @@ impl Plan {
                 let workload = workload::Plan { sends_only: true, ..plan.workload.clone() };
                 Self { upgrades: true, background: false, workload, ..plan }
             }
+            5 => Self { calls: true, ..plan },
             7 => {
                 let workload = workload::Plan { operations: 12, ..plan.workload.clone() };
                 Self { has_rescue: true, splits: 1, chaos: Duration::from_secs(6), background: false, workload, ..plan }
@@ -154,6 +159,8 @@ pub struct Report {
     pub splits: usize,
     /// The crashes that have hit a step of a split.
     pub hits: Vec<Aim>,
+    /// The steps and refusals of voice and video calls that have occurred.
+    pub call_steps: BTreeSet<String>,
     /// What the judgement rests on.
     pub judged: Judged,
     /// What was broken, each as a sentence that begins with the invariant.
@@ -215,13 +222,14 @@ async fn scenario(seed: u64, plan: &Plan) -> Report {
     let (began, transcript) = (Instant::now(), Transcript::new(plan.lines));
     let schedule = plan.schedule.clone().unwrap_or_else(|| plan.draw(seed));
     let recorder = Recorder::new();
-    let mut violations = Vec::new();
+    let (mut violations, mut call_steps) = (Vec::new(), BTreeSet::new());
     let (mut entries, mut splits, mut hits, mut replicas) = (0, 0, Vec::new(), Vec::new());
     match Cluster::start(seed, plan, transcript.clone()).await {
         Err(error) => violations.push(format!("L: {error}")),
         Ok(cluster) => {
-            if let Err(error) = chaos(seed, plan, &schedule, &cluster, &recorder, &mut violations).await {
-                violations.push(format!("L: {error}"));
+            match Box::pin(chaos(seed, plan, &schedule, &cluster, &recorder, &mut violations)).await {
+                Ok(steps) => call_steps = steps,
+                Err(error) => violations.push(format!("L: {error}")),
             }
             entries = cluster.entries();
             if plan.has_rescue && violations.is_empty() {
@@ -248,6 +256,7 @@ async fn scenario(seed: u64, plan: &Plan) -> Report {
         entries,
         splits,
         hits,
+        call_steps,
         judged,
         violations,
         replicas,
@@ -255,7 +264,7 @@ async fn scenario(seed: u64, plan: &Plan) -> Report {
     }
 }
 
-/// Before, during and after the faults.
+/// Before, during and after the faults. Returns the steps that calls have taken.
 async fn chaos(
     seed: u64,
     plan: &Plan,
@@ -263,7 +272,7 @@ async fn chaos(
     cluster: &Cluster,
     recorder: &Recorder,
     violations: &mut Vec<String>,
-) -> Result<(), String> {
+) -> Result<BTreeSet<String>, String> {
     let feed = OptionFuture::from(plan.background.then(|| Feed::begin(cluster, Cluster::app()))).await;
     let feed = feed.transpose().map_err(|error| format!("the feed cannot be opened: {error}"))?;
     let probes = probes(cluster).await?;
@@ -273,6 +282,9 @@ async fn chaos(
     let background = OptionFuture::from(plan.background.then(|| Background::begin(cluster, seed))).await;
     let background = background.transpose().map_err(|error| format!("background work cannot begin: {error}"))?;
     let others = OptionFuture::from(background.as_ref().map(|background| Box::pin(background.run(seed))));
+    let calls = OptionFuture::from(plan.calls.then(|| Box::pin(Calls::begin(cluster, seed)))).await;
+    let calls = calls.transpose().map_err(|error| format!("calls cannot begin: {error}"))?;
+    let calling = OptionFuture::from(calls.as_ref().map(|calls| Box::pin(calls.run(seed))));
     let nemesis = async {
         schedule.carry_out(cluster).await;
         Schedule::heal(cluster).await;
@@ -282,14 +294,14 @@ async fn chaos(
         }
         progressed
     };
-    let ((), _, progressed) = tokio::join!(workload.run(), others, nemesis);
+    let ((), _, _, progressed) = tokio::join!(workload.run(), others, calling, nemesis);
     violations.extend(progressed.err().map(|error| format!("L: no progress {PROGRESS:?} after healing: {error}")));
     let missing = workload.settle(SETTLE).await;
     violations.extend(missing.into_iter().map(|missing| format!("L: {missing}")));
     if let Some(feed) = feed {
         violations.extend(feed.settle(&recorder.history(), SETTLE).await);
     }
-    if let Some(background) = background {
+    if plan.background || plan.calls {
         // What was stamped while clocks were ahead is due that much later. Moving all clocks is cheaper than waiting.
         let mut within = SETTLE;
         if schedule.0.iter().any(|step| matches!(step.fault, Fault::Clock { .. })) {
@@ -297,7 +309,12 @@ async fn chaos(
             // Timers wait for the entry stamp, which follows a jump at no more than twice the normal speed.
             within += Duration::from_millis(CLOCK_SKEW_MS.unsigned_abs() / 2);
         }
-        violations.extend(background.settle(within).await);
+        if let Some(background) = background {
+            violations.extend(background.settle(within).await);
+        }
+        if let Some(calls) = &calls {
+            violations.extend(calls.settle(within).await);
+        }
     }
     if schedule.0.iter().any(|step| matches!(step.fault, Fault::Split { .. })) {
         violations.extend(splits::settle(cluster, SETTLE).await);
@@ -305,7 +322,7 @@ async fn chaos(
     if let Err(error) = cluster.ready(PROGRESS).await {
         violations.push(format!("L: {error}"));
     }
-    Ok(())
+    Ok(calls.map(|calls| calls.reached()).unwrap_or_default())
 }
 
 fn prober(n: usize) -> Device {
