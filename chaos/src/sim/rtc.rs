@@ -99,7 +99,7 @@ impl Calls {
     /// The owner removes a user from the group, who may be in its call.
     async fn remove(&self, mut dice: Dice) {
         let removed = user(DEVICES[4].0);
-        let removal = Box::pin(self.clients[0].remove_participant(&self.group.id, &removed));
+        let removal = Box::pin(self.clients[0].remove(&self.group.id, &removed));
         if let Outcome::Acknowledged(changed) = call(&mut dice, 20_000, removal).await {
             self.group.log.lock().removals.push((removed.to_string(), changed.seq.0));
         }

@@ -45,6 +45,7 @@ mod rescue;
 mod resume;
 mod revocation;
 mod rotation;
+mod rtc_state;
 mod search;
 mod sign_in;
 mod slow_link;
