@@ -131,6 +131,14 @@ fn an_event_that_the_feed_lacks_is_found() {
     found_bug(Bug::FeedSkipsMembership, "feed", &Plan { schedule: Some(Schedule(Vec::new())), ..Plan::default() });
 }
 
+#[test]
+fn a_second_start_that_starts_another_call_is_found() {
+    let workload = workload::Plan { operations: 1, ..workload::Plan::small(0) };
+    let plan =
+        Plan { schedule: Some(Schedule(Vec::new())), workload, background: false, calls: true, ..Plan::default() };
+    found_bug(Bug::SecondStartStartsAnotherCall, "call", &plan);
+}
+
 /// With slow disks, the leader accepts sends between the proposal of a split and its apply.
 #[test]
 fn a_write_to_the_parent_of_a_split_is_found_by_the_comparison_of_replicas() {

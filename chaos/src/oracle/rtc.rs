@@ -18,8 +18,8 @@ const MAX_DEVICES: usize = 4;
 pub struct CallEvent {
     /// Its position.
     pub seq: u64,
-    /// Its cluster time.
-    pub stamp_ms: u64,
+    /// The leader's wall clock.
+    pub time_ms: u64,
     /// The user who took the step.
     pub sender: String,
     /// The sender's device.
@@ -42,8 +42,8 @@ pub struct CallSnapshot {
 /// What clients have recorded about the calls of one conversation.
 #[derive(Debug, Clone, Default)]
 pub struct CallLog {
-    /// The lease that all devices ask for.
-    pub lease_ms: u64,
+    /// The lease that all devices ask for; `None` if clocks jump, so that events do not show how long it has lasted.
+    pub lease_ms: Option<u64>,
     /// Each `Start` and `Join`, with the `joined_seq` of its response.
     pub entries: Vec<(Device, Outcome<u64>)>,
     /// Each acknowledged `Renew`: its `joined_seq`, and an event that the device knew before it sent the request.
@@ -97,7 +97,7 @@ impl CallLog {
             let renewals = self.renewals.iter().filter(|(of, _)| of == joined_seq).map(|(_, after)| *after);
             let after = renewals.fold(*joined_seq, u64::max);
             let known = events.iter().rfind(|it| it.seq <= after);
-            known.is_none_or(|it| it.stamp_ms + self.lease_ms <= event.stamp_ms)
+            known.zip(self.lease_ms).is_none_or(|(it, lease_ms)| it.time_ms + lease_ms <= event.time_ms)
         };
         match (change.step(), change.reason()) {
             (CallStep::Started, _) if *call > 0 => Some("two calls run at once"),
@@ -113,7 +113,7 @@ impl CallLog {
             (CallStep::Ended, CallReason::Timeout) if !users.is_empty() && !users.values().any(has_expired) => {
                 Some("a lease ends early")
             }
-            (CallStep::Ended, CallReason::Missed) if event.stamp_ms < replay.rings_until_ms => {
+            (CallStep::Ended, CallReason::Missed) if event.time_ms < replay.rings_until_ms => {
                 Some("the ringing ends early")
             }
             (CallStep::Ended, CallReason::Missed | CallReason::Cancelled) if replay.is_answered => {
@@ -152,7 +152,7 @@ impl Replay {
         match event.change.step() {
             CallStep::Started => {
                 let now = CallSnapshot { call: event.seq, users: [(event.sender.clone(), event.seq)].into() };
-                let rings_until_ms = event.stamp_ms + event.change.ring_ms;
+                let rings_until_ms = event.time_ms + event.change.ring_ms;
                 *self = Self { now, rings_until_ms, starter: event.sender.clone(), is_answered: false };
             }
             CallStep::Joined => {

@@ -74,14 +74,15 @@ fn device(n: usize) -> Device {
 
 impl Calls {
     /// Connects the devices and creates their conversations, before any fault.
-    pub(super) async fn begin(cluster: &Cluster, seed: u64) -> Result<Self, ClientError> {
+    pub(super) async fn begin(cluster: &Cluster, seed: u64, clocks_jump: bool) -> Result<Self, ClientError> {
         let connect = async |n: usize| cluster.connect(&device(n), Arc::new(MemoryCursors::new()), n).await;
         let clients = try_join_all((0..DEVICES.len()).map(connect)).await?;
         let id = ConversationId::new(format!("calls-{seed:x}")).map_err(|e| ClientError::Config(e.to_string()))?;
         let others = DEVICES[1..5].iter().map(|(name, _)| user(name));
         let group = clients[0].create_conversation(Create::group(others).id(id)).await?.conversation;
         let direct = clients[0].create_conversation(Create::direct(user(DEVICES[1].0))).await?.conversation;
-        let room = |id| Room { id, log: Mutex::new(CallLog { lease_ms: LEASE_MS.into(), ..CallLog::default() }) };
+        let lease_ms = (!clocks_jump).then_some(LEASE_MS.into());
+        let room = |id| Room { id, log: Mutex::new(CallLog { lease_ms, ..CallLog::default() }) };
         Ok(Self { clients, direct: room(direct), group: room(group), reached: Mutex::default() })
     }
 
@@ -145,7 +146,7 @@ impl Calls {
                 let change = CallChange::decode(body).map_err(|e| ClientError::Damaged(e.to_string()))?;
                 self.reached.lock().insert(format!("{:?} {:?}", change.step(), change.reason()));
                 let (sender, device, subject) = (text(&header.sender), text(&header.device), text(&header.subject));
-                events.push(CallEvent { seq: header.seq, stamp_ms: header.stamp_ms, sender, device, subject, change });
+                events.push(CallEvent { seq: header.seq, time_ms: header.shown_ms(), sender, device, subject, change });
             }
         }
         Ok(events)

@@ -282,7 +282,8 @@ async fn chaos(
     let background = OptionFuture::from(plan.background.then(|| Background::begin(cluster, seed))).await;
     let background = background.transpose().map_err(|error| format!("background work cannot begin: {error}"))?;
     let others = OptionFuture::from(background.as_ref().map(|background| Box::pin(background.run(seed))));
-    let calls = OptionFuture::from(plan.calls.then(|| Box::pin(Calls::begin(cluster, seed)))).await;
+    let clocks_jump = schedule.0.iter().any(|step| matches!(step.fault, Fault::Clock { .. }));
+    let calls = OptionFuture::from(plan.calls.then(|| Box::pin(Calls::begin(cluster, seed, clocks_jump)))).await;
     let calls = calls.transpose().map_err(|error| format!("calls cannot begin: {error}"))?;
     let calling = OptionFuture::from(calls.as_ref().map(|calls| Box::pin(calls.run(seed))));
     let nemesis = async {
@@ -304,7 +305,7 @@ async fn chaos(
     if plan.background || plan.calls {
         // What was stamped while clocks were ahead is due that much later. Moving all clocks is cheaper than waiting.
         let mut within = SETTLE;
-        if schedule.0.iter().any(|step| matches!(step.fault, Fault::Clock { .. })) {
+        if clocks_jump {
             (0..cluster.brokers()).for_each(|n| cluster.network().set_wall_skew(Cluster::broker_ip(n), CLOCK_SKEW_MS));
             // Timers wait for the entry stamp, which follows a jump at no more than twice the normal speed.
             within += Duration::from_millis(CLOCK_SKEW_MS.unsigned_abs() / 2);

@@ -39,6 +39,8 @@ pub enum Bug {
     NoOwnerForEmptyGroup,
     /// The parent of a split applies the commands for its child's slots that it had accepted before.
     ParentKeepsWriting,
+    /// A start does not join the running call, but replaces it.
+    SecondStartStartsAnotherCall,
 }
 
 thread_local! {

@@ -21,7 +21,7 @@ use stentor_proto::{
 
 use super::{
     seen::APP,
-    world::{DIRECT, IDS, USERS, World, actor, create, decoded},
+    world::{CALL_SEEDS, DIRECT, IDS, USERS, World, actor, create, decoded},
 };
 use crate::support::simulate;
 
@@ -150,6 +150,7 @@ async fn play(seed: u64) -> Result<BTreeSet<&'static str>, String> {
             for (key, row) in world.rows(&entity).await {
                 world.reached.extend(match row {
                     Row::Hold(_) if has_written => Some("hold"),
+                    Row::Call(row) if row.devices.iter().any(|lease| lease.user == user) => Some("call"),
                     Row::Due(row) if row.actor == actor(user) => Some("scheduled"),
                     Row::Invitation(row) if row.by == user || key.name().sub == user => Some("invitation"),
                     _ => None,
@@ -179,9 +180,13 @@ async fn erase_after_deletions(world: &mut World) -> Result<(), String> {
 
 #[test]
 fn an_erased_user_leaves_nothing_and_does_nothing() {
-    let reached: BTreeSet<_> = (0..SEEDS).flat_map(|seed| simulate(seed, Box::pin(play(seed))).unwrap()).collect();
+    let seeds = (0..SEEDS).chain(CALL_SEEDS);
+    let reached: BTreeSet<_> = seeds.flat_map(|seed| simulate(seed, Box::pin(play(seed))).unwrap()).collect();
     let last_round = ["clear for oneself", "delete for oneself", "deleted conversation", "public join"];
-    assert_eq!(reached, ["direct", "hold", "invitation", "link", "scheduled"].into_iter().chain(last_round).collect());
+    assert_eq!(
+        reached,
+        ["call", "direct", "hold", "invitation", "link", "scheduled"].into_iter().chain(last_round).collect()
+    );
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod meaning;
 mod naive;
 mod replicas;
 mod rescued;
+mod rtc;
 mod rules;
 mod sandbox;
 mod seen;

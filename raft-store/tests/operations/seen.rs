@@ -13,7 +13,7 @@ use stentor_proto::{
     ids::{Seq, key_crc},
     internal::{ConversationRow, ParticipantRow, RelatedRow},
     record,
-    v1::{Details, EventKind, Relation},
+    v1::{CallChange, Details, EventKind, Relation},
 };
 use stentor_raft_store::ShardReader;
 
@@ -58,10 +58,12 @@ fn event(record: &Bytes, id: &str) -> Event {
         (EventKind::Message | EventKind::Action, _) => String::new(),
         (_, Relation::Details) => format!("{:?}", Details::decode(body.clone()).unwrap()),
         (_, Relation::Permissions | Relation::Restricted) => text(&header.subject),
+        (_, Relation::Call) => format!("{} {:?}", text(&header.subject), CallChange::decode(body.clone()).unwrap()),
         (_, Relation::Unspecified) => format!("{} as {:?}", text(&header.subject), header.role()),
         _ => format!("{}{:?}", text(&header.reaction), header.choices),
     };
-    let is_text = !matches!(header.relation(), Relation::Details | Relation::Permissions | Relation::Restricted);
+    let is_text =
+        !matches!(header.relation(), Relation::Details | Relation::Permissions | Relation::Restricted | Relation::Call);
     let said = if is_text { text(&body) } else { String::new() };
     Event {
         by: text(&header.sender),

@@ -27,7 +27,7 @@ use stentor_proto::{
 use super::{
     naive::bytes,
     seen::APP,
-    world::{DIRECT, IDS, USERS, World, decoded},
+    world::{CALL_SEEDS, DIRECT, IDS, USERS, World, decoded},
 };
 use crate::support::simulate;
 
@@ -174,6 +174,7 @@ async fn check(
     for event in world.records(id, 1).await.iter().map(|record| decoded(id, record)) {
         let is_about_hidden_user = id == "news" && allowed.role < Some(LISTERS) && event.header.about_seq == 0;
         match allowed.leak((id, user), world.now_ms, &event) {
+            Some("a subscriber") if event.header.relation() == Relation::Call => _ = world.reached.insert("a caller"),
             Some(what) => _ = world.reached.insert(what),
             None if got.contains(&event.header.seq) || is_about_hidden_user && event.header.message_no == 0 => {}
             None => return Err(format!("history of {id} withholds from {user}: {event:?}")),
@@ -186,6 +187,7 @@ async fn check(
 async fn probe(world: &mut World) -> Result<(), String> {
     let (actor, user) = (super::world::actor(USERS[2]), bytes(world.of(&USERS)));
     let mut op = match world.of(&[0, 1, 2, 3, 4, 5, 5, 5, 5, 5, 5, 5]) {
+        _ if world.has_calls => world.of_call(DIRECT, USERS[2]).await,
         0 => Op::Clear(Clear { actor, ..Clear::default() }),
         1 => Op::DeleteForMe(DeleteForMe { actor, seq: 3 }),
         2 => Op::DeleteConversation(DeleteConversation { actor, client_key: None }),
@@ -196,6 +198,7 @@ async fn probe(world: &mut World) -> Result<(), String> {
     match &mut op {
         Op::Relate(op) => op.actor = super::world::actor(USERS[2]),
         Op::ChangeParticipant(op) => op.actor = super::world::actor(USERS[2]),
+        Op::ChangeCall(op) => op.actor = super::world::actor(USERS[2]),
         Op::SendRun(op) => op.send_no = 0,
         Op::Receive(_) => return Ok(()),
         _ => {}
@@ -259,9 +262,11 @@ async fn check_outsider(world: &mut World) -> Result<(), String> {
 
 #[test]
 fn nobody_gets_what_they_may_not_read() {
-    let reached: BTreeSet<_> = (0..SEEDS).flat_map(|seed| simulate(seed, Box::pin(play(seed))).unwrap()).collect();
+    let seeds = (0..SEEDS).chain(CALL_SEEDS);
+    let reached: BTreeSet<_> = seeds.flat_map(|seed| simulate(seed, Box::pin(play(seed))).unwrap()).collect();
     let kinds = [
         "a ban",
+        "a caller",
         "a change to a hidden message",
         "a link or an applicant",
         "a subscriber",

@@ -1,12 +1,15 @@
 //! Random operations of all kinds on four replicas, for the invariants Visibility and Erasure. Commands are drawn from the
 //! real state, and there is no model of their outcomes. The only record is every event as it was first written.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use stentor_engine::{
     command,
-    conversation::forget,
+    conversation::{forget, rtc},
     effect::Outcome,
     key::{Entity, Kind, RowKey},
     rows::Row,
@@ -29,9 +32,13 @@ pub(super) const DIRECT: &str = "direct/annabelle/bobby-tables";
 /// The last one is never created.
 pub(super) const IDS: [&str; 5] = ["general", "open", "news", DIRECT, "absent"];
 
+/// The seeds in which users also make calls.
+pub(super) const CALL_SEEDS: Range<u64> = 100..104;
+
 pub(super) struct World {
     pub(super) replicas: Replicas,
     random: StdRng,
+    pub(super) has_calls: bool,
     pub(super) now_ms: u64,
     /// The records of each conversation as they were first written.
     pub(super) written: BTreeMap<&'static str, Vec<Bytes>>,
@@ -55,7 +62,8 @@ impl World {
         let (replicas, random) = (Replicas::new(Place::twin).await, StdRng::seed_from_u64(seed));
         let (links, erasures, reached) = Default::default();
         let written = IDS.map(|id| (id, Vec::new())).into();
-        let mut world = Self { replicas, random, now_ms: 1_000, written, links, erasures, reached };
+        let has_calls = CALL_SEEDS.contains(&seed);
+        let mut world = Self { replicas, random, has_calls, now_ms: 1_000, written, links, erasures, reached };
         for id in &IDS[..4] {
             world.apply(id, create(id, USERS[0])).await;
         }
@@ -118,7 +126,9 @@ impl World {
     pub(super) async fn step(&mut self) {
         self.now_ms += 500;
         let (id, user) = (IDS[self.of(&[0, 0, 0, 1, 1, 2, 2, 2, 3, 4])], self.of(&USERS));
+        let is_call = self.has_calls && self.below(2) == 0;
         match self.below(40) {
+            _ if is_call => self.step_of_call(id, user).await,
             0 => self.expire(id).await,
             1 => {
                 let release = self.below(2) == 0;
@@ -140,6 +150,24 @@ impl World {
             let [at_ms, no] = [0, 8].map(|at| u64::from_be_bytes(sub[at..at + 8].try_into().unwrap()));
             self.apply(IDS.into_iter().find(is_of).unwrap(), Op::Due(Due { at_ms, no, ..Due::default() })).await;
         }
+    }
+
+    /// A step of a user in a call, or a timer of the conversation's call that is due.
+    async fn step_of_call(&mut self, id: &str, user: &str) {
+        let entity = Entity::conversation(APP, id);
+        let tasks = self.replicas.reader().due_tasks(TaskKind::Call, None, self.now_ms, 100).await.unwrap();
+        let op = match tasks.iter().find(|task| task.key.as_bytes().starts_with(entity.as_bytes())) {
+            Some(task) => super::rtc::due(&task.key),
+            None => self.of_call(id, user).await,
+        };
+        self.apply(id, op).await;
+    }
+
+    /// Any step that a user can take in a call.
+    pub(super) async fn of_call(&mut self, id: &str, user: &str) -> Op {
+        let row = self.row(Entity::conversation(APP, id).call()).await;
+        let running = if let Some(Row::Call(row)) = row { Some(rtc::view(&row, user, self.now_ms)) } else { None };
+        Op::ChangeCall(super::rtc::draw(&mut self.random, actor(user).unwrap(), running.as_ref(), &USERS))
     }
 
     /// Makes `general` public, and returns the first seq that outsiders may read.

@@ -2,9 +2,9 @@
 
 use super::*;
 
-fn event(seq: u64, stamp_ms: u64, user: &str, step: CallStep, reason: CallReason) -> CallEvent {
+fn event(seq: u64, time_ms: u64, user: &str, step: CallStep, reason: CallReason) -> CallEvent {
     let change = CallChange { call: 3, step: step.into(), reason: reason.into(), ..CallChange::default() };
-    CallEvent { seq, stamp_ms, sender: user.into(), device: "phone".into(), subject: user.into(), change }
+    CallEvent { seq, time_ms, sender: user.into(), device: "phone".into(), subject: user.into(), change }
 }
 
 /// Bob answers ann's call and times out. Then ann hangs up.
@@ -20,7 +20,7 @@ fn record() -> (CallLog, Vec<CallEvent>) {
     let both = CallSnapshot { call: 3, users: [("ann".into(), 3), ("bob".into(), 4)].into() };
     let entries = [("ann", Outcome::Acknowledged(3)), ("bob", Outcome::Unknown)];
     let entries = entries.map(|(user, outcome)| (Device::new(user, "phone"), outcome)).into();
-    (CallLog { lease_ms: 3_000, entries, responses: vec![(5, both)], ..CallLog::default() }, events)
+    (CallLog { lease_ms: Some(3_000), entries, responses: vec![(5, both)], ..CallLog::default() }, events)
 }
 
 fn breaks(wanted: &str, damage: impl FnOnce(&mut CallLog, &mut Vec<CallEvent>)) {
@@ -37,7 +37,7 @@ fn impossible_events_are_found() {
     breaks("first seq", |_, events| events[0].change.call = 2);
     breaks("outside its call", |_, events| events[2].change.call = 2);
     breaks("not there", |_, events| events[3].subject = "cat".into());
-    breaks("lease ends early", |_, events| events[3].stamp_ms = 3_999);
+    breaks("lease ends early", |_, events| events[3].time_ms = 3_999);
     breaks("lease ends early", |log, _| log.renewals.push((4, 5)));
     breaks("ends as unanswered", |_, events| events[4].change.set_reason(CallReason::Missed));
     breaks("duration", |_, events| events[4].change.duration_ms = 0);

@@ -225,7 +225,7 @@ async fn an_unanswered_call_is_missed(world: &World) {
     let [ann, dan] = world.direct("dan").await;
     let started = ann.ok("Calls/Start", json!({ "ringMs": 2_000 })).await;
     let events = dan.sees(&["STARTED", "ENDED MISSED"]).await;
-    assert!(number(&events[1]["stampMs"]) >= number(&events[0]["stampMs"]) + 2_000, "{events:?}");
+    assert!(number(&events[1]["timeMs"]) >= number(&events[0]["timeMs"]) + 2_000, "{events:?}");
     assert_eq!((&events[1]["subject"], number(&events[1]["call"]["durationMs"])), (&json!("ann"), 0));
     assert_eq!(dan.call("Calls/Join", json!({ "call": started["call"]["call"] })).await, refused("CALL_ENDED"));
 }
@@ -235,7 +235,7 @@ async fn a_crashed_device_leaves(world: &World) {
     let call = ann.start().await["call"].clone();
     let joined = bob.ok("Calls/Join", json!({ "call": call, "leaseMs": 3_000 })).await;
     let events = ann.sees(&["STARTED", "JOINED", "LEFT TIMEOUT"]).await;
-    assert!(number(&events[2]["stampMs"]) >= number(&events[1]["stampMs"]) + 3_000, "{events:?}");
+    assert!(number(&events[2]["timeMs"]) >= number(&events[1]["timeMs"]) + 3_000, "{events:?}");
     let earlier = json!({ "call": call, "joinedSeq": joined["joinedSeq"] });
     assert_eq!(bob.call("Calls/Renew", earlier.clone()).await, refused("NOT_IN_CALL"));
 

@@ -66,6 +66,10 @@ impl Operation for ChangeCall {
         let request = Request { entity, head, actor, user: text(&actor.user), device: text(&actor.device) };
         let with_id = |running: Option<Running>, call: u64| running.filter(|it| it.row.call == call);
         match change {
+            #[cfg(feature = "planted")]
+            Change::Start(start) if crate::planted::is_planted(crate::planted::Bug::SecondStartStartsAnotherCall) => {
+                return request.enter(txn, self, None, start.lease_ms);
+            }
             Change::Start(start) => return request.enter(txn, self, running, start.lease_ms),
             Change::Join(join) => return request.enter(txn, self, with_id(running, join.call), join.lease_ms),
             Change::Decline(decline) => request.decline(txn, with_id(running, decline.call), decline)?,
