@@ -50,7 +50,7 @@ pub(super) fn done(change: &CallChange, subject: &str) -> String {
         (CallStep::Ended, CallReason::Busy) => format!("missed {kind} from {subject}: busy"),
         (CallStep::Ended, CallReason::Missed | CallReason::Cancelled) => format!("missed {kind} from {subject}"),
         (CallStep::Ended, _) => format!("{kind} ended"),
-        (CallStep::Unspecified, _) => "changed the call".to_owned(),
+        _ => "changed the call".to_owned(),
     }
 }
 
