@@ -7,6 +7,8 @@ use stentor_cli_core::{failure::Failure, output::Output};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum State {
     Ok,
+    /// Something optional is not set up.
+    Notice,
     /// It works, and will not under load or soon.
     Warning,
     /// It does not work as it should.
@@ -26,6 +28,7 @@ impl State {
     fn name(self) -> &'static str {
         match self {
             Self::Ok => "ok",
+            Self::Notice => "notice",
             Self::Warning => "warning",
             Self::Problem => "problem",
         }
@@ -71,7 +74,7 @@ impl Finding {
             return output.value(&self.json());
         }
         output.verdict(
-            self.state == State::Ok,
+            self.state <= State::Notice,
             &format!("{:8}{:20}{}", self.state.name(), self.check.replace('_', " "), self.figure),
         )?;
         if self.state == State::Ok {

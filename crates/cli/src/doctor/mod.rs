@@ -6,6 +6,7 @@ mod disk;
 mod file_store;
 pub(crate) mod finding;
 mod machine;
+mod rtc;
 
 use std::path::{Path, PathBuf};
 
@@ -47,6 +48,9 @@ pub(crate) async fn run(args: DoctorArgs, output: Output) -> Result<(), Failure>
         findings.push(configuration(&checked.mistakes));
         findings.extend(checked.certificates);
         findings.extend(file_store::look(source).await);
+        if checked.role != Role::Worker {
+            findings.extend(rtc::look(source).await);
+        }
         if checked.role == Role::Broker {
             let own = source.written.part::<Data>().map(|data| source.folder.join(data.data_dir));
             let has_data = own.as_deref().and_then(|dir| dir.read_dir().ok()?.next()).is_some();

@@ -2,6 +2,8 @@
 
 mod config;
 mod livekit;
+mod probe;
+mod stun;
 #[cfg(test)]
 mod tests;
 
@@ -12,6 +14,7 @@ use stentor_proto::v1::IceServer;
 pub use self::{
     config::{CallsConfig, IceUrl},
     livekit::{LiveKit, LiveKitError},
+    probe::{ProbeError, Probed, probe},
 };
 
 /// How long credentials for TURN are valid. A browser keeps those of its first connection, so they outlast a long call.
