@@ -149,6 +149,7 @@ async fn races_have_one_outcome_and_timers_and_lost_access_end_participation() {
     let world = World::new("1", 2);
     let races = async {
         Box::pin(simultaneous_starts_give_one_call(&world)).await;
+        Box::pin(two_users_who_call_each_other_are_connected(&world)).await;
         Box::pin(the_first_device_to_answer_wins(&world)).await;
         Box::pin(late_requests_leave_the_next_call_alone(&world)).await;
         Box::pin(access::moderation_removes_a_user(&world)).await;
@@ -177,6 +178,16 @@ async fn simultaneous_starts_give_one_call(world: &World) {
     let events = phones[0].events().await;
     assert_eq!(events.iter().map(step).filter(|step| step.starts_with("ENDED")).collect::<Vec<_>>(), ["ENDED HUNG_UP"]);
     assert_eq!(phones[0].get().await["call"], Value::Null);
+}
+
+async fn two_users_who_call_each_other_are_connected(world: &World) {
+    let phones = world.direct("fay").await;
+    join_all(phones.iter().map(|phone| phone.ok("Calls/Start", json!({})))).await;
+    for phone in &phones {
+        let state = &phone.get().await["call"];
+        assert!(number(&state["answeredMs"]) > 0 && number(&state["ringsForMs"]) == 0, "{state}");
+    }
+    phones[0].sees(&["STARTED", "JOINED"]).await;
 }
 
 async fn the_first_device_to_answer_wins(world: &World) {
