@@ -80,6 +80,18 @@ fn a_signal_goes_to_all_other_streams_with_interest() {
 }
 
 #[test]
+fn an_addressed_signal_has_a_frame_that_older_gateways_skip() {
+    let (interest, stream) = (ShardInterest::new(ShardId(3), Watched::default()), Attached::new("one".into()));
+    let mut out = Batches::of(stream.queue.clone());
+    interest.add(&stream, Topic::conversation("app", "a"));
+    for to_user in ["", "bob"] {
+        let signaled = v1::Signaled { conversation: "a".into(), to_user: to_user.into(), ..Default::default() };
+        interest.relay(None, &Signal { shard: 3, app: "app".into(), signaled: Some(signaled) });
+    }
+    assert!(matches!(&frames(&mut out)[..], [Frame::Signal(_), Frame::AddressedSignal(_)]));
+}
+
+#[test]
 fn positions_go_to_who_follows_a_small_conversation() {
     let (interest, metrics) = (ShardInterest::new(ShardId(3), Watched::default()), Metrics::default());
     let [one, two] = ["one", "two"].map(|name| Attached::new(name.into()));

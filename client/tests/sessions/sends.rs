@@ -19,6 +19,37 @@ async fn signals_go_and_come() {
 }
 
 #[tokio::test]
+async fn an_addressed_signal_goes_only_to_a_gateway_that_enforces_its_address() {
+    let gateway = Gateway::new();
+    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (c, bob) = (id("c"), UserId::new("bob").unwrap());
+    let to_bob = stentor_client::SignalOptions::default().device(bob, stentor_client::DeviceId::new("tv").unwrap());
+    let refusal = async || match next(&client).await {
+        Incoming::SignalRefused { id, refusal, .. } => (id, refusal.reason),
+        other => panic!("{other:?}"),
+    };
+    client.signal_with(&c, "offer", "", to_bob.clone().id(1)).await.unwrap();
+    assert_eq!(refusal().await, (1, "NOT_BUILT".to_owned()));
+    client.signal(&c, "typing", "").await.unwrap();
+    assert!(matches!(peer.speech().await, ClientFrame::Signal(signal) if signal.content_type == "typing"));
+
+    peer.cut();
+    let mut peer = gateway.accept().await;
+    peer.frame().await;
+    client.signal_with(&c, "offer", "", to_bob.clone().id(2)).await.unwrap();
+    assert_eq!(refusal().await, (2, "UNAVAILABLE".to_owned()));
+    peer.give(v1::Welcome { addressed_signals: true, ..welcome() }).await;
+    assert!(matches!(peer.frame().await, ClientFrame::Resume(_)));
+    client.signal_with(&c, "offer", "", to_bob.id(3)).await.unwrap();
+    let ClientFrame::Signal(signal) = peer.speech().await else { panic!() };
+    assert_eq!((signal.to_user.as_str(), signal.to_device.as_str(), signal.id), ("bob", "tv", 3));
+    peer.give(v1::SignalRefused { conversation: "c".into(), id: 3, refusal: Some(Reason::Muted.refusal()) }).await;
+    assert_eq!(refusal().await, (3, "MUTED".to_owned()));
+    peer.give(v1::Signaled { conversation: "c".into(), to_user: "ann".into(), ..Default::default() }).await;
+    assert!(matches!(next(&client).await, Incoming::AddressedSignal { only_this_device: false, .. }));
+}
+
+#[tokio::test]
 async fn sends_go_back_to_the_first_that_was_refused_for_now() {
     let gateway = Gateway::new();
     let (client, mut peer) = gateway.connected(gateway.client()).await;

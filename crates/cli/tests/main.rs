@@ -48,6 +48,7 @@ mod rotation;
 mod rtc_state;
 mod search;
 mod sign_in;
+mod signals;
 mod slow_link;
 mod splits;
 mod support;

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+mod addressed;
 mod assets;
 mod crowd;
 mod cursors;

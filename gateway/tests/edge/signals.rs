@@ -58,16 +58,15 @@ async fn a_signal_reaches_those_who_follow_the_conversation() {
     let sent = &cluster.world.signals()[0];
     assert_eq!((sent.app.as_str(), sent.signaled.as_ref().unwrap().user.as_str()), ("app", "ann"));
 
-    // Who only reads, who does not follow the conversation, and what is too long.
+    // Who only reads, who does not take part, and what is too long.
     signal(&mut eve, "c", "3").await;
     dropped(&cluster, 1).await;
-    bob.send(v1::Unsubscribe { conversation: "c".into() }).await;
-    signal(&mut bob, "c", "4").await;
+    let mut zoe = cluster.device("zoe", "phone").await;
+    signal(&mut zoe, "c", "4").await;
     dropped(&cluster, 2).await;
     let body = vec![0; stentor_engine::limits::SIGNAL_BYTES + 1].into();
     ann.send(v1::Signal { conversation: "c".into(), body, ..Default::default() }).await;
     dropped(&cluster, 3).await;
-    bob.subscribe("c", 1).await;
 
     // From another gateway: everybody's, and none of the refused ones before it.
     cluster.world.signal("c", "zoe", "5");

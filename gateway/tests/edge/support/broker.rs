@@ -184,6 +184,15 @@ impl World {
         self.tell_interested(conversation, &Out::Signal(signal));
     }
 
+    /// Somebody at another gateway signals to a user, or to one device.
+    pub(crate) fn signal_to(&self, conversation: &str, user: &str, device: &str, body: &'static str) {
+        let (to_user, to_device, body) = (user.into(), device.into(), body.into());
+        let signaled =
+            v1::Signaled { conversation: conversation.into(), to_user, to_device, body, ..Default::default() };
+        let signal = internal::Signal { shard: shard_of(conversation), app: "app".into(), signaled: Some(signaled) };
+        self.tell_interested(conversation, &Out::AddressedSignal(signal));
+    }
+
     /// A participant has received and read a conversation up to here.
     pub(crate) fn receive(&self, conversation: &str, user: &str, (delivered, read): (u64, u64)) {
         let position = v1::ReceivedPosition { user: user.into(), delivered, read };
