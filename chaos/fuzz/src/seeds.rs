@@ -146,6 +146,7 @@ pub fn commands() -> Vec<Command> {
         ("a", "d", deleted),
         ("a", "lobby", public_group()),
         ("a", "f", files()),
+        ("a", "v", calls()),
         ("a", "posts", vec![op!(Create { actor: actor("ann"), kind: channel, setup: Some(Box::new(concealed)) })]),
         ("a", "ann", user()),
         ("a", "", vec![op!(TrimFeed { remove: true }), op!(ChangeFeed { open: "search".into() })]),
@@ -264,6 +265,23 @@ fn public_group() -> Vec<Op> {
         op!(Relate { actor: actor("ann"), seq: 7, relation: v1::Relation::Voted as i32, poll: Some(PollRules::default()), user: "bob".into(), expect_edited_seq: Some(10) }),
         op!(Schedule { actor: actor("bob"), item: Some(RunItem { client_key: None, ..item("") }), at_ms: 900_000, no: 7 }),
         op!(Schedule { actor: actor("ann"), cancel: true, no: 7, user: "bob".into(), found: Some(FoundScheduled { user: "bob".into(), at_ms: 900_000 }) }),
+    ]
+}
+
+/// The call has the id 3.
+#[rustfmt::skip]
+fn calls() -> Vec<Op> {
+    use change_call::Change;
+    let step = |user, change| op!(ChangeCall { actor: actor(user), change: Some(change) });
+    vec![
+        op!(Create { actor: actor("ann"), kind: v1::ConversationKind::Group as i32, participants: vec!["bob".into()] }),
+        step("ann", Change::Start(message!(StartCall { group_mode: v1::CallMode::Livekit as i32, ring_ms: 2_000 }))),
+        step("bob", Change::Join(message!(JoinCall { call: 3, lease_ms: 3_000 }))),
+        step("bob", Change::Decline(message!(DeclineCall { call: 3, busy: true }))),
+        step("bob", Change::Renew(message!(RenewCall { call: 3, joined_seq: 4 }))),
+        step("ann", Change::Leave(message!(LeaveCall { call: 3, user: "bob".into() }))),
+        op!(CallDue { at_ms: 5, number: 6 }),
+        step("ann", Change::End(EndCall { call: 3 })),
     ]
 }
 

@@ -275,7 +275,9 @@ impl Digest {
             return Ok(());
         }
         let row = match Row::decode(key, value).map_err(|error| error.to_string())? {
-            Row::Conversation(head) => {
+            Row::Conversation(mut head) => {
+                // No call survives a restore.
+                head.call = 0;
                 self.head = Some(head);
                 return Ok(());
             }

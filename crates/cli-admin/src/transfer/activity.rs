@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 
 use stentor_proto::{
-    Bytes,
+    Bytes, Message,
     ids::UserId,
     internal::{ConversationRow, ParticipantRow},
-    v1::{EventHeader, EventKind},
+    v1::{CallChange, CallStep, EventHeader, EventKind, Relation},
 };
 
 /// Of the events so far. The numbers are the head's fields of the same names.
@@ -16,10 +16,23 @@ pub(super) struct Activity {
     last_seq: u64,
     run_seq: u64,
     prior_seq: u64,
+    last_call_seq: u64,
     sent: HashMap<Bytes, u64>,
 }
 
 impl Activity {
+    /// Notes the start or end of a call. Its other steps do not show in the inbox.
+    pub(super) fn note_call(&mut self, event: &EventHeader, body: &[u8]) {
+        if event.relation() != Relation::Call {
+            return;
+        }
+        match CallChange::decode(body).unwrap_or_default().step() {
+            CallStep::Started => (self.last_ms, self.last_call_seq) = (event.shown_ms(), event.seq),
+            CallStep::Ended => self.last_call_seq = event.seq,
+            _ => {}
+        }
+    }
+
     pub(super) fn note(&mut self, event: &EventHeader) {
         if !matches!(event.kind(), EventKind::Message | EventKind::Action) || event.silent {
             return;
@@ -35,7 +48,8 @@ impl Activity {
     }
 
     pub(super) fn complete_head(&self, head: &mut ConversationRow) {
-        head.last_ms = if self.last_seq > 0 { self.last_ms } else { head.created_ms }.max(1);
+        head.last_ms = if self.last_ms > 0 { self.last_ms } else { head.created_ms }.max(1);
+        head.last_call_seq = self.last_call_seq;
         (head.last_seq, head.run_seq, head.prior_seq) = (self.last_seq, self.run_seq, self.prior_seq);
     }
 

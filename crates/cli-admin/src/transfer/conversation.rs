@@ -169,6 +169,7 @@ impl Conversation {
         self.guard.note(&header, &body);
         self.leaving.note(&header);
         self.activity.note(&header);
+        self.activity.note_call(&header, &body);
         let body_crc = self.check(&header, &body).map_err(|reason| format!("{} ({})", reason.text(), reason.code()))?;
         let mut record = Vec::with_capacity(256 + body.len());
         record::encode(&header, &body, self.key_crc, body_crc, &mut record);
@@ -266,7 +267,11 @@ impl Conversation {
         if is_erasure {
             stentor_proto::v1::Erasure::decode(body.clone()).map_err(|_| Reason::Malformed)?;
         }
-        if is_access || is_erasure || matches!(header.kind(), EventKind::Message | EventKind::Action) {
+        let is_call = header.relation() == Relation::Call;
+        if is_call {
+            stentor_proto::v1::CallChange::decode(body.clone()).map_err(|_| Reason::Malformed)?;
+        }
+        if is_access || is_erasure || is_call || matches!(header.kind(), EventKind::Message | EventKind::Action) {
             let files = header.files.iter().map(|file| file.id.clone()).collect();
             let item = command::checked_item(
                 RunItem { kind, content_type, body, files, ..RunItem::default() },

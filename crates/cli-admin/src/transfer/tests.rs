@@ -7,7 +7,7 @@ use stentor_cli_core::output::json_line;
 use stentor_engine::{
     apply::{Context, LEVEL, apply_command},
     command,
-    conversation::relate::relate,
+    conversation::{relate::relate, rtc},
     effect::{Applied, Outcome},
     key::Kind,
     related::{EVERYBODY, unread_replies, unread_reply_count},
@@ -16,7 +16,9 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes,
     ids::{AppId, ConversationId, DeviceId, StampMs, UserId, key_crc},
-    internal::{Actor, Command, Create, Relate, Restore, RestoredRow, RunItem, SendRun},
+    internal::{
+        Actor, Command, Create, EndCall, Relate, Restore, RestoredRow, RunItem, SendRun, StartCall, change_call::Change,
+    },
     record,
     v1::{ConversationKind, EventKind, Relation, Role},
 };
@@ -210,6 +212,19 @@ fn everything_comes_back_as_it_was() {
     }
     assert_eq!(rows, rows_after);
     assert_eq!(after.lines(), text);
+}
+
+#[test]
+fn a_call_comes_back_with_its_place_in_the_inbox() {
+    let (mut before, mut after) = (Place::with_all(), Place::new());
+    let step = |change| rtc::command(&app(), &tea(), actor(ANN), None, change);
+    let Outcome::Accepted { seq, .. } = before.apply(&step(Change::Start(StartCall::default()))) else { panic!() };
+    assert_eq!(before.apply(&step(Change::End(EndCall { call: seq.0 }))), Outcome::Done);
+    let (found, wrong) = read(before.lines().as_bytes());
+    assert_eq!(wrong, []);
+    after.import(&found.unwrap());
+    let ((events, rows), (events_after, rows_after)) = (before.content(), after.content());
+    assert_eq!((events, rows[0]), (events_after, rows_after[0]));
 }
 
 #[test]

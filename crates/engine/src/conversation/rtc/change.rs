@@ -48,8 +48,9 @@ impl Operation for ChangeCall {
                 check_time("leaseMs", start.lease_ms, &CALL_LEASE_RANGE_MS)
             }
             Change::Join(join) => check_time("leaseMs", join.lease_ms, &CALL_LEASE_RANGE_MS),
+            Change::Renew(renew) => check_time("leaseMs", renew.lease_ms, &CALL_LEASE_RANGE_MS),
             Change::Leave(leave) if !leave.user.is_empty() => Ok(id(UserId::check(leave.user.as_bytes())).map(drop)?),
-            Change::Decline(_) | Change::Leave(_) | Change::End(_) | Change::Renew(_) => Ok(()),
+            Change::Decline(_) | Change::Leave(_) | Change::End(_) => Ok(()),
         }
     }
 
@@ -250,7 +251,7 @@ impl Request<'_> {
         let mut call = call.ok_or(Reason::CallEnded)?;
         let lease = call.row.devices.iter_mut().find(|lease| self.holds(lease, renew.joined_seq));
         let lease = lease.ok_or(Reason::NotInCall)?;
-        lease.until_ms = after(txn.ctx.shown().0, lease.lease_ms);
+        lease.until_ms = after(txn.ctx.shown().0, if renew.lease_ms == 0 { lease.lease_ms } else { renew.lease_ms });
         call.write(txn);
         Ok(())
     }
