@@ -92,7 +92,7 @@ async fn a_direct_call_is_declined_or_cancelled(world: &World) {
     world.told("bob", id, &["call", "call", "call_missed"]).await;
 }
 
-/// The push service of `down` fails, so its ring waits for a retry.
+/// The push service of `down` fails, so its missed call replaces a ring that waits for a retry.
 async fn a_ring_ends_while_the_call_goes_on(world: &World) {
     world.group("long", &["bob", "eve", "down"]).await;
     let call = world.ring("long", json!({ "ringMs": 3_000 })).await;

@@ -74,7 +74,7 @@ impl Rings {
                 }
                 (change.call, works)
             }
-            (Some(change), _) => (change.call, Vec::from_iter(end_of_unknown(event, change))),
+            (Some(change), _) => (change.call, Vec::from_iter(end_of_unknown(change))),
             (None, Some(ringing)) if event.kind() == EventKind::ParticipantRemoved => {
                 (ringing.call, Vec::from_iter(ringing.settle(&event.subject, "", Ending::Ended)))
             }
@@ -196,7 +196,7 @@ impl Ringing {
 }
 
 /// The start went to an earlier worker, or the call did not ring. The task finds that out.
-fn end_of_unknown(event: &Event, change: &CallChange) -> Option<Work> {
+fn end_of_unknown(change: &CallChange) -> Option<Work> {
     let is_missed = change.step() == CallStep::Ended
         && change.duration_ms == 0
         && !matches!(change.reason(), CallReason::Declined | CallReason::HungUp);
