@@ -1,4 +1,4 @@
-// The SDK as gateways serve it: /stentor.js, and two modules that add to it and import their shared code from it.
+// The SDK as gateways serve it: /stentor.js, and modules that add to it and import their shared code from it.
 
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
@@ -6,16 +6,23 @@ import { type DescriptorProto, FileDescriptorProtoSchema } from "@bufbuild/proto
 import { defineConfig, type Plugin } from "vite";
 import { CREDIT, PAGES } from "../../web/shared/page.ts";
 
-/** The descriptor of api.proto without what only `Admin` and `Feed` need. Generated code finds messages by index, so their names stay. */
-function withoutAdmin(encoded: string): string {
+/** Marks the copy of a module that /stentor-calls.js has for itself. */
+const FOR_CALLS = "?calls";
+
+/**
+ * The descriptor of api.proto with only what the kept services need. Generated code finds types by index, so the others stay as
+ * empty ones.
+ */
+function trimmed(encoded: string, isKept: (service: string) => boolean): string {
   const file = fromBinary(FileDescriptorProtoSchema, base64Decode(encoded));
-  for (const service of file.service) if (["Admin", "Feed"].includes(service.name)) service.method = [];
+  for (const service of file.service) if (!isKept(service.name)) service.method = [];
   const typesOf = (message: DescriptorProto): string[] => [
     ...message.field.map((field) => field.typeName),
     ...message.nestedType.flatMap(typesOf),
   ];
   const methods = file.service.flatMap((service) => service.method);
   const used = new Set(methods.flatMap((method) => [method.inputType, method.outputType]));
+  for (const { typeName } of file.extension) used.add(typeName);
   const messages = new Map(file.messageType.map((message) => [`.${file.package}.${message.name}`, message]));
   // The loop also visits the names that it adds.
   for (const name of used) {
@@ -23,24 +30,41 @@ function withoutAdmin(encoded: string): string {
     for (const type of message ? typesOf(message) : []) used.add(type);
   }
   for (const [name, message] of messages) {
-    if (!used.has(name)) Object.assign(message, { field: [], nestedType: [], oneofDecl: [] });
+    if (!used.has(name)) Object.assign(message, { name: "_", field: [], nestedType: [], oneofDecl: [] });
+  }
+  for (const type of file.enumType) {
+    if (!used.has(`.${file.package}.${type.name}`)) Object.assign(type, { name: "_", value: [] });
   }
   return base64Encode(toBinary(FileDescriptorProtoSchema, file));
 }
 
-/** This module exports neither `Admin` nor `Feed`. */
-const dropAdmin: Plugin = {
-  name: "drop-admin",
+/** No module exports `Admin` or `Feed`, and only /stentor-calls.js exports `Calls`. */
+const trimApi: Plugin = {
+  name: "trim-api",
   enforce: "pre",
-  transform: (code, id) =>
-    id.endsWith("/api_pb.ts") ? code.replace(/(?<=fileDesc\(")[^"]+/, withoutAdmin) : undefined,
+  transform(code, id) {
+    if (!id.includes("/api_pb.ts")) return undefined;
+    const isKept = (service: string): boolean =>
+      id.endsWith(FOR_CALLS) ? service === "Calls" : !["Admin", "Feed", "Calls"].includes(service);
+    return code.replace(/(?<=fileDesc\(")[^"]+/, (encoded) => trimmed(encoded, isKept));
+  },
+};
+
+/** Calls have their own descriptor of the API, and share no chunk with the stores. */
+const copyForCalls: Plugin = {
+  name: "copy-for-calls",
+  enforce: "pre",
+  async resolveId(source, importer) {
+    if (!importer?.includes("/src/rtc/") || !/\/(api_pb|stores\/store)\.js$/.test(source)) return undefined;
+    return `${(await this.resolve(source, importer))?.id}${FOR_CALLS}`;
+  },
 };
 
 /** Base64 hides repeated names from gzip, so the bundle has the descriptors' bytes and encodes them when it loads. */
 const rawDescriptors: Plugin = {
   name: "raw-descriptors",
   transform: (code, id) =>
-    id.endsWith("_pb.ts")
+    id.includes("_pb.ts")
       ? code.replace(/(?<=fileDesc\()"([^"]+)"/, (_, encoded) => `btoa(${JSON.stringify(atob(encoded))})`)
       : undefined,
 };
@@ -49,24 +73,30 @@ const rawDescriptors: Plugin = {
 const importBase: Plugin = {
   name: "import-base",
   transform: (code, id) =>
-    /\/src\/(stores|files)\/index\.ts$/.test(id) ? `export * from "../base.js";${code}` : undefined,
+    /\/src\/(stores|files|rtc)\/index\.ts$/.test(id) ? `export * from "../base.js";${code}` : undefined,
 };
 
 const entry = {
   stentor: "src/base.ts",
   "stentor-stores": "src/stores/index.ts",
   "stentor-files": "src/files/index.ts",
+  "stentor-calls": "src/rtc/index.ts",
 };
 
 export default defineConfig({
-  plugins: [dropAdmin, rawDescriptors, importBase],
+  plugins: [copyForCalls, trimApi, rawDescriptors, importBase],
   build: {
     outDir: PAGES,
     emptyOutDir: false,
     lib: { entry, formats: ["es"] },
     rolldownOptions: {
       preserveEntrySignatures: "allow-extension",
-      output: { minify: true, comments: false, postBanner: CREDIT.sdk },
+      output: {
+        minify: true,
+        comments: false,
+        chunkFileNames: "stentor-[name].js",
+        postBanner: ({ name }) => (name === "livekit" ? CREDIT.livekit : CREDIT.sdk),
+      },
     },
   },
 });

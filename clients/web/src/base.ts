@@ -2,7 +2,7 @@
 
 export { Client, TYPING } from "./client.js";
 export { type Button, type Content, contentOf, isLink, messageOf, text } from "./content.js";
-export type { Message, Told } from "./core.js";
+export type { Message, SignalOptions, Told } from "./core.js";
 export { IndexedDbStore, MemoryStore, type Store } from "./device/store.js";
 export { type Segment, segments, type TextRange, toByteOffsets, toStringOffsets } from "./entities.js";
 export { StentorError } from "./error.js";

@@ -17,7 +17,9 @@ import {
   type Send,
   SendSchema,
   type Sent,
+  type Signal,
   type Signaled,
+  type SignalRefused,
   SignalSchema,
   type UserPresence,
   type ViewChanged,
@@ -45,6 +47,9 @@ const TOKEN_AGAIN_MS = 3_000;
 export type Message =
   string | Omit<Exclude<MessageInitShape<typeof SendSchema>, Send>, "$typeName" | "conversation" | "sendNo" | "doneNo">;
 
+/** `toUser` and `toDevice` address a signal. With an `id`, its refusal is reported as `signalRefused`. */
+export type SignalOptions = Partial<Pick<Signal, "toUser" | "toDevice" | "id">>;
+
 /** What a client tells its listeners. */
 export interface Told {
   status: [status: Status];
@@ -57,6 +62,8 @@ export interface Told {
   /** No more events of this conversation come. */
   ended: [conversation: string, why: StentorError];
   signal: [signal: Signaled];
+  /** A signal with an `id`, from any tab of this device, was not passed on. */
+  signalRefused: [refused: SignalRefused];
   /** Participants have received or read more. It may be late or lost, so keep the highest. */
   receipts: [received: Received];
   view: [changed: ViewChanged];
@@ -194,8 +201,8 @@ export class Core extends Emitter<Told> {
   }
 
   /** Reaches whoever follows the conversation now, at most once. It is not stored. */
-  signal(conversation: string, contentType: string, body?: Uint8Array): void {
-    this.#post({ type: "signal", signal: checked(SignalSchema, { conversation, contentType, body }) });
+  signal(conversation: string, contentType: string, body?: Uint8Array, options?: SignalOptions): void {
+    this.#post({ type: "signal", signal: checked(SignalSchema, { ...options, conversation, contentType, body }) });
   }
 
   /** Tells `presence` of these instead of those before: of everybody at first, then of who changes. */
@@ -369,6 +376,7 @@ export class Core extends Emitter<Told> {
       this.emit("view", view);
     },
     signal: ({ signal }) => this.emit("signal", signal),
+    signalRefused: ({ refused }) => this.emit("signalRefused", refused),
     received: ({ received }) => this.emit("receipts", received),
     expired: ({ conversation, firstSeq }) => this.emit("expired", conversation, firstSeq),
     presence: ({ users }) => users.length && this.emit("presence", users),

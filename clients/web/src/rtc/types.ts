@@ -27,14 +27,14 @@ export interface CallControl {
   decline(conversation: string, call: bigint): Promise<void>;
   /** Joins the call that this tab was in before a reload, if its device is still listed. */
   resume(): Promise<Call | undefined>;
-  /** Leaves `current` and stops listening. Closing the client does the same. */
+  /** Leaves `current` and stops listening. Call it before closing the client, or the others wait for the lease to end. */
   close(): Promise<void>;
 }
 
 export interface CallManagerOptions {
-  /** What a direct call gets while this device is in another call: `busy` (the default), or `ring`. */
+  /** What a call gets while this tab is in another one: `busy` (the default), or `ring`. */
   whenBusy?: "busy" | "ring";
-  /** False: the application plays each participant's `audio` and `screen` itself. */
+  /** False: the application plays each participant's `audio` itself. */
   playAudio?: boolean;
   /** The device leaves if it cannot renew for this long: 3,000 to 90,000 (the default). */
   leaseMs?: number;

@@ -3,8 +3,16 @@
 // Per connection: `connected`; then after every input `tick`, `outputs` until it is empty, `write`, and a wait until
 // `deadline`; at the end `disconnected`. Where `receive` or `tick` throws, the connection must end.
 
+import { create } from "@bufbuild/protobuf";
 import { failure, refusal, StentorError } from "../error.js";
-import type { ConversationState, Events, Send, Signal, Welcome } from "../gen/stentor/v1/client_pb.js";
+import {
+  type ConversationState,
+  type Events,
+  type Send,
+  type Signal,
+  SignalRefusedSchema,
+  type Welcome,
+} from "../gen/stentor/v1/client_pb.js";
 import type { Event, Refusal } from "../gen/stentor/v1/event_pb.js";
 import { max, min } from "../numbers.js";
 import { concat, encode, FrameReader, type GatewayFrame, MAX_FRAME_BYTES, VERSION } from "../wire/frames.js";
@@ -135,7 +143,10 @@ export class Session {
 
   signal(signal: Signal): void {
     const frame = encode("signal", signal);
-    if (frame.length <= (this.#open?.welcome?.maxFrameBytes ?? 0)) this.#open?.control.push(frame);
+    const why = whyUnsent(signal, frame.length, this.#open?.welcome);
+    const refused = { conversation: signal.conversation, id: signal.id, refusal: why };
+    if (!why) this.#open?.control.push(frame);
+    else if (signal.id) this.outputs.push({ type: "signalRefused", refused: create(SignalRefusedSchema, refused) });
   }
 
   setAway(away: boolean): void {
@@ -297,6 +308,9 @@ export class Session {
       case "stentor.v1.Signaled":
         this.outputs.push({ type: "signal", signal: frame });
         break;
+      case "stentor.v1.SignalRefused":
+        this.outputs.push({ type: "signalRefused", refused: frame });
+        break;
       case "stentor.v1.Received":
         this.outputs.push({ type: "received", received: frame });
         break;
@@ -389,6 +403,15 @@ export class Session {
 
 function subscription(conversation: string, afterSeq: bigint | undefined): Uint8Array {
   return encode("subscribe", { conversation, afterSeq, fromHead: afterSeq === undefined });
+}
+
+function whyUnsent(signal: Signal, bytes: number, welcome: Welcome | undefined): Refusal | undefined {
+  if (!welcome) return refusal("UNAVAILABLE", "there is no connection", true);
+  if (bytes > welcome.maxFrameBytes) return refusal("BODY_TOO_LARGE", "the signal fits into no frame");
+  // An older gateway would send it to everybody.
+  if ((signal.toUser || signal.toDevice) && !welcome.addressedSignals)
+    return refusal("NOT_BUILT", "the gateway has no addressed signals");
+  return undefined;
 }
 
 function unavailable(message: string): StentorError {

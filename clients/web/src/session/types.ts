@@ -8,6 +8,7 @@ import type {
   Response,
   Sent,
   Signaled,
+  SignalRefused,
   UserPresence,
   ViewChanged,
   Welcome,
@@ -33,6 +34,7 @@ export type News =
   | { type: "state"; conversation: string; head: bigint }
   | { type: "upToDate" }
   | { type: "signal"; signal: Signaled }
+  | { type: "signalRefused"; refused: SignalRefused }
   | { type: "received"; received: Received }
   | { type: "readStored"; read: Cursor[] }
   | { type: "expired"; conversation: string; firstSeq: bigint }

@@ -4,6 +4,7 @@
 import { equals } from "@bufbuild/protobuf";
 import type { InboxEntry } from "../gen/stentor/v1/api_pb.js";
 import {
+  CallStep,
   type Conversation,
   ConversationSchema,
   type ConversationView,
@@ -15,7 +16,7 @@ import {
   HiddenReason,
   Relation,
 } from "../gen/stentor/v1/event_pb.js";
-import { min } from "../numbers.js";
+import { max, min } from "../numbers.js";
 import { relate, withoutContent } from "../relations.js";
 import { firstSeq, isMessage } from "../wire/record.js";
 
@@ -26,6 +27,8 @@ export interface InboxItem {
   /** As in `InboxEntry`, with `view`, `read`, `unread` and `mentions` kept current. */
   readonly conversation: Conversation;
   readonly lastMessage: Event | undefined;
+  /** The start or the end of the latest call, if it is newer than `lastMessage`. */
+  readonly lastCall: Event | undefined;
   readonly activityMs: number;
   /** `conversation.unread` as a number. */
   readonly unread: number;
@@ -51,8 +54,8 @@ export function isUnread({ unread, conversation }: InboxItem): boolean {
   return unread > 0 || !!conversation.view?.unread;
 }
 
-export function isHidden({ conversation: { view, lastMessageSeq } }: InboxItem): boolean {
-  return !!view?.hiddenSeq && lastMessageSeq <= view.hiddenSeq;
+export function isHidden({ conversation: { view, lastMessageSeq, lastCallSeq } }: InboxItem): boolean {
+  return !!view?.hiddenSeq && max(lastMessageSeq, lastCallSeq) <= view.hiddenSeq;
 }
 
 export function itemOf(entry: InboxEntry, user: string): InboxItem {
@@ -66,15 +69,17 @@ export function itemOf(entry: InboxEntry, user: string): InboxItem {
     partner: partnerOf(id, user),
     conversation,
     lastMessage,
+    lastCall: entry.lastCall,
     activityMs,
     unread: Number(conversation.unread),
   };
 }
 
 export function isSameItem(a: InboxItem, b: InboxItem): boolean {
-  const [one, other] = [a.lastMessage, b.lastMessage];
-  const isSameMessage = one && other ? equals(EventSchema, one, other) : one === other;
-  return isSameMessage && a.activityMs === b.activityMs && equals(ConversationSchema, a.conversation, b.conversation);
+  const isSame = (one?: Event, other?: Event): boolean =>
+    one && other ? equals(EventSchema, one, other) : one === other;
+  const hasSameEvents = isSame(a.lastMessage, b.lastMessage) && isSame(a.lastCall, b.lastCall);
+  return hasSameEvents && a.activityMs === b.activityMs && equals(ConversationSchema, a.conversation, b.conversation);
 }
 
 function changed(item: InboxItem, fields: Partial<Conversation>, own: Partial<InboxItem> = {}): InboxItem {
@@ -89,6 +94,7 @@ export function afterEvent(before: InboxItem, event: Event, user: string): Updat
   if (firstSeq(event) > head + 1n || event.erasure) return [item, true];
   if (event.hidden) return [item, event.hidden.reason !== HiddenReason.NOT_FOR_YOU];
   if (isMessage(event)) return event.deleted ? [item, true] : afterMessage(item, event, user);
+  if (event.call) return [afterCall(item, event), false];
   if (event.aboutSeq) {
     const lastMessage = item.lastMessage && relate(item.lastMessage, event, user);
     const changesCount = [Relation.EDIT, Relation.DELETED].includes(event.relation) && event.aboutSeq > read;
@@ -99,14 +105,25 @@ export function afterEvent(before: InboxItem, event: Event, user: string): Updat
     const left = Number(event.kind === EventKind.PARTICIPANT_REMOVED);
     return [changed(item, { participants: participants + joined - left }), false];
   }
-  return [event.relation === Relation.CLEARED ? { ...item, lastMessage: undefined } : item, true];
+  return [event.relation === Relation.CLEARED ? { ...item, lastMessage: undefined, lastCall: undefined } : item, true];
+}
+
+function afterCall(item: InboxItem, event: Event): InboxItem {
+  if (event.call?.step === CallStep.ENDED)
+    return changed(item, { call: 0n, lastCallSeq: event.seq }, { lastCall: event });
+  if (event.call?.step !== CallStep.STARTED) return item;
+  return changed(
+    item,
+    { call: event.call.call, lastCallSeq: event.seq },
+    { lastCall: event, activityMs: Number(event.timeMs) },
+  );
 }
 
 function afterMessage(item: InboxItem, event: Event, user: string): Update {
   const { read, unread, requestPending } = item.conversation;
-  if (event.silent) return [{ ...item, lastMessage: event }, false];
+  if (event.silent) return [{ ...item, lastMessage: event, lastCall: undefined }, false];
   const isOwn = event.sender === user;
-  const own = { lastMessage: event, activityMs: Number(event.timeMs) };
+  const own = { lastMessage: event, lastCall: undefined, activityMs: Number(event.timeMs) };
   const counts = !isOwn && event.seq > read;
   const after = changed(item, { lastMessageSeq: event.seq, unread: unread + BigInt(counts) }, own);
   // Sending counts as reading unless the message was scheduled, and mentions by blocked users do not count.
@@ -127,7 +144,8 @@ export function afterView(item: InboxItem, view: ConversationView): Update {
   const seq = item.lastMessage?.seq ?? 0n;
   const lastMessage = seq > view.clearedSeq && !view.deleted.includes(seq) ? item.lastMessage : undefined;
   const marks = (of?: ConversationView): string => [of?.clearedSeq ?? 0, !!of?.request, ...(of?.deleted ?? [])].join();
-  return [changed(item, { view }, { lastMessage }), marks(before) !== marks(view)];
+  const lastCall = (item.lastCall?.seq ?? 0n) > view.clearedSeq ? item.lastCall : undefined;
+  return [changed(item, { view }, { lastMessage, lastCall }), marks(before) !== marks(view)];
 }
 
 /** When a mute ends or the last message vanishes, by the cluster's clock. */

@@ -178,6 +178,7 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
     const item = this.#items.get(id);
     if (!item) this.#recountSoon();
     else if ((item.lastMessage?.seq ?? firstSeq) < firstSeq) this.#update([{ ...item, lastMessage: undefined }, true]);
+    else if ((item.lastCall?.seq ?? firstSeq) < firstSeq) this.#update([{ ...item, lastCall: undefined }, true]);
     else if (item.unread && item.conversation.read + 1n < firstSeq) this.#markStale(id);
   }
 

@@ -51,6 +51,7 @@ const OF_GATEWAY = {
   200: pb.ViewChangedSchema,
   210: pb.ExpiredSchema,
   213: pb.ContactsChangedSchema,
+  214: pb.SignalRefusedSchema,
 } as const;
 
 export type GatewayFrame = MessageShape<(typeof OF_GATEWAY)[keyof typeof OF_GATEWAY]>;

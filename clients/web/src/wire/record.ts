@@ -5,6 +5,7 @@ import { failure } from "../error.js";
 import type { HistoryRequest, HistoryResponse } from "../gen/stentor/v1/client_pb.js";
 import {
   AccessChangeSchema,
+  CallChangeSchema,
   DetailsSchema,
   ErasureSchema,
   type Event,
@@ -88,6 +89,7 @@ function named({ $typeName, $unknown, erased, ...header }: EventHeader, body: Ui
     files: erased ? [] : header.files,
     details: header.relation === Relation.DETAILS ? fromBinary(DetailsSchema, body) : undefined,
     erasure: header.relation === Relation.ERASED ? fromBinary(ErasureSchema, body) : undefined,
+    call: header.relation === Relation.CALL ? fromBinary(CallChangeSchema, body) : undefined,
     access: OF_ACCESS.includes(header.relation) ? fromBinary(AccessChangeSchema, body) : undefined,
   });
 }
