@@ -18,8 +18,8 @@ interface Case {
   isEventual: boolean;
 }
 
-/** No device makes these calls on its connection. */
-const OF_HTTP = /^Admin\/|^Gateways\/|\/(MoveCursors|ListDevices|RemoveDevice|Signal|SignOut|CreateSignInCode)$/;
+/** No device makes these calls on its connection, or `Client` has no wrapper for them. */
+const OF_HTTP = /^(Admin|Calls|Gateways)\/|\/(MoveCursors|ListDevices|RemoveDevice|Signal|SignOut|CreateSignInCode)$/;
 
 /** Wrappers whose names differ from those of their methods. */
 const WRAPPERS: Record<string, string> = {

@@ -16,5 +16,6 @@ mod privacy;
 mod reaction_lists;
 mod refusals;
 mod retries;
+mod rtc;
 mod social;
 pub(crate) mod ways;

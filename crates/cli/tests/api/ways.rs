@@ -51,6 +51,9 @@ impl Way {
         match self {
             Self::Http(channel, token) => http(channel, token, call, request).await,
             Self::Grpc(channel, token) => grpc(channel.clone(), token, call, request).await,
+            Self::Sdk(client) if call.starts_with("Calls/") => {
+                Box::pin(super::rtc::by_sdk(client, call, request)).await
+            }
             Self::Sdk(client) => sdk(client, call, request).await,
             Self::Frames(frames) => frames.call(call, request).await,
         }
@@ -63,6 +66,7 @@ impl Way {
                       ReadThread CountReceipts ChangeRole ListReactions Inbox CountUnread";
         let is_said = |(of, field): &(&str, &str)| !call.ends_with(of) || request[field].is_null();
         match self {
+            Self::Sdk(_) if call.starts_with("Calls/") => true,
             Self::Sdk(_) if call.starts_with("Files/") => false,
             Self::Sdk(_) => {
                 of_sdk.split(' ').chain(access::CALLS).any(|known| Some(known) == call.rsplit('/').next())
@@ -179,6 +183,11 @@ pub(crate) mod v1_named {
     }
 
     named! { rpc: ListReactionsRequest ListReactionsResponse InboxRequest InboxResponse UnreadTotal }
+
+    named! {
+        rpc: StartCallRequest JoinCallRequest RenewCallRequest DeclineCallRequest LeaveCallRequest EndCallRequest GetCallRequest
+        JoinCallResponse CallResponse
+    }
 
     named! {
         v1: CreateRequest CreateResponse ParticipantRequest ParticipantResponse ShowRequest Conversation ListRequest

@@ -53,10 +53,20 @@ impl Processes {
         Self::start(dir, folder, &[])
     }
 
+    /// A cluster with these options of `cluster up`, whose nodes inherit these variables.
+    pub(crate) fn with_variables(options: &[&str], variables: &[(&str, String)]) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        Self::start_with(folder.path().to_owned(), folder, options, variables)
+    }
+
     fn start(dir: PathBuf, folder: TempDir, size: &[&str]) -> Self {
+        Self::start_with(dir, folder, size, &[])
+    }
+
+    fn start_with(dir: PathBuf, folder: TempDir, size: &[&str], variables: &[(&str, String)]) -> Self {
         let args = [&["cluster", "up", "--dir", dir.to_str().unwrap()], size].concat();
         // Made before it starts, so that a start that fails is cleared away too.
-        let started = run(&args, b"");
+        let started = Ended::new(super::stentor(&args).envs(variables.iter().cloned()).output().unwrap());
         let file = cluster_json(&dir);
         let tls = ClientTls::public(file["ca"].as_str().unwrap().as_ref()).unwrap();
         let signing_key = fs::read_to_string(file["signing_key"]["private_key"].as_str().unwrap()).unwrap();

@@ -158,8 +158,11 @@ async fn set_up_group(cluster: &Processes, group: &'static str) -> Scene {
 /// What those who belong there see.
 async fn inside(cluster: &Processes, admin: &Way, bob: &Way, group: &str) -> Vec<Value> {
     let (ann, of_group) = (user(cluster, "ann"), json!({ "conversation": group }));
+    let call = ann.call("Calls/Get", &of_group).await.unwrap()["call"]["call"].take();
     let mut seen = Vec::new();
     for (way, method, request) in [
+        // This also keeps the call running.
+        (&ann, "Calls/Renew", &json!({ "conversation": group, "call": call })),
         (&ann, "Messages/History", &of_group),
         (&ann, "Conversations/Show", &of_group),
         (&ann, "Conversations/ListBans", &of_group),
@@ -257,7 +260,10 @@ async fn outsiders_learn_and_change_nothing_by_any_method() {
     until(&bob, "Search/Messages", json!({ "query": "secret", "conversation": "two" }), is_indexed).await.unwrap();
     let _connected = connect(&cluster, APP, &cluster.token("bob", "secret-device")).await;
     let mut wrong = Vec::new();
-    for (scene, is_framed) in [(&by_frames, true), (&by_grpc, false)] {
+    for (mut scene, is_framed) in [(by_frames, true), (by_grpc, false)] {
+        let start = json!({ "conversation": scene.group, "silent": true });
+        let started = user(&cluster, "ann").call("Calls/Start", &start).await.unwrap();
+        scene.values.push(("$call", started["joinedSeq"].clone()));
         let before = inside(&cluster, &admin, &bob, scene.group).await;
         for (column, (name, _)) in CALLERS.into_iter().enumerate() {
             let token = match column {
@@ -268,7 +274,7 @@ async fn outsiders_learn_and_change_nothing_by_any_method() {
                 true => Some(connect(&cluster, if column == 0 { "other" } else { APP }, &token).await),
                 false => None,
             };
-            wrong.extend(run_column(&cluster, scene, column, &token, frames).await);
+            wrong.extend(run_column(&cluster, &scene, column, &token, frames).await);
             assert_eq!(inside(&cluster, &admin, &bob, scene.group).await, before, "after {name}: {wrong:#?}");
         }
     }

@@ -27,6 +27,7 @@ mod reading;
 mod reports;
 mod retries;
 mod roles;
+mod rtc;
 mod search;
 mod spaces;
 mod strangers;
@@ -105,6 +106,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         backends::groups(),
         files::groups(),
         reports::groups(),
+        rtc::groups(),
     ] {
         groups.extend(topic);
     }
