@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use futures_util::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 use stentor_client::{
-    Client, ClientError, ConversationId, Create, MemoryCursors, Reason,
+    Client, ClientError, ConversationId, Create, MemoryCursors,
     rpc::{
         CallResponse, CallState, DeclineCallRequest, EndCallRequest, GetCallRequest, HistoryRequest, JoinCallRequest,
         JoinCallResponse, LeaveCallRequest, RenewCallRequest, StartCallRequest, calls, item, messages,
@@ -15,6 +15,7 @@ use stentor_client::{
 use stentor_proto::{
     Message,
     ids::key_crc,
+    reason::Reason,
     record,
     v1::{CallChange, Relation},
 };

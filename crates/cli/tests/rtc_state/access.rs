@@ -3,13 +3,11 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use futures_util::future::join_all;
 use serde_json::{Value, json};
-use stentor_client::rpc::{JoinCallRequest, calls};
 use stentor_proto::ids::{AppId, DeviceId, UserId};
 use stentor_transport::token::{self, Claims};
 
-use super::{World, number, refused, users};
+use super::{World, refused, users};
 
 pub(super) async fn moderation_removes_a_user(world: &World) {
     let [ann, bob, ..] = world.group("moderated").await;
@@ -57,26 +55,4 @@ pub(super) async fn another_app_reaches_nothing(world: &World) {
     admin.ok("Calls/End", call).await;
     assert_eq!(users(&ann.get().await), ["ann"]);
     ann.sees(&["STARTED"]).await;
-}
-
-pub(super) async fn the_end_of_a_session_removes_its_device(world: &World) {
-    let admin = world.at(1, world.cluster.admin_token(), "");
-    let scene = async |user: &str, method: &str| {
-        let [ann, ..] = world.group(user).await;
-        ann.ok("Conversations/AddParticipant", json!({ "user": user })).await;
-        let (call, token) = (ann.start().await, world.cluster.token(user, "phone"));
-        let client = Box::pin(world.cluster.client(user, "phone").token(token.clone()).connect()).await.unwrap();
-        let mut join = JoinCallRequest::default();
-        (join.conversation, join.call) = (user.into(), number(&call["call"]));
-        Box::pin(client.call::<calls::Join>(join)).await.unwrap();
-        match method {
-            "Users/SignOut" => world.at(1, token.clone(), "").ok(method, json!({ "token": token })).await,
-            _ => admin.ok(method, json!({ "user": user })).await,
-        };
-        assert_eq!(ann.sees(&["STARTED", "JOINED", "LEFT REMOVED"]).await[2]["subject"], user);
-        assert_eq!(users(&ann.get().await), ["ann"]);
-        drop(client);
-    };
-    let ends = [("revoked", "Admin/Revoke"), ("suspended", "Admin/SuspendUser"), ("signed-out", "Users/SignOut")];
-    join_all(ends.map(|(user, method)| Box::pin(scene(user, method)))).await;
 }

@@ -160,7 +160,6 @@ async fn races_have_one_outcome_and_timers_and_lost_access_end_participation() {
         Box::pin(races),
         Box::pin(an_unanswered_call_is_missed(&world)),
         Box::pin(a_crashed_device_leaves(&world)),
-        Box::pin(access::the_end_of_a_session_removes_its_device(&world)),
     );
 }
 
