@@ -1,7 +1,7 @@
 //! Tests that a guest reads public conversations and does nothing else, on every transport.
 
 use serde_json::json;
-use stentor_client::{Client, ConversationId, From, Incoming, Message};
+use stentor_client::{Client, ConversationId, From, Incoming, Message, SignalOptions};
 
 use super::{Bearer, GROUP, Nodes};
 use crate::{
@@ -60,6 +60,7 @@ pub(super) async fn guests_only_read(nodes: &Nodes) {
     assert_eq!(guest.subscribe("").await.read(None).await, (vec![], false), "the participant's list is not followed");
 
     the_sdk_follows_a_public_conversation(nodes).await;
+    Box::pin(a_guest_gets_no_signal_for_the_user_of_its_id(nodes)).await;
     let mut stream = guest.subscribe("plaza").await;
     assert_eq!(stream.read(None).await.0, ["public", "live"]);
     nodes.set_policy(json!({})).await;
@@ -76,6 +77,27 @@ async fn all_other_methods_are_refused(guest: &Way) {
             assert_eq!(guest.call(&call, &request).await, Err("GUEST_READ_ONLY".into()), "{call}");
         }
     }
+}
+
+async fn a_guest_gets_no_signal_for_the_user_of_its_id(nodes: &Nodes) {
+    let plaza = ConversationId::new("plaza").unwrap();
+    let next = async |client: &Client| tokio::time::timeout(DEADLINE, client.next()).await.unwrap().unwrap();
+    let guest = nodes.cluster.client("ann", "phone").token(token(nodes, "ann")).connect().await.unwrap();
+    let ann = nodes.cluster.client("ann", "tv").connect().await.unwrap();
+    for client in [&guest, &ann] {
+        client.subscribe(&plaza, From::Head).await.unwrap();
+        while !matches!(next(client).await, Incoming::State { .. }) {}
+    }
+    nodes.user("ann").ok("Messages/Signal", json!({ "conversation": "plaza", "toUser": "ann" })).await;
+    while !matches!(next(&ann).await, Incoming::AddressedSignal { .. }) {}
+    guest.signal_with(&plaza, "typing", "", SignalOptions::default().id(1)).await.unwrap();
+    let refusal = loop {
+        match next(&guest).await {
+            Incoming::SignalRefused { refusal, .. } => break refusal,
+            other => assert!(!matches!(other, Incoming::Signal { .. } | Incoming::AddressedSignal { .. }), "{other:?}"),
+        }
+    };
+    assert_eq!(refusal.reason, "GUEST_READ_ONLY");
 }
 
 async fn the_sdk_follows_a_public_conversation(nodes: &Nodes) {
