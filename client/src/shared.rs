@@ -26,6 +26,8 @@ use crate::{ClientError, From, Identity, Incoming, Refusal, Sent, connection::Co
 
 /// Above this inbox length, items that cost no credit are dropped or reduced to one of each kind.
 const HINTS_BELOW: usize = 4_096;
+/// Addressed signals and refusals of signals that such an inbox still holds: a catch-up must not break the set-up of a call.
+const SIGNALS_WHEN_CROWDED: usize = 64;
 
 /// A request from the application to the task.
 pub(crate) enum Command {
@@ -193,8 +195,6 @@ impl Shared {
                 Incoming::State { .. }
                 | Incoming::CursorsMoved { .. }
                 | Incoming::Signal { .. }
-                | Incoming::AddressedSignal { .. }
-                | Incoming::SignalRefused { .. }
                 | Incoming::Received { .. }
                 | Incoming::Expired { .. }
                 | Incoming::ViewChanged { .. }
@@ -202,6 +202,12 @@ impl Shared {
                     if crowded =>
                 {
                     continue;
+                }
+                Incoming::AddressedSignal { .. } | Incoming::SignalRefused { .. } if crowded => {
+                    let same = |(other, _): &&(Incoming, u64)| discriminant(other) == discriminant(&item);
+                    if inbox.items.iter().rev().filter(same).nth(SIGNALS_WHEN_CROWDED - 1).is_some() {
+                        continue;
+                    }
                 }
                 Incoming::UpToDate | Incoming::Connected { .. } | Incoming::Disconnected { .. } if crowded => {
                     // Of these only the last counts.
@@ -313,6 +319,19 @@ mod tests {
         assert!(items.len() <= HINTS_BELOW + 3, "{} items", items.len());
         assert!(matches!(items.last(), Some(Incoming::Disconnected { reason }) if reason == "19999"));
         assert!(items.iter().rev().take(3).any(|i| matches!(i, Incoming::UpToDate)), "what is waited for still comes");
+    }
+
+    #[test]
+    fn a_crowded_inbox_takes_some_addressed_signals() {
+        let shared = Shared::new(1_000, Host::real(), None);
+        let id = ConversationId::new("c").unwrap_or_else(|e| unreachable!("{e}"));
+        for (to_user, count) in [("", HINTS_BELOW + 1), ("ann", SIGNALS_WHEN_CROWDED + 1)] {
+            let signaled = v1::Signaled { to_user: to_user.into(), ..Default::default() };
+            (0..count).for_each(|_| deliver(&shared, crate::signals::incoming(id.clone(), signaled.clone())));
+        }
+        let items = items(&shared);
+        let addressed = items.iter().filter(|item| matches!(item, Incoming::AddressedSignal { .. })).count();
+        assert_eq!((items.len() - addressed, addressed), (HINTS_BELOW, SIGNALS_WHEN_CROWDED));
     }
 
     #[test]
