@@ -11,6 +11,7 @@ import { adoptLeftovers, keptToken } from "./model/account.js";
 import { Chat } from "./model/chat.js";
 import { showMessage, targetOf } from "./model/links.js";
 import { notifyOf } from "./model/notifications.js";
+import { ringFor } from "./model/ringing.js";
 import { dropCredentials, keepGrant, openSession, type Session, signOuts, updateProfile } from "./model/session.js";
 import "./styles/layout.css";
 import "./styles/messages.css";
@@ -62,6 +63,7 @@ function begin(token: string): void {
     if (status.state === "closed" && start === starts) ended(session, status.refusal);
   });
   notifyOf(chat);
+  ringFor(chat);
   const linked = targetOf(fragment);
   if (linked) void showMessage(chat, linked);
   else void chat.arrive(fragment.get("open") ?? history.state?.open, fragment.get("with"));

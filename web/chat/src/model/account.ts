@@ -133,5 +133,6 @@ function setting(key: string, usual: string): Signal<string> {
 export const theme: Signal<string> = setting("stentor.theme", "system");
 export const notifications: Signal<string> = setting("stentor.notifications", "on");
 export const sound: Signal<string> = setting("stentor.sound", "on");
+export const relayCalls: Signal<string> = setting("stentor.relay-calls", "off");
 
 effect(() => document.documentElement.setAttribute("data-theme", theme.value));

@@ -14,6 +14,7 @@ import {
 } from "@stentor/client";
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { Calls } from "./calls.js";
 import { watchNotes } from "./lasting.js";
 import { mirror } from "./mirror.js";
 import { REFUSED } from "./outcomes.js";
@@ -35,6 +36,7 @@ export class Chat {
   readonly people: People;
   readonly social: Social;
   readonly pushes: Pushes;
+  readonly calls: Calls;
   readonly status: ReadonlySignal<Status>;
   readonly unread: ReadonlySignal<Unread>;
   readonly pending = signal<Send[]>([]);
@@ -83,6 +85,7 @@ export class Chat {
     this.stores.inbox.list("spaces").subscribe(() => {});
     this.#listen();
     this.#followUnfinished();
+    this.calls = new Calls(this);
     const watched = computed(() => JSON.stringify(this.#watched()));
     effect(() => client.watchPresence(JSON.parse(watched.value)));
     addEventListener("popstate", () =>

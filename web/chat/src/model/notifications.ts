@@ -142,7 +142,9 @@ export function notifyOf(chat: Chat): void {
   effect(() => {
     if (chat.status.value.state === "closed") return;
     const unread = chat.unread.value.conversations;
-    document.title = `${unread ? `(${unread}) ` : ""}${chat.people.name(chat.user)} · Stentor`;
+    const caller = chat.calls.incoming.value[0]?.from;
+    const usual = `${unread ? `(${unread}) ` : ""}${chat.people.name(chat.user)}`;
+    document.title = `${caller ? t.calls.isCalling(chat.people.name(caller)) : usual} · Stentor`;
     if (chat.isListed.value) void setBadge(unread);
   });
   const notifier = new Notifier(chat);

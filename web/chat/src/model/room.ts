@@ -18,6 +18,7 @@ import {
   type StentorError,
   type Timeline,
 } from "@stentor/client";
+import { isCallDetail } from "../text/calls.js";
 import type { Chat } from "./chat.js";
 import { coalesce } from "./coalesce.js";
 import { trimmed } from "./compose.js";
@@ -70,6 +71,7 @@ export class Room {
   readonly #writings = new Map<bigint, Writing>();
   /** End the subscriptions that keep its messages, its receipts and its entry loaded. */
   #holds: (() => void)[] = [];
+  readonly #hides = (event: Event): boolean => isOutOfList(event) || isCallDetail(event, !!this.partner);
 
   constructor(
     readonly chat: Chat,
@@ -111,7 +113,7 @@ export class Room {
 
   get timeline(): Timeline {
     const { stores } = this.chat;
-    const messages = stores.messages(this.id, { hides: isOutOfList });
+    const messages = stores.messages(this.id, { hides: this.#hides });
     const keep = (): void => {};
     if (!this.#holds.length)
       this.#holds = [
@@ -205,7 +207,7 @@ export class Room {
   }
 
   onEvent(event: Event): void {
-    const changesShown = !isMessage(event) && (!event.aboutSeq || OF_SHOWN.includes(event.relation));
+    const changesShown = !isMessage(event) && !event.call && (!event.aboutSeq || OF_SHOWN.includes(event.relation));
     const isNeeded = this.chat.current.value === this || (event.details && this.shown.value);
     if (changesShown && isNeeded && event.seq > (this.shown.value?.head ?? 0n)) void this.refresh();
   }

@@ -1,6 +1,7 @@
 // Events, presence and errors in words.
 
 import {
+  CallStep,
   type Content,
   contentOf,
   EntityKind,
@@ -95,6 +96,7 @@ function happening(event: Event, name: Name): string {
   if (event.hidden) return event.hidden.reason === HiddenReason.RETENTION ? texts.expired : texts.hidden;
   const [who, whom, isSelf] = [name(event.sender), name(event.subject), event.sender === event.subject];
   const { kind, relation, details, access } = event;
+  if (event.call) return event.call.step === CallStep.STARTED ? t.calls.started(who, event.call.video) : t.calls.call;
   if (kind === EventKind.CREATED) return texts.created(who);
   if (kind === EventKind.PARTICIPANT_ADDED) return isSelf ? texts.joined(who) : texts.added(who, whom);
   if (kind === EventKind.PARTICIPANT_REMOVED) return isSelf ? texts.left(who) : texts.removed(who, whom);

@@ -7,6 +7,7 @@ import type { Chat } from "../model/chat.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Connection } from "./Connection.js";
+import { CallLayer } from "./calls/CallLayer.js";
 import { Overlays } from "./controls/Overlays.js";
 import { JoinDialog } from "./dialogs.js";
 import { OpenCard } from "./Person.js";
@@ -17,6 +18,7 @@ import { Sidebar } from "./Sidebar.js";
 
 export function App({ chat, invitation }: { chat: Chat; invitation: string | null }): VNode {
   const room = chat.current.value;
+  const calling = chat.calls.isExpanded.value ? `calling ${chat.calls.hasChat.value ? "with-chat" : ""}` : "";
   const joining = useSignal(invitation);
   useLayoutEffect(() => {
     const listener = (event: KeyboardEvent): void => shortcut(chat, event);
@@ -24,8 +26,9 @@ export function App({ chat, invitation }: { chat: Chat; invitation: string | nul
     return () => removeEventListener("keydown", listener);
   }, [chat]);
   return (
-    <div class={`app ${room ? "in-room" : ""}`} onClickCapture={rescueFocus}>
+    <div class={`app ${room ? "in-room" : ""} ${calling}`} onClickCapture={rescueFocus}>
       <Connection chat={chat} />
+      <CallLayer calls={chat.calls} />
       <Sidebar chat={chat} />
       <main>
         {room ? <RoomView key={room.id} room={room} /> : <p class="splash">{chat.isListed.value && t.list.choose}</p>}
@@ -40,7 +43,7 @@ export function App({ chat, invitation }: { chat: Chat; invitation: string | nul
 }
 
 function shortcut(chat: Chat, event: KeyboardEvent): void {
-  if (document.querySelector("dialog[open]")) return;
+  if (document.querySelector("dialog:modal")) return;
   const step = event.altKey && { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (step) {
     const rooms = chat.rooms.value.filter((room) => !room.view.value?.archived);

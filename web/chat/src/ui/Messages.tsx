@@ -3,9 +3,11 @@
 import { type Event, isMessage, isThreadOnly, notAmong, Relation } from "@stentor/client";
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { callRecord } from "../text/calls.js";
 import { day, isSameDay } from "../text/time.js";
 import { sentence, summary } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { CallRow } from "./calls/InRoom.js";
 import { Menu } from "./Menu.js";
 import { Happening, Message, Outgoing } from "./Message.js";
 import { Parcels } from "./media/Tray.js";
@@ -113,6 +115,8 @@ function rows(pane: Pane, newAfter: bigint | undefined): VNode[] {
     // Adjacent hidden ranges can have the same words.
     const after = events[at + 1];
     if (event.hidden && after?.hidden && summary(event, String) === summary(after, String)) return marks;
+    const record = callRecord(event, room.chat.user);
+    if (record) return [...marks, <CallRow key={key} room={room} event={event} record={record} />];
     if (!isMessage(event)) return [...marks, <Happening key={key} room={room} event={event} />];
     const continues =
       !marks.length &&

@@ -11,6 +11,7 @@ import { hasVanished } from "../model/threads.js";
 import { presenceLine, stateName, summary, typingLine } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Composer } from "./Composer.js";
+import { CallButtons, JoinBanner } from "./calls/InRoom.js";
 import { ScheduledList } from "./controls/ScheduledList.js";
 import { SendingNotes } from "./controls/Sending.js";
 import { ThreadList, UnreadThreads } from "./controls/Threads.js";
@@ -38,6 +39,7 @@ export function RoomView({ room }: { room: Room }): VNode {
     <>
       <section class={`pane ${side ? "covered" : ""}`} aria-labelledby="title">
         <Header pane={pane} />
+        <JoinBanner room={room} />
         <Pinned pane={pane} />
         {(room.info.value?.participants ?? 0) > LIVE_RECEIPTS && <AskingReceipts pane={pane} />}
         <UnreadThreads pane={pane} />
@@ -124,6 +126,7 @@ function Header({ pane: { room, side } }: { pane: Pane }): VNode {
         </h2>
         <small class={typing ? "accent" : "quiet"}>{typing || (room.partner ? presenceLine(presence) : size)}</small>
       </div>
+      <CallButtons room={room} />
       <IconButton icon="search" label={t.search.inConversation} onClick={toggle("search")} />
       <IconButton icon="thread" label={t.controls.threads} onClick={toggle("threads")} />
       <IconButton icon="info" label={t.controls.details} onClick={toggle("details")} />
@@ -202,7 +205,7 @@ function Panel({ pane: { side }, title, children }: { pane: Pane; title: string;
       event.key === "Escape" &&
       !event.isComposing &&
       !event.defaultPrevented &&
-      !document.querySelector("dialog[open]")
+      !document.querySelector("dialog:modal")
     )
       close();
   };

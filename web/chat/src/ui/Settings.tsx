@@ -4,7 +4,7 @@ import { useSignal } from "@preact/signals";
 import { PresenceState, type UserPresence } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
-import { theme } from "../model/account.js";
+import { relayCalls, theme } from "../model/account.js";
 import type { Chat } from "../model/chat.js";
 import { signOut } from "../model/session.js";
 import { t } from "../texts/index.js";
@@ -26,6 +26,9 @@ const KEYS = {
   "Shift+Enter": t.account.keys.newLine,
   "↑": t.account.keys.edit,
   "↑ ↓ Enter": t.account.keys.messages,
+  "Ctrl+Shift+A, S": t.calls.keys.answer,
+  "Ctrl+Shift+D, H": t.calls.keys.decline,
+  "Ctrl+Shift+M, O, E": t.calls.keys.toggle,
   "**a** _a_ ~~a~~ `a` ||a||": t.account.keys.formats,
 };
 
@@ -46,6 +49,14 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
         </label>
         <LanguageChoice />
         <NotificationSettings chat={chat} />
+        <label class="check">
+          <input
+            type="checkbox"
+            checked={relayCalls.value === "on"}
+            onChange={(event) => (relayCalls.value = event.currentTarget.checked ? "on" : "off")}
+          />
+          {t.calls.relaySetting}
+        </label>
         <details>
           <summary>{t.account.keysAndFormatting}</summary>
           {Object.entries(KEYS).map(([keys, what]) => (

@@ -11,6 +11,7 @@ import { isStickerShelf } from "../model/stickers.js";
 import { brief } from "../text/time.js";
 import { sentence, stateLabel, stateName, summary, typingLine } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { callPreview } from "./calls/InRoom.js";
 import { ContactsButton } from "./Contacts.js";
 import { More } from "./controls/More.js";
 import { NewDialog } from "./dialogs.js";
@@ -212,6 +213,8 @@ function Preview({ room, isOpen }: { room: Room; isOpen: boolean }): VNode {
   if (room.scheduled.failed) return <span class="problem">{t.controls.scheduledFailed(room.scheduled.failed)}</span>;
   if (typing) return <span class="accent">{typing}</span>;
   const draft = !isOpen && room.draft.text.value;
+  const call = !draft && callPreview(room);
+  if (call) return call;
   const who = last?.sender === user ? t.core.you : last && !room.partner && people.label(last.sender);
   return (
     <span class="quiet">

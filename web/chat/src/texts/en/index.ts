@@ -1,6 +1,7 @@
 // The English catalogue. Its type defines what every other language must provide.
 
 import { account } from "./account.js";
+import { calls } from "./calls.js";
 import { composer } from "./composer.js";
 import { controls } from "./controls.js";
 import { core } from "./core.js";
@@ -13,6 +14,6 @@ import { reports } from "./reports.js";
 import { search } from "./search.js";
 import { spaces } from "./spaces.js";
 
-export const en = { account, composer, controls, core, list, media, notify, people, pushed, reports, search, spaces };
+export const en = { account, calls, composer, controls, core, list, media, notify, people, pushed, reports, search, spaces };
 
 export type Catalogue = typeof en;

@@ -2,6 +2,7 @@
 
 import type { Catalogue } from "../en/index.js";
 import { account } from "./account.js";
+import { calls } from "./calls.js";
 import { composer } from "./composer.js";
 import { controls } from "./controls.js";
 import { core } from "./core.js";
@@ -16,6 +17,7 @@ import { spaces } from "./spaces.js";
 
 export const zh: Catalogue = {
   account,
+  calls,
   composer,
   controls,
   core,

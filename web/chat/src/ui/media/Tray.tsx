@@ -126,7 +126,7 @@ export function DropZone({ pane }: { pane: Pane }): VNode {
   const [ref, isOver] = [useRef<HTMLDivElement>(null), useSignal(false)];
   useLayoutEffect(() => {
     const [around, stop] = [ref.current?.closest(".pane") as HTMLElement, new AbortController()];
-    const isFree = (): boolean => !document.querySelector("dialog[open]");
+    const isFree = (): boolean => !document.querySelector("dialog:modal");
     let timer: ReturnType<typeof setTimeout> | undefined;
     const onOver = (event: DragEvent): void => {
       if (!hasFiles(event) || !isFree()) return;
