@@ -57,7 +57,6 @@ export class Calls {
     });
     const isRingingOut = computed(() => !!this.snapshot.value?.ringing);
     effect(() => (isRingingOut.value ? play("ringback") : undefined));
-    this.#findRunning();
     chat.client.ready.then(() => this.manager.resume()).catch(() => {});
   }
 
@@ -69,6 +68,12 @@ export class Calls {
 
   join({ conversation, call }: Pick<IncomingCall, "conversation" | "call">, video: boolean): void {
     this.manager.join(conversation, call, { video, devices: chosenDevices() }).catch(this.report);
+  }
+
+  /** For a notification's *Answer*. The page may not have learned of the call yet. */
+  async answer(conversation: string, call: bigint): Promise<void> {
+    await this.manager.refresh(conversation).catch(() => {});
+    this.join({ conversation, call }, !!this.manager.running(conversation).getSnapshot()?.video);
   }
 
   decline({ conversation, call }: Pick<IncomingCall, "conversation" | "call">): void {
@@ -125,19 +130,6 @@ export class Calls {
       const canRetry = RETRY_AFTER.includes(endReason);
       this.outcome.value = { conversation: call.conversation, words, video: state.video, canRetry };
     };
-  }
-
-  /** A call whose start this device received before the page was loaded may still be ringing. */
-  #findRunning(): void {
-    const { inbox } = this.chat.stores;
-    const seen = new Set<string>();
-    inbox.on("change", (conversations) => {
-      for (const id of conversations) {
-        const isFirst = !seen.has(id);
-        seen.add(id);
-        if (isFirst && inbox.get(id)?.conversation.call) this.manager.refresh(id).catch(() => seen.delete(id));
-      }
-    });
   }
 }
 

@@ -1,0 +1,300 @@
+// Calls in the web chat, in Chromium with fake devices. rtc.spec.ts has the media paths and the faults.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { expect, type Locator, type Page } from "@playwright/test";
+import { Calls } from "../../clients/web/src/gen/stentor/v1/api_pb.js";
+import { figure, group, Tab } from "./support/chat.js";
+import { STENTOR } from "./support/cluster.js";
+import { ROOT } from "./support/docs.js";
+import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
+import { expectMedia, received, test } from "./support/rtc.js";
+
+interface Seen {
+  /** The times of the last click, the last ring and the first remote picture. */
+  clickMs: number;
+  ringMs: number;
+  pictureMs: number;
+  rings: number;
+  /** Looping sounds that play now. */
+  tones: number;
+  /** Cameras, microphones and screens that are being captured. */
+  capturing: number;
+}
+
+/** Runs in the page before its own scripts. */
+function observe(): void {
+  const seen = { clickMs: 0, ringMs: 0, pictureMs: 0, rings: 0 };
+  const [known, tracks, loops] = [new WeakSet(), [] as MediaStreamTrack[], [] as BaseAudioContext[]];
+  addEventListener("click", () => (seen.clickMs = Date.now()), true);
+  new MutationObserver(() => {
+    for (const element of document.querySelectorAll(".incoming, .call-tile:not(.own) video")) {
+      if (known.has(element)) continue;
+      known.add(element);
+      if (element instanceof HTMLVideoElement) element.requestVideoFrameCallback(() => (seen.pictureMs ||= Date.now()));
+      else Object.assign(seen, { ringMs: Date.now(), rings: seen.rings + 1 });
+    }
+  }).observe(document, { childList: true, subtree: true });
+  for (const name of ["getUserMedia", "getDisplayMedia"] as const) {
+    const capture = navigator.mediaDevices[name].bind(navigator.mediaDevices);
+    navigator.mediaDevices[name] = async (wanted) => {
+      const stream = await capture(wanted);
+      tracks.push(...stream.getTracks());
+      return stream;
+    };
+  }
+  const { start } = AudioBufferSourceNode.prototype;
+  AudioBufferSourceNode.prototype.start = function () {
+    if (this.loop && this.buffer?.getChannelData(0).some((sample) => sample > 0.05)) loops.push(this.context);
+    start.call(this);
+  };
+  const now = (): Seen => ({
+    ...seen,
+    tones: loops.filter(({ state }) => state === "running").length,
+    capturing: tracks.filter(({ readyState }) => readyState === "live").length,
+  });
+  Object.assign(globalThis, { seen: now });
+}
+
+const script = `(${observe})()`;
+const seen = ({ page }: Tab): Promise<Seen> => page.evaluate("seen()");
+const expectSeen = (tab: Tab, wanted: Partial<Seen>): Promise<void> => expect.poll(() => seen(tab)).toMatchObject(wanted);
+const incoming = ({ page }: Tab): Locator => page.getByRole("alertdialog");
+const stage = ({ page }: Tab): Locator => page.locator(".call-stage");
+const tile = ({ page }: Tab, name: string | RegExp): Locator => page.getByRole("figure", { name });
+const records = (tab: Tab): Locator => tab.list.locator(".call-row");
+
+/** Waits until the element has shown a new frame. */
+async function expectPlaying(within: Locator): Promise<void> {
+  const frames = (): Promise<number> =>
+    within.locator("video").evaluate((video: HTMLVideoElement) => video.getVideoPlaybackQuality().totalVideoFrames);
+  await expect.poll(frames, { intervals: [100] }).toBeGreaterThan((await frames()) + 1);
+}
+
+async function expectFits(page: Page, within: Locator): Promise<void> {
+  for (const button of await within.getByRole("button").all()) await expect(button).toBeInViewport({ ratio: 0.99 });
+  expect(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth)).toBe(0);
+}
+
+async function callInDemo(ann: Tab, bob: Tab): Promise<void> {
+  for (const tab of [ann, bob]) await expect(tab.texts.first()).toBeVisible();
+  const [caller = "", callee = ""] = await Promise.all([ann, bob].map((tab) => tab.page.locator(".me strong").innerText()));
+  await ann.room(callee).click();
+  await bob.box.click();
+  await ann.button("Video call").click();
+  await expect(incoming(bob)).toContainText(`${caller} Incoming video call`);
+  figure("from the click to the ring", (await seen(bob)).ringMs - (await seen(ann)).clickMs, 500);
+  await expect(stage(ann).getByRole("timer")).toHaveText("Ringing…");
+  for (const tab of [ann, bob]) await expectSeen(tab, { tones: 1 });
+  await screenshot(bob.page, "call-incoming");
+
+  await bob.button("Answer").click();
+  for (const tab of [ann, bob]) await expect.poll(async () => (await seen(tab)).pictureMs).toBeGreaterThan(0);
+  const [first, second] = [await seen(ann), await seen(bob)];
+  figure("from the answer to both first pictures", Math.max(first.pictureMs, second.pictureMs) - second.clickMs, 2_000);
+  await Promise.all([ann, bob].map((tab) => expectMedia(tab.page, { video: 1, audio: 1 })));
+  for (const tab of [ann, bob]) await expectSeen(tab, { tones: 0 });
+
+  await ann.button("Share screen").click();
+  await expectPlaying(tile(bob, /’s screen/));
+  await expectMedia(bob.page, { video: 2, audio: 1 });
+  await ann.button("Show chat").click();
+  await ann.say("This is the upgrade log. Can you read it?");
+  await bob.button("Show chat, 1 unread").click();
+  await bob.say("Yes, the last lines look fine.");
+  await expect(ann.message("look fine")).toBeInViewport();
+  await expect(tile(bob, caller).first().getByRole("img", { name: /connection/ })).toBeVisible();
+  await screenshot(bob.page, "call-wide");
+  await ann.button("Stop sharing").click();
+  await expect(tile(bob, /’s screen/)).toBeHidden();
+
+  await bob.button("Hang up").click();
+  await expect(ann.page.getByRole("alert")).toContainText("Call ended");
+  for (const tab of [ann, bob]) {
+    await expect(records(tab)).toHaveText([/Video call.* · \d:\d\d/]);
+    await expectSeen(tab, { capturing: 0, tones: 0 });
+    expect((await received(tab.page)).open).toBe(0);
+  }
+}
+
+test("the demo's two users call each other and share a screen", async ({ network, newBrowser }) => {
+  const [program = "", ...words] = [...network.enter, ...(process.env.STENTOR_RUN?.split(" ") ?? [STENTOR, "dev", "--demo"])];
+  const dev = spawn(program, words, { cwd: ROOT, stdio: ["ignore", "pipe", "inherit"], detached: true });
+  try {
+    const [browser, tabs] = [await newBrowser(), [] as Tab[]];
+    await browser.addInitScript(script);
+    for await (const line of createInterface(dev.stdout)) {
+      const [address] = line.match(/http:\S+\/chat\/\S+/) ?? [];
+      if (!address) continue;
+      const page = await browser.newPage();
+      await page.goto(address);
+      if (tabs.push(new Tab(page)) === 2) break;
+    }
+    expect(tabs).toHaveLength(2);
+    await callInDemo(...(tabs as [Tab, Tab]));
+  } finally {
+    if (dev.exitCode === null && process.kill(-(dev.pid as number))) await once(dev, "exit");
+  }
+});
+
+test("a call by keyboard leaves typing alone, and rings once for all tabs", async ({ visit }) => {
+  const [ann, bob] = [await visit("ann", { more: "with=bob", script }), await visit("bob", { more: "with=ann", script })];
+  const other = new Tab(await bob.page.context().newPage());
+  await other.page.goto(bob.page.url());
+  await other.box.click();
+  await bob.box.pressSequentially("half a");
+  await ann.button("Video call").press("Enter");
+  for (const tab of [bob, other]) await expect(incoming(tab)).toBeVisible();
+  await expect(bob.page).toHaveTitle("ann is calling · Stentor");
+  await expect.poll(async () => (await seen(bob)).tones + (await seen(other)).tones).toBe(1);
+  await bob.page.keyboard.type(" sentence\n");
+  await expect(bob.texts).toHaveText(["half a sentence"]);
+  await expectAccessible(bob.page);
+
+  await bob.page.keyboard.press("Control+Shift+S");
+  await expect(stage(bob)).toBeFocused();
+  await expect(other.page.getByText("You are in this call in another tab")).toBeVisible();
+  await expectSeen(other, { tones: 0, capturing: 0 });
+  await expectMedia(bob.page, { video: 1, audio: 1 });
+  await expectSeen(bob, { tones: 0, capturing: 1 });
+  await bob.page.keyboard.press("Control+Shift+M");
+  await expect(tile(ann, "bob").getByRole("img", { name: "Muted" })).toBeVisible();
+  await ann.page.keyboard.press("Control+Shift+O");
+  await expect(tile(bob, "ann").locator("video")).toBeHidden();
+  await expectSeen(ann, { capturing: 1 });
+  await expectAccessible(bob.page);
+
+  await bob.page.keyboard.press("Control+Shift+O");
+  await bob.button("Audio and video settings").press("Enter");
+  await bob.page.getByRole("combobox", { name: "Camera" }).selectOption({ label: "fake_device_1" });
+  await bob.page.keyboard.press("Escape");
+  const camera = (video: HTMLVideoElement): unknown => (video.srcObject as MediaStream).getVideoTracks()[0]?.label;
+  await expect.poll(() => tile(bob, "You").locator("video").evaluate(camera)).toBe("fake_device_1");
+  await expectPlaying(tile(ann, "bob"));
+
+  await ann.page.keyboard.press("Control+K");
+  await expectPlaying(ann.page.locator(".call-bar"));
+  await ann.page.getByRole("button", { name: "Return to call" }).press("Enter");
+  await ann.button("Hang up").press("Enter");
+  await expect(ann.list).toBeFocused();
+  for (const tab of [ann, bob]) await expectSeen(tab, { capturing: 0 });
+});
+
+test("on a phone, a denied camera gives a voice call and a notice", async ({ visit }) => {
+  const cy = await visit("cy", { more: "with=di", viewport: PHONE, permissions: ["microphone"], hasTouch: true });
+  const di = await visit("di", { more: "with=cy", viewport: PHONE, hasTouch: true });
+  await expect(di.box).toBeVisible();
+  await cy.button("Call").click();
+  await cy.button("Video call").click();
+  await expect(stage(cy).getByRole("alert")).toContainText("The camera is blocked");
+  await expect(incoming(di)).toBeVisible();
+  expect(await incoming(di).boundingBox()).toMatchObject(PHONE);
+  await expectFits(di.page, incoming(di));
+  await di.button("Answer").click();
+  await Promise.all([expectMedia(di.page, { video: 0, audio: 1 }), expectMedia(cy.page, { video: 1, audio: 1 })]);
+  await expect(tile(di, "cy").locator("video")).toBeHidden();
+  await expectFits(cy.page, stage(cy));
+  await expectAccessible(cy.page);
+
+  await di.button("Show chat").click();
+  await di.box.fill("still here");
+  await di.button("Send").click();
+  await expect(cy.button("Show chat, 1 unread")).toBeVisible();
+  await expectFits(di.page, di.page.locator(".call-bar, .pane > .bar"));
+  await di.button("Hang up").click();
+  await expect(cy.message("still here")).toBeInViewport();
+});
+
+test("old calls do not ring; history has them, and a running call rings after a reload", async ({ visit, connect }) => {
+  const [ed, flo] = [await connect("ed"), await visit("flo", { more: "with=ed", script })];
+  await expect(flo.box).toBeVisible();
+  const [address, conversation] = [flo.page.url(), await ed.direct("flo")];
+  const start = async (video: boolean): Promise<bigint | undefined> =>
+    (await ed.call(Calls.method.start, { conversation, video })).call?.call;
+  await flo.page.goto("about:blank");
+  for (const video of [false, true]) await ed.call(Calls.method.leave, { conversation, call: await start(video) });
+  await flo.page.goto(address);
+  await expect(records(flo)).toHaveText([/Missed voice call/, /Missed video call/]);
+  await expect(flo.room("ed")).toContainText("Missed video call");
+  await ed.send(conversation, "are you there?");
+  await expect(flo.room("ed")).toContainText("are you there?");
+  expect(await seen(flo)).toMatchObject({ rings: 0, tones: 0 });
+
+  await start(false);
+  await expect(incoming(flo)).toBeVisible();
+  await flo.page.reload();
+  await flo.button("Decline").click();
+  await flo.page.getByRole("button", { name: "Settings" }).click();
+  await expect(records(flo).last()).toContainText("Declined");
+  // This one rings above an open dialog.
+  await start(false);
+  await flo.button("Decline").click();
+  await flo.page.keyboard.press("Escape");
+
+  await records(flo).first().getByRole("button", { name: "Call back" }).click();
+  await expect(stage(flo).getByRole("timer")).toHaveText("Ringing…");
+  const { call } = await ed.call(Calls.method.get, { conversation });
+  expect(call).toMatchObject({ startedBy: "flo", video: false });
+  await ed.call(Calls.method.decline, { conversation, call: call?.call, busy: true });
+  await expect(flo.page.getByRole("alert")).toContainText("In another call");
+  await expect(records(flo).last()).toContainText("Busy");
+  await expectSeen(flo, { tones: 0, capturing: 0 });
+  await expectAccessible(flo.page);
+});
+
+test("a group call has a banner, a limit, a speaker and a moderator", async ({ cluster, visit, connect }) => {
+  const conversation = "standup";
+  await group(cluster, conversation, "gil", "hal", "ida", "jo");
+  const [gil, hal, ida] = (await Promise.all(
+    ["gil", "hal", "ida"].map((user) => visit(user, { more: `open=${conversation}`, script })),
+  )) as [Tab, Tab, Tab];
+  const devices = [await connect("jo"), await connect("gil")];
+  await gil.button("Voice call").click();
+  await hal.button("Answer").click();
+  await ida.button("Decline").click();
+  await expect(ida.list).toContainText("started a voice call");
+  await expect(ida.room(conversation)).toContainText("Call in progress");
+  await expect(ida.page.getByRole("region", { name: "Call in progress" })).toContainText("2 in the call");
+  await expectAccessible(ida.page);
+
+  const joined = await Promise.all(devices.map((device) => device.call(Calls.method.start, { conversation })));
+  await ida.button("Join").click();
+  await expect(ida.page.getByRole("alert")).toHaveText("This call is full.");
+  await expectSeen(ida, { capturing: 0 });
+  for (const device of devices) await device.call(Calls.method.leave, { conversation, call: joined[0]?.call?.call });
+  await ida.button("Join with video").click();
+  await expectMedia(gil.page, { video: 1, audio: 2 });
+  await expect(gil.page.getByRole("figure")).toHaveCount(3);
+
+  await hal.button("Mute").click();
+  await gil.button("Show the speaker large").click();
+  const width = async (name: string): Promise<number> => (await tile(gil, name).boundingBox())?.width ?? 0;
+  await expect.poll(() => width("ida")).toBeGreaterThan(900);
+  await gil.button("Pin hal").click();
+  await expect.poll(() => width("hal")).toBeGreaterThan(900);
+
+  await gil.button("People in the call").click();
+  await expectAccessible(gil.page);
+  await gil.button("Remove ida from the call").click();
+  await expect(ida.page.getByRole("alert")).toContainText("You were removed from the call");
+  await gil.button("End the call for everybody").click();
+  for (const tab of [gil, hal, ida]) await expectSeen(tab, { capturing: 0 });
+  await expect(records(hal)).toHaveText([/Voice call.* · \d:\d\d/]);
+});
+
+test("a call without a media path says that TURN is missing", async ({ visit }) => {
+  // As in a network that blocks direct paths, this browser has no candidates of its own.
+  const firewall = `RTCPeerConnection = class extends RTCPeerConnection {
+    constructor(given) { super({ ...given, iceTransportPolicy: "relay" }); }
+    setConfiguration(given) { super.setConfiguration({ ...given, iceTransportPolicy: "relay" }); }
+  }`;
+  const [kim, lu] = [await visit("kim", { more: "with=lu", script: firewall }), await visit("lu", { more: "with=kim" })];
+  await expect(lu.box).toBeVisible();
+  await kim.button("Voice call").click();
+  await lu.button("Answer").click();
+  for (const tab of [kim, lu]) await expect(stage(tab).getByRole("alert")).toContainText("has no TURN relay");
+  await expect(stage(kim).getByRole("timer")).toHaveText("No connection");
+  await kim.button("Hang up").click();
+  await expect(stage(lu)).toBeHidden();
+});
