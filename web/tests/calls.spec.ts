@@ -59,7 +59,8 @@ function observe(): void {
 
 const script = `(${observe})()`;
 const seen = ({ page }: Tab): Promise<Seen> => page.evaluate("seen()");
-const expectSeen = (tab: Tab, wanted: Partial<Seen>): Promise<void> => expect.poll(() => seen(tab)).toMatchObject(wanted);
+const expectSeen = (tab: Tab, wanted: Partial<Seen>): Promise<void> =>
+  expect.poll(() => seen(tab)).toMatchObject(wanted);
 const incoming = ({ page }: Tab): Locator => page.getByRole("alertdialog");
 const stage = ({ page }: Tab): Locator => page.locator(".call-stage");
 const tile = ({ page }: Tab, name: string | RegExp): Locator => page.getByRole("figure", { name });
@@ -79,7 +80,9 @@ async function expectFits(page: Page, within: Locator): Promise<void> {
 
 async function callInDemo(ann: Tab, bob: Tab): Promise<void> {
   for (const tab of [ann, bob]) await expect(tab.texts.first()).toBeVisible();
-  const [caller = "", callee = ""] = await Promise.all([ann, bob].map((tab) => tab.page.locator(".me strong").innerText()));
+  const [caller = "", callee = ""] = await Promise.all(
+    [ann, bob].map((tab) => tab.page.locator(".me strong").innerText()),
+  );
   await ann.room(callee).click();
   await bob.box.click();
   await ann.button("Video call").click();
@@ -104,7 +107,11 @@ async function callInDemo(ann: Tab, bob: Tab): Promise<void> {
   await bob.button("Show chat, 1 unread").click();
   await bob.say("Yes, the last lines look fine.");
   await expect(ann.message("look fine")).toBeInViewport();
-  await expect(tile(bob, caller).first().getByRole("img", { name: /connection/ })).toBeVisible();
+  await expect(
+    tile(bob, caller)
+      .first()
+      .getByRole("img", { name: /connection/ }),
+  ).toBeVisible();
   await screenshot(bob.page, "call-wide");
   await ann.button("Stop sharing").click();
   await expect(tile(bob, /’s screen/)).toBeHidden();
@@ -119,7 +126,10 @@ async function callInDemo(ann: Tab, bob: Tab): Promise<void> {
 }
 
 test("the demo's two users call each other and share a screen", async ({ network, newBrowser }) => {
-  const [program = "", ...words] = [...network.enter, ...(process.env.STENTOR_RUN?.split(" ") ?? [STENTOR, "dev", "--demo"])];
+  const [program = "", ...words] = [
+    ...network.enter,
+    ...(process.env.STENTOR_RUN?.split(" ") ?? [STENTOR, "dev", "--demo"]),
+  ];
   const dev = spawn(program, words, { cwd: ROOT, stdio: ["ignore", "pipe", "inherit"], detached: true });
   try {
     const [browser, tabs] = [await newBrowser(), [] as Tab[]];
@@ -139,7 +149,10 @@ test("the demo's two users call each other and share a screen", async ({ network
 });
 
 test("a call by keyboard leaves typing alone, and rings once for all tabs", async ({ visit }) => {
-  const [ann, bob] = [await visit("ann", { more: "with=bob", script }), await visit("bob", { more: "with=ann", script })];
+  const [ann, bob] = [
+    await visit("ann", { more: "with=bob", script }),
+    await visit("bob", { more: "with=ann", script }),
+  ];
   const other = new Tab(await bob.page.context().newPage());
   await other.page.goto(bob.page.url());
   await other.box.click();
@@ -289,7 +302,10 @@ test("a call without a media path says that TURN is missing", async ({ visit }) 
     constructor(given) { super({ ...given, iceTransportPolicy: "relay" }); }
     setConfiguration(given) { super.setConfiguration({ ...given, iceTransportPolicy: "relay" }); }
   }`;
-  const [kim, lu] = [await visit("kim", { more: "with=lu", script: firewall }), await visit("lu", { more: "with=kim" })];
+  const [kim, lu] = [
+    await visit("kim", { more: "with=lu", script: firewall }),
+    await visit("lu", { more: "with=kim" }),
+  ];
   await expect(lu.box).toBeVisible();
   await kim.button("Voice call").click();
   await lu.button("Answer").click();

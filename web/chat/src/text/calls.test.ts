@@ -15,7 +15,10 @@ test.each([
   [CallReason.BUSY, 0n, "Video call Busy", "Missed video call"],
   [CallReason.DECLINED, 0n, "Video call Declined", "Video call Declined"],
 ])("the end with reason %i reads differently for caller and callee", (reason, durationMs, caller, callee) => {
-  const event = create(EventSchema, { subject: "ann", call: { step: CallStep.ENDED, video: true, reason, durationMs } });
+  const event = create(EventSchema, {
+    subject: "ann",
+    call: { step: CallStep.ENDED, video: true, reason, durationMs },
+  });
   const words = ["ann", "bob"].map((user) => callRecord(event, user)).map((of) => `${of?.title} ${of?.detail}`.trim());
   expect(words).toEqual([caller, callee]);
 });

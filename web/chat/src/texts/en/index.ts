@@ -14,6 +14,20 @@ import { reports } from "./reports.js";
 import { search } from "./search.js";
 import { spaces } from "./spaces.js";
 
-export const en = { account, calls, composer, controls, core, list, media, notify, people, pushed, reports, search, spaces };
+export const en = {
+  account,
+  calls,
+  composer,
+  controls,
+  core,
+  list,
+  media,
+  notify,
+  people,
+  pushed,
+  reports,
+  search,
+  spaces,
+};
 
 export type Catalogue = typeof en;

@@ -46,7 +46,12 @@ export function CallButtons({ room }: { room: Room }): VNode | null {
       </button>
       {anchor.value && (
         <Dialog title={t.calls.call} anchor={anchor.value} onClose={() => (anchor.value = undefined)}>
-          <div role="toolbar" class="call-kinds" aria-orientation="vertical" onKeyDown={(key) => moveFocus(key, "button")}>
+          <div
+            role="toolbar"
+            class="call-kinds"
+            aria-orientation="vertical"
+            onKeyDown={(key) => moveFocus(key, "button")}
+          >
             {[false, true].map((video) => (
               <button key={video} type="button" class="plain" onClick={start(video)}>
                 <Icon name={video ? "camera" : "phone"} /> {t.calls.kind(video)}

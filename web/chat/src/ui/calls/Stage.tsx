@@ -44,7 +44,8 @@ export function Stage(props: CallProps): VNode {
             <bdi>{room.title}</bdi>
           </h2>
           <small class="quiet">
-            {snapshot.state?.relayOnly && <Icon name="shield" label={t.calls.relayed} />} <Progress snapshot={snapshot} />
+            {snapshot.state?.relayOnly && <Icon name="shield" label={t.calls.relayed} />}{" "}
+            <Progress snapshot={snapshot} />
           </small>
         </div>
         {snapshot.remote.length > 1 && (

@@ -16,7 +16,9 @@ test.each([
       const boxes = arrange({ width, height }, count);
       expect(boxes).toHaveLength(count);
       for (const box of boxes) {
-        expect(Math.min(box.left, box.top, width - box.left - box.width, height - box.top - box.height)).toBeGreaterThan(-0.01);
+        expect(
+          Math.min(box.left, box.top, width - box.left - box.width, height - box.top - box.height),
+        ).toBeGreaterThan(-0.01);
         expect(Math.min(box.width, box.height)).toBeGreaterThan(80);
         expect(boxes.filter((other) => overlap(box, other))).toEqual([box]);
       }

@@ -33,7 +33,12 @@ export function grid(area: Size, count: number): Box[] {
   return options.map((_, at) => {
     const row = Math.floor(at / columns);
     const left = centred(area.width, width, Math.min(columns, count - row * columns)) + (at % columns) * (width + GAP);
-    return { left, top: centred(area.height, height, Math.ceil(count / columns)) + row * (height + GAP), width, height };
+    return {
+      left,
+      top: centred(area.height, height, Math.ceil(count / columns)) + row * (height + GAP),
+      width,
+      height,
+    };
   });
 }
 
