@@ -14,10 +14,13 @@ pub(crate) static ASSETS: &[File] = &[
     File { is_for_anybody: true, ..built!("/stentor.js") },
     File { is_for_anybody: true, ..built!("/stentor-files.js") },
     File { is_for_anybody: true, ..built!("/stentor-stores.js") },
+    File { is_for_anybody: true, ..built!("/stentor-calls.js") },
+    File { is_for_anybody: true, ..built!("/stentor-livekit.js") },
     built!("/chat/index.html"),
     built!("/chat/chat.js"),
     built!("/chat/chat.css"),
     built!("/chat/emoji.js"),
+    built!("/chat/livekit.js"),
     built!("/chat/icon.svg"),
     built!("/chat/worker.js"),
     built!("/chat/manifest.webmanifest"),
@@ -47,6 +50,8 @@ mod tests {
         }
         assert_eq!(built, ASSETS.iter().map(|file| file.path.to_owned()).collect());
         let shared: Vec<_> = ASSETS.iter().filter(|file| file.is_for_anybody).map(|file| file.path).collect();
-        assert_eq!(shared, ["/stentor.js", "/stentor-files.js", "/stentor-stores.js"]);
+        let sdk =
+            ["/stentor.js", "/stentor-files.js", "/stentor-stores.js", "/stentor-calls.js", "/stentor-livekit.js"];
+        assert_eq!(shared, sdk);
     }
 }

@@ -33,5 +33,5 @@ async function ring(chat: Chat, conversation: string, over: AbortSignal): Promis
     isMention: false,
   };
   if (!notifies(settings, chat.pushes.device, occasion, new Date())) return;
-  playInOneTab(chat.calls.current.value ? "knock" : "ring", accountKey("ring"), over);
+  playInOneTab("ring", accountKey("ring"), over);
 }

@@ -11,7 +11,6 @@ export const calls = {
   answer: "Answer",
   voiceOnly: "Voice only",
   decline: "Decline",
-  endsCurrent: "Answering ends your current call.",
   started: (who: string, video: boolean): string => `${who} started a ${kind(video)}`,
   missed: (video: boolean): string => `Missed ${kind(video)}`,
   unanswered: { missed: "No answer", declined: "Declined", busy: "Busy", cancelled: "Cancelled" },

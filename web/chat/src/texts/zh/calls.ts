@@ -13,7 +13,6 @@ export const calls: Catalogue["calls"] = {
   answer: "接听",
   voiceOnly: "仅语音",
   decline: "拒绝",
-  endsCurrent: "接听将结束当前通话。",
   started: (who, video) => `${who} 发起了${kind(video)}`,
   missed: (video) => `未接${kind(video)}`,
   unanswered: { missed: "无人接听", declined: "已拒绝", busy: "对方忙", cancelled: "已取消" },

@@ -13,6 +13,7 @@ import { CAN_SHARE, type CallProps, Stage } from "./Stage.js";
 
 /** In a larger call, joining and leaving make no sound. */
 const MAX_WITH_CUES = 8;
+const THUMBNAIL = { width: 72, height: 40 };
 
 export function CallLayer({ calls }: { calls: Calls }): VNode {
   const [call, snapshot, outcome] = [calls.current.value, calls.snapshot.value, calls.outcome.value];
@@ -66,7 +67,7 @@ function CallBar({ calls, room, snapshot }: CallProps): VNode {
   return (
     <section ref={ref} class="call-bar" aria-label={t.calls.call}>
       <button type="button" class="plain" title={t.calls.back} onClick={() => calls.expand()}>
-        {stream ? <Video stream={stream} fills={16 / 9} /> : <Icon name="phone" />}
+        {stream ? <Video stream={stream} fills={THUMBNAIL} /> : <Icon name="phone" />}
         <span class="lines">
           <strong>
             <span class="unseen">{t.calls.back} </span>

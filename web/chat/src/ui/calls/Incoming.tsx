@@ -13,7 +13,7 @@ const OUTCOME_MS = { plain: 4_000, withRetry: 15_000 };
 
 /**
  * A card that leaves the focus where it is, so that typing goes on and no key answers by accident. On a phone it fills the
- * screen, unless the user is writing or in a call. It is modal only there, and above something that would cover it.
+ * screen, unless the user is writing. It is modal only there, and above something that would cover it.
  */
 export function Incoming({ calls, ringing }: { calls: Calls; ringing: IncomingCall }): VNode {
   const [{ chat }, { conversation, from, video }] = [calls, ringing];
@@ -21,8 +21,8 @@ export function Incoming({ calls, ringing }: { calls: Calls; ringing: IncomingCa
   const { title, isDirect } = callerOf(chat, ringing);
   useLayoutEffect(() => {
     const dialog = ref.current as HTMLDialogElement;
-    const isBusy = !!calls.current.peek() || !!(document.activeElement as HTMLInputElement | null)?.value;
-    const fills = !matchMedia(BESIDE_CALL).matches && !isBusy;
+    const isWriting = !!(document.activeElement as HTMLInputElement | null)?.value;
+    const fills = !matchMedia(BESIDE_CALL).matches && !isWriting;
     dialog.toggleAttribute("data-fills", fills);
     if (fills || document.querySelector(":modal")) {
       dialog.showModal();
@@ -31,7 +31,7 @@ export function Incoming({ calls, ringing }: { calls: Calls; ringing: IncomingCa
       dialog.open = true;
     }
     return () => dialog.close();
-  }, [calls]);
+  }, []);
   useFocusReturn(ref);
   const kind = isDirect ? t.calls.incoming(video) : t.calls.incomingFrom(chat.people.label(from), video);
   return (
@@ -55,7 +55,6 @@ export function Incoming({ calls, ringing }: { calls: Calls; ringing: IncomingCa
           </strong>{" "}
           <span>{kind}</span>
         </div>
-        {calls.current.value && <small>{t.calls.endsCurrent}</small>}
       </div>
       <div class="answers">
         <Control icon="hangUp" label={t.calls.decline} look="red" letter="D" onClick={() => calls.decline(ringing)}>

@@ -114,11 +114,7 @@ function Tile({ room, source: { id, of, isScreen }, box, pinned }: TileProps): V
       aria-label={name}
     >
       {stream ? (
-        <Video
-          stream={stream}
-          isMirrored={isOwn && !isScreen && !isRear}
-          fills={isScreen ? 0 : box.width / box.height}
-        />
+        <Video stream={stream} isMirrored={isOwn && !isScreen && !isRear} fills={isScreen ? undefined : box} />
       ) : (
         <Avatar id={of.user} name={person} />
       )}

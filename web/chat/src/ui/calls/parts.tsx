@@ -9,11 +9,13 @@ import "../../styles/calls.css";
 import { stopwatch } from "../../text/calls.js";
 import { t } from "../../texts/index.js";
 import { Icon, type IconName } from "../parts.js";
+import type { Size } from "./layout.js";
 
 /** From this width on, the conversation can stand beside the call. */
 export const BESIDE_CALL = "(min-width: 48rem)";
-/** A picture is cropped to its box unless their shapes differ by more than this factor. */
+/** Another person's large picture is not cropped to a box whose shape differs by more than this factor. */
 const MAX_CROP = 1.8;
+const SMALL_PX = 240;
 const BARS = { poor: 1, fair: 2, good: 3 };
 
 interface ControlProps {
@@ -62,11 +64,11 @@ export function HangUp({ calls }: { calls: Calls }): VNode {
 interface VideoProps {
   stream: MediaStream;
   isMirrored?: boolean;
-  /** Width by height of the box to fill. Without it, the whole picture is shown. */
-  fills?: number;
+  /** The box to fill. Without it, the whole picture is shown. */
+  fills?: Size;
 }
 
-export function Video({ stream, isMirrored, fills = 0 }: VideoProps): VNode {
+export function Video({ stream, isMirrored, fills }: VideoProps): VNode {
   const [ref, shape] = [useRef<HTMLVideoElement>(null), useSignal(16 / 9)];
   useLayoutEffect(() => {
     const video = ref.current as HTMLVideoElement;
@@ -76,7 +78,8 @@ export function Video({ stream, isMirrored, fills = 0 }: VideoProps): VNode {
       video.srcObject = null;
     };
   }, [stream, shape]);
-  const isCropped = Math.max(shape.value / fills, fills / shape.value) <= MAX_CROP;
+  const crop = fills ? (shape.value * fills.height) / fills.width : 0;
+  const isCropped = !!fills && (isMirrored || fills.width < SMALL_PX || Math.max(crop, 1 / crop) <= MAX_CROP);
   const looks = `${isCropped ? "cropped" : ""} ${isMirrored ? "mirrored" : ""}`;
   return <video ref={ref} class={looks} muted autoplay playsInline disablePictureInPicture={isMirrored} />;
 }

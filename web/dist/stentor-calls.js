@@ -1,0 +1,425 @@
+/*! Stentor (Apache-2.0), with Protobuf-ES (Apache-2.0 and BSD-3-Clause; Buf Technologies, Google). */
+import{AccessChangeSchema as e,ActivitySchema as t,AnswerApplicantRequestSchema as n,ApplicantSchema as r,AttachmentSchema as i,BanSchema as a,BlockRequestSchema as o,BlockResponseSchema as s,CallChangeSchema as c,CallReason as l,CallReasonSchema as ee,CallStep as u,CallStepSchema as te,Client as ne,ContactState as re,ContactsChangedSchema as ie,ConversationKind as ae,ConversationKindSchema as oe,ConversationSchema as se,ConversationStateSchema as ce,ConversationViewSchema as le,Conversations as ue,CountReceiptsRequestSchema as de,CountReceiptsResponseSchema as et,CreateLinkRequestSchema as tt,CreateLinkResponseSchema as nt,CreateRequestSchema as rt,CreateResponseSchema as it,CreditSchema as at,CursorRefusedSchema as ot,CursorSchema as st,CursorsMovedSchema as ct,DeleteRequestSchema as lt,DetailsSchema as ut,EditRequestSchema as dt,EndPollRequestSchema as en,EntityKind as tn,EntityKindSchema as nn,ErasureSchema as rn,EventHeaderSchema as d,EventKind as f,EventKindSchema as p,EventSchema as m,EventsSchema as h,ExpiredSchema as g,ExplainRequestSchema as _,ExplainResponseSchema as v,ExplanationSchema as y,FatalSchema as b,FileKind as x,FileKindSchema as S,Files as C,GetPresenceRequestSchema as w,GetPresenceResponseSchema as T,GetProfilesRequestSchema as E,GetProfilesResponseSchema as an,GoAwaySchema as on,HelloSchema as sn,HiddenReason as cn,HiddenReasonSchema as ln,HiddenSchema as un,HistoryRequestSchema as dn,HistoryResponseSchema as er,IndexedDbStore as tr,ItemSchema as nr,JoinLinkSchema as rr,JoinRequestSchema as ir,JoinResponseSchema as ar,ListApplicantsRequestSchema as or,ListApplicantsResponseSchema as sr,ListBansRequestSchema as cr,ListBansResponseSchema as lr,ListBlockedRequestSchema as ur,ListBlockedResponseSchema as dr,ListLinksRequestSchema as ei,ListLinksResponseSchema as ti,ListParticipantsRequestSchema as ni,ListParticipantsResponseSchema as ri,ListRequestSchema as ii,ListResponseSchema as ai,ListScheduledRequestSchema as oi,ListScheduledResponseSchema as si,MemoryStore as ci,Messages as li,Moderation as ui,MoveCursorsSchema as di,ParticipantRequestSchema as ea,ParticipantResponseSchema as ta,ParticipantSchema as na,Permission as ra,PermissionSchema as ia,PermissionsSchema as aa,PinRequestSchema as oa,PingSchema as sa,PollResultSchema as ca,PongSchema as la,Presence as ua,PresenceChangedSchema as da,PresenceState as eo,PresenceStateSchema as to,ProfileSchema as no,ProfilesChangedSchema as ro,Push as io,PushLevel as ao,PushLevelSchema as oo,ReactRequestSchema as so,ReactionSchema as co,ReadThreadRequestSchema as lo,ReadThreadResponseSchema as uo,ReceiptCountSchema as es,ReceivedPositionSchema as ts,ReceivedSchema as ns,RefusalSchema as rs,RelateResponseSchema as is,RelatedSchema as as,Relation as os,RelationSchema as ss,ReportCategory as cs,RequestSchema as ls,ResponseSchema as us,RestrictRequestSchema as ds,Restriction as ec,RestrictionSchema as tc,ResumeSchema as nc,RevokeLinkRequestSchema as rc,Role as ic,RoleSchema as ac,RpcSchema as oc,ScheduleRequestSchema as sc,ScheduleResponseSchema as cc,ScheduledMessageSchema as lc,Search as uc,SendItemSchema as dc,SendRefusedSchema as el,SendRunSchema as tl,SendSchema as nl,SendStateRequestSchema as rl,SendStateResponseSchema as il,SentSchema as al,SetPermissionsRequestSchema as ol,SetPresenceRequestSchema as sl,SetPresenceResponseSchema as cl,SetViewRequestSchema as ll,SetViewResponseSchema as ul,ShowRequestSchema as D,SignalRefusedSchema as dl,SignalSchema as eu,SignaledSchema as tu,StentorError as O,SubscribeSchema as nu,TYPING as ru,TextEntitySchema as iu,Timeline as au,UnscheduleRequestSchema as ou,UnscheduleResponseSchema as su,UnsubscribeSchema as cu,UpToDateSchema as lu,UpdateProfileRequestSchema as uu,UpdateProfileResponseSchema as du,UpdateRequestSchema as ed,UpdateResponseSchema as td,UserPresenceSchema as nd,UserProfileSchema as rd,Users as id,ViewChangedSchema as ad,VoteRequestSchema as od,WelcomeSchema as sd,_ as cd,a as ld,canForward as ud,contentOf as dd,f as ef,file_stentor_v1_client as k,file_stentor_v1_event as A,forwarded as tf,forwardedFrom as nf,h as rf,i as j,identityOf as af,inThread as of,isLink as sf,isMessage as cf,isThreadOnly as lf,l as M,messageOf as uf,n as N,relate as df,segments as ep,text as tp,toByteOffsets as np,toStringOffsets as rp,u as P}from"./stentor.js";var ip=rf(btoa(`
+stentor/v1/api.proto
+stentor.v1"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+_"
+	CallState\f
+call ("
+mode (2.stentor.v1.CallMode\r
+video (\b
+
+relay_only (\b
+
+started_by (	
+
+started_ms (
+\vanswered_ms\x07 ('
+\x07devices\b (\v2.stentor.v1.CallDevice
+\frings_for_ms	 (
+\x07room_no
+ (\r
+\vmax_devices\v (\r">
+
+CallDevice\f
+user (	
+device (	
+
+joined_seq ("§
+StartCallRequest
+\fconversation (	\r
+video (\b
+
+relay_only (\b
+\fpeer_to_peer (\b
+silent (\b
+\x07ring_ms (\r
+\blease_ms\x07 (\r
+	client_id\b (	"Z
+JoinCallRequest
+\fconversation (	\f
+call (
+\blease_ms (\r
+	client_id (	"È
+JoinCallResponse#
+call (\v2.stentor.v1.CallState\v
+seq (
+
+joined_seq (
+renew_after_ms (\r*
+\vice_servers (\v2.stentor.v1.IceServer*
+\x07livekit (\v2.stentor.v1.LiveKitAccess"?
+	IceServer\f
+urls (	
+\busername (	
+
+credential (	"+
+\rLiveKitAccess\v
+url (	\r
+token (	"F
+DeclineCallRequest
+\fconversation (	\f
+call (\f
+busy (\b"X
+LeaveCallRequest
+\fconversation (	\f
+call (
+
+joined_seq (\f
+user (	"4
+EndCallRequest
+\fconversation (	\f
+call ("\\
+RenewCallRequest
+\fconversation (	\f
+call (
+
+joined_seq (
+\blease_ms (\r"&
+GetCallRequest
+\fconversation (	"@
+\fCallResponse#
+call (\v2.stentor.v1.CallState\v
+seq (*U
+Retry
+RETRY_UNSPECIFIED\0
+
+RETRY_READ
+RETRY_IDEMPOTENT
+\vRETRY_KEYED*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*
+_*X
+\bCallMode
+CALL_MODE_UNSPECIFIED\0
+CALL_MODE_PEER_TO_PEER
+CALL_MODE_LIVEKIT2
+\rConversations2
+
+\bMessages2\x07
+Users2
+
+\bPresence2
+
+\bGateways2\x07
+Admin2\x07
+Files2
+Feed2
+Push2\b
+Search2\f
+
+Moderation2þ
+CallsI
+Start.stentor.v1.StartCallRequest.stentor.v1.JoinCallResponse"ÈóG
+Join\x1B.stentor.v1.JoinCallRequest.stentor.v1.JoinCallResponse"ÈóI
+\x07Decline.stentor.v1.DeclineCallRequest.stentor.v1.CallResponse"ÈóE
+Leave.stentor.v1.LeaveCallRequest.stentor.v1.CallResponse"ÈóA
+End.stentor.v1.EndCallRequest.stentor.v1.CallResponse"ÈóI
+Renew.stentor.v1.RenewCallRequest.stentor.v1.JoinCallResponse"ÈóA
+Get.stentor.v1.GetCallRequest.stentor.v1.CallResponse"Èó:I
+retry.google.protobuf.MethodOptions¹ (2.stentor.v1.RetryRretry:6
+frame.google.protobuf.MethodOptionsº (	Rframebproto3`),[cd,A,k]),F=function(e){return e[e.UNSPECIFIED=0]=`UNSPECIFIED`,e[e.PEER_TO_PEER=1]=`PEER_TO_PEER`,e[e.LIVEKIT=2]=`LIVEKIT`,e}({}),I=ef(ip,11),L=class extends N{start;#e;#t=0;#n;constructor(e,t){super(),this.start=t,this.#e=e}get isActive(){return!!this.#n}getSnapshot=()=>this.#e;subscribe=e=>{let t=this.on(`change`,()=>e());return this.#t++,this.#n||(this.#n={stop:void 0},this.#n.stop=this.start?.()),()=>{t&&(t(),t=void 0,this.#t--,queueMicrotask(()=>this.#r()))}};set(e){Object.is(e,this.#e)||(this.#e=e,this.emit(`change`))}#r(){if(this.#t||!this.#n)return;let{stop:e}=this.#n;this.#n=void 0,typeof e==`function`&&e()}},ap=class extends Map{make;constructor(e){super(),this.make=e}of(e){return this.has(e)||this.set(e,this.make(e)),this.get(e)}};function R(e,t){let n=Object.keys(t);return n.length===Object.keys(e).length&&n.every(n=>e[n]===t[n])?e:t}var op={echoCancellation:!0,noiseSuppression:!0,autoGainControl:!0},sp={width:1280,height:720,frameRate:30},cp={frameRate:15},lp=2e3,up=class{options;changed;camera;tracks={};streams={};problems=new Map;#e;#t=new Map;#n;#r=!1;constructor(e,t,n=sp){this.options=e,this.changed=t,this.camera=n,this.#e={...e.devices},this.#n=!!e.muted}get muted(){return this.#n||this.problems.has(`microphone`)}get devices(){let e=e=>this.tracks[e]?.getSettings().deviceId??this.#e[e];return{microphone:e(`microphone`),camera:e(`camera`)}}async asks(){try{let e=this.options.video?[`microphone`,`camera`]:[`microphone`];return(await Promise.all(e.map(e=>navigator.permissions.query({name:e})))).some(({state:e})=>e===`prompt`)}catch{return!0}}async open(){if(!this.options.video)return this.#s(`microphone`,()=>this.#o(`microphone`));let e=(async()=>{let e={audio:this.#a(`microphone`),video:this.#a(`camera`)};return navigator.mediaDevices.getUserMedia(e)})(),t=this.#s(`microphone`,()=>e.then(e=>e.getAudioTracks()[0],()=>this.#o(`microphone`))),n=async e=>{if(await t,z(e)&&!this.problems.has(`microphone`))throw e;return this.#o(`camera`)},r=this.#s(`camera`,()=>e.then(e=>e.getVideoTracks()[0],n));await Promise.all([t,r])}async setMicrophone(e){this.#n=!e,this.tracks.microphone&&(this.tracks.microphone.enabled=e),this.changed(),e&&!this.#i(`microphone`)&&await this.#s(`microphone`,()=>this.#o(`microphone`))}async setVideo(e,t){t?this.#i(e)||await this.#s(e,e===`camera`?()=>this.#o(e):dp):this.#l(e)}async setDevice(e,t){this.#e[e]=t;let n=e===`microphone`||this.#i(e);this.#l(e),n&&await this.#s(e,()=>this.#o(e))}close(){this.#r=!0;for(let e of[`microphone`,`camera`,`screen`])this.#l(e)}#i(e){return!!this.tracks[e]||this.#t.has(e)}#a(e,t=this.#e[e]){return{...e===`camera`?this.camera:op,...t?{deviceId:{exact:t}}:{}}}async#o(e,t=this.#e[e]){if(!this.#r)try{let n={[e===`camera`?`video`:`audio`]:this.#a(e,t)};return(await navigator.mediaDevices.getUserMedia(n)).getTracks()[0]}catch(n){if(!t||z(n))throw n;return this.#o(e,``)}}async#s(e,t){if(this.#r)return;let n={};this.#t.set(e,n);let[r,i]=[];try{r=await t()}catch(t){i=B(e,t)}if(this.#t.get(e)!==n)return r?.stop();this.#t.delete(e),i?this.problems.set(e,i):this.problems.delete(e),r&&this.#c(e,r),this.changed()}#c(e,t){let n=performance.now();t.enabled=e!==`microphone`||!this.#n,e===`screen`&&(t.contentHint=`detail`),t.onended=()=>{this.#l(e),e===`microphone`&&performance.now()-n>lp?this.#s(e,()=>this.#o(e)):e!==`screen`&&this.problems.set(e,B(e,void 0)),this.changed()},this.tracks[e]=t,this.streams[e]=new MediaStream([t])}#l(e){this.#t.delete(e),this.problems.delete(e),this.tracks[e]?.stop(),delete this.tracks[e],delete this.streams[e],this.changed()}};async function dp(){try{return(await navigator.mediaDevices.getDisplayMedia({video:cp})).getVideoTracks()[0]}catch(e){if(z(e)&&!/system|policy/i.test(String(e)))return;throw e}}function z(e){return[`NotAllowedError`,`SecurityError`].includes(Object(e).name)}function B(e,t){return e===`screen`?`SCREEN_UNAVAILABLE`:`${e===`camera`?`CAMERA`:`MICROPHONE`}_${z(t)?`DENIED`:`UNAVAILABLE`}`}var V=1e3,em=1e4,tm=[`CALL_ENDED`,`NOT_IN_CALL`,`NOT_A_PARTICIPANT`,`UNKNOWN_CONVERSATION`],nm=class{client;request;renewAfterMs;listener;#e;#t=0;#n=!1;#r=!1;#i=!1;#a;constructor(e,t,n,r){this.client=e,this.request=t,this.renewAfterMs=n,this.listener=r,this.#s(),this.#a=e.on(`status`,e=>e.state===`online`&&!e.upToDate&&this.renew())}get isOverdue(){return Date.now()>this.#t}renew(){this.#i||(this.#r=this.#n,this.#n||this.#o())}shorten(){let e=Math.min(em,3*this.renewAfterMs);this.client.call(I.method.renew,{...this.request,leaseMs:e}).catch(()=>{}),this.#c(V)}close(){this.#i=!0,clearTimeout(this.#e),this.#a()}async#o(){this.#n=!0;let e=await this.client.call(I.method.renew,this.request).catch(e=>e);this.#n=!1,this.#i||(e instanceof Error?tm.includes(Object(e).reason)?this.listener.lost():(Object(e).reason===`MEDIA_UNAVAILABLE`&&this.#s(),this.#c(V*(1+Math.random()))):(this.#s(),this.#r&&this.renew(),this.listener.renewed(e)))}#s(){this.#t=Date.now()+3*this.renewAfterMs,this.#c(this.renewAfterMs)}#c(e){clearTimeout(this.#e),this.#e=setTimeout(()=>this.renew(),Math.max(e,V/2))}},rm=`application/x-stentor-call`,H=24,U=15e3,im=262144,W={first:250,longest:3e3},am=4,om=10;function sm({from:e,to:t,number:n,ack:r,payload:i}){let a=j([new Uint8Array(H),i]),o=new DataView(a.buffer);return o.setBigUint64(0,e,!0),o.setBigUint64(8,t,!0),o.setUint32(16,n,!0),o.setUint32(20,r,!0),a}function cm(e){if(e.length<H)return;let t=new DataView(e.buffer,e.byteOffset,e.length);return{from:t.getBigUint64(0,!0),to:t.getBigUint64(8,!0),number:t.getUint32(16,!0),ack:t.getUint32(20,!0),payload:e.subarray(H)}}var lm=class{transmit;deliver;#e=new Uint8Array;#t;#n=0;#r=0;#i;#a=0;#o=!1;#s=new Uint8Array;#c=!1;constructor(e,t){this.transmit=e,this.deliver=t}get isStalled(){return this.#r>=am}send(e){this.#e=j([this.#e,new TextEncoder().encode(`${JSON.stringify(e)}
+`)]),queueMicrotask(()=>this.#l())}receive({number:e,ack:t,payload:n}){this.#c||(this.#t&&t===this.#n&&(clearTimeout(this.#i),this.#t=void 0,this.#r=0),this.#o||=e>0,e===this.#a+1&&(this.#a=e,this.#d(n)),this.#l())}retry(){if(!this.#t||this.#c)return;clearTimeout(this.#i);let e=Math.min(W.first*2**this.#r++,W.longest);this.#i=setTimeout(()=>this.retry(),e*(1+Math.random()/2)),this.#u(this.#n,this.#t)}close(){this.#c=!0,clearTimeout(this.#i)}#l(){this.#c||(!this.#t&&this.#e.length?(this.#t=this.#e.subarray(0,U),this.#e=this.#e.subarray(U),this.#n++,this.retry()):this.#o&&this.#u(0,new Uint8Array))}#u(e,t){this.#o=!1,this.transmit({number:e,ack:this.#a,payload:t})}#d(e){for(let t=e;t.length;){let e=t.indexOf(om),n=this.#s&&j([this.#s,e<0?t:t.subarray(0,e)]);if(this.#s=n&&n.length<=im?n:void 0,e<0)return;let r=this.#s&&um(this.#s);this.#s=new Uint8Array,t=t.subarray(e+1),r&&this.deliver(r)}}};function um(e){try{return JSON.parse(new TextDecoder().decode(e))}catch{}}function G({iceServers:e,call:t}){return{iceServers:e.map(({urls:e,username:t,credential:n})=>t?{urls:e,username:t,credential:n}:{urls:e}),iceTransportPolicy:t?.relayOnly?`relay`:`all`}}function K({iceServers:e=[]}){return e.some(({urls:e})=>[e].flat().some(e=>/^turns?:/i.test(e)))?`NO_MEDIA_PATH`:`TURN_MISSING`}var dm=.02,eh=2,th=.85,nh={loss:.02,rttS:.3},rh={loss:.08,rttS:.7},q=class{level=0;#e=0;#t=0;#n=0;sample({totalAudioEnergy:e=0,totalSamplesDuration:t=0,audioLevel:n=0}={}){let[r,i]=[e-this.#e,t-this.#t];[this.#e,this.#t]=[e,t];let a=i>0?Math.sqrt(Math.max(r,0)/i):0,o=t?a:n;this.#n=o<dm?this.#n+1:0,this.#n?this.#n>eh&&(this.level=0):this.level=o}},ih=class{heard=new q;spoken=new q;quality=`unknown`;#e={received:0,lost:0};#t={received:0,lost:0};sample(e){let t=t=>e.filter(e=>e.type===t),n=t(`inbound-rtp`);this.heard.sample(n.find(({kind:e})=>e===`audio`)),this.spoken.sample(t(`media-source`).find(({kind:e})=>e===`audio`));let r={received:n.reduce((e,t)=>e+(t.packetsReceived??0),0),lost:n.reduce((e,t)=>e+(t.packetsLost??0),0)};for(let e of[`received`,`lost`])this.#t[e]=this.#t[e]*th+Math.max(r[e]-this.#e[e],0);this.#e=r;let{received:i,lost:a}=this.#t,o=a/Math.max(i+a,1),s=t(`remote-inbound-rtp`).find(({kind:e})=>e===`audio`)?.roundTripTime??0,c=e=>o>=e.loss||s>=e.rttS;r.received&&(this.quality=c(rh)?`poor`:c(nh)?`fair`:`good`)}};function ah(e){return[`good`,`fair`,`poor`].find(t=>e.includes(t))??`unknown`}function oh(e,t){let n=e!==void 0&&t.has(e)?e:void 0;if(n&&t.get(n))return n;let[r]=[...t].filter(([,e])=>e).sort((e,t)=>t[1]-e[1]);return r?.[0]??n}var J=[`microphone`,`camera`,`screen`],Y={afterLoss:1e3,least:3e3,again:1e4},sh=360,ch=class{host;offers;configuration;channel;meter=new ih;#e;#t={};#n={muted:!1,camera:!1,screen:!1};#r=``;#i=!0;#a=Promise.resolve();#o=!1;#s=performance.now();#c=performance.now();constructor(e,t,n,r){if(this.host=e,this.offers=t,this.configuration=n,this.channel=new lm(r,e=>this.#d(()=>this.#p(e))),this.#e=new RTCPeerConnection({...n,bundlePolicy:`max-bundle`}),this.#e.onicecandidate=({candidate:e})=>e&&this.#u({candidate:e.toJSON()}),this.#e.onconnectionstatechange=()=>this.#f(),t){for(let e of J)this.#e.addTransceiver(e===`microphone`?`audio`:`video`);this.#d(()=>this.#m())}}get media(){let{muted:e,camera:t,screen:n}=this.#n,r=this.#s===void 0,i=this.#o?`reconnecting`:`connecting`,a=this.#o?this.#t:{};return{connection:r?`connected`:this.#l?`failed`:i,muted:e,level:r&&!e?this.meter.heard.level:0,quality:r?this.meter.quality:this.#o?`poor`:`unknown`,audio:a.microphone,camera:t?a.camera:void 0,screen:n?a.screen:void 0}}get problem(){if(this.#l)return this.#e.remoteDescription&&!this.channel.isStalled?K(this.configuration):`NO_MEDIA_PATH`}get#l(){return this.#s!==void 0&&performance.now()-this.#s>=this.host.connectTimeoutMs}configure(e){this.configuration=e,this.#d(()=>this.#e.setConfiguration({...this.#e.getConfiguration(),...e}))}update(e){this.#i=e,this.#d(()=>this.#g())}async tick(){let e=performance.now();if(this.#s!==void 0){e>=(this.#o&&this.#c<this.#s?this.#s+Y.afterLoss:this.#c+Y.again)&&this.restart();return}let t=[];(await this.stats()).forEach(e=>void t.push(e)),this.meter.sample(t)}restart(){performance.now()-this.#c<Y.least||this.channel.isStalled||(this.#c=performance.now(),this.offers?this.#d(()=>this.#e.signalingState===`stable`&&this.#m({iceRestart:!0})):this.#u({restart:!0}))}stats(){return this.#e.getStats()}close(){this.channel.close(),this.#e.close()}#u(e){this.channel.send(e)}#d(e){this.#a=this.#a.then(e).catch(()=>{})}#f(){let e=this.#e.connectionState===`connected`;this.#s=e?void 0:this.#s??performance.now(),this.#o||=e,e&&this.#d(()=>this.#g()),this.host.changed()}async#p({description:e,candidate:t,sending:n,restart:r}){n&&(this.#n={muted:!!n.muted,camera:!!n.camera,screen:!!n.screen},this.host.changed()),e?.type===(this.offers?`answer`:`offer`)&&(await this.#e.setRemoteDescription(e),this.offers||await this.#m()),t&&await this.#e.addIceCandidate(t),r&&this.offers&&this.restart()}async#m(e){let t=this.#e;for(let[e,t]of this.#h())t.direction=`sendrecv`,this.#t[e]??=new MediaStream([t.receiver.track]);let n=await(this.offers?t.createOffer(e):t.createAnswer());await t.setLocalDescription(n),this.#u({description:{type:n.type,sdp:n.sdp}}),await this.#g()}#h(){let e=this.#e.getTransceivers();return J.flatMap((t,n)=>e[n]?[[t,e[n]]]:[])}async#g(){let{tracks:e,muted:t}=this.host.sending,n={muted:t,camera:!!e.camera,screen:!!e.screen};this.#r!==JSON.stringify(n)&&this.#u({sending:n}),this.#r=JSON.stringify(n);for(let[t,{sender:n}]of this.#h()){let r=e[t]??null;n.track!==r&&await n.replaceTrack(r),t===`camera`&&r&&await this.#_(n,r).catch(()=>{})}}async#_(e,t){let{width:n=0,height:r=0}=t.getSettings(),i=this.#i?1:Math.max(Math.min(n,r)/sh,1),a=e.getParameters(),[o]=a.encodings;o&&(o.scaleResolutionDownBy??1)!==i&&(o.scaleResolutionDownBy=i,await e.setParameters(a))}},lh=class{close;#e=[];#t=()=>!1;constructor(e,t){this.close=e.on(`signal`,e=>{e.conversation===t&&e.contentType===`application/x-stentor-call`&&!this.#t(e)&&(this.#e=[...this.#e,e].slice(-16))})}deliver(e){this.#t=e,this.#e=this.#e.filter(t=>!e(t))}},uh=class{host;client;conversation;mailbox;#e=new Map;#t=new AbortController;#n={};constructor(e,t,n,r){this.host=e,this.client=t,this.conversation=n,this.mailbox=r;let{signal:i}=this.#t;addEventListener(`online`,()=>{for(let e of this.#r)e.restart()},{signal:i});let a=t.on(`status`,({state:e})=>{if(e===`online`)for(let e of this.#r)e.channel.retry()});i.addEventListener(`abort`,a)}get#r(){return[...this.#e.values()].map(({peer:e})=>e)}grant(e){this.#n=G(e);for(let e of this.#r)e.configure(this.#n)}setDevices(e){let t=new Map(e.map(e=>[String(e.joinedSeq),e]));for(let[e,{peer:n}]of this.#e)t.has(e)||(n.close(),this.#e.delete(e));for(let[e,n]of t)this.#e.has(e)||this.#e.set(e,{device:n,peer:this.#i(n)});this.mailbox.deliver(e=>this.#a(e)),this.update()}update(){for(let e of this.#r)e.update(this.#e.size===1)}async tick(){await Promise.allSettled(this.#r.map(e=>e.tick()))}remote(e){return this.#e.get(e)?.peer.media}local(){let e=this.#r.filter(({media:e})=>e.connection===`connected`);return{level:Math.max(0,...e.map(({meter:e})=>e.spoken.level)),quality:ah(this.#r.map(({media:e})=>e.quality))}}problems(){return this.#r.flatMap(({problem:e})=>e??[])}stats(){return Promise.all(this.#r.map(e=>e.stats()))}close(){this.#t.abort(),this.setDevices([])}#i({user:e,device:t,joinedSeq:n}){let{self:r}=this.host,i=i=>{let a=sm({from:r.joinedSeq,to:n,...i});this.client.signal(this.conversation,rm,a,{toUser:e,toDevice:t})},a=r.user===e?r.device<t:r.user<e;return new ch(this.host,a,this.#n,i)}#a({user:e,device:t,body:n}){let r=cm(n);if(r?.to!==this.host.self.joinedSeq)return!0;let i=this.#e.get(String(r.from));return i?.device.user===e&&i.device.device===t&&i.peer.channel.receive(r),!!i}},dh=class{changed;problems=new Set;#e=new Map;#t=``;constructor(e){this.changed=e}get speaker(){return this.#t||void 0}setStreams(e){for(let[t,n]of this.#e)e.includes(t)||(n.srcObject=null,this.#e.delete(t));for(let t of e.filter(e=>!this.#e.has(e))){let e=Object.assign(new Audio,{srcObject:t});this.#e.set(t,e),this.#t&&e.setSinkId(this.#t).catch(()=>{}),this.#n(e)}}async setSpeaker(e){try{return await Promise.all([new Audio,...this.#e.values()].map(t=>t.setSinkId(e))),this.#t=e,!0}catch{return!1}}async resume(){this.problems.delete(`AUDIO_BLOCKED`);for(let e of this.#e.values())this.#n(e);this.changed()}async#n(e){try{await e.play()}catch(e){if(Object(e).name!==`NotAllowedError`)return;this.problems.add(`AUDIO_BLOCKED`),this.changed()}}},eg=Object.fromEntries(Object.entries({MICROPHONE_DENIED:`the microphone is not allowed, so the others cannot hear this device`,MICROPHONE_UNAVAILABLE:`the microphone is missing or in use, so the others cannot hear this device`,CAMERA_DENIED:`the camera is not allowed, so this device sends no video`,CAMERA_UNAVAILABLE:`the camera is missing or in use, so this device sends no video`,SCREEN_UNAVAILABLE:`this browser or system does not allow sharing the screen`,SPEAKER_UNAVAILABLE:`that speaker cannot be used`,TURN_MISSING:"no media path was found, and the server has no TURN server to relay the call (`calls.turn_urls`)",NO_MEDIA_PATH:`no media path was found: a device does not respond, or the TURN server cannot be reached`,MEDIA_UNAVAILABLE:`the media server cannot be reached`,AUDIO_BLOCKED:`the browser plays sound only after a click`}).map(([e,t])=>[e,{reason:e,message:t}])),X={connection:`connecting`,muted:!1,level:0,quality:`unknown`,audio:void 0,camera:void 0,screen:void 0},tg={[l.MISSED]:`missed`,[l.DECLINED]:`declined`,[l.BUSY]:`busy`,[l.TIMEOUT]:`timeout`,[l.REMOVED]:`removed`};function Z(e,t,n){let{level:r,...i}=n;return{id:e,user:t.user,device:t.device,...i,speaking:r>0&&!n.muted}}function ng(e,t){return e.length?e.some(({connection:e})=>e===`connected`)?`connected`:t?`reconnecting`:`connecting`:`waiting`}function rg({state:e,refusal:t,left:n,ended:r},i,a,o){if(e?.call===i&&e.devices.some(({user:e,device:t,joinedSeq:n})=>e===a.user&&t===a.device&&n>a.joinedSeq))return`replaced`;let s=n?.call?.call===i&&n.seq>o?n.call:r;if(s?.call===i)return tg[s.reason]??`ended`;if(t)return[`NOT_A_PARTICIPANT`,`BANNED`].includes(t)?`removed`:`ended`}var ig=400,ag=15e3,og=1500,sg=[`TOKEN_REVOKED`,`USER_SUSPENDED`,`DEVICE_SIGNED_OUT`],cg=class{context;conversation;options;subscribe;getSnapshot;#e;#t;#n;#r;#i=new dh(()=>this.#E());#a;#o;#s;#c;#l;#u=!1;#d=!1;#f=!1;#p;constructor(e,t,n){this.context=e,this.conversation=t,this.options=n;let{client:r,tracker:i}=e;this.#t=r,this.#n=i.known.of(t),this.#a=new lh(r,t);let a=()=>{this.#c?.update(),this.#E()};this.#r=new up(n,a,e.options.camera),this.#e=new L({phase:`joining`,state:void 0,ringing:!1,answeredAtMs:void 0,local:this.#T(),remote:[],activeSpeaker:void 0,devices:this.#r.devices,problems:[],endReason:void 0,error:void 0}),{subscribe:this.subscribe,getSnapshot:this.getSnapshot}=this.#e,this.#o=[this.#n.cell.subscribe(()=>{}),i.on(`change`,e=>e===t&&this.#y()),r.on(`status`,e=>{if(e.state!==`closed`)return;let{reason:t}=e.refusal;[`CLOSED`,`SIGNED_OUT`].includes(t)?this.#w(`left`):this.#w(sg.includes(t)?`removed`:`failed`,new O(e.refusal))})]}get isStopped(){return this.#d}async enter(e){try{if(!(`RTCPeerConnection`in globalThis))throw P(`NO_WEBRTC`,`calls need a browser with WebRTC`);let[t,n]=[this.#r.asks(),this.#r.open()],r=this.options.devices?.speaker;r&&n.then(()=>this.#i.setSpeaker(r)),await t&&await Promise.race([n,this.#m()]),this.#d||await this.#g(await this.#h(e))}catch(e){let t=e instanceof O?e:P(`MEDIA_UNAVAILABLE`,M(e));throw this.#w(`failed`,t),this.#S(),t}if(this.#p||!this.#s)throw this.getSnapshot().error??P(`CLOSED`,`the call was left`);return this}setMicrophone(e){return this.#r.setMicrophone(e)}setCamera(e){return this.#r.setVideo(`camera`,e)}setScreen(e){return this.#r.setVideo(`screen`,e)}async setDevice(e,t){if(e!==`speaker`)return this.#r.setDevice(e,t);await this.#i.setSpeaker(t)?this.#i.problems.delete(`SPEAKER_UNAVAILABLE`):this.#i.problems.add(`SPEAKER_UNAVAILABLE`),this.#E()}resumeAudio(){return this.#i.resume()}leave(){return this.#d?this.#p??Promise.resolve():(this.#p=this.#S(),this.#w(`left`),this.#p)}async end(){if(!this.#s||this.#d)return this.leave();this.#f=!0;try{let e={conversation:this.conversation,call:this.#s.state.call};this.context.tracker.accept(this.conversation,await this.#t.call(I.method.end,e)),this.#w(`left`)}finally{this.#f=!1}}async remove(e){if(!e)throw P(`BAD_ID`,`no user is named`);if(!this.#s||this.#d)throw P(`NOT_IN_CALL`,`the device is not in the call`);let t={conversation:this.conversation,call:this.#s.state.call,user:e};this.context.tracker.accept(this.conversation,await this.#t.call(I.method.leave,t))}async stats(){return this.#c?.stats()??[]}suspend(){return this.#s?.lease.shorten(),this.#s?.self.joinedSeq}#m(){return new Promise(e=>this.#d?e():this.subscribe(()=>this.#d&&e()))}#h(e){let t={conversation:this.conversation,leaseMs:this.context.options.leaseMs};if(e!==void 0)return this.#t.call(I.method.join,{...t,call:e});let{video:n,relayOnly:r,peerToPeer:i,silent:a,ringMs:o}=this.options;return this.#t.call(I.method.start,{...t,video:n,relayOnly:r,peerToPeer:i,silent:a,ringMs:o})}async#g(e){let{call:t,joinedSeq:n,seq:r}=e,i=t?.devices.find(e=>e.joinedSeq===n);if(!t||!i)throw P(`CALL_ENDED`,`the call has ended`);let{conversation:a,context:o}=this,s=new nm(this.#t,{conversation:a,call:t.call,joinedSeq:n},e.renewAfterMs,{renewed:e=>this.#v(e),lost:()=>this.#b()});if(this.#s={self:i,lease:s,state:t,seq:r,access:e},this.#d)return s.close(),this.#S();o.tracker.accept(a,e);let c=this.#_(i,s),l=t.mode===F.LIVEKIT?(await import(`./stentor-livekit.js`)).LiveKit:void 0;this.#d||(this.#c=l?new l(c):new uh(c,this.#t,a,this.#a),this.#c.grant(this.#s.access),this.#y(),this.#x())}#_(e,t){let{getSnapshot:n}=this;return{self:e,connectTimeoutMs:this.context.options.connectTimeoutMs??ag,sending:this.#r,get activeSpeaker(){return n().activeSpeaker},changed:()=>this.#E(),renew:()=>t.renew()}}#v(e){this.#s&&(this.#s.access=e),this.#c?.grant(e),this.context.tracker.accept(this.conversation,e)}#y(){let[e,{state:t,seq:n}]=[this.#s,this.#n];if(!e)return;if(!(t?.call===e.state.call&&t.devices.some(t=>t.joinedSeq===e.self.joinedSeq))||this.#d){this.#b();return}let r=t.roomNo!==e.state.roomNo&&t.roomNo!==e.access.call?.roomNo;Object.assign(e,{state:t,seq:n}),r&&e.lease.renew();try{this.#c?.setDevices(t.devices.filter(({joinedSeq:t})=>t!==e.self.joinedSeq))}catch(e){this.#S(),this.#w(`failed`,P(`NO_WEBRTC`,M(e)))}this.#E()}#b(){let e=this.#s;if(!e)return;let t=this.#f?`left`:rg(this.#n,e.state.call,e.self,e.seq);if(t)this.#w(t);else if(!this.#d){this.#C();let t=()=>this.#n.state?.call===e.state.call?`timeout`:`ended`;this.#l=setTimeout(()=>this.#w(t()),og)}}async#x(){await this.#c?.tick(),this.#d||(this.#l=setTimeout(()=>this.#x(),ig),this.#E(),this.#s?.lease.isOverdue&&this.getSnapshot().phase!==`connected`&&this.#w(`timeout`))}async#S(){if(!this.#s)return;let e={conversation:this.conversation,call:this.#s.state.call,joinedSeq:this.#s.self.joinedSeq};try{this.context.tracker.accept(this.conversation,await this.#t.call(I.method.leave,e))}catch{}}#C(){this.#d||(this.#d=!0,clearTimeout(this.#l),this.#s?.lease.close(),this.#a.close(),this.#c?.close(),this.#c=void 0,this.#r.close(),this.#i.setStreams([]))}#w(e,t){if(this.getSnapshot().endReason)return;this.#C(),clearTimeout(this.#l);for(let e of this.#o)e();let n={ringing:!1,local:this.#T(),remote:[],activeSpeaker:void 0,problems:[]};this.#e.set({...this.getSnapshot(),...n,phase:`ended`,endReason:e,error:t})}#T(){let{streams:e,muted:t}=this.#r,n={muted:t,audio:e.microphone,camera:e.camera,screen:e.screen};return Z(`local`,this.#t.identity??{user:``,device:``},{...X,...this.#c?.local(),...n,connection:`connected`})}#E(){if(this.#d)return;let[e,t]=[this.getSnapshot(),this.#s],n=new Map,r=(t?.state.devices.filter(({joinedSeq:e})=>e!==t.self.joinedSeq)??[]).map(t=>{let r=String(t.joinedSeq),i=this.#c?.remote(r)??X;n.set(r,i.level);let[a,o]=[e.remote.find(e=>e.id===r),Z(r,t,i)];return a?R(a,o):o}),i=t?ng(r,this.#u):`joining`;this.#u=i===`connected`||i===`reconnecting`,this.context.options.playAudio!==!1&&this.#i.setStreams(r.flatMap(({audio:e})=>e??[]));let a=[...this.#r.problems.values(),...this.#c?.problems()??[],...this.#i.problems],o=[...new Set(a)].map(e=>eg[e]),s={...e,phase:i,state:t?.state,ringing:!!t&&this.#D(t),answeredAtMs:e.answeredAtMs??this.#O(),local:R(e.local,this.#T()),remote:R(e.remote,r),activeSpeaker:oh(e.activeSpeaker,n),devices:R(e.devices,{...this.#r.devices,speaker:this.#i.speaker}),problems:R(e.problems,o)};this.#e.set(R(e,s))}#D({state:e,self:t}){if(e.answeredMs||e.startedBy!==t.user)return!1;let{started:n}=this.#n;return n?.call===e.call?n.ringMs>0n:!this.options.silent&&this.conversation.startsWith(`direct/`)}#O(){let[e,{status:t}]=[this.#s?.state.answeredMs,this.#t],n=t.state===`online`&&t.clockOffsetMs||0;return e?Math.min(Number(e)-n,Date.now()):void 0}},Q=[`NOT_A_PARTICIPANT`,`UNKNOWN_CONVERSATION`,`BANNED`],lg=13e4,$={first:50,longest:5e3},ug=20,dg=class{cell;seq=0n;ringsUntilMs=0;refusal;started;ended;left;wanted=0n;reading;retry;constructor(e){this.cell=new L(void 0,e)}get state(){return this.cell.getSnapshot()}get isWatched(){return this.cell.isActive||this.ringsUntilMs>Date.now()||!!this.reading||!!this.retry}},e_=class extends N{client;known=new ap(e=>new dg(()=>this.#r(e)));#e;#t=!0;#n=!1;constructor(e){super(),this.client=e,this.#e=[e.on(`event`,(e,t)=>e.call&&this.#o(t,e,e.call)),e.on(`ended`,(e,{reason:t})=>this.#c(e,t)),e.on(`skipped`,e=>{this.known.get(e)?.isWatched?this.#r(e):this.#t=!0}),e.on(`status`,e=>{if(e.state===`online`&&e.upToDate){for(let[e,t]of this.known)t.isWatched&&this.#r(e);this.#a()}})],e.status.state===`online`&&this.#a()}accept(e,{call:t,seq:n}){let r=this.known.of(e);n<r.seq||this.#n||(r.seq=n,r.refusal=void 0,this.#l(e,t))}read(e,t=0){let n=this.known.of(e);return clearTimeout(n.retry),n.retry=void 0,n.reading??=this.#i(e,n).then(r=>{if(n.reading=void 0,r||this.#n)return;let i=Math.min($.first*(2**t-1),$.longest);n.retry=setTimeout(()=>this.read(e,t+1),i)}),n.reading}close(){this.#n=!0;for(let e of this.#e)e();for(let e of this.known.values())clearTimeout(e.retry)}#r(e){queueMicrotask(()=>this.#n||this.read(e))}async#i(e,t){try{return this.accept(e,await this.client.call(I.method.get,{conversation:e})),t.seq>=t.wanted}catch(t){let{reason:n,retryable:r}=Object(t);return Q.includes(n)&&this.#c(e,n),!r}}async#a(){if(this.#t){this.#t=!1;try{for(let{conversation:e}of(await this.client.inbox({limit:ug})).entries)e?.call&&this.#r(e.conversation)}catch{this.#t=!0}}}#o(e,t,n){let r=this.known.of(e);r.wanted=ld(r.wanted,t.seq),n.step===u.STARTED&&(r.started=n),n.step===u.ENDED&&(r.ended=n),n.step===u.LEFT&&t.subject===this.client.identity?.user&&(r.left=t),t.seq<=r.seq?this.emit(`change`,e):n.step===u.ENDED?this.accept(e,{seq:t.seq}):r.isWatched||this.#s(t,n)?this.#r(e):this.#l(e,void 0)}#s({timeMs:e},{ringMs:t}){let{status:n}=this.client,r=Date.now()+(n.state===`online`&&n.clockOffsetMs||0);return t>0n&&r-Number(e)<lg}#c(e,t){let n=this.known.get(e);n&&(Q.includes(t)||t===`CURSOR_BEYOND_HEAD`)&&(Q.includes(t)||(n.seq=0n),n.wanted=0n,n.refusal=t,this.#l(e,void 0))}#l(e,t){let n=this.known.of(e);n.ringsUntilMs=t?.ringsForMs?Date.now()+Number(t.ringsForMs):0,n.cell.set(t),this.emit(`change`,e)}},t_=class{client;options;#e;#t=new L([]);#n=new L(void 0);#r=new L({microphone:[],camera:[],speaker:[]},()=>this.#p());#i=new Map;#a=new AbortController;#o;#s;constructor(e,t={}){this.client=e,this.options=t;let{signal:n}=this.#a;this.#e=new e_(e),this.#e.on(`change`,e=>this.#d(e));let r=e.on(`status`,({state:e})=>e===`closed`&&this.#c());n.addEventListener(`abort`,r),globalThis.addEventListener?.(`pagehide`,()=>this.#h(),{signal:n}),globalThis.navigator?.mediaDevices?.addEventListener(`devicechange`,()=>this.#p(),{signal:n})}get incoming(){return this.#t}get current(){return this.#n}get devices(){return this.#r}running(e){return this.#e.known.of(e).cell}refresh(e){return this.#e.read(e)}start(e,t={}){return this.#l(e,void 0,t)}join(e,t,n={}){return this.#l(e,t,n)}decline(e,t){let n=this.#u(e,t,!1);return this.#f(),n}async resume(){await this.client.ready;let e=this.#g();if(!e)return;await this.#e.read(e.conversation);let{state:t}=this.#e.known.of(e.conversation),n=t?.devices.some(({joinedSeq:t})=>String(t)===e.joinedSeq);if(t&&n&&!this.#n.getSnapshot())return this.join(e.conversation,t.call,e.options)}async close(){let e=this.#n.getSnapshot()?.leave();this.#c(),await e}#c(){this.#a.abort(),this.#e.close(),this.#i.clear(),this.#f()}#l(e,t,n){if(this.#a.signal.aborted)return Promise.reject(P(`CLOSED`,`the call manager is closed`));let r=this.#n.getSnapshot();if(r?.conversation===e&&(!t||t===(r.getSnapshot().state?.call??t))&&this.#o&&!r.isStopped)return this.#o;r?.leave();let i=new cg({client:this.client,tracker:this.#e,options:this.options},e,n),a=i.getSnapshot();return i.subscribe(()=>{let[{phase:e,local:t},n]=[a,i.getSnapshot()];a=n,(t.audio!==n.local.audio||t.camera!==n.local.camera)&&this.#p(),n.phase===`ended`&&this.#n.getSnapshot()===i&&this.#n.set(void 0),n.phase!==e&&this.#f()}),this.#n.set(i),this.#f(),this.#o=i.enter(t),this.#o}async#u(e,t,n){let r=this.#i.get(e);r?.incoming.call===t&&(r.isDismissed=!0),this.#e.accept(e,await this.client.call(I.method.decline,{conversation:e,call:t,busy:n}))}#d(e){let[{state:t,ringsUntilMs:n},r]=[this.#e.known.of(e),this.#i.get(e)];if(!t||!n)this.#i.delete(e);else if(r?.incoming.call!==t.call){let r={conversation:e,call:t.call,from:t.startedBy,video:t.video};this.#i.set(e,{incoming:r,untilMs:n})}this.#f()}#f(){clearTimeout(this.#s);let e=this.#n.getSnapshot(),t=e&&e.getSnapshot().phase!==`joining`&&this.options.whenBusy!==`ring`,n=[...this.#i.values()].filter(({incoming:t,untilMs:n,isDismissed:r})=>n>Date.now()&&!r&&t.conversation!==e?.conversation),r=n.map(({incoming:e})=>e);if(t)for(let{conversation:e,call:t}of r)this.#u(e,t,!0).catch(()=>{});let i=Math.min(...n.map(({untilMs:e})=>e));n.length&&(this.#s=setTimeout(()=>this.#f(),i-Date.now())),this.#t.set(R(this.#t.getSnapshot(),t?[]:r))}async#p(){if(!this.#r.isActive)return;let e=await globalThis.navigator?.mediaDevices?.enumerateDevices().catch(()=>[])??[],t=t=>e.filter(({kind:e})=>e===t).map(({deviceId:e,label:t})=>({id:e,label:t})),n=`setSinkId`in(globalThis.HTMLMediaElement?.prototype??{}),r={microphone:t(`audioinput`),camera:t(`videoinput`),speaker:n?t(`audiooutput`):[]};JSON.stringify(r)!==JSON.stringify(this.#r.getSnapshot())&&this.#r.set(r)}get#m(){let{app:e,user:t,device:n}=this.client.identity??{};return`stentor/call/${JSON.stringify([e,t,n])}`}#h(){let e=this.#n.getSnapshot(),t=e?.suspend();if(!e||!t)return;let{local:n,devices:r}=e.getSnapshot(),i={video:!!n.camera,muted:n.muted,devices:r},a={conversation:e.conversation,joinedSeq:String(t),options:i};try{sessionStorage.setItem(this.#m,JSON.stringify(a))}catch{}}#g(){try{let e=JSON.parse(sessionStorage.getItem(this.#m)??`{}`);return sessionStorage.removeItem(this.#m),typeof e.conversation==`string`?e:void 0}catch{}}};export{e as AccessChangeSchema,t as ActivitySchema,n as AnswerApplicantRequestSchema,r as ApplicantSchema,i as AttachmentSchema,a as BanSchema,o as BlockRequestSchema,s as BlockResponseSchema,c as CallChangeSchema,t_ as CallManager,F as CallMode,l as CallReason,ee as CallReasonSchema,u as CallStep,te as CallStepSchema,I as Calls,ne as Client,re as ContactState,ie as ContactsChangedSchema,ae as ConversationKind,oe as ConversationKindSchema,se as ConversationSchema,ce as ConversationStateSchema,le as ConversationViewSchema,ue as Conversations,de as CountReceiptsRequestSchema,et as CountReceiptsResponseSchema,tt as CreateLinkRequestSchema,nt as CreateLinkResponseSchema,rt as CreateRequestSchema,it as CreateResponseSchema,at as CreditSchema,ot as CursorRefusedSchema,st as CursorSchema,ct as CursorsMovedSchema,lt as DeleteRequestSchema,ut as DetailsSchema,dt as EditRequestSchema,en as EndPollRequestSchema,tn as EntityKind,nn as EntityKindSchema,rn as ErasureSchema,d as EventHeaderSchema,f as EventKind,p as EventKindSchema,m as EventSchema,h as EventsSchema,g as ExpiredSchema,_ as ExplainRequestSchema,v as ExplainResponseSchema,y as ExplanationSchema,b as FatalSchema,x as FileKind,S as FileKindSchema,C as Files,w as GetPresenceRequestSchema,T as GetPresenceResponseSchema,E as GetProfilesRequestSchema,an as GetProfilesResponseSchema,on as GoAwaySchema,sn as HelloSchema,cn as HiddenReason,ln as HiddenReasonSchema,un as HiddenSchema,dn as HistoryRequestSchema,er as HistoryResponseSchema,tr as IndexedDbStore,nr as ItemSchema,rr as JoinLinkSchema,ir as JoinRequestSchema,ar as JoinResponseSchema,or as ListApplicantsRequestSchema,sr as ListApplicantsResponseSchema,cr as ListBansRequestSchema,lr as ListBansResponseSchema,ur as ListBlockedRequestSchema,dr as ListBlockedResponseSchema,ei as ListLinksRequestSchema,ti as ListLinksResponseSchema,ni as ListParticipantsRequestSchema,ri as ListParticipantsResponseSchema,ii as ListRequestSchema,ai as ListResponseSchema,oi as ListScheduledRequestSchema,si as ListScheduledResponseSchema,ci as MemoryStore,li as Messages,ui as Moderation,di as MoveCursorsSchema,ea as ParticipantRequestSchema,ta as ParticipantResponseSchema,na as ParticipantSchema,ra as Permission,ia as PermissionSchema,aa as PermissionsSchema,oa as PinRequestSchema,sa as PingSchema,ca as PollResultSchema,la as PongSchema,ua as Presence,da as PresenceChangedSchema,eo as PresenceState,to as PresenceStateSchema,no as ProfileSchema,ro as ProfilesChangedSchema,io as Push,ao as PushLevel,oo as PushLevelSchema,so as ReactRequestSchema,co as ReactionSchema,lo as ReadThreadRequestSchema,uo as ReadThreadResponseSchema,es as ReceiptCountSchema,ts as ReceivedPositionSchema,ns as ReceivedSchema,rs as RefusalSchema,is as RelateResponseSchema,as as RelatedSchema,os as Relation,ss as RelationSchema,cs as ReportCategory,ls as RequestSchema,us as ResponseSchema,ds as RestrictRequestSchema,ec as Restriction,tc as RestrictionSchema,nc as ResumeSchema,rc as RevokeLinkRequestSchema,ic as Role,ac as RoleSchema,oc as RpcSchema,sc as ScheduleRequestSchema,cc as ScheduleResponseSchema,lc as ScheduledMessageSchema,uc as Search,dc as SendItemSchema,el as SendRefusedSchema,tl as SendRunSchema,nl as SendSchema,rl as SendStateRequestSchema,il as SendStateResponseSchema,al as SentSchema,ol as SetPermissionsRequestSchema,sl as SetPresenceRequestSchema,cl as SetPresenceResponseSchema,ll as SetViewRequestSchema,ul as SetViewResponseSchema,D as ShowRequestSchema,dl as SignalRefusedSchema,eu as SignalSchema,tu as SignaledSchema,O as StentorError,nu as SubscribeSchema,ru as TYPING,iu as TextEntitySchema,au as Timeline,ou as UnscheduleRequestSchema,su as UnscheduleResponseSchema,cu as UnsubscribeSchema,lu as UpToDateSchema,uu as UpdateProfileRequestSchema,du as UpdateProfileResponseSchema,ed as UpdateRequestSchema,td as UpdateResponseSchema,nd as UserPresenceSchema,rd as UserProfileSchema,id as Users,ad as ViewChangedSchema,od as VoteRequestSchema,sd as WelcomeSchema,ud as canForward,dd as contentOf,k as file_stentor_v1_client,A as file_stentor_v1_event,tf as forwarded,nf as forwardedFrom,af as identityOf,of as inThread,sf as isLink,cf as isMessage,lf as isThreadOnly,uf as messageOf,K as n,df as relate,ep as segments,G as t,tp as text,np as toByteOffsets,rp as toStringOffsets};
