@@ -25,7 +25,7 @@ help:
 	@echo "make release       check security advisories; write binary, image, chart and SDK archives with checksums into dist/"
 	@echo "                   (these three take a prebuilt binary as STENTOR_BIN=PATH)"
 	@echo "make soak          what takes too long for every change: 1,000 simulated seeds, fuzzing, make chaos,"
-	@echo "                   and the targets for splits, files, feed, Kafka, push and search"
+	@echo "                   and the targets for splits, files, feed, Kafka, push, calls and search"
 	@echo "make scale-test    check that costs do not grow with the data; needs 30 GB of disk (ARGS=--help: all options)"
 	@echo "make trickle-test  compare 256 shards with 16, and lone messages and failover with an older binary (ARGS='--old PATH')"
 	@echo "make devices-test  connect 100,000 devices and kill a gateway (ARGS='--devices 5k'; ARGS=--help: all options)"
@@ -34,6 +34,7 @@ help:
 	@echo "make directory-test  measure directory searches at 10,000 and 100,000 users (ARGS=--help: all options)"
 	@echo "make search-test   measure message search with a million messages (ARGS='--messages 50k --data DIR'; ARGS=--help: all)"
 	@echo "make push-test     notify a group of 10,000, and count the log entries"
+	@echo "make calls-test    the browser tests of calls, also those through a real LiveKit, which it builds once"
 	@echo "make presence-test simulate presence for 10 million users; needs 12 GB (STENTOR_PRESENCE_USERS=1000000: fewer)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
@@ -97,6 +98,7 @@ soak: setup
 	@$(MAKE) feed-test
 	@$(MAKE) kafka-test
 	@$(MAKE) push-test
+	@$(MAKE) calls-test
 	@$(MAKE) presence-test
 	@$(MAKE) opensearch-test
 	@$(MAKE) rebuild-test
@@ -148,6 +150,11 @@ sizing-measure: $(if $(STENTOR_BIN),,build)
 .PHONY: push-test
 push-test: setup
 	@STENTOR_PUSH_GROUP=10000 scripts/cargo.sh test --test cli push::large -- --nocapture
+
+.PHONY: calls-test
+calls-test:
+	@scripts/setup.sh test && livekit=$${STENTOR_LIVEKIT:-$$(scripts/livekit.sh)} && \
+	  STENTOR_LIVEKIT=$$livekit scripts/web.sh browser rtc calls $(ARGS)
 
 .PHONY: presence-test
 presence-test: setup

@@ -62,6 +62,14 @@ compose_node() {
     "$stentor" config check "$work/$1.toml" --role "$1" >&2
 }
 
+# The files for calls load over the main one, and a gateway takes their variables.
+compose_calls() (
+  export STENTOR_HOST=chat.example STENTOR_PUBLIC_IP=192.0.2.1 STENTOR_LIVEKIT_URL=wss://livekit.example
+  "$tools/tool" compose deploy/compose.yaml:deploy/compose.turn.yaml:deploy/compose.livekit.yaml || exit
+  mapfile -t variables < <("$python" scripts/deploy/calls.py)
+  [ ${#variables[@]} -gt 0 ] && env "${variables[@]}" "$stentor" config check "$work/gateway.toml" >&2
+)
+
 # The image's own libraries run its binary, and its list of components is a good one.
 image() {
   local root=$work/root
@@ -103,6 +111,7 @@ step "dashboard and alerts against live metrics" "$python" scripts/deploy/dashbo
 step "compose file" "$tools/tool" compose deploy/compose.yaml
 if "$stentor" config --help >/dev/null 2>&1; then
   for role in broker gateway worker; do step "compose file's $role" compose_node "$role"; done
+  step "compose files for calls" compose_calls
 else
   skip "configurations of the compose file" "this binary has no \`stentor config\`"
 fi

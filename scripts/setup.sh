@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes sure that everything a build needs is there: cargo, a C++ compiler, libclang (for the bindings of RocksDB).
-# `setup.sh test` also looks for what the clients of the tests need: curl, Chromium, and Python with its virtual environments.
+# `setup.sh test` also looks for what the clients of the tests need: curl, Chromium, iproute2, and Python with its virtual environments.
+# coturn is not installed, since its package starts a server: the tests unpack it with coturn.sh.
 # Installs what is missing on Debian and its kin when run as root; otherwise names the packages and fails.
 # Must never touch anything when nothing is missing.
 set -euo pipefail
@@ -30,6 +31,7 @@ have_libclang || packages+=(libclang-dev clang)
 if [ "${1:-}" = test ]; then
   command -v curl >/dev/null || packages+=(curl ca-certificates)
   command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
+  PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null || packages+=(iproute2)
 fi
 if [ "${1:-}" = test ] || [ "${1:-}" = verify ]; then
   python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)

@@ -58,7 +58,16 @@ good:
     worker: { replicas: 1 }
   search in OpenSearch: &opensearch
     search: { enabled: true, replicas: 2, opensearch: { url: "https://opensearch.data.svc:9200", username: chat, passwordSecret: os } }
+  calls with coturn and LiveKit: &calls
+    calls:
+      turnSecret: turn
+      relayOnly: true
+      coturn: { enabled: true, host: turn.example, tlsSecret: public, allowedPeers: [10.1.0.5], service: { annotations: { a: b } } }
+      livekit: { url: "wss://livekit.example", apiUrl: "http://livekit.media.svc:7880", key: stentor, secret: livekit }
+  calls with a TURN server elsewhere:
+    calls: { stunUrls: ["stun:turn.example"], turnUrls: ["turn:turn.example?transport=udp", "turns:turn.example:443"], turnSecret: turn }
   a platform: # every kind of pod
+    calls: { turnSecret: turn, coturn: { enabled: true, host: 192.0.2.1, tolerations: [{ key: media, operator: Exists }] } }
     pods:
       tolerations: [{ key: pool, operator: Exists }]
       nodeSelector: { pool: chat, disk: any }
@@ -281,6 +290,18 @@ upgrades:
       - admins = false
       - max_lifetime_s = 2592000
       - '{ name: STENTOR_AUDIENCE, value: "talk" }'
+  calls use no server by default:
+    values: {}
+    cluster: []
+    lacks: ["calls.stun_urls", "calls.turn_urls", "calls.livekit_url", "image: \"coturn"]
+  nodes get the URLs of the chart's coturn:
+    values: *calls
+    cluster: []
+    has:
+      - 'calls.turn_urls = ["turn:turn.example:3478","turn:turn.example:3478?transport=tcp","turns:turn.example:443"]'
+      - calls.relay_only = true
+      - calls.livekit_api_url = "http://livekit.media.svc:7880"
+      - --allowed-peer-ip=10.1.0.5
   alerts link to the page that operators read:
     values: { monitoring: { rules: { enabled: true, runbookUrl: "https://docs.example/runbook" } } }
     cluster: []
@@ -306,6 +327,13 @@ wrong:
   - { values: { files: { enabled: true, persistence: { accessMode: ReadWriteOnce } } }, says: "needs gateway.replicas=1" }
   - { values: { files: { enabled: true, url: /tmp/files } }, says: "does not match pattern" }
   - { values: { files: { enabled: true }, gateway: { settings: { files: { store: /a } } } }, says: "files.enabled sets the store" }
+  - { values: { image: { tag: 0.2.0 }, calls: { stunUrls: ["stun:a"] } }, says: "calls need an image of 0.3.0" }
+  - { values: { calls: { turnUrls: ["turn://a"], turnSecret: a } }, says: "does not match pattern" }
+  - { values: { calls: { turnUrls: ["turn:a"] } }, says: "need calls.turnSecret" }
+  - { values: { calls: { relayOnly: true } }, says: "need calls.turnUrls or calls.coturn" }
+  - { values: { calls: { turnSecret: a, coturn: { enabled: true } } }, says: "needs calls.coturn.host" }
+  - { values: { calls: { turnSecret: a, coturn: { enabled: true, host: a, tlsSecret: a, service: { port: 443 } } } }, says: "must differ" }
+  - { values: { calls: { livekit: { url: "wss://a" } } }, says: "needs url, key and secret" }
   - { values: { certificates: { source: secrets } }, says: "minLength" }
   - { values: { certificates: { renewBeforeDays: 14 } }, says: "minimum" }
   - { values: { gateway: { replicas: 12, autoscaling: { enabled: true } } }, says: "gateway.autoscaling.maxReplicas is 10" }

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import calls
 import kubernetes_validate
 import options
 import yaml
@@ -39,7 +40,7 @@ MADE_BY_CHART = (
         "public_tls",
     ),
     *("peers", "brokers", "seeds", "bootstrap", "apps", "zone", "zone_file", "gossip", "development", "outbound"),
-    "search",
+    *("search", "calls"),
 )
 # Kinds that operators add to a cluster, whose schemas come with them.
 FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/", "gateway.networking.k8s.io/")
@@ -102,9 +103,10 @@ def pod_faults(items: list[Object]) -> Iterator[str]:
                 yield f"{name} may run as root"
             for container in spec["containers"] + spec.get("initContainers", []):
                 own = container["securityContext"]
+                added = {"add": ["NET_BIND_SERVICE"]} if container["name"] == "coturn" else {}
                 if (
                     own["allowPrivilegeEscalation"]
-                    or own["capabilities"] != {"drop": ["ALL"]}
+                    or own["capabilities"] != {"drop": ["ALL"]} | added
                     or not own["readOnlyRootFilesystem"]
                 ):
                     yield f"{name}: {container['name']} has rights that it does not need"
@@ -230,6 +232,8 @@ def command_faults(items: list[Object], stentor: str) -> Iterator[str]:
     """The binary knows the chart's commands: help is printed once what stands before it is understood."""
     for pod in (pod for item in items for pod in pods(item)):
         for container in pod["spec"]["containers"] + pod["spec"].get("initContainers", []):
+            if container["name"] == "coturn":
+                continue
             # Kubernetes puts the values of variables in.
             args = [re.sub(r"\$\(\w+\)", "x", arg) for arg in container["args"]]
             told = print_help(stentor, *args)
@@ -296,7 +300,8 @@ def reused_value_faults(tool: str) -> Iterator[str]:
         chart = shutil.copytree(CHART, Path(folder, "stentor"))
         shutil.copy(HERE / "released-values.yaml", chart / "values.yaml")
         backup = {"backup": {"enabled": True, "url": "s3://a/b"}}
-        for told in render(tool, [{"values": it} for it in ({}, backup, backup | {"files": {"enabled": True}})], chart):
+        turn = {"calls": {"turnSecret": "turn", "coturn": {"enabled": True, "host": "turn.example"}}}
+        for told in render(tool, [{"values": it} for it in ({}, backup, backup | {"files": {"enabled": True}}, turn)], chart):
             yield from [told["error"]] if told["error"] else pod_faults(objects(told["files"]))
 
 
@@ -334,6 +339,8 @@ def main() -> None:
     check_all("services lead to pods", service_faults)
     check_all("pods reach the brokers that they ask", caller_faults)
     check_all("nodes reach each other", gossip_faults)
+    check_all("nodes and coturn agree on calls", calls.chart_faults)
+    check("the chart and Compose start coturn alike", list(calls.script_faults()))
     check_all("routes lead to services", options.route_faults)
     check_all("pods have their accounts", lambda items: options.account_faults(items, [p for i in items for p in pods(i)]))
     every_pod = [pod for item in made.get("a platform", []) for pod in pods(item)]

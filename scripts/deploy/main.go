@@ -1,7 +1,7 @@
 // Looks at the files of deploy/ as their tools do, without any of the servers that these talk to:
 //
 //	tool chart FOLDER <cases.json >results.json   lints and renders a chart for many sets of values, with Helm's packages
-//	tool compose FILE                             loads a compose file
+//	tool compose FILE[:FILE…]                     loads compose files
 package main
 
 import (
@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"log"
 	"os"
+	"path/filepath"
 
 	"github.com/compose-spec/compose-go/v2/cli"
 	"helm.sh/helm/v3/pkg/chart/loader"
@@ -98,8 +99,8 @@ func charts(folder string) error {
 	return json.NewEncoder(os.Stdout).Encode(results)
 }
 
-func compose(file string) error {
-	options, err := cli.NewProjectOptions([]string{file})
+func compose(files string) error {
+	options, err := cli.NewProjectOptions(filepath.SplitList(files), cli.WithOsEnv)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,8 @@ def pod_option_faults(pods: list[Object], values: Object) -> Iterator[str]:
         own = values.get(
             key if key in ("broker", "gateway", "worker", "search", "canary", "backup", "bench") else "jobs", {}
         )
+        if key == "coturn":
+            own = values["calls"]["coturn"]
         main, security = spec["containers"][0], spec["securityContext"]
         holds = {
             "tolerations": spec.get("tolerations") == common["tolerations"] + own.get("tolerations", []),

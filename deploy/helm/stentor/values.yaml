@@ -181,6 +181,34 @@ files:
     annotations: {}
   backup: true # backups copy the files
 
+# Servers for the media of voice and video calls (docs/operations/calls.md). Without any, calls work within one network.
+calls:
+  stunUrls: [] # stun:turn.example:3478
+  turnUrls: [] # of your own servers: turn:turn.example:3478, turns:turn.example:443
+  turnSecret: "" # a Secret whose key `secret` is coturn's static-auth-secret
+  relayOnly: false # all media goes through TURN, which hides the devices' addresses from each other
+  coturn: # one pod, whose URLs are added to the lists above. It also takes the pod options of `pods`
+    enabled: false
+    host: "" # the name or IPv4 address at which devices reach its Service
+    image: coturn/coturn:4.6.3
+    tlsSecret: "" # a Secret with tls.crt and tls.key for `host`; it adds turns: at service.tlsPort
+    allowedPeers: [] # private addresses or ranges that relays may reach: 10.1.0.5, 10.2.0.0-10.2.0.255
+    extraArgs: [] # options of turnserver: --max-bps=500000
+    service:
+      type: LoadBalancer # with UDP and TCP; ClusterIP behind a proxy of your own
+      port: 3478
+      tlsPort: 443
+      loadBalancerClass: ""
+      annotations: {}
+    resources:
+      requests: { cpu: 100m, memory: 64Mi }
+      limits: { memory: 512Mi }
+  livekit: # your LiveKit, for calls of more than 4 devices
+    url: "" # wss://livekit.example, for devices
+    apiUrl: "" # for brokers and gateways; empty: `url` with https
+    key: "" # the name of the API key
+    secret: "" # a Secret whose key `secret` is the secret of that API key
+
 # The API, WebSocket and web pages behind an ingress controller, for gateway.hostnames. It carries no QUIC.
 ingress:
   enabled: false

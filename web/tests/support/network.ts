@@ -1,6 +1,6 @@
 // A network namespace with only loopback, so that nothing in it can reach another host. Without root it is in a user namespace.
 
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
@@ -16,6 +16,7 @@ const HOLDER = `
   });
   process.send("ready");`;
 
+const ENV = { ...process.env, PATH: `${process.env.PATH}:/usr/sbin:/sbin` };
 const IS_ROOT = process.getuid?.() === 0;
 
 export class Network {
@@ -44,8 +45,7 @@ export class Network {
 
   static async create(): Promise<Network> {
     const words = ["--net", ...(IS_ROOT ? [] : ["--map-root-user"]), process.execPath, "-e", HOLDER];
-    const env = { ...process.env, PATH: `${process.env.PATH}:/usr/sbin:/sbin` };
-    const holder = spawn("unshare", words, { env, stdio: ["ignore", "ignore", "inherit", "ipc"] });
+    const holder = spawn("unshare", words, { env: ENV, stdio: ["ignore", "ignore", "inherit", "ipc"] });
     const [first] = await Promise.race([once(holder, "message"), once(holder, "exit")]);
     if (first !== "ready")
       throw new Error("the tests of calls need iproute2, and root or unprivileged user namespaces");
@@ -61,6 +61,20 @@ export class Network {
   /** A script that runs `program` in the namespace. */
   wrap(name: string, program: string): string {
     return this.write(name, `#!/bin/sh\nexec ${this.enter.join(" ")} '${program}' "$@"\n`, 0o700);
+  }
+
+  /** Runs a command in the namespace to its end. */
+  run(command: string[]): Promise<{ failed: boolean; stdout: string; stderr: string }> {
+    return new Promise((ended) => {
+      const words = [...this.enter.slice(1), ...command];
+      execFile("nsenter", words, { env: ENV }, (error, stdout, stderr) => ended({ failed: !!error, stdout, stderr }));
+    });
+  }
+
+  /** Gives loopback another IPv4 address. */
+  async addAddress(ip: string): Promise<void> {
+    const { failed, stderr } = await this.run(["ip", "address", "replace", `${ip}/32`, "dev", "lo"]);
+    if (failed) throw new Error(stderr);
   }
 
   /** Starts a server unless it runs, and waits until it accepts connections on a TCP port. It dies with this process. */

@@ -1,11 +1,14 @@
 // Tests of calls: cluster, coturn, LiveKit and a Chromium with fake devices, all in one network namespace.
 
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { join } from "node:path";
 import { type Browser, type BrowserContext, type BrowserType, expect, type Page } from "@playwright/test";
 import { Client } from "../../../clients/web/src/node.js";
 import { test as base } from "./chat.js";
 import { LAUNCH } from "./chromium.js";
 import { Cluster } from "./cluster.js";
+import { ROOT } from "./docs.js";
 import { Network } from "./network.js";
 import { WIDE, watch } from "./pages.js";
 
@@ -18,24 +21,25 @@ export type Servers = "none" | "turn" | "livekit";
 const SECRET = randomBytes(24).toString("hex");
 const [TURN_PORT, LIVEKIT_PORT] = [3478, 7880];
 
+/** The folder of coturn's programs. */
+export function coturn(): string {
+  return execFileSync(join(ROOT, "scripts/coturn.sh"), { encoding: "utf8" }).trim();
+}
+
+/** The command that runs coturn as the chart and Compose do. */
+export function deployedTurn(network: Network, ip: string, secretFile: string): string[] {
+  const variables = [`PATH=${coturn()}:${process.env.PATH}`, `TMPDIR=${network.dir}`, `TURN_IP=${ip}`];
+  return ["env", ...variables, "sh", join(ROOT, "deploy/compose/coturn.sh"), secretFile];
+}
+
 async function startTurn(network: Network): Promise<Record<string, string>> {
-  const settings = [
-    ...["listening-ip=127.0.0.1", `listening-port=${TURN_PORT}`, "relay-ip=127.0.0.1", "allow-loopback-peers"],
-    ...["use-auth-secret", `static-auth-secret=${SECRET}`, "realm=stentor", "relay-threads=1"],
-    ...[
-      "no-cli",
-      "no-tls",
-      "no-dtls",
-      "log-file=stdout",
-      `pidfile=${network.dir}/turn.pid`,
-      `userdb=${network.dir}/turn.db`,
-    ],
-  ];
-  await network.serve("coturn", TURN_PORT, ["turnserver", "-c", network.write("turn.conf", settings.join("\n"))]);
+  const secretFile = network.write("turn.secret", `${SECRET}\n`);
+  const command = deployedTurn(network, "127.0.0.1", secretFile);
+  await network.serve("coturn", TURN_PORT, [...command, "--no-tls", "--allow-loopback-peers"]);
   return {
     STENTOR__CALLS__STUN_URLS: JSON.stringify([`stun:127.0.0.1:${TURN_PORT}`]),
     STENTOR__CALLS__TURN_URLS: JSON.stringify([`turn:127.0.0.1:${TURN_PORT}`]),
-    STENTOR__CALLS__TURN_SECRET_FILE: network.write("turn.secret", SECRET),
+    STENTOR__CALLS__TURN_SECRET_FILE: secretFile,
   };
 }
 

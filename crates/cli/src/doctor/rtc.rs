@@ -72,10 +72,10 @@ fn turn(url: &str, result: Result<Probed, ProbeError>) -> Finding {
     const WHY: &str = "Calls that need this relay get no media.";
     let error = match result {
         Ok(Probed { server, address }) => {
-            let state = State::of(false, is_private(address.ip()) && !is_private(server));
+            let state = if is_private(address.ip()) && !is_private(server) { State::Notice } else { State::Ok };
             let finding = Finding::new("turn", state, format!("{url} relays at {}", address.ip()));
-            let why = "The server has a public address, but devices outside its network cannot reach this one.";
-            return finding.explained(why, "set coturn's `external-ip` to PUBLIC/PRIVATE");
+            let why = "The relay's address is private. Two devices connect through it only if both use this server.";
+            return finding.explained(why, "with several servers, set coturn's `external-ip` and open its relay ports");
         }
         Err(error) => error,
     };
@@ -116,13 +116,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_private_relay_behind_a_public_address_is_a_warning() {
+    fn a_private_relay_behind_a_public_address_is_a_notice() {
         let state = |server: &str, relay: &str| {
             let probed = Probed { server: server.parse().unwrap(), address: relay.parse().unwrap() };
             turn("turn:a", Ok(probed)).state
         };
-        assert_eq!(state("203.0.113.7", "10.0.0.5:50000"), State::Warning);
-        assert_eq!(state("203.0.113.7", "100.96.0.5:50000"), State::Warning);
+        assert_eq!(state("203.0.113.7", "10.0.0.5:50000"), State::Notice);
+        assert_eq!(state("203.0.113.7", "100.96.0.5:50000"), State::Notice);
         assert_eq!(state("203.0.113.7", "203.0.113.7:50000"), State::Ok);
         assert_eq!(state("10.0.0.5", "10.0.0.5:50000"), State::Ok);
     }

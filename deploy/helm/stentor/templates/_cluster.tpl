@@ -91,6 +91,7 @@ http_listen = "[::]:7490"
 {{- include "stentor.zoneKeys" . }}
 {{- include "stentor.toml" (dict "prefix" "" "values" .Values.broker.settings) }}
 {{- include "stentor.outboundKeys" . }}
+{{- include "stentor.callKeys" . }}
 
 [tls]
 ca = "/etc/stentor/tls/ca.crt"
@@ -131,6 +132,7 @@ http_listen = "[::]:7490"
 {{- include "stentor.zoneKeys" . }}
 {{- include "stentor.toml" (dict "prefix" "" "values" .Values.gateway.settings) }}
 {{- include "stentor.outboundKeys" . }}
+{{- include "stentor.callKeys" . }}
 {{- $ownWorker := dig "worker" dict (.Values.gateway.settings | default dict) }}
 {{- if and $ownWorker (not (include "stentor.hasCommands" .)) }}
 {{- fail "gateway.settings.worker needs an image of 0.3.0 or later: an older gateway would not start" }}

@@ -144,6 +144,7 @@ spec:
             {{- if $hasInit }}
             - { name: run, mountPath: /run/stentor, readOnly: true }
             {{- end }}
+            {{- include "stentor.callMounts" . | nindent 12 }}
             {{- include "stentor.extraVolumeMounts" $pod | nindent 12 }}
       volumes:
         - name: config
@@ -164,6 +165,7 @@ spec:
         {{- if $hasInit }}
         {{- include "stentor.initVolumes" . | nindent 8 }}
         {{- end }}
+        {{- include "stentor.callVolumes" . | nindent 8 }}
         {{- include "stentor.extraVolumes" $pod | nindent 8 }}
   volumeClaimTemplates:
     - metadata:

@@ -114,6 +114,7 @@ spec:
             {{- if $files.claim }}
             - { name: files, mountPath: {{ dir $files.store }} }
             {{- end }}
+            {{- include "stentor.callMounts" . | nindent 12 }}
             {{- include "stentor.extraVolumeMounts" $pod | nindent 12 }}
       volumes:
         - name: config
@@ -131,6 +132,7 @@ spec:
         - name: files
           persistentVolumeClaim: { claimName: {{ . }} }
         {{- end }}
+        {{- include "stentor.callVolumes" . | nindent 8 }}
         {{- include "stentor.extraVolumes" $pod | nindent 8 }}
 ---
 apiVersion: policy/v1
