@@ -26,6 +26,7 @@ use stentor_transport::{rtc::LiveKitError, token::Claims};
 use twox_hash::XxHash3_64;
 
 use super::{Handlers, actor, client_key, conversation_id, conversations::is_gone, device, seq_of};
+use crate::Repeats;
 
 /// Rooms that one request creates for a call that keeps moving.
 const ROOM_ATTEMPTS: usize = 3;
@@ -175,7 +176,19 @@ impl Handlers {
         change: Change,
     ) -> Result<CallResponse, Refusal> {
         let id = conversation_id(&conversation)?;
-        self.propose(&claims.app, &id, &rtc::command(&claims.app, &id, actor(claims), None, change)).await?;
+        let act = |action: &str, call: u64, user: &str| {
+            Some(self.act(claims, action, Repeats::Retries).about(&conversation, call, user))
+        };
+        let recording = self.begin_act(match &change {
+            Change::Leave(leave) if !["", claims.user.as_str()].contains(&leave.user.as_str()) => {
+                act("Calls/Leave", leave.call, &leave.user)
+            }
+            Change::End(end) if claims.admin || id.direct_users().is_none() => act("Calls/End", end.call, ""),
+            _ => None,
+        });
+        let result = self.propose(&claims.app, &id, &rtc::command(&claims.app, &id, actor(claims), None, change)).await;
+        recording.finish(result.as_ref().map(|_| 1)).await;
+        result?;
         match self.get_call(claims, GetCallRequest { conversation }).await {
             // The change is made, and the caller has lost the conversation since.
             Err(refusal) if is_gone(&refusal) => Ok(CallResponse::default()),

@@ -118,10 +118,16 @@ async fn joined_devices_get_credentials_and_rooms_follow_the_call() {
 
     let call = a_ban_leaves_no_room_for_the_old_token([&ann, &bob, &carol], &livekit).await;
     livekit.lock().unwrap().is_down = true;
+    in_team(&ann, "Calls/Leave", json!({ "call": call["call"], "user": "carol" })).await.unwrap();
     in_team(&ann, "Calls/End", call).await.unwrap();
     cluster.until("broker-1", "stentor_broker_livekit_failures_total", |count| count > 0.0).await;
     livekit.lock().unwrap().is_down = false;
     until(&livekit, |livekit| livekit.rooms.is_empty()).await;
+
+    let admin = Way::Http(grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), cluster.admin_token());
+    let log = admin.call("Admin/ListAuditRecords", &json!({ "actor": "ann" })).await.unwrap();
+    let acts: Vec<_> = log["records"].as_array().unwrap().iter().map(|it| json!([it["action"], it["user"]])).collect();
+    assert_eq!(json!(acts), json!([["Calls/End", null], ["Calls/Leave", "carol"], ["Conversations/Restrict", "bob"]]));
 
     let direct = in_team(&ann, "Calls/Start", json!({ "peerToPeer": true })).await.unwrap();
     assert_eq!((&direct["call"]["mode"], &direct["livekit"]), (&json!("CALL_MODE_PEER_TO_PEER"), &Value::Null));
