@@ -157,6 +157,19 @@ test("the service worker rings, stops, shows a missed call, and answers or decli
   await expect.poll(async () => (await state()).call, SOON).toBeUndefined();
   await nia.page.close();
 
+  // A tab that the user does not look at notifies without a push.
+  nia = await open();
+  await nia.room("desk").waitFor();
+  await nia.page.evaluate("document.hasFocus = () => false; dispatchEvent(new Event('blur'))");
+  const unseen = await start("desk");
+  await expect.poll(bodies, SOON).toEqual(["sam: Incoming voice call"]);
+  await browser.receive();
+  await world.call("Calls/Leave", unseen, sam);
+  await expect.poll(bodies, SOON).toEqual(["sam: Missed voice call"]);
+  await browser.receive();
+  await nia.page.close();
+  await browser.click("desk");
+
   const [, answered] = await ring();
   const answering = browser.click("desk", "answer");
   await expect.poll(bodies, SOON).toEqual([]);

@@ -3,25 +3,15 @@
 
 import { effect } from "@preact/signals";
 import { type Event, isPostsChannel, PushLevel, Relation } from "@stentor/client";
-import { Calls } from "@stentor/client/api";
 import { sleep } from "../../../shared/gateway.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { sound } from "./account.js";
 import { isAttended } from "./attention.js";
 import type { Chat } from "./chat.js";
-import {
-  onScreen,
-  type PageAnswer,
-  present,
-  type Ring,
-  type Subject,
-  setBadge,
-  type WorkerMessage,
-  withdraw,
-  withdrawRing,
-} from "./notice.js";
+import { onScreen, type PageAnswer, present, type Subject, setBadge, type WorkerMessage, withdraw } from "./notice.js";
 import { notifies, showsPreview } from "./preferences.js";
+import { RingNotices } from "./ring-notices.js";
 import { mentions } from "./room.js";
 import { canChime, chime } from "./sound.js";
 import { CAN_NOTIFY, existingWorker, isNotifying, startWorker } from "./worker.js";
@@ -38,7 +28,11 @@ class Notifier {
   /** By conversation: ends the wait for the reading of its notification. */
   readonly #watches = new Map<string, () => void>();
 
-  constructor(readonly chat: Chat) {}
+  readonly rings: RingNotices;
+
+  constructor(readonly chat: Chat) {
+    this.rings = new RingNotices(chat, (subject) => this.closeWhenRead(subject));
+  }
 
   async onMessage(event: Event, conversation: string): Promise<void> {
     const { chat } = this;
@@ -89,17 +83,10 @@ class Notifier {
     if (chat.isSignedOut.value) return;
     if (data.ask) port?.postMessage({ user: chat.user, isHandled: this.#isHandled(data.ask) } satisfies PageAnswer);
     if (data.shown) this.closeWhenRead(data.shown);
-    if (data.rings) this.closeUnlessRinging(data.rings).catch(ignore);
+    if (data.rings) this.rings.closeUnlessRinging(data.rings).catch(ignore);
+    if (data.call && data.user === chat.user) this.rings.onButton(data.call);
     if (data.open && (data.user ?? chat.user) === chat.user) chat.open(data.open);
     if (data.resubscribe) void chat.pushes.renew();
-  }
-
-  /** A push can arrive after this page has answered. A page that the user looks at rings by itself. */
-  async closeUnlessRinging(ring: Ring): Promise<void> {
-    if (ring.user !== this.chat.user) return;
-    const { call } = await this.chat.client.call(Calls.method.get, { conversation: ring.conversation });
-    const rings = Number(call?.call) === ring.call && !!call?.ringsForMs;
-    if (!rings || isAttended.value) await withdrawRing(await existingWorker(), ring);
   }
 
   closeWhenRead(subject: Subject): void {
@@ -160,7 +147,7 @@ export function notifyOf(chat: Chat): void {
   const adopt = async (): Promise<void> => {
     await chat.client.ready;
     for (const { data } of await onScreen(await existingWorker())) {
-      if (data?.call) notifier.closeUnlessRinging(data).catch(ignore);
+      if (data?.call) notifier.rings.closeUnlessRinging(data).catch(ignore);
       else notifier.closeWhenRead(data);
     }
   };

@@ -23,15 +23,19 @@ export function callerOf(chat: Chat, { conversation, from }: IncomingCall): { ti
   return { title: room.partner || room.info.value ? room.title : chat.people.label(from), isDirect: !!room.partner };
 }
 
-/** Where a message would not notify, a call rings only on the screen. */
-async function ring(chat: Chat, conversation: string, over: AbortSignal): Promise<void> {
+/** Where a mention would not notify, and in a muted conversation, a call rings only on the screen. */
+export async function mayRing(chat: Chat, conversation: string): Promise<boolean> {
   const [item, settings] = await Promise.all([chat.stores.inbox.load(conversation), chat.pushes.load()]);
   const occasion = {
     level: item?.conversation.view?.pushLevel ?? PushLevel.UNSPECIFIED,
     isMuted: !!item?.conversation.view?.muted,
     isDirect: !!chat.room(conversation).partner,
-    isMention: false,
+    isMention: !item?.conversation.view?.muted,
   };
-  if (!notifies(settings, chat.pushes.device, occasion, new Date())) return;
+  return notifies(settings, chat.pushes.device, occasion, new Date());
+}
+
+async function ring(chat: Chat, conversation: string, over: AbortSignal): Promise<void> {
+  if (!(await mayRing(chat, conversation))) return;
   playInOneTab("ring", accountKey("ring"), over);
 }
