@@ -78,12 +78,16 @@ test("the SDK has less than 60 kB compressed", async ({ cluster }) => {
   expect(bytes).toBeLessThan(60_000);
 });
 
-test("the modules for stores and files are small, and share the SDK's classes", async ({ cluster, newBrowser }) => {
+test("the modules for stores, files and calls are small, and share the SDK's classes", async ({
+  cluster,
+  newBrowser,
+}) => {
   const page = await (await newBrowser()).newPage();
   await page.goto(`${cluster.url()}/chat/`);
   for (const [part, name, limit] of [
     ["stores", "Stores", 15_000],
     ["files", "uploadFile", 8_000],
+    ["calls", "CallManager", 16_000],
   ] as const) {
     const path = `/stentor-${part}.js`;
     const bytes = gzipSync(await page.evaluate((path) => fetch(path).then((file) => file.text()), path)).length;
