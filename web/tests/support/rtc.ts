@@ -50,6 +50,8 @@ async function startLiveKit(network: Network): Promise<Record<string, string>> {
     bind_addresses: ["127.0.0.1"],
     keys: { stentor: SECRET },
     room: { auto_create: false },
+    // The short beeps of a fake microphone count as speech.
+    audio: { min_percentile: 1, active_level: 70 },
     rtc: {
       udp_port: 7882,
       tcp_port: 7881,

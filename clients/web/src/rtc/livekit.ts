@@ -117,7 +117,7 @@ export class LiveKit implements Media {
     this.#listed = [...new Set([...kept, ...ids])];
     for (const id of this.#met) if (!ids.includes(id)) this.#met.delete(id);
     const stay = this.#stay;
-    if (!stay || stay.room.state === ConnectionState.Disconnected) return;
+    if (!stay || [ConnectionState.Disconnected, ConnectionState.Connecting].includes(stay.room.state)) return;
     this.#permit(stay);
     this.#subscribe(stay);
   }
@@ -213,7 +213,7 @@ export class LiveKit implements Media {
 
   #permit({ room }: Stay): void {
     const permissions = this.#listed.map((participantIdentity) => ({ participantIdentity, allowAll: true }));
-    if (room.engine) room.localParticipant.setTrackSubscriptionPermissions(false, permissions);
+    room.localParticipant.setTrackSubscriptionPermissions(false, permissions);
   }
 
   #publish(stay: Stay, source: Source, original: MediaStreamTrack | undefined): void {
