@@ -27,7 +27,7 @@ export function page(name: string): UserConfig {
           entryFileNames: `${name}.js`,
           chunkFileNames: "[name].js",
           assetFileNames: `${name}[extname]`,
-          postBanner: `${CREDIT.sdk}\n${CREDIT.page}`,
+          postBanner: (chunk) => `${CREDIT.sdk}\n${chunk.name === "livekit" ? CREDIT.livekit : CREDIT.page}`,
         },
       },
     },
