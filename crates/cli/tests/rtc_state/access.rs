@@ -56,3 +56,22 @@ pub(super) async fn another_app_reaches_nothing(world: &World) {
     assert_eq!(users(&ann.get().await), ["ann"]);
     ann.sees(&["STARTED"]).await;
 }
+
+/// The starter has left the conversation, and the call runs on through the erasure.
+pub(super) async fn an_erased_starter_is_named_nowhere(world: &World) {
+    let [ann, ..] = world.group("erased").await;
+    let (gus, user) = (world.at(0, world.cluster.token("gus", "phone"), "erased"), json!({ "user": "gus" }));
+    ann.ok("Conversations/AddParticipant", user.clone()).await;
+    let call = gus.start().await;
+    ann.ok("Calls/Join", call.clone()).await;
+    gus.ok("Conversations/RemoveParticipant", user).await;
+    assert_eq!(ann.get().await["call"]["startedBy"], "gus");
+    let (admin, mut request) = (world.at(0, world.cluster.admin_token(), ""), json!({ "user": "gus" }));
+    while let next @ Value::String(_) = admin.ok("Admin/EraseUser", request.clone()).await["next"].take() {
+        request["after"] = next;
+    }
+    assert_eq!(ann.get().await["call"]["startedBy"], Value::Null);
+    ann.ok("Calls/Leave", call).await;
+    let events = ann.sees(&["STARTED", "JOINED", "LEFT REMOVED", "ENDED HUNG_UP"]).await;
+    assert!(!json!(events).to_string().contains("gus"), "{events:?}");
+}

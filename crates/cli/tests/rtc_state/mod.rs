@@ -155,6 +155,7 @@ async fn races_have_one_outcome_and_timers_and_lost_access_end_participation() {
         Box::pin(access::moderation_removes_a_user(&world)).await;
         Box::pin(access::a_block_ends_the_call(&world)).await;
         Box::pin(access::another_app_reaches_nothing(&world)).await;
+        Box::pin(access::an_erased_starter_is_named_nowhere(&world)).await;
     };
     tokio::join!(
         Box::pin(races),

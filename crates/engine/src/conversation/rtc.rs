@@ -66,7 +66,9 @@ pub fn view(row: &CallRow, user: &str, now_ms: u64) -> CallState {
 
 /// How much longer the call rings for a user; 0: it does not.
 pub fn rings_for_ms(row: &CallRow, user: &str, now_ms: u64) -> u64 {
-    if row.silenced.iter().any(|name| name == user) { 0 } else { row.ring_until_ms.saturating_sub(now_ms) }
+    // A clock that was set back must not lengthen it.
+    let left_ms = row.ring_until_ms.saturating_sub(now_ms.max(row.started_ms));
+    if row.silenced.iter().any(|name| name == user) { 0 } else { left_ms }
 }
 
 fn max_devices(row: &CallRow) -> u32 {

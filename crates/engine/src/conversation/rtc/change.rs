@@ -213,7 +213,9 @@ impl Request<'_> {
             true => self.holds(lease, leave.joined_seq),
             false => lease.user == leave.user,
         };
-        if call.remove(txn, if is_forced { CallReason::Removed } else { CallReason::HungUp }, matches) {
+        let has_removed = call.remove(txn, if is_forced { CallReason::Removed } else { CallReason::HungUp }, matches);
+        // A user who has left in the log can still be connected to LiveKit.
+        if has_removed || is_of_other {
             if is_forced {
                 call.lock_out(txn, &[if is_of_other { leave.user.clone() } else { self.user.to_owned() }]);
             }

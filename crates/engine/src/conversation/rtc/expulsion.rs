@@ -99,7 +99,7 @@ impl Expulsion {
         if cause >= Cause::Removed {
             call.row.silenced.retain(|user| !users.contains(user));
             if call.has_rung_out() {
-                call.finish_ringing(txn, CallReason::Declined);
+                call.finish_ringing(txn, CallReason::Removed);
             }
         }
         call.lock_out(txn, &users);

@@ -116,7 +116,7 @@ fn a_call_stops_ringing_when_the_last_callee_is_removed() {
     assert_eq!(chat.rings_for("eve"), 45_000, "the decline of a former participant does not count");
     chat.events();
     chat.op(remove("ann", "eve"));
-    assert_eq!(chat.events(), ["ann Ended ann Declined"]);
+    assert_eq!(chat.events(), ["ann Ended ann Removed"]);
 }
 
 #[test]
@@ -153,6 +153,17 @@ fn only_moderators_end_a_group_call_or_remove_others() {
     let expected =
         ["carol Left bob Removed", "carol Moved", "bob Joined", "bob Left bob HungUp", "admin Ended bob HungUp 1"];
     assert_eq!(chat.events(), expected);
+}
+
+#[test]
+fn a_moderator_locks_out_a_user_who_has_left_but_still_has_a_token() {
+    let mut chat = Chat::group();
+    chat.start_livekit(&["ann", "bob"]);
+    assert_eq!(
+        [chat.leave("bob"), chat.kick("ann", "bob"), chat.kick("ann", "bob"), chat.kick("ann", "carol")],
+        ["ok"; 4]
+    );
+    assert_eq!(chat.events(), ["bob Left bob HungUp", "ann Moved"]);
 }
 
 #[test]

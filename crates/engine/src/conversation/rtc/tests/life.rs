@@ -13,6 +13,7 @@ use crate::{
 fn a_direct_call_is_answered_on_one_device_and_ends_when_either_leaves() {
     let mut chat = Chat::direct();
     chat.start("ann");
+    assert_eq!(view(&chat.row().unwrap(), "bob", 0).rings_for_ms, 45_000, "with a clock that is behind");
     chat.wait(5_000);
     assert_eq!([chat.rings_for("ann"), chat.rings_for("bob")], [0, 40_000]);
     assert_eq!(
