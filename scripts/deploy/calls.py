@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import yaml
+import yaml  # type: ignore[import-untyped]
 
 Object = dict[str, Any]
 DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
@@ -25,7 +25,9 @@ def chart_faults(items: list[Object]) -> Iterator[str]:
         if item["kind"] in ("Deployment", "StatefulSet") and component in ("broker", "gateway", "coturn"):
             pod = item["spec"]["template"]["spec"]
             names = {volume["name"]: volume.get("secret", {}).get("secretName") for volume in pod["volumes"]}
-            mounted = {f"{it['mountPath']}/secret": names.get(it["name"]) for it in pod["containers"][0]["volumeMounts"]}
+            mounted = {
+                f"{it['mountPath']}/secret": names.get(it["name"]) for it in pod["containers"][0]["volumeMounts"]
+            }
             for path in [calls["turn_secret_file"]] if component == "coturn" else secrets:
                 secrets[path].add(mounted.get(path))
         elif (item["kind"], component) == ("Service", "coturn"):
