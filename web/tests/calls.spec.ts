@@ -25,6 +25,7 @@ interface Seen {
 
 /** Runs in the page before its own scripts. */
 function observe(): void {
+  if (!navigator.mediaDevices) return;
   const seen = { clickMs: 0, ringMs: 0, pictureMs: 0, rings: 0 };
   const [known, tracks, loops] = [new WeakSet(), [] as MediaStreamTrack[], [] as BaseAudioContext[]];
   addEventListener("click", () => (seen.clickMs = Date.now()), true);
@@ -103,10 +104,10 @@ async function callInDemo(ann: Tab, bob: Tab): Promise<void> {
   await expectPlaying(tile(bob, /’s screen/));
   await expectMedia(bob.page, { video: 2, audio: 1 });
   await ann.button("Show chat").click();
-  await ann.say("This is the upgrade log. Can you read it?");
+  await ann.say("Can you see my screen?");
   await bob.button("Show chat, 1 unread").click();
-  await bob.say("Yes, the last lines look fine.");
-  await expect(ann.message("look fine")).toBeInViewport();
+  await bob.say("Yes, it is very green.");
+  await expect(ann.message("very green")).toBeInViewport();
   await expect(
     tile(bob, caller)
       .first()
@@ -179,11 +180,14 @@ test("a call by keyboard leaves typing alone, and rings once for all tabs", asyn
   await expectAccessible(bob.page);
 
   await bob.page.keyboard.press("Control+Shift+O");
+  await expectPlaying(tile(ann, "bob"));
   await bob.button("Audio and video settings").press("Enter");
-  await bob.page.getByRole("combobox", { name: "Camera" }).selectOption({ label: "fake_device_1" });
-  await bob.page.keyboard.press("Escape");
   const camera = (video: HTMLVideoElement): unknown => (video.srcObject as MediaStream).getVideoTracks()[0]?.label;
-  await expect.poll(() => tile(bob, "You").locator("video").evaluate(camera)).toBe("fake_device_1");
+  // Chromium's second fake camera is a depth camera, whose frames WebRTC does not send.
+  for (const label of ["fake_device_1", "fake_device_0"]) {
+    await bob.page.getByRole("combobox", { name: "Camera" }).selectOption({ label });
+    await expect.poll(() => bob.page.locator(".call-tile.own video").evaluate(camera)).toBe(label);
+  }
   await expectPlaying(tile(ann, "bob"));
 
   await ann.page.keyboard.press("Control+K");
