@@ -9,7 +9,7 @@ import { figure, group, Tab } from "./support/chat.js";
 import { STENTOR } from "./support/cluster.js";
 import { ROOT } from "./support/docs.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
-import { expectMedia, received, test } from "./support/rtc.js";
+import { expectMedia, LIVEKIT, received, test } from "./support/rtc.js";
 
 interface Seen {
   /** The times of the last click, the last ring and the first remote picture. */
@@ -91,7 +91,6 @@ async function callInDemo(ann: Tab, bob: Tab): Promise<void> {
   figure("from the click to the ring", (await seen(bob)).ringMs - (await seen(ann)).clickMs, 500);
   await expect(stage(ann).getByRole("timer")).toHaveText("Ringing…");
   for (const tab of [ann, bob]) await expectSeen(tab, { tones: 1 });
-  await screenshot(bob.page, "call-incoming");
 
   await bob.button("Answer").click();
   for (const tab of [ann, bob]) await expect.poll(async () => (await seen(tab)).pictureMs).toBeGreaterThan(0);
@@ -190,9 +189,13 @@ test("a call by keyboard leaves typing alone, and rings once for all tabs", asyn
   }
   await expectPlaying(tile(ann, "bob"));
 
-  await ann.page.keyboard.press("Control+K");
+  await ann.page.keyboard.press("Control+k");
+  await expect(ann.page.getByRole("searchbox", { name: "Find a conversation" })).toBeFocused();
   await expectPlaying(ann.page.locator(".call-bar"));
   await ann.page.getByRole("button", { name: "Return to call" }).press("Enter");
+  await bob.page.reload();
+  await expectMedia(bob.page, { video: 0, audio: 1 });
+  await expect(bob.button("Unmute")).toBeVisible();
   await ann.button("Hang up").press("Enter");
   await expect(ann.list).toBeFocused();
   for (const tab of [ann, bob]) await expectSeen(tab, { capturing: 0 });
@@ -311,10 +314,46 @@ test("a call without a media path says that TURN is missing", async ({ visit }) 
     await visit("lu", { more: "with=kim" }),
   ];
   await expect(lu.box).toBeVisible();
+  const setRelay = async (isOn: boolean): Promise<void> => {
+    await kim.page.getByRole("button", { name: "Settings" }).click();
+    await kim.page.getByRole("checkbox", { name: "Hide my IP address" }).setChecked(isOn);
+    await kim.page.keyboard.press("Escape");
+  };
+  await setRelay(true);
+  await kim.button("Voice call").click();
+  await expect(kim.page.getByRole("alert")).toContainText("no TURN relay to hide your IP address");
+  await setRelay(false);
   await kim.button("Voice call").click();
   await lu.button("Answer").click();
-  for (const tab of [kim, lu]) await expect(stage(tab).getByRole("alert")).toContainText("has no TURN relay");
+  // The clock skips most of the 15 s for which a path is tried.
+  await expect.poll(() => kim.page.evaluate("!!recordedConnections[0]?.remoteDescription")).toBe(true);
+  await kim.page.evaluate("{ const now = performance.now.bind(performance); performance.now = () => now() + 13_000; }");
+  await expect(stage(kim).getByRole("alert")).toContainText("cannot get through: this server has no TURN relay");
   await expect(stage(kim).getByRole("timer")).toHaveText("No connection");
   await kim.button("Hang up").click();
   await expect(stage(lu)).toBeHidden();
+});
+
+test.describe("through LiveKit", () => {
+  test.skip(!LIVEKIT, "part of `make calls-test`");
+  test.use({ servers: "livekit" });
+
+  test("the chat shows camera and screen, and its policy allows the media server", async ({ cluster, visit }) => {
+    await group(cluster, "all-hands", "max", "nia");
+    const max = await visit("max", { more: "open=all-hands", script });
+    const nia = await visit("nia", { more: "open=all-hands", script });
+    await expect(nia.box).toBeVisible();
+    const connected = nia.page.waitForEvent("websocket", (socket) => socket.url().includes("/rtc"));
+    await max.button("Video call").click();
+    await nia.button("Voice only").click();
+    await connected;
+    await expectPlaying(tile(nia, "max"));
+    await nia.button("Share screen").click();
+    await expectPlaying(tile(max, /’s screen/));
+    await Promise.all([max, nia].map((tab) => expectMedia(tab.page, { video: 1, audio: 1 })));
+    for (const tab of [max, nia]) {
+      await tab.button("Hang up").click();
+      await expectSeen(tab, { capturing: 0 });
+    }
+  });
 });

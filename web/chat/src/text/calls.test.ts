@@ -19,8 +19,11 @@ test.each([
     subject: "ann",
     call: { step: CallStep.ENDED, video: true, reason, durationMs },
   });
-  const words = ["ann", "bob"].map((user) => callRecord(event, user)).map((of) => `${of?.title} ${of?.detail}`.trim());
+  const words = ["ann", "bob"]
+    .map((user) => callRecord(event, user, true))
+    .map((of) => `${of?.title} ${of?.detail}`.trim());
   expect(words).toEqual([caller, callee]);
+  expect(callRecord(event, "bob", false)?.isMissed).toBe(false);
 });
 
 test("history shows the end of a call, and in a group also its start", () => {

@@ -96,7 +96,9 @@ function happening(event: Event, name: Name): string {
   if (event.hidden) return event.hidden.reason === HiddenReason.RETENTION ? texts.expired : texts.hidden;
   const [who, whom, isSelf] = [name(event.sender), name(event.subject), event.sender === event.subject];
   const { kind, relation, details, access } = event;
-  if (event.call) return event.call.step === CallStep.STARTED ? t.calls.started(who, event.call.video) : t.calls.call;
+  // A channel that conceals its subscribers names no caller.
+  if (event.call?.step === CallStep.STARTED && event.sender) return t.calls.started(who, event.call.video);
+  if (event.call) return t.calls.kind(event.call.video);
   if (kind === EventKind.CREATED) return texts.created(who);
   if (kind === EventKind.PARTICIPANT_ADDED) return isSelf ? texts.joined(who) : texts.added(who, whom);
   if (kind === EventKind.PARTICIPANT_REMOVED) return isSelf ? texts.left(who) : texts.removed(who, whom);

@@ -113,10 +113,9 @@ function Tile({ room, source: { id, of, isScreen }, box, pinned }: TileProps): V
       style={pixels(box)}
       aria-label={name}
     >
-      {stream ? (
+      {!isScreen && <Avatar id={of.user} name={person} />}
+      {stream && (
         <Video stream={stream} isMirrored={isOwn && !isScreen && !isRear} fills={isScreen ? undefined : box} />
-      ) : (
-        <Avatar id={of.user} name={person} />
       )}
       {trouble && <p class="trouble">{trouble}</p>}
       <Control

@@ -69,7 +69,7 @@ interface VideoProps {
 }
 
 export function Video({ stream, isMirrored, fills }: VideoProps): VNode {
-  const [ref, shape] = [useRef<HTMLVideoElement>(null), useSignal(16 / 9)];
+  const [ref, shape] = [useRef<HTMLVideoElement>(null), useSignal(0)];
   useLayoutEffect(() => {
     const video = ref.current as HTMLVideoElement;
     video.onresize = () => (shape.value = video.videoWidth / video.videoHeight || shape.value);
@@ -80,7 +80,7 @@ export function Video({ stream, isMirrored, fills }: VideoProps): VNode {
   }, [stream, shape]);
   const crop = fills ? (shape.value * fills.height) / fills.width : 0;
   const isCropped = !!fills && (isMirrored || fills.width < SMALL_PX || Math.max(crop, 1 / crop) <= MAX_CROP);
-  const looks = `${isCropped ? "cropped" : ""} ${isMirrored ? "mirrored" : ""}`;
+  const looks = `${shape.value ? "" : "blank"} ${isCropped ? "cropped" : ""} ${isMirrored ? "mirrored" : ""}`;
   return <video ref={ref} class={looks} muted autoplay playsInline disablePictureInPicture={isMirrored} />;
 }
 
