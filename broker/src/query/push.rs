@@ -6,6 +6,7 @@ use stentor_engine::{
     key::{Entity, Kind},
     limits,
     push::SMALL_PARTICIPANTS,
+    rights::Rights,
     rows::Row,
     user::{self, push},
 };
@@ -13,8 +14,8 @@ use stentor_proto::{
     Message,
     ids::{ConversationId, UserId},
     internal::{
-        PushAttempts, PushAttemptsRequest, PushAudience, PushAudienceRequest, PushOwnersRequest, PushOwnersRow,
-        PushReader, PushRegistration, PushUser, PushUsers, PushUsersRequest, RequestSide,
+        ParticipantRow, PushAttempts, PushAttemptsRequest, PushAudience, PushAudienceRequest, PushOwnersRequest,
+        PushOwnersRow, PushReader, PushRegistration, PushUser, PushUsers, PushUsersRequest, RequestSide,
     },
     push_queries::{SENDERS, USERS},
     reason::Reason,
@@ -24,12 +25,15 @@ use super::{
     Context, Query,
     access::{Access, Admin, Caller, Member},
     paging::sub,
-    reader::{NotRead, bad_id},
+    reader::{NotRead, bad_id, conversation_of},
 };
 
 /// Participant rows of one scan, and scans of one page.
 const SCAN_ROWS: usize = 1_000;
 const SCANS: usize = 10;
+
+/// Whether a participant could join a call.
+type MayAnswer<'a> = dyn Fn(&ParticipantRow) -> bool + Sync + 'a;
 
 fn check_users(field: &str, users: &[String], most: usize) -> Result<(), NotRead> {
     Reason::Malformed.at_most(field, users.len(), most, "entries")?;
@@ -51,12 +55,21 @@ impl Query for PushAudienceRequest {
         {
             page.title = row.details.and_then(|details| details.title).unwrap_or_default();
         }
+        let mut rules = cx.hosted.reader.rows(vec![entity.head(), entity.access()]).await?.into_iter();
+        let head = conversation_of(rules.next().flatten())?.unwrap_or_default();
+        let rules = rules.next().flatten();
+        let (rules, now) = (if let Some(Row::Access(rules)) = &rules { Some(rules) } else { None }, cx.now);
+        let may_answer = |row: &ParticipantRow| Rights::new(&head, Some(row), rules, false).may_signal(now).is_ok();
         if !self.only.is_empty() {
             let rows = cx.hosted.reader.rows(self.only.iter().map(|user| entity.participant(user)).collect()).await?;
-            page.readers =
-                self.only.iter().zip(rows).filter_map(|(user, row)| reader(self, user.clone(), row?)).collect();
+            page.readers = self
+                .only
+                .iter()
+                .zip(rows)
+                .filter_map(|(user, row)| reader(self, user.clone(), row?, &may_answer))
+                .collect();
         } else if self.is_round || page.participants <= SMALL_PARTICIPANTS {
-            scan(cx, &entity, self, &mut page).await?;
+            scan(cx, &entity, self, &may_answer, &mut page).await?;
         }
         Ok(page)
     }
@@ -66,6 +79,7 @@ async fn scan(
     cx: Context<'_>,
     entity: &Entity,
     query: &PushAudienceRequest,
+    may_answer: &MayAnswer<'_>,
     page: &mut PushAudience,
 ) -> Result<(), NotRead> {
     let (of, mut bytes) = (entity.key(Kind::Participant, &[]), 0);
@@ -75,8 +89,8 @@ async fn scan(
         let rows = cx.hosted.reader.scan(of.as_bytes(), after.as_ref(), SCAN_ROWS).await?;
         page.next = rows.get(SCAN_ROWS - 1).map(|(key, _)| sub(key)).transpose()?.unwrap_or_default();
         for (key, row) in rows {
-            let unread =
-                reader(query, sub(&key)?, row).filter(|it| (query.min_read..query.upto_seq).contains(&it.read));
+            let unread = reader(query, sub(&key)?, row, may_answer)
+                .filter(|it| (query.min_read..query.upto_seq).contains(&it.read));
             bytes += unread.as_ref().map_or(0, Message::encoded_len);
             page.readers.extend(unread);
         }
@@ -88,7 +102,7 @@ async fn scan(
 }
 
 /// `None` for a user who has left, or was removed or banned.
-fn reader(query: &PushAudienceRequest, user: String, row: Row) -> Option<PushReader> {
+fn reader(query: &PushAudienceRequest, user: String, row: Row, may_answer: &MayAnswer<'_>) -> Option<PushReader> {
     let Row::Participant(row) = row else { return None };
     access::role(&row)?;
     let own = row.own.as_deref();
@@ -99,6 +113,7 @@ fn reader(query: &PushAudienceRequest, user: String, row: Row) -> Option<PushRea
         read: receive::position(&row).1.max(own.map_or(0, |own| own.sent_seq.max(own.cleared_seq))),
         deleted: deleted.filter(|seq| *seq > query.after_seq && *seq <= query.upto_seq).take(SENDERS).collect(),
         request: row.request() == RequestSide::Recipient,
+        cannot_answer: !may_answer(&row),
     })
 }
 

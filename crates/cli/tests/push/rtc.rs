@@ -30,7 +30,9 @@ impl World {
 }
 
 async fn a_group_rings_for_those_who_want_it(world: &World) {
-    world.group("team", &["bob", "cy", "dee", "busy-one", "muter", "blocker", "sleeper", "picky"]).await;
+    world.group("team", &["bob", "cy", "dee", "busy-one", "muter", "blocker", "sleeper", "picky", "eve"]).await;
+    let restriction = json!({ "conversation": "team", "user": "eve", "restriction": "RESTRICTION_MUTE" });
+    world.call("ann", "Conversations/Restrict", restriction).await;
     world.call("muter", "Users/SetView", json!({ "conversation": "team", "muted": true })).await;
     world.call("blocker", "Users/Block", json!({ "user": "ann" })).await;
     // The hours around now, in Tokyo.
@@ -49,7 +51,9 @@ async fn a_group_rings_for_those_who_want_it(world: &World) {
         (&json!("Incoming video call"), &json!(true), &json!(seq.to_string()))
     );
     assert!(ring["ringUntilMs"].as_u64().unwrap().abs_diff(ring["timeMs"].as_u64().unwrap() + 45_000) < 5_000);
-    for (user, reason) in [("muter", "MUTED"), ("blocker", "BLOCKED"), ("sleeper", "QUIET_HOURS")] {
+    for (user, reason) in
+        [("muter", "MUTED"), ("blocker", "BLOCKED"), ("sleeper", "QUIET_HOURS"), ("eve", "CANNOT_ANSWER")]
+    {
         world.attempted(user, "team", reason).await;
         assert_eq!(world.explain(user, "team", seq).await["reason"], reason);
     }

@@ -48,6 +48,7 @@ verdicts! {
     Suspended "SUSPENDED" "the user is suspended";
     Blocked "BLOCKED" "the user blocks the sender";
     Declined "DECLINED" "the user has declined the message request";
+    CannotAnswer "CANNOT_ANSWER" "the user lacks the send permission, and so cannot join the call";
     Read "READ" "the user has read the message";
     Muted "MUTED" "the conversation is muted";
     Paused "PAUSED" "the user or the device has paused notifications";
@@ -128,6 +129,7 @@ impl Judge<'_> {
             (self.is_suspended, Verdict::Suspended),
             (user.blocked.contains(&message.sender), Verdict::Blocked),
             (user.declined, Verdict::Declined),
+            (is_call && reader.cannot_answer, Verdict::CannotAnswer),
             (reader.deleted.contains(&seq), Verdict::Deleted),
             (!is_call && seq <= reader.read.max(user.read), Verdict::Read),
             (user.muted_until_ms > self.now_ms, Verdict::Muted),
