@@ -94,7 +94,7 @@ impl Model {
             Change::Start(it) => format!("{:?} {:?}", actor.device, (it.video, it.relay_only, it.ring_ms, it.lease_ms)),
             _ => format!("{:?} {change:?}", actor.device),
         };
-        self.naive.keyed(id, (actor, op.client_key.as_ref()), what, |there, now| {
+        self.naive.keyed_change(id, (actor, op.client_key.as_ref()), what, |there, now| {
             let mut turn = Turn { there, line, actor, now };
             let result = match change {
                 Change::Start(start) => return turn.enter(Ok(start), start.lease_ms),
