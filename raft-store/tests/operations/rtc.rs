@@ -33,7 +33,7 @@ use super::{
 };
 use crate::support::{Place, simulate};
 
-const SEEDS: u64 = 10;
+const SEEDS: u64 = 16;
 const STEPS: usize = 400;
 
 fn of<T: Copy>(random: &mut StdRng, all: &[T]) -> T {

@@ -153,8 +153,8 @@ async fn races_have_one_outcome_and_timers_and_lost_access_end_participation() {
         Box::pin(the_first_device_to_answer_wins(&world)).await;
         Box::pin(late_requests_leave_the_next_call_alone(&world)).await;
         Box::pin(access::moderation_removes_a_user(&world)).await;
-        Box::pin(access::a_block_ends_the_call(&world)).await;
         Box::pin(access::another_app_reaches_nothing(&world)).await;
+        Box::pin(access::a_block_ends_the_call(&world)).await;
         Box::pin(access::an_erased_starter_is_named_nowhere(&world)).await;
     };
     tokio::join!(
