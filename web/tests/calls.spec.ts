@@ -211,6 +211,7 @@ test("on a phone, a denied camera gives a voice call and a notice", async ({ vis
   await expect(incoming(di)).toBeVisible();
   expect(await incoming(di).boundingBox()).toMatchObject(PHONE);
   await expectFits(di.page, incoming(di));
+  await screenshot(di.page, "call-phone");
   await di.button("Answer").click();
   await Promise.all([expectMedia(di.page, { video: 0, audio: 1 }), expectMedia(cy.page, { video: 1, audio: 1 })]);
   await expect(tile(di, "cy").locator("video")).toBeHidden();

@@ -55,6 +55,9 @@ export class Calls {
       const [call, room] = [this.current.value, chat.current.value];
       if (call && room?.id !== call.conversation) this.#isMinimised.value = true;
     });
+    effect(() => {
+      if (this.incoming.value.length) this.outcome.value = undefined;
+    });
     const isRingingOut = computed(() => !!this.snapshot.value?.ringing);
     effect(() => (isRingingOut.value ? play("ringback") : undefined));
     chat.client.ready.then(() => this.manager.resume()).catch(() => {});

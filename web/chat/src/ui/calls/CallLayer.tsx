@@ -29,7 +29,7 @@ export function CallLayer({ calls }: { calls: Calls }): VNode {
       {ringing && <Incoming key={`${ringing.call} ${ringing.conversation}`} calls={calls} ringing={ringing} />}
       {props && (calls.isExpanded.value ? <Stage key={call.conversation} {...props} /> : <CallBar {...props} />)}
       {props && <Changes key={`changes ${call.conversation}`} {...props} />}
-      {outcome && !ringing && <OutcomeCard calls={calls} outcome={outcome} />}
+      {outcome && <OutcomeCard calls={calls} outcome={outcome} />}
     </>
   );
 }
