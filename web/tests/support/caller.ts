@@ -112,17 +112,21 @@ export class Caller {
   }
 
   /** Waits until a `<video>` shows new frames of that user's stream, and returns their width. */
-  watch(user: string, source: "camera" | "screen"): Promise<number> {
-    return this.page.evaluate(
-      async ([user, source]) => {
-        const srcObject = call.getSnapshot().remote.find((other) => other.user === user)?.[source];
-        const video = Object.assign(document.createElement("video"), { srcObject, muted: true, autoplay: true });
-        document.body.prepend(video);
-        for (const _ of [1, 2]) await new Promise((shown) => video.requestVideoFrameCallback(shown));
-        video.remove();
-        return video.videoWidth;
-      },
-      [user, source] as const,
-    );
+  async watch(user: string, source: "camera" | "screen"): Promise<number> {
+    const video = await this.page.evaluateHandle(() => document.body.appendChild(document.createElement("video")));
+    const frames = (): Promise<number> =>
+      video.evaluate(
+        (video, [user, source]) => {
+          const srcObject = call.getSnapshot().remote.find((other) => other.user === user)?.[source] ?? null;
+          if (video.srcObject !== srcObject) Object.assign(video, { srcObject, muted: true, autoplay: true });
+          return video.getVideoPlaybackQuality().totalVideoFrames;
+        },
+        [user, source] as const,
+      );
+    await expect.poll(frames, { intervals: [100] }).toBeGreaterThan(2);
+    return video.evaluate((video) => {
+      video.remove();
+      return video.videoWidth;
+    });
   }
 }
