@@ -67,6 +67,12 @@ async function expectSwitches(callers: Caller[], users: string[]): Promise<void>
   await each(callers, ({ page }) => page.evaluate(() => call.setMicrophone(true)));
 }
 
+/** The other side has told this one of no address but those of the TURN server. */
+async function expectOnlyRelays({ page }: Caller): Promise<void> {
+  const sdp = await page.evaluate<string>("recordedConnections.at(-1).remoteDescription.sdp");
+  expect(new Set(sdp.match(/ typ \w+/g))).toEqual(new Set([" typ relay"]));
+}
+
 async function leaderOf(cluster: Cluster, conversation: string): Promise<string> {
   return JSON.parse(await cluster.run("admin", "explain", conversation, "--json")).leader;
 }
@@ -143,6 +149,8 @@ test("a call survives lost signals, another device's late decline, a new network
   const inUse = (): Promise<unknown> =>
     gus.page.evaluate(() => [call.getSnapshot().devices, call.getSnapshot().local.audio?.getTracks()[0]?.enabled]);
   expect(await inUse()).toEqual([chosen, false]);
+  // Chromium's second fake camera has depth pictures, which WebRTC does not send.
+  await gus.page.evaluate(() => call.setDevice("camera", calls.devices.getSnapshot().camera[0]?.id ?? ""));
   await fay.sees({ remote: ["gus connected camera muted"] });
   await fay.watch("gus", "camera");
 
@@ -235,10 +243,25 @@ test.describe("with coturn", () => {
   test("two tabs talk through TURN alone, and show each other no other address", async ({ caller }) => {
     const both = await Promise.all([caller("ann"), caller("bob")]);
     await directCall(...both, "bob", true);
-    for (const { page } of both) {
-      expect((await received(page)).paths).toEqual(["relay"]);
-      const sdp = await page.evaluate<string>("recordedConnections[0].remoteDescription.sdp");
-      expect(new Set(sdp.match(/ typ \w+/g))).toEqual(new Set([" typ relay"]));
+    for (const caller of both) {
+      expect((await received(caller.page)).paths).toEqual(["relay"]);
+      await expectOnlyRelays(caller);
+    }
+  });
+
+  test("a device can hide its address in an ordinary call, also after a reload", async ({ caller }) => {
+    const [eve, fay] = await Promise.all([caller("eve"), caller("fay")]);
+    const conversation = await eve.page.evaluate(() => client.direct("fay"));
+    await eve.start(conversation, {});
+    const entries = [
+      () => fay.answer({ relayOnly: true }),
+      () => fay.load().then(() => fay.page.evaluate(() => calls.resume().then(Boolean))),
+      () => fay.load().then(() => fay.start(conversation, { relayOnly: true })),
+    ];
+    for (const enter of entries) {
+      await enter();
+      await expectMedia(fay.page, { video: 0, audio: 1 });
+      await expectOnlyRelays(eve);
     }
   });
 

@@ -7,7 +7,7 @@ import { type CallDevice, CallMode, type CallState, Calls, type JoinCallResponse
 import { Cell, stable } from "../stores/store.js";
 import { Capture } from "./capture.js";
 import { Lease } from "./lease.js";
-import type { Media, MediaHost } from "./media.js";
+import { hasTurn, type Media, type MediaHost } from "./media.js";
 import { Mailbox, Mesh } from "./mesh.js";
 import { nextSpeaker } from "./meter.js";
 import { Playback } from "./playback.js";
@@ -68,7 +68,7 @@ export class ActiveCall implements Call {
   constructor(
     private readonly context: Context,
     readonly conversation: string,
-    private readonly options: StartOptions,
+    readonly options: StartOptions,
   ) {
     const { client, tracker } = context;
     this.#client = client;
@@ -213,6 +213,8 @@ export class ActiveCall implements Call {
       lease.close();
       return this.#tellServer();
     }
+    if (this.options.relayOnly && !hasTurn(access.iceServers))
+      throw failure("NO_TURN_SERVER", "hiding this device's address needs a TURN server, and none is configured");
     context.tracker.accept(conversation, access);
     const host = this.#host(self, lease);
     const Room = state.mode === CallMode.LIVEKIT ? (await import("./livekit.js")).LiveKit : undefined;
@@ -228,6 +230,7 @@ export class ActiveCall implements Call {
     return {
       self,
       connectTimeoutMs: this.context.options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
+      relayOnly: !!this.options.relayOnly,
       sending: this.#capture,
       get activeSpeaker() {
         return getSnapshot().activeSpeaker;

@@ -85,7 +85,7 @@ export class LiveKit implements Media {
     if (!access.livekit || this.#stay?.roomNo === roomNo) return;
     this.close();
     const room = new Room({ dynacast: true, disconnectOnPageLeave: false });
-    const rtcConfig = configurationOf(access);
+    const rtcConfig = configurationOf(access, this.host.relayOnly);
     const options = { autoSubscribe: false, rtcConfig, peerConnectionTimeout: this.host.connectTimeoutMs };
     const stay: Stay = { room, roomNo, published: {}, work: Promise.resolve() };
     this.#stay = stay;

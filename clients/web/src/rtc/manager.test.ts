@@ -207,6 +207,13 @@ test("a signal counts only from the listed device, and also if it overtakes the 
   expect(new Set(sent)).toEqual(new Set(["ann/d 1"]));
 });
 
+test("an answer that must hide the address leaves if there is no TURN server", async () => {
+  const refused = calls.join("room", 5n, { relayOnly: true }).catch((error) => error.reason);
+  await server.respond("Join", 6n, ANSWERED);
+  expect(await server.respond("Leave", 7n)).toMatchObject({ joinedSeq: 6n });
+  expect([await refused, browser.closed, server.signal.mock.calls]).toEqual(["NO_TURN_SERVER", 0, []]);
+});
+
 test("without WebRTC, a start is refused before anything rings", async () => {
   vi.unstubAllGlobals();
   await expect(calls.start("room")).rejects.toMatchObject({ reason: "NO_WEBRTC" });

@@ -196,7 +196,7 @@ export class CallManager implements CallControl {
     const joinedSeq = call?.suspend();
     if (!call || !joinedSeq) return;
     const { local, devices } = call.getSnapshot();
-    const options = { video: !!local.camera, muted: local.muted, devices };
+    const options = { video: !!local.camera, muted: local.muted, devices, relayOnly: call.options.relayOnly };
     const saved: Saved = { conversation: call.conversation, joinedSeq: String(joinedSeq), options };
     try {
       sessionStorage.setItem(this.#storageKey, JSON.stringify(saved));

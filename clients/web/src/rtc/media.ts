@@ -22,6 +22,8 @@ export type RemoteMedia = Reading & Pick<Participant, "connection" | "muted" | "
 export interface MediaHost {
   readonly self: CallDevice;
   readonly connectTimeoutMs: number;
+  /** This device hides its address, also in a call that is not relay-only. */
+  readonly relayOnly: boolean;
   readonly sending: Sending;
   readonly activeSpeaker: string | undefined;
   /** Something that `Media` reports may have changed. */
@@ -47,17 +49,20 @@ export interface Media {
 }
 
 /** No STUN or TURN server is contacted except those that the gateway names. */
-export function configurationOf({ iceServers, call }: JoinCallResponse): RTCConfiguration {
+export function configurationOf({ iceServers, call }: JoinCallResponse, relayOnly: boolean): RTCConfiguration {
   return {
     iceServers: iceServers.map(({ urls, username, credential }) =>
       username ? { urls, username, credential } : { urls },
     ),
-    iceTransportPolicy: call?.relayOnly ? "relay" : "all",
+    iceTransportPolicy: relayOnly || call?.relayOnly ? "relay" : "all",
   };
 }
 
+export function hasTurn(servers: readonly RTCIceServer[] = []): boolean {
+  return servers.some(({ urls }) => [urls].flat().some((url) => /^turns?:/i.test(url)));
+}
+
 /** Why no media path was found, if the other side responds. */
-export function pathProblem({ iceServers = [] }: RTCConfiguration): ProblemReason {
-  const hasTurn = iceServers.some(({ urls }) => [urls].flat().some((url) => /^turns?:/i.test(url)));
-  return hasTurn ? "NO_MEDIA_PATH" : "TURN_MISSING";
+export function pathProblem({ iceServers }: RTCConfiguration): ProblemReason {
+  return hasTurn(iceServers) ? "NO_MEDIA_PATH" : "TURN_MISSING";
 }

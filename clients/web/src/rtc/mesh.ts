@@ -59,7 +59,7 @@ export class Mesh implements Media {
   }
 
   grant(access: JoinCallResponse): void {
-    this.#configuration = configurationOf(access);
+    this.#configuration = configurationOf(access, this.host.relayOnly);
     for (const peer of this.#all) peer.configure(this.#configuration);
   }
 

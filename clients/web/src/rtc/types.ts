@@ -49,13 +49,17 @@ export interface JoinOptions {
   video?: boolean;
   /** Joins with the microphone off. */
   muted?: boolean;
+  /**
+   * Sends this device's media through TURN, which hides its address. A call that `start` begins is relay-only for everybody.
+   * Without a TURN server: `NO_TURN_SERVER`.
+   */
+  relayOnly?: boolean;
   /** Preferred device ids. One that is missing is replaced by the default. */
   devices?: DeviceChoice;
 }
 
 /** The fields of `StartCallRequest`. */
 export interface StartOptions extends JoinOptions {
-  relayOnly?: boolean;
   peerToPeer?: boolean;
   silent?: boolean;
   ringMs?: number;

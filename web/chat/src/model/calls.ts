@@ -70,7 +70,8 @@ export class Calls {
   }
 
   join({ conversation, call }: Pick<IncomingCall, "conversation" | "call">, video: boolean): void {
-    this.manager.join(conversation, call, { video, devices: chosenDevices() }).catch(this.report);
+    const options = { video, devices: chosenDevices(), relayOnly: relayCalls.value === "on" };
+    this.manager.join(conversation, call, options).catch(this.report);
   }
 
   /** For a notification's *Answer*. The page may not have learned of the call yet. */

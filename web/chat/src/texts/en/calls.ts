@@ -65,7 +65,7 @@ export const calls = {
   defaultDevice: "System default",
   noDevice: "None found",
   relayed: "This call goes through a relay, which hides your IP address from the others.",
-  relaySetting: "Hide my IP address in calls that I start",
+  relaySetting: "Hide my IP address in calls",
   keys: {
     answer: "answer a call; without video",
     decline: "decline; hang up",

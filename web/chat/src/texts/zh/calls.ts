@@ -67,7 +67,7 @@ export const calls: Catalogue["calls"] = {
   defaultDevice: "系统默认",
   noDevice: "未找到设备",
   relayed: "此通话经由中继传输，其他人看不到你的 IP 地址。",
-  relaySetting: "在我发起的通话中隐藏我的 IP 地址",
+  relaySetting: "在通话中隐藏我的 IP 地址",
   keys: {
     answer: "接听；仅语音接听",
     decline: "拒绝；挂断",
