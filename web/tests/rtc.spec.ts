@@ -211,7 +211,6 @@ for (const [transport, script] of Object.entries({ WebTransport: "", WebSocket: 
     test.skip(!LIVEKIT, SLOW);
     const [a, b] = await Promise.all([caller(`stays-${transport}`), caller(`goes-${transport}`, { script })]);
     await directCall(a, b, `goes-${transport}`);
-    console.log(await b.page.evaluate(() => client.status));
     await b.page.close();
     await a.sees({ ...OVER, endReason: "timeout" });
   });
