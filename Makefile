@@ -154,7 +154,8 @@ push-test: setup
 .PHONY: calls-test
 calls-test:
 	@scripts/setup.sh test && livekit=$${STENTOR_LIVEKIT:-$$(scripts/livekit.sh)} && \
-	  STENTOR_LIVEKIT=$$livekit scripts/web.sh browser rtc calls $(ARGS)
+	  STENTOR_LIVEKIT=$$livekit scripts/web.sh browser rtc calls $(ARGS) && \
+	  STENTOR_FIGURES=1 scripts/web.sh browser calls.spec -g demo
 
 .PHONY: presence-test
 presence-test: setup

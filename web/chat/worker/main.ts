@@ -62,6 +62,8 @@ async function onCall(payload: Payload): Promise<void> {
   const isSilent = settings.get("sound") === "off" || (await pages()).some(({ focused }) => focused);
   const { buttons } = textsOf(language).calls;
   await presentRing(self.registration, { ...ring, ...wordsOf(payload, language), isSilent }, buttons);
+  // For a lost stop. The browser may end the worker earlier.
+  setTimeout(() => withdrawRing(self.registration, ring), ringUntilMs - Date.now());
   await tell({ rings: ring });
 }
 

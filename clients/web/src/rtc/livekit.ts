@@ -128,7 +128,8 @@ export class LiveKit implements Media {
     const { tracks, muted } = this.host.sending;
     for (const source of Object.keys(SOURCES) as Source[]) this.#publish(stay, source, tracks[source]);
     const microphone = stay.published.microphone?.track;
-    if (microphone && microphone.isMuted !== muted) (muted ? microphone.mute() : microphone.unmute()).catch(() => {});
+    // `isMuted` lags behind an earlier call, so it cannot tell whether this one is needed.
+    if (microphone) (muted ? microphone.mute() : microphone.unmute()).catch(() => {});
   }
 
   async tick(): Promise<void> {

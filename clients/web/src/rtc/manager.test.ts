@@ -125,6 +125,27 @@ test("a response that an event has overtaken does not ring, and one that lags is
   expect(calls.incoming.getSnapshot()).toEqual([]);
 });
 
+test("a device that only watches a call reads once for many steps", async () => {
+  const watched = { ...RINGING, ringsForMs: 0n };
+  calls.running("room").subscribe(() => {});
+  await server.respond("Get", 5n, watched);
+  for (let seq = 6n; seq < 50n; seq++) {
+    server.event(seq, { call: 5n, step: CallStep.JOINED });
+    await settle(10);
+  }
+  expect(server.requests).toEqual([]);
+  await settle(3_000);
+  await server.respond("Get", 49n, { ...watched, devices: [ANN, { ...ANN, user: "cy" }] });
+  expect([calls.running("room").getSnapshot()?.devices.length, server.requests]).toEqual([2, []]);
+});
+
+test("a removal is reported as one also where subscribers are concealed", async () => {
+  const call = await answered();
+  server.event(7n, { call: 5n, step: CallStep.LEFT, reason: CallReason.REMOVED });
+  await server.respond("Get", 7n, { ...ANSWERED, devices: [ANN] });
+  expect(call.getSnapshot().endReason).toBe("removed");
+});
+
 test("hanging up during the prompt rings nobody, and stops the tracks that arrive later", async () => {
   let allow = (): void => {};
   Object.assign(browser, { permission: "prompt", allowed: new Promise<void>((resolve) => (allow = resolve)) });

@@ -12,6 +12,8 @@ const GONE = ["NOT_A_PARTICIPANT", "UNKNOWN_CONVERSATION", "BANNED"];
 /** The longest ring, and some leeway. An earlier start needs no read. */
 const RING_MS = 130_000;
 const RETRY_MS = { first: 50, longest: 5_000 };
+/** Devices that only watch a call read it this much later, so that many steps share a read. */
+const WATCH_MS = { least: 500, spread: 2_500 };
 /** A start moves its conversation to the top of the inbox. */
 const INBOX_ENTRIES = 20;
 
@@ -77,6 +79,7 @@ export class Tracker extends Emitter<{ change: [conversation: string] }> {
     known.seq = seq;
     known.refusal = undefined;
     this.#set(conversation, call);
+    if (known.retry && this.#takesPart(known)) this.#readSoon(conversation);
   }
 
   /** Reads a conversation's call. It never rejects, and retries by itself while that can help. */
@@ -131,11 +134,19 @@ export class Tracker extends Emitter<{ change: [conversation: string] }> {
     known.wanted = max(known.wanted, event.seq);
     if (change.step === CallStep.STARTED) known.started = change;
     if (change.step === CallStep.ENDED) known.ended = change;
-    if (change.step === CallStep.LEFT && event.subject === this.client.identity?.user) known.left = event;
+    // Where subscribers are concealed, the subject is empty for everybody.
+    if (change.step === CallStep.LEFT && [this.client.identity?.user, ""].includes(event.subject)) known.left = event;
     if (event.seq <= known.seq) this.emit("change", conversation);
     else if (change.step === CallStep.ENDED) this.accept(conversation, { seq: event.seq });
+    else if (known.isWatched && known.state?.call === change.call && !this.#takesPart(known))
+      known.retry ??= setTimeout(() => this.read(conversation), WATCH_MS.least + Math.random() * WATCH_MS.spread);
     else if (known.isWatched || this.#mayRing(event, change)) this.#readSoon(conversation);
     else this.#set(conversation, undefined);
+  }
+
+  /** Whether the user is in the call, or is being rung. */
+  #takesPart({ state, ringsUntilMs }: Known): boolean {
+    return ringsUntilMs > Date.now() || !!state?.devices.some(({ user }) => user === this.client.identity?.user);
   }
 
   #mayRing({ timeMs }: Event, { ringMs }: CallChange): boolean {

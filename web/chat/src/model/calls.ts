@@ -77,7 +77,10 @@ export class Calls {
   /** For a notification's *Answer*. The page may not have learned of the call yet. */
   async answer(conversation: string, call: bigint): Promise<void> {
     await this.manager.refresh(conversation).catch(() => {});
-    this.join({ conversation, call }, !!this.manager.running(conversation).getSnapshot()?.video);
+    const running = this.manager.running(conversation).getSnapshot();
+    // Joining leaves the current call, which an old notification must not do.
+    if (this.current.value && running?.call !== call) this.report({ reason: "CALL_ENDED" });
+    else this.join({ conversation, call }, !!running?.video);
   }
 
   decline({ conversation, call }: Pick<IncomingCall, "conversation" | "call">): void {
