@@ -320,7 +320,7 @@ impl Turn<'_> {
             self.tell(CallStep::Declined, reason, "");
         }
         if is_last {
-            self.stop_ringing(if self.is_direct() { reason } else { CallReason::Declined });
+            self.stop_ringing(reason);
         }
         Ok(())
     }
@@ -342,7 +342,8 @@ impl Turn<'_> {
             let reason = if leave.revoked { CallReason::Removed } else { CallReason::HungUp };
             let is_named =
                 |it: &Seat| it.device.user == leave.user || leave.user.is_empty() && it.is_of(actor, leave.joined_seq);
-            if self.remove(reason, is_named) && leave.revoked {
+            let is_absent = !self.call().seats.iter().any(|seat| seat.device.user == user);
+            if (self.remove(reason, is_named) || is_absent) && leave.revoked {
                 self.shut_out(|holder| *holder == user);
             }
         }

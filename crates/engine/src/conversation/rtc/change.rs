@@ -195,7 +195,7 @@ impl Request<'_> {
             call.append(txn, "", step(CallStep::Declined, reason));
         }
         if call.has_rung_out() {
-            call.finish_ringing(txn, if call.is_direct() { reason } else { CallReason::Declined });
+            call.finish_ringing(txn, reason);
         }
         call.write(txn);
         Ok(())
@@ -215,7 +215,8 @@ impl Request<'_> {
         };
         let has_removed = call.remove(txn, if is_forced { CallReason::Removed } else { CallReason::HungUp }, matches);
         // A user who has left in the log can still be connected to LiveKit.
-        if has_removed || is_of_other {
+        let is_absent = call.row.devices.iter().all(|lease| lease.user != self.user);
+        if has_removed || is_of_other || leave.revoked && is_absent {
             if is_forced {
                 call.lock_out(txn, &[if is_of_other { leave.user.clone() } else { self.user.to_owned() }]);
             }

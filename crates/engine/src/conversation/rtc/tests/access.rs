@@ -177,6 +177,15 @@ fn a_revoked_device_leaves_and_the_room_moves() {
 }
 
 #[test]
+fn a_revocation_moves_the_room_also_after_the_user_has_hung_up() {
+    let mut chat = Chat::group();
+    chat.start_livekit(&["ann", "bob"]);
+    let revoked = Change::Leave(LeaveCall { call: chat.call, revoked: true, ..LeaveCall::default() });
+    assert_eq!([chat.leave("bob"), chat.step("bob", revoked.clone()), chat.step("bob", revoked)], ["ok"; 3]);
+    assert_eq!(chat.events(), ["bob Left bob HungUp", "bob Moved"]);
+}
+
+#[test]
 fn outsiders_learn_nothing_and_an_admin_token_cannot_listen_in() {
     let tries = |chat: &mut Chat| {
         let who = "eve";

@@ -81,7 +81,7 @@ fn a_group_call_ends_when_all_have_declined() {
     let mut chat = Chat::group();
     chat.start("ann");
     assert_eq!([chat.decline("bob", true), chat.decline("bob", true), chat.decline("carol", true)], ["ok"; 3]);
-    assert_eq!(chat.events(), ["ann Started", "bob Declined Busy", "carol Ended ann Declined"]);
+    assert_eq!(chat.events(), ["ann Started", "bob Declined Busy", "carol Ended ann Busy"]);
     chat.start("ann");
     assert_eq!([chat.join("bob"), chat.decline("carol", false), chat.join("carol")], ["ok"; 3]);
     assert_eq!(chat.events(), ["ann Started", "bob Joined", "carol Declined Declined", "carol Joined"]);
