@@ -137,7 +137,7 @@ async fn a_direct_call_needs_no_livekit_and_shows_a_hidden_conversation(ann: &Wa
     let create = json!({ "kind": "CONVERSATION_KIND_DIRECT", "participants": ["bob"] });
     let id = ann.call("Conversations/Create", &create).await.unwrap()["conversation"].clone();
     let deadline = Instant::now() + DEADLINE;
-    // It takes a moment to reach his list.
+    // The conversation reaches the user's list asynchronously.
     while let Err(reason) = bob.call("Users/SetView", &json!({ "conversation": id, "hidden": true })).await {
         assert!(Instant::now() < deadline, "{reason}");
         tokio::time::sleep(Duration::from_millis(5)).await;

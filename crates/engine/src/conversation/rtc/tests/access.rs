@@ -38,7 +38,7 @@ fn erase(user: &'static str) -> Op {
     Op::Forget(Forget { user: user.into(), step: Some(Step::Leave(ForgetParticipant { heir: "carol".into() })) })
 }
 
-/// Each way for bob to lose the right to send, with the refusal of his return.
+/// Each way for bob to lose the right to send, with the refusal that a new join gets.
 fn expulsions() -> [(Op, &'static str); 7] {
     [
         (remove("ann", "bob"), "NOT_A_PARTICIPANT"),
