@@ -188,6 +188,13 @@ reasons! {
     NotInCall = 293, "NOT_IN_CALL", false, "the device is not in the call";
     NoTurnServer = 294, "NO_TURN_SERVER", false, "a relay-only call needs a TURN server, and `[calls]` names none";
     MediaUnavailable = 295, "MEDIA_UNAVAILABLE", true, "LiveKit cannot be reached, or this node is not configured for it";
+    EncryptionRequired = 300, "ENCRYPTION_REQUIRED", false, "the conversation is end-to-end encrypted, or the app requires that";
+    EncryptionForbidden = 301, "ENCRYPTION_FORBIDDEN", false, "the app or the conversation does not allow end-to-end encryption";
+    NotEncrypted = 302, "NOT_ENCRYPTED", false, "the conversation is not end-to-end encrypted";
+    CommitNeeded = 303, "COMMIT_NEEDED", false, "the participants or their devices have changed since the last commit";
+    UnknownWelcome = 304, "UNKNOWN_WELCOME", false, "no Welcome of this epoch is stored for the device";
+    WrongUserKey = 305, "WRONG_USER_KEY", false, "the user has another user key";
+    ArchiveFull = 306, "ARCHIVE_FULL", false, "the history archive has its limit of 64 MiB or 20,000 parts";
 }
 
 impl Reason {

@@ -33,7 +33,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("worker", &["files", "push", "search", "api", "engine", "transport", "telemetry", "proto"]),
     ("broker", &["push", "api", "gossip", "engine", "transport", "telemetry", "raft-store", "proto"]),
     ("gateway", &["files", "worker", "api", "gossip", "engine", "transport", "telemetry", "proto"]),
-    ("client", &["engine", "transport", "proto"]),
+    ("mls", &["proto"]),
+    ("client", &["mls", "engine", "transport", "proto"]),
     ("cli-core", &["client", "engine", "transport", "proto"]),
     ("cli-user", &["cli-core", "client", "engine", "transport", "telemetry", "proto"]),
     (
