@@ -142,6 +142,11 @@ test("the service worker rings, stops, shows a missed call, and answers or decli
   expect(await bodies()).toEqual(["sam: Missed voice call"]);
   await browser.click("desk");
 
+  // Without a stop, the ring ends at its time.
+  await browser.deliver(JSON.stringify({ ...JSON.parse(pushed), ringUntilMs: Date.now() + 2_000 }));
+  expect(await bodies()).toEqual(["sam: Incoming voice call"]);
+  await expect.poll(bodies, SOON).toEqual([]);
+
   const [elsewhere, late] = await ring();
   await world.call("Calls/Decline", elsewhere, await cluster.token("nia", "phone"));
   await browser.receive();
@@ -173,9 +178,15 @@ test("the service worker rings, stops, shows a missed call, and answers or decli
   const [, answered] = await ring();
   const answering = browser.click("desk", "answer");
   await expect.poll(bodies, SOON).toEqual([]);
-  await open();
+  nia = await open();
   await answering;
-  await expect.poll(async () => (await state()).call?.devices.map(({ user }) => user), SOON).toEqual(["sam", "nia"]);
+  const inCall = async (): Promise<string[] | undefined> => (await state()).call?.devices.map(({ user }) => user);
+  await expect.poll(inCall, SOON).toEqual(["sam", "nia"]);
+  // The button of an old notification does not end the present call.
+  const data = { user: "nia", call: { conversation: "desk", call: Number(unseen.call), action: "answer" } };
+  await nia.page.evaluate((data) => navigator.serviceWorker.dispatchEvent(new MessageEvent("message", { data })), data);
+  await nia.page.getByText("This call has ended").first().waitFor();
+  expect(await inCall()).toEqual(["sam", "nia"]);
   await browser.deliver(answered);
   await expect.poll(bodies, SOON).toEqual([]);
   expect(browser.faults).toEqual([]);

@@ -55,7 +55,10 @@ async function expectSwitches(callers: Caller[], users: string[]): Promise<void>
   const remote = [`${users[0]} connected screen`, `${users[1]} connected camera muted`, ...others];
   await watcher.sees({ remote, speaker: users[0] });
   expect(await watcher.watch(users[0] as string, "screen")).toBeGreaterThan(300);
+  // The mute arrives while the unmute is still under way.
+  await second.page.evaluate(() => Promise.all([call.setMicrophone(true), call.setMicrophone(false)]));
   await first.page.evaluate(() => Promise.all([call.setScreen(false), call.setMicrophone(false)]));
+  await watcher.sees({ remote: [`${users[0]} connected muted`, ...remote.slice(1)] });
   await first.sees({ live: ["audio"] });
   await first.page.evaluate(() => call.setCamera(true));
   await second.page.evaluate(() => call.setMicrophone(true));

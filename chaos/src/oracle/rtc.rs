@@ -77,12 +77,12 @@ impl CallLog {
             replay.apply(event);
             states.insert(event.seq, replay.now.clone());
         }
-        for (seq, told) in &self.responses {
+        for (seq, reported) in &self.responses {
             let replayed = states.range(..=*seq).next_back().map(|(_, state)| state.clone()).unwrap_or_default();
-            if *told != replayed {
-                broken.push(format!("a response at {seq} has {told:?}, and the events give {replayed:?}"));
+            if *reported != replayed {
+                broken.push(format!("a response at {seq} has {reported:?}, and the events give {replayed:?}"));
             }
-            let stays = |(user, from): &&(String, u64)| from <= seq && told.users.contains_key(user);
+            let stays = |(user, from): &&(String, u64)| from <= seq && reported.users.contains_key(user);
             broken.extend(self.removals.iter().filter(stays).map(|(user, _)| format!("{user} stays after a removal")));
         }
         broken.extend(self.lost_or_repeated(events));

@@ -49,7 +49,7 @@ pub(crate) async fn run(args: DoctorArgs, output: Output) -> Result<(), Failure>
         findings.extend(checked.certificates);
         findings.extend(file_store::look(source).await);
         if checked.role != Role::Worker {
-            findings.extend(rtc::look(source).await);
+            findings.extend(rtc::diagnose(source).await);
         }
         if checked.role == Role::Broker {
             let own = source.written.part::<Data>().map(|data| source.folder.join(data.data_dir));

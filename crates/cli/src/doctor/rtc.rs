@@ -23,7 +23,7 @@ struct Sections {
 }
 
 /// Finds nothing in an invalid section, which the check of the configuration reports.
-pub(super) async fn look(source: &Source) -> Vec<Finding> {
+pub(super) async fn diagnose(source: &Source) -> Vec<Finding> {
     let sections = source.written.part::<Sections>().filter(|it| it.calls.contradictions().is_empty());
     let Some(Sections { calls, outbound }) = sections else { return Vec::new() };
     let servers = match calls.in_folder(&source.folder).open(outbound.ca.clone()) {

@@ -8,7 +8,7 @@ use crate::api::ways::Way;
 
 impl World {
     /// Waits until a token's notifications about a conversation's calls are these. A stop is named by its reason.
-    async fn told(&self, token: &str, conversation: &str, expected: &[&str]) -> Vec<Value> {
+    async fn pushed(&self, token: &str, conversation: &str, expected: &[&str]) -> Vec<Value> {
         let enough = async || {
             let received = self.received.lock().unwrap();
             let own = received.data.iter().filter(|it| it["token"] == token).map(|it| it["notification"].clone());
@@ -44,7 +44,7 @@ async fn a_group_rings_for_those_who_want_it(world: &World) {
     let silent = world.ring("team", json!({ "silent": true })).await;
     world.call("ann", "Calls/Leave", silent).await;
     let call = world.ring("team", json!({ "video": true })).await;
-    let ring = world.told("dee", "team", &["call"]).await.remove(0);
+    let ring = world.pushed("dee", "team", &["call"]).await.remove(0);
     let seq = ring["call"].as_u64().unwrap();
     assert_eq!(
         (&ring["body"], &ring["video"], &call["call"]),
@@ -58,27 +58,27 @@ async fn a_group_rings_for_those_who_want_it(world: &World) {
         assert_eq!(world.explain(user, "team", seq).await["reason"], reason);
     }
     for token in ["bob", "bob-tablet", "cy", "busy-one", "picky"] {
-        world.told(token, "team", &["call"]).await;
+        world.pushed(token, "team", &["call"]).await;
     }
     world.call("dee", "Users/MoveCursors", json!({ "read": [{ "conversation": "team", "seq": seq }] })).await;
     assert_eq!(world.explain("dee", "team", seq).await["reason"], "NOTIFY");
 
     world.call("bob", "Calls/Join", call.clone()).await;
-    world.told("bob-tablet", "team", &["call", "answered"]).await;
+    world.pushed("bob-tablet", "team", &["call", "answered"]).await;
     world.call("cy", "Calls/Decline", call.clone()).await;
     world.call("busy-one", "Calls/Decline", json!({ "conversation": "team", "call": seq, "busy": true })).await;
-    world.told("busy-one", "team", &["call", "call_missed"]).await;
+    world.pushed("busy-one", "team", &["call", "call_missed"]).await;
     world.call("picky", "Users/Block", json!({ "user": "ann" })).await;
     world.call("ann", "Calls/End", call).await;
-    let missed = world.told("dee", "team", &["call", "call_missed"]).await.remove(1);
+    let missed = world.pushed("dee", "team", &["call", "call_missed"]).await.remove(1);
     assert_eq!((&missed["body"], &missed["tag"]), (&json!("Missed video call"), &ring["tag"]));
-    world.told("picky", "team", &["call", "ended"]).await;
+    world.pushed("picky", "team", &["call", "ended"]).await;
 
     world.ring("team", json!({})).await;
-    world.told("bob-tablet", "team", &["call", "answered", "call"]).await;
-    world.told("busy-one", "team", &["call", "call_missed", "call"]).await;
+    world.pushed("bob-tablet", "team", &["call", "answered", "call"]).await;
+    world.pushed("busy-one", "team", &["call", "call_missed", "call"]).await;
     for (token, expected) in [("bob", &["call", "call"][..]), ("cy", &["call", "call"]), ("ann", &[]), ("muter", &[])] {
-        world.told(token, "team", expected).await;
+        world.pushed(token, "team", expected).await;
     }
 }
 
@@ -87,13 +87,13 @@ async fn a_direct_call_is_declined_or_cancelled(world: &World) {
     world.call("ann", "Conversations/Create", request).await;
     let id = "direct/ann/bob";
     let call = world.ring(id, json!({})).await;
-    world.told("bob-tablet", id, &["call"]).await;
+    world.pushed("bob-tablet", id, &["call"]).await;
     world.call("bob", "Calls/Decline", call).await;
-    world.told("bob-tablet", id, &["call", "declined"]).await;
+    world.pushed("bob-tablet", id, &["call", "declined"]).await;
     let call = world.ring(id, json!({})).await;
-    world.told("bob", id, &["call", "call"]).await;
+    world.pushed("bob", id, &["call", "call"]).await;
     world.call("ann", "Calls/Leave", call).await;
-    world.told("bob", id, &["call", "call", "call_missed"]).await;
+    world.pushed("bob", id, &["call", "call", "call_missed"]).await;
 }
 
 /// The push service of `down` fails, so its missed call replaces a ring that waits for a retry.

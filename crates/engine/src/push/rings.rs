@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use stentor_proto::v1::{CallChange, CallReason, CallStep, Event, EventKind};
+use stentor_proto::v1::{CallChange, CallReason, CallStep, Event, EventKind, Restriction};
 
 use super::rtc::{Ending, Rung, Task, Work};
 
@@ -75,7 +75,7 @@ impl Rings {
                 (change.call, works)
             }
             (Some(change), _) => (change.call, Vec::from_iter(end_of_unknown(change))),
-            (None, Some(ringing)) if event.kind() == EventKind::ParticipantRemoved => {
+            (None, Some(ringing)) if bars_subject(event) => {
                 (ringing.call, Vec::from_iter(ringing.settle(&event.subject, "", Ending::Ended)))
             }
             (None, _) => return,
@@ -195,10 +195,17 @@ impl Ringing {
     }
 }
 
-/// The start went to an earlier worker, or the call did not ring. The task finds that out.
+/// Whether the event's subject can no longer answer.
+fn bars_subject(event: &Event) -> bool {
+    let is_muted = event.access.as_ref().is_some_and(|it| it.restriction() == Restriction::Mute && !it.lifted);
+    is_muted || event.kind() == EventKind::ParticipantRemoved
+}
+
+/// The start went to an earlier worker.
 fn end_of_unknown(change: &CallChange) -> Option<Work> {
     let is_missed = change.step() == CallStep::Ended
         && change.duration_ms == 0
+        && !change.silent
         && !matches!(change.reason(), CallReason::Declined | CallReason::HungUp);
     is_missed.then(|| Work::Over { settled: BTreeSet::new() })
 }

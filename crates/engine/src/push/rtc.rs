@@ -72,7 +72,7 @@ pub enum Ending {
     Declined,
     /// The user is in another call.
     Missed,
-    /// The user has left the conversation.
+    /// The user has left the conversation, or was muted.
     Ended,
 }
 
@@ -139,9 +139,9 @@ impl Task {
         }
     }
 
-    /// Takes the devices whose ring the task ends out of `rung`, and returns the stops for those that do not know yet. `told`
+    /// Takes the devices whose ring the task ends out of `rung`, and returns the stops for those that do not know yet. `notified`
     /// have got a missed call. Preferences play no part: a device that was made to ring is made to stop.
-    pub fn stops(&mut self, told: &[Rung], now_ms: u64) -> Vec<Rung> {
+    pub fn stops(&mut self, notified: &[Rung], now_ms: u64) -> Vec<Rung> {
         let (only, actor, reason) = match &self.work {
             Work::Ring => return Vec::new(),
             Work::Settle { user, device, ending: Ending::Answered } => (Some(user), Some(device), "answered"),
@@ -155,7 +155,7 @@ impl Task {
         let knows = |it: &Rung| {
             it.payload.ring_until_ms <= now_ms
                 || actor == Some(&it.to.device)
-                || told.iter().any(|other| other.payload.user == it.payload.user && other.to.device == it.to.device)
+                || notified.iter().any(|other| other.payload.user == it.payload.user && other.to.device == it.to.device)
         };
         let (seq, time_ms) = (self.seq, self.time_ms);
         let stop = |Rung { to, payload }: Rung| {

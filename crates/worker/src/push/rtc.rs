@@ -30,9 +30,9 @@ impl App {
             task.rung = self.ring(task, sink).await.unwrap_or_default();
             return;
         }
-        let told = if task.has_missed() { self.missed(task, sink).await.unwrap_or_default() } else { Vec::new() };
+        let notified = if task.has_missed() { self.missed(task, sink).await.unwrap_or_default() } else { Vec::new() };
         let now_ms = self.now_ms();
-        for rung in task.stops(&told, now_ms) {
+        for rung in task.stops(&notified, now_ms) {
             sink.send(stop(rung, now_ms)).await;
         }
     }

@@ -37,6 +37,7 @@ struct Call {
     salt: u64,
     seats: Vec<Seat>,
     rings_until_ms: Option<u64>,
+    has_rung: bool,
     /// Participants who have answered or declined.
     responded: BTreeSet<String>,
     /// Users whose tokens open the present room.
@@ -182,7 +183,7 @@ impl Turn<'_> {
         against
     }
 
-    fn tell(&mut self, step: CallStep, reason: CallReason, subject: &str) -> Answer {
+    fn append(&mut self, step: CallStep, reason: CallReason, subject: &str) -> Answer {
         let (now, call) = (self.now, self.call());
         let (id, video) = (call.state.call, call.state.video);
         let mut change = CallChange { call: id, video, step: step.into(), reason: reason.into(), ..<_>::default() };
@@ -191,6 +192,7 @@ impl Turn<'_> {
             CallStep::Ended if call.is_answered() => change.duration_ms = (now - call.state.answered_ms).max(1),
             _ => {}
         }
+        change.silent = step == CallStep::Ended && !call.has_rung;
         self.line.reached.insert(format!("{step:?} {reason:?}"));
         let (by, told) = (text(&self.actor.user), format!("{subject} {change:?}"));
         self.there.push(Event { by, relation: Relation::Call, told, ..Event::default() }, now)
@@ -198,7 +200,7 @@ impl Turn<'_> {
 
     fn end(&mut self, reason: CallReason) {
         let (starter, room) = (self.call().state.started_by.clone(), self.call().room());
-        self.tell(CallStep::Ended, reason, &starter);
+        self.append(CallStep::Ended, reason, &starter);
         self.line.abandoned.extend(room);
         self.line.call = None;
     }
@@ -224,7 +226,7 @@ impl Turn<'_> {
         if !users.is_empty() && (is_empty || self.is_direct()) {
             self.end(if is_cancelled { CallReason::Cancelled } else { reason });
         } else {
-            users.iter().for_each(|user| _ = self.tell(CallStep::Left, reason, user));
+            users.iter().for_each(|user| _ = self.append(CallStep::Left, reason, user));
         }
         !users.is_empty()
     }
@@ -236,7 +238,7 @@ impl Turn<'_> {
         call.state.room_no += 1;
         call.holders = call.seats.iter().map(|seat| seat.device.user.clone()).collect();
         self.line.abandoned.insert(room);
-        self.tell(CallStep::Moved, CallReason::Unspecified, "");
+        self.append(CallStep::Moved, CallReason::Unspecified, "");
     }
 
     /// Only those who may send stay in the call, and only they can open its room.
@@ -267,7 +269,8 @@ impl Turn<'_> {
             ..CallState::default()
         };
         let rings_until_ms = rings.then_some(self.now + u64::from(start.ring_ms));
-        self.line.call = Some(Call { state, salt: start.room_salt, rings_until_ms, ..Call::default() });
+        self.line.call =
+            Some(Call { state, salt: start.room_salt, rings_until_ms, has_rung: rings, ..Call::default() });
     }
 
     /// `how` is a start, or the id of the call to join.
@@ -290,7 +293,7 @@ impl Turn<'_> {
         if others.len() as u32 == self.call().state.max_devices {
             return refused([Reason::CallFull]);
         }
-        let answer = self.tell(step, CallReason::Unspecified, "");
+        let answer = self.append(step, CallReason::Unspecified, "");
         let joined_seq = self.there.shown.events.len() as u64;
         let device = CallDevice { user: user.clone(), device: text(&actor.device), joined_seq };
         let (lease_ms, call) = (if lease_ms == 0 { DEFAULT_LEASE_MS } else { lease_ms }, self.call());
@@ -317,7 +320,7 @@ impl Turn<'_> {
         let reason = if decline.busy { CallReason::Busy } else { CallReason::Declined };
         let is_last = self.have_all_responded();
         if !is_last || self.call().is_answered() {
-            self.tell(CallStep::Declined, reason, "");
+            self.append(CallStep::Declined, reason, "");
         }
         if is_last {
             self.stop_ringing(reason);

@@ -33,8 +33,6 @@ import { isOutOfList } from "./threads.js";
 export { mentions } from "@stentor/client";
 
 const PARTICIPANTS = 500;
-/** A call in a larger group does not ring. */
-const MAX_RUNG = 32;
 /** Relations that change what `show` tells. */
 const OF_SHOWN = [Relation.PINNED, Relation.UNPINNED, Relation.DELETED];
 
@@ -108,11 +106,6 @@ export class Room {
 
   get isMuted(): boolean {
     return !!this.view.value?.muted;
-  }
-
-  get callsRing(): boolean {
-    const info = this.info.value;
-    return info?.kind !== ConversationKind.CHANNEL && (info?.participants ?? 0) <= MAX_RUNG;
   }
 
   get role(): Role {

@@ -20,10 +20,11 @@ test.each([
     call: { step: CallStep.ENDED, video: true, reason, durationMs },
   });
   const words = ["ann", "bob"]
-    .map((user) => callRecord(event, user, true))
+    .map((user) => callRecord(event, user))
     .map((of) => `${of?.title} ${of?.detail}`.trim());
   expect(words).toEqual([caller, callee]);
-  expect(callRecord(event, "bob", false)?.isMissed).toBe(false);
+  const silent = create(EventSchema, { subject: "ann", call: { step: CallStep.ENDED, reason, silent: true } });
+  expect(callRecord(silent, "bob")?.isMissed).toBe(false);
 });
 
 test("history shows the end of a call, and in a group also its start", () => {

@@ -21,12 +21,12 @@ export function stopwatch(ms: number | bigint): string {
   return `${hours ? `${hours}:${padded(minutes)}` : minutes}:${padded(seconds % 60)}`;
 }
 
-/** Undefined unless the event is the end of a call. Where calls do not ring, none is missed. */
-export function callRecord({ call, subject }: Event, user: string, rings: boolean): CallRecord | undefined {
+/** Undefined unless the event is the end of a call. A call that has not rung is not missed. */
+export function callRecord({ call, subject }: Event, user: string): CallRecord | undefined {
   if (call?.step !== CallStep.ENDED) return undefined;
-  const { video, reason, durationMs } = call;
+  const { video, reason, durationMs, silent } = call;
   const [isOwn, wasAnswered] = [subject === user, durationMs > 0n];
-  const isMissed = rings && !wasAnswered && !isOwn && reason !== CallReason.DECLINED;
+  const isMissed = !silent && !wasAnswered && !isOwn && reason !== CallReason.DECLINED;
   const detail = wasAnswered ? stopwatch(durationMs) : isMissed ? "" : whyUnanswered(reason);
   return { title: (isMissed ? t.calls.missed : t.calls.kind)(video), detail, video, isOwn, isMissed };
 }

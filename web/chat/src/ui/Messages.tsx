@@ -115,7 +115,7 @@ function rows(pane: Pane, newAfter: bigint | undefined): VNode[] {
     // Adjacent hidden ranges can have the same words.
     const after = events[at + 1];
     if (event.hidden && after?.hidden && summary(event, String) === summary(after, String)) return marks;
-    const record = callRecord(event, room.chat.user, room.callsRing);
+    const record = callRecord(event, room.chat.user);
     if (record) return [...marks, <CallRow key={key} room={room} event={event} record={record} />];
     if (!isMessage(event)) return [...marks, <Happening key={key} room={room} event={event} />];
     const continues =

@@ -27,7 +27,7 @@ fn state(call: Value) -> Told {
 }
 
 fn answered() -> Vec<Case> {
-    let case = |call, fields, told| within("call", call, fields, told);
+    let case = |call, fields, expected| within("call", call, fields, expected);
     let start = || json!({ "video": true, "clientId": "k" });
     let call = json!({
         "call": "3", "mode": "CALL_MODE_PEER_TO_PEER", "video": true, "startedBy": "ann", "maxDevices": 4,
@@ -72,7 +72,7 @@ fn answered() -> Vec<Case> {
 }
 
 fn unanswered() -> Vec<Case> {
-    let case = |call, fields, told| within("unanswered-call", call, fields, told);
+    let case = |call, fields, expected| within("unanswered-call", call, fields, expected);
     let end = |at, reason: &str| {
         shown(
             "unanswered-call",
@@ -95,7 +95,7 @@ fn unanswered() -> Vec<Case> {
 }
 
 fn invalid() -> Vec<Case> {
-    let case = |call, fields, told| within("invalid-call", call, fields, told);
+    let case = |call, fields, expected| within("invalid-call", call, fields, expected);
     vec![
         case("Calls/Start", json!({}), Refused("UNKNOWN_CONVERSATION")),
         case("Calls/Get", json!({}), Refused("UNKNOWN_CONVERSATION")),
@@ -110,7 +110,7 @@ fn invalid() -> Vec<Case> {
 }
 
 fn banned() -> Vec<Case> {
-    let case = |call, fields, told| within("call-with-ban", call, fields, told);
+    let case = |call, fields, expected| within("call-with-ban", call, fields, expected);
     let join = || json!({ "call": 3, "clientId": "k" });
     vec![
         group("call-with-ban"),
@@ -128,7 +128,7 @@ fn banned() -> Vec<Case> {
 }
 
 fn channel() -> Vec<Case> {
-    let case = |call, fields, told| within("call-of-a-channel", call, fields, told);
+    let case = |call, fields, expected| within("call-of-a-channel", call, fields, expected);
     let create = json!({ "kind": "CONVERSATION_KIND_CHANNEL", "participants": ["bob"], "concealSubscribers": true });
     vec![
         case("ann:Conversations/Create", create, seq(1)),

@@ -174,6 +174,7 @@ impl Request<'_> {
             started_ms: now_ms,
             ring_until_ms: if ring_ms > 0 { after(now_ms, ring_ms) } else { 0 },
             room_salt: start.room_salt,
+            silent: ring_ms == 0,
             ..CallRow::default()
         };
         let mut call = Running::new(&self.entity, &self.head, row, self.actor);

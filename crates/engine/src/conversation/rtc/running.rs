@@ -188,7 +188,8 @@ impl Running {
         let elapsed_ms = txn.ctx.shown().0.saturating_sub(self.row.answered_ms).max(1);
         let duration_ms = if self.is_answered() { elapsed_ms } else { 0 };
         let started_by = self.row.started_by.clone();
-        let seq = self.append(txn, &started_by, CallChange { duration_ms, ..step(CallStep::Ended, reason) });
+        let change = CallChange { duration_ms, silent: self.row.silent, ..step(CallStep::Ended, reason) };
+        let seq = self.append(txn, &started_by, change);
         (self.head.call, self.head.last_call_seq) = (0, seq.0);
         self.row.devices.clear();
         self.stop_ringing();

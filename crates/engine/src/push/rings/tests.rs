@@ -1,6 +1,9 @@
 //! Calls as the feed delivers them, and the tasks and stops that they cause.
 
-use stentor_proto::{internal::PushRegistration, v1::PushPayload};
+use stentor_proto::{
+    internal::PushRegistration,
+    v1::{AccessChange, PushPayload},
+};
 
 use super::*;
 
@@ -96,6 +99,16 @@ fn an_old_call_is_missed_and_does_not_ring() {
     feed.step("", CallStep::Ended, CallReason::Missed);
     assert_eq!(feed.works(UNTIL_MS), [over(&["ann"])]);
     assert!(feed.is_empty());
+}
+
+#[test]
+fn a_mute_stops_the_ring_and_its_lifting_does_not() {
+    let mut feed = Feed::started(START_MS);
+    for (user, lifted) in [("bob", true), ("cy", false)] {
+        let access = AccessChange { restriction: Restriction::Mute.into(), lifted, ..AccessChange::default() };
+        feed.event(Event { access: Some(Box::new(access)), subject: user.into(), ..Event::default() });
+    }
+    assert_eq!(feed.works(START_MS), [Work::Ring, settle("cy", "", Ending::Ended)]);
 }
 
 #[test]

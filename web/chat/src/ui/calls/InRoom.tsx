@@ -131,7 +131,7 @@ export function callPreview(room: Room): VNode | undefined {
       </span>
     );
   }
-  const record = last && last.seq > (message?.seq ?? 0n) && callRecord(last, room.chat.user, room.callsRing);
+  const record = last && last.seq > (message?.seq ?? 0n) && callRecord(last, room.chat.user);
   if (!record) return undefined;
   return (
     <span class={record.isMissed ? "problem" : "quiet"}>
