@@ -182,12 +182,17 @@ impl Client {
 
     /// Creates a conversation with the caller as its owner.
     pub async fn create_conversation(&self, create: Create) -> Result<Created> {
+        self.create(create, false).await
+    }
+
+    pub(crate) async fn create(&self, create: Create, encrypted: bool) -> Result<Created> {
         let request = v1::CreateRequest {
             conversation: create.conversation.map(|id| id.to_string()).unwrap_or_default(),
             kind: create.kind.into(),
             participants: strings(&create.participants),
             history_full: create.history_full,
             client_id: create.client_id.map(|id| id.to_string()).unwrap_or_default(),
+            encrypted,
             ..default()
         };
         let created = self.request::<conversations::Create>(request).await?;

@@ -40,6 +40,7 @@ mod conversations;
 mod cursors;
 mod dial;
 mod driver;
+mod encrypted;
 mod erasure;
 mod error;
 mod extras;

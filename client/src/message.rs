@@ -260,6 +260,15 @@ pub enum About {
     Erasure(Box<Erasure>),
     /// A step of a voice or video call. It can be old: [`crate::Client::running_call`] says whether the call rings now.
     Call(Box<CallChange>),
+    /// All later messages are end-to-end encrypted.
+    EncryptionEnabled,
+    /// The keys of an encrypted conversation have changed. Show it only with `reset`.
+    Commit {
+        /// A new MLS group has replaced an earlier one, for example after a restore.
+        reset: bool,
+    },
+    /// A reaction to the event, a vote or the end of a poll, which this client cannot decrypt.
+    Encrypted(Seq),
 }
 
 impl About {
@@ -283,6 +292,13 @@ impl About {
             Relation::Erased => Erasure::decode(event.body.clone()).map(|erasure| Self::Erasure(Box::new(erasure))),
             Relation::Cleared => Some(Self::Cleared),
             Relation::Call => CallChange::decode(event.body.clone()).ok().map(|change| Self::Call(Box::new(change))),
+            Relation::EncryptionEnabled => Some(Self::EncryptionEnabled),
+            Relation::Commit => {
+                // The first group begins epoch 1.
+                let commit = v1::CommitEvent::decode(event.body.clone()).unwrap_or_default();
+                Some(Self::Commit { reset: commit.reset && header.epoch > 1 })
+            }
+            Relation::Encrypted => Some(Self::Encrypted(seq)),
             Relation::Details => {
                 Details::decode(event.body.clone()).ok().map(|details| Self::Details(Box::new(details)))
             }
