@@ -4,8 +4,9 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { Calls, checked } from "./calls.js";
 import { CLOSED, Device, SIGNED_OUT } from "./device/device.js";
+import { layersOf } from "./device/layer.js";
 import type { Command, Notice, Port, Start, Wishes } from "./device/messages.js";
-import { empty, IndexedDbStore, MemoryStore, type Store } from "./device/store.js";
+import { empty, IndexedDbStore, MemoryStore } from "./device/store.js";
 import { hasTabs, Tabs } from "./device/tabs.js";
 import { Emitter } from "./emitter.js";
 import { describe, refusal, StentorError } from "./error.js";
@@ -102,7 +103,7 @@ export class Core extends Emitter<Told> {
   /** Until the next device has told which sends it has answered meanwhile, it gets none. */
   #holdsSends = false;
   #signsOut = false;
-  #store: Store | undefined;
+  #erase: (() => Promise<void>) | undefined;
   #closed: Promise<void> | undefined;
   #tokenTimer: ReturnType<typeof setTimeout> | undefined;
   #wishes: Wishes = { users: [], conversations: [] };
@@ -234,7 +235,7 @@ export class Core extends Emitter<Told> {
       await new Promise((resolve) => this.#stop.signal.addEventListener("abort", resolve));
     }
     await this.#end(SIGNED_OUT);
-    if (this.#store) await empty(this.#store);
+    await this.#erase?.();
   }
 
   /** Calls a unary method of the API, such as `Users.method.listDevices`, and retries it as its retry class allows. */
@@ -281,9 +282,13 @@ export class Core extends Emitter<Told> {
     if (this.#closed) return;
     const name = `stentor/${Object.values(this.#identity).map(encodeURIComponent).join("/")}`;
     const store = this.options.store ?? ("indexedDB" in globalThis ? new IndexedDbStore(name) : new MemoryStore());
-    const options = boundTo(this.#identity, this.options);
-    const start = (tell: (notice: Notice) => void): Port => new Device(options, store, tell);
-    this.#store = store;
+    const identity = this.#identity;
+    const options = boundTo(identity, this.options);
+    const start = (tell: (notice: Notice) => void): Port => new Device({ options, identity, name }, store, tell);
+    this.#erase = async () => {
+      await empty(store);
+      for (const layer of layersOf(options)) await (await layer).erase(name);
+    };
     this.#bound = options;
     // In a turn of its own: listeners may call back into the device.
     const notice = (notice: Notice): void => queueMicrotask(() => this.#notice(notice));

@@ -1,6 +1,7 @@
 // How a client is set up, and what it tells of its connection.
 
 import { base64Decode } from "@bufbuild/protobuf/wire";
+import type { LayerModule } from "./device/layer.js";
 import type { Store } from "./device/store.js";
 import { failure } from "./error.js";
 import type { Http } from "./files/http.js";
@@ -30,6 +31,8 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** Keeps cursors and unanswered sends. Without it: IndexedDB, or memory where there is none. */
   store?: Store;
+  /** Takes part in end-to-end encrypted conversations. */
+  encryption?: LayerModule;
   /** Makes the WebSockets, where the global class does not do. */
   webSocket?: (url: string) => WebSocket;
   /** Makes the requests for files, where there is no `XMLHttpRequest`. The client for Node has its own. */

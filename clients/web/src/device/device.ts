@@ -5,12 +5,12 @@ import type { Send, UserPresence } from "../gen/stentor/v1/client_pb.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { Dialer } from "../link/dialer.js";
 import { randomId } from "../numbers.js";
-import { type ClientOptions, openersOf, urlsOf } from "../options.js";
+import { type ClientOptions, openersOf, type Status, urlsOf } from "../options.js";
 import { JUDGED } from "../session/outbox.js";
 import { Session } from "../session/session.js";
-import type { Output } from "../session/types.js";
 import { Driver, now } from "./driver.js";
 import { Kept } from "./kept.js";
+import { type Down, type Layer, type LayerContext, layersOf, type Pipe, type Up } from "./layer.js";
 import type { Command, Notice, Port, Wishes } from "./messages.js";
 import type { Store } from "./store.js";
 
@@ -45,12 +45,20 @@ export class Device implements Port {
   readonly #subscribers = new Map<string, Set<string>>();
   /** Conversations whose stream begins at a cursor of the store. */
   readonly #restored = new Set<string>();
+  /** The uppermost first. */
+  readonly #layers: Layer[] = [];
+  readonly #ends: Pipe = { down: (command) => this.#toSession(command), up: (notice) => this.#output(notice) };
+  /** As the layers have passed it on. */
+  #status: Status = { state: "connecting" };
+  readonly #options: ClientOptions;
 
   constructor(
-    private readonly options: ClientOptions,
+    setup: Omit<LayerContext, keyof Pipe>,
     store: Store,
     private readonly tell: (notice: Notice) => void,
   ) {
+    const { options } = setup;
+    this.#options = options;
     const [onlyListed, seed] = [!!options.onlySubscribed, BigInt(`0x${randomId()}`)];
     const config = {
       agent: "stentor-web",
@@ -61,20 +69,26 @@ export class Device implements Port {
     this.#session = new Session({ ...config, onlyListed, withContacts: !onlyListed, creditBytes: CREDIT_BYTES, seed });
     this.#kept = new Kept(store, (error) => tell({ type: "error", refusal: refusal("STORAGE", describe(error)) }));
     this.#driver = new Driver(this.#session, new Dialer(urlsOf(options), openersOf(options), this.#kept), options, {
-      output: (output) => this.#output(output),
-      status: (status) => tell({ type: "status", status }),
+      output: (output) => this.#at(this.#layers.length - 1).up(output),
+      status: (status) => this.#at(this.#layers.length - 1).up({ type: "status", status }),
     });
-    this.#started = this.#start();
+    this.#started = this.#start(setup).catch((error) =>
+      this.#driver.close(refusal("NOT_LOADED", describe(error), true)),
+    );
   }
 
-  async #start(): Promise<void> {
-    await this.#kept.load();
+  async #start(setup: Omit<LayerContext, keyof Pipe>): Promise<void> {
+    const [modules] = await Promise.all([Promise.all(layersOf(this.#options)), this.#kept.load()]);
+    for (const [at, layer] of modules.entries()) {
+      const down = (command: Down): void => this.#at(at + 1).down(command);
+      this.#layers.push(await layer.open({ ...setup, down, up: (notice) => this.#at(at - 1).up(notice) }));
+    }
     for (const [ticket, { send }] of this.#kept.sends) {
       this.#unsent.push({ ticket, send });
       if (send.firstTryMs) this.#inherited.add(ticket);
     }
     for (const conversation of this.#kept.cursors.keys()) this.#restored.add(conversation);
-    for (const [conversation, seq] of this.options.onlySubscribed ? [] : this.#kept.cursors) {
+    for (const [conversation, seq] of this.#options.onlySubscribed ? [] : this.#kept.cursors) {
       this.#session.subscribe(conversation, seq);
       this.#session.moveCursors(now(), conversation, seq, 0n);
     }
@@ -96,7 +110,25 @@ export class Device implements Port {
   async close(): Promise<void> {
     await this.#started;
     this.#driver.close(CLOSED);
-    await this.#kept.close();
+    await Promise.all([this.#kept, ...this.#layers].map((part) => part.close()));
+  }
+
+  /** Above the first layer is this device, and below the last one its session. */
+  #at(index: number): Pipe {
+    return this.#layers[index] ?? this.#ends;
+  }
+
+  #restart(conversation: string, after: bigint | undefined): void {
+    this.#at(0).down({ type: "restart", conversation });
+    this.#session.subscribe(conversation, after);
+  }
+
+  #toSession(command: Down): void {
+    if (command.type === "send") this.#session.send(now(), command.send, command.ticket);
+    else if (command.type === "request") this.#session.requests.push(command.call, command.ticket);
+    else if (command.type === "cancel") this.#session.requests.cancel(command.ticket);
+    else if (command.type === "signal") this.#session.signal(command.signal);
+    this.#driver.touch();
   }
 
   #carryOut(command: Command): void {
@@ -107,7 +139,7 @@ export class Device implements Port {
           client: command.client,
           sends: [...this.#kept.sends].map(([ticket, { send }]) => [ticket, send]),
         });
-        this.tell({ type: "status", status: this.#driver.status });
+        this.tell({ type: "status", status: this.#status });
         break;
       case "wishes":
         this.#wish(command.client, command.wishes);
@@ -116,10 +148,9 @@ export class Device implements Port {
         this.#queue(command.ticket, command.send, command.ageMs);
         break;
       case "request":
-        this.#session.requests.push(command.call, command.ticket);
-        break;
       case "cancel":
-        this.#session.requests.cancel(command.ticket);
+      case "signal":
+        this.#at(0).down(command);
         break;
       case "subscribe":
         this.#subscribe(command);
@@ -129,9 +160,6 @@ export class Device implements Port {
         break;
       case "cursors":
         this.#move(command.conversation, command.delivered, command.read);
-        break;
-      case "signal":
-        this.#session.signal(command.signal);
         break;
       case "wake":
         this.#driver.wake();
@@ -147,7 +175,7 @@ export class Device implements Port {
     if (this.#kept.sends.has(ticket)) return;
     const unsent = { ticket, send, triedAt: ageMs === undefined ? undefined : now() - ageMs };
     this.tell({ type: "queued", ticket, send });
-    if (this.#driver.status.state === "online") {
+    if (this.#status.state === "online" && !this.#unsent.length) {
       this.#release(unsent);
     } else {
       this.#kept.putSend(ticket, send);
@@ -162,7 +190,7 @@ export class Device implements Port {
   #release({ ticket, send, triedAt = now() }: Unsent): void {
     const stamped = { ...send, firstTryMs: send.firstTryMs || BigInt(Math.max(triedAt + this.#clockOffsetMs, 1)) };
     this.#kept.putSend(ticket, stamped);
-    this.#session.send(now(), stamped, ticket);
+    this.#at(0).down({ type: "send", ticket, send: stamped });
   }
 
   #subscribe({ client, conversation, after, resumes }: Extract<Command, { type: "subscribe" }>): void {
@@ -170,7 +198,7 @@ export class Device implements Port {
     const position = this.#session.position(conversation);
     const start = after === "cursor" ? (position ?? this.#kept.cursors.get(conversation) ?? 0n) : after;
     const isServed = position !== undefined && start !== "head" && (resumes ? position <= start : position === start);
-    if (!isServed) this.#session.subscribe(conversation, start === "head" ? undefined : start);
+    if (!isServed) this.#restart(conversation, start === "head" ? undefined : start);
     if (after !== "cursor") this.#restored.delete(conversation);
     if (!resumes) this.tell({ type: "subscribed", client, conversation });
   }
@@ -179,6 +207,7 @@ export class Device implements Port {
     this.#subscribers.get(conversation)?.delete(client);
     if (this.#subscribers.get(conversation)?.size) return;
     this.#subscribers.delete(conversation);
+    this.#at(0).down({ type: "restart", conversation });
     this.#session.unsubscribe(conversation);
   }
 
@@ -191,7 +220,7 @@ export class Device implements Port {
   #wish(client: string, wishes: Wishes | undefined): void {
     if (wishes) this.#wishes.set(client, wishes);
     else this.#wishes.delete(client);
-    for (const [conversation, clients] of wishes || !this.options.onlySubscribed ? [] : this.#subscribers) {
+    for (const [conversation, clients] of wishes || !this.#options.onlySubscribed ? [] : this.#subscribers) {
       if (clients.has(client)) this.#unsubscribe(conversation, client);
     }
     const all = [...this.#wishes.values()];
@@ -210,8 +239,14 @@ export class Device implements Port {
     this.#session.watchPresence(watched);
   }
 
-  #output(output: Output): void {
+  #output(output: Up): void {
     switch (output.type) {
+      case "status":
+        this.#status = output.status;
+        break;
+      case "events":
+        output.items = undefined;
+        break;
       case "welcome":
         this.#clockOffsetMs = Number(output.welcome.serverMs) - now();
         for (const unsent of this.#unsent.splice(0)) this.#release(unsent);
@@ -241,8 +276,8 @@ export class Device implements Port {
   }
 
   #skipBacklog(conversation: string, head: bigint): void {
-    if (head - (this.#session.position(conversation) ?? head) <= (this.options.maxBacklog ?? Infinity)) return;
-    this.#session.subscribe(conversation, head);
+    if (head - (this.#session.position(conversation) ?? head) <= (this.#options.maxBacklog ?? Infinity)) return;
+    this.#restart(conversation, head);
     this.tell({ type: "skipped", conversation, head });
   }
 
@@ -252,7 +287,7 @@ export class Device implements Port {
     if (isRestored || !isBeyond) this.#kept.removeCursor(conversation);
     if (isRestored && isBeyond) {
       // The cursor is of another cluster at the same address, as after each start of a development cluster.
-      this.#session.subscribe(conversation, 0n);
+      this.#restart(conversation, 0n);
       this.tell({ type: "subscribed", conversation });
       return;
     }

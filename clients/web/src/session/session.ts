@@ -13,7 +13,7 @@ import {
   SignalRefusedSchema,
   type Welcome,
 } from "../gen/stentor/v1/client_pb.js";
-import type { Event, Refusal } from "../gen/stentor/v1/event_pb.js";
+import type { Event, Item, Refusal } from "../gen/stentor/v1/event_pb.js";
 import { max, min } from "../numbers.js";
 import { concat, encode, FrameReader, type GatewayFrame, MAX_FRAME_BYTES, VERSION } from "../wire/frames.js";
 import { keyCrc, readItem } from "../wire/record.js";
@@ -361,12 +361,14 @@ export class Session {
     const stream = this.#streams.get(conversation);
     if (!stream) return;
     const key = keyCrc(connection.welcome?.app ?? "", conversation);
-    const events: Event[] = [];
+    const [events, taken]: [Event[], Item[]] = [[], []];
     // Before they are read: what the stream has passed is handed on, also if a later item throws.
-    this.outputs.push({ type: "events", conversation, events });
+    this.outputs.push({ type: "events", conversation, events, items: taken });
     for (const item of items) {
       const event = readItem(item, key);
-      if (stream.take(event)) events.push(event);
+      if (!stream.take(event)) continue;
+      events.push(event);
+      taken.push(item);
     }
   }
 

@@ -13,7 +13,7 @@ import type {
   ViewChanged,
   Welcome,
 } from "../gen/stentor/v1/client_pb.js";
-import type { Event, Refusal } from "../gen/stentor/v1/event_pb.js";
+import type { Event, Item, Refusal } from "../gen/stentor/v1/event_pb.js";
 
 export type Call = Request["call"];
 export type Result = Response["result"];
@@ -29,7 +29,8 @@ export type SendAnswer = { sent: Sent } | { refusal: Refusal; maybeDone: boolean
 
 /** What is passed on to the application as it is. */
 export type News =
-  | { type: "events"; conversation: string; events: Event[] }
+  /** `items` has the item of each event, for layers. */
+  | { type: "events"; conversation: string; events: Event[]; items?: Item[] }
   | { type: "ended"; conversation: string; refusal: Refusal }
   | { type: "state"; conversation: string; head: bigint }
   | { type: "upToDate" }
