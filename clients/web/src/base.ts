@@ -2,7 +2,7 @@
 
 export { Client, TYPING } from "./client.js";
 export { type Button, type Content, contentOf, isLink, messageOf, text } from "./content.js";
-export type { Message, SignalOptions, Told } from "./core.js";
+export type { Message, SignalOptions } from "./core.js";
 export { IndexedDbStore, MemoryStore, type Store } from "./device/store.js";
 export { type Segment, segments, type TextRange, toByteOffsets, toStringOffsets } from "./entities.js";
 export { StentorError } from "./error.js";
@@ -34,4 +34,5 @@ export { type ClientOptions, type Identity, identityOf, type Status } from "./op
 export { relate } from "./relations.js";
 export { inThread, isThreadOnly } from "./threads.js";
 export { Timeline, type TimelineOptions } from "./timeline.js";
+export type { Told } from "./told.js";
 export { isMessage } from "./wire/record.js";

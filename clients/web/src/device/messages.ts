@@ -42,6 +42,8 @@ export type Notice =
   /** The stream begins anew, as this client has asked; without a client, for all. */
   | { type: "subscribed"; client?: string; conversation: string }
   | { type: "skipped"; conversation: string; head: bigint }
+  /** Cached copies of this conversation's events, or of all if it is empty, are out of date. */
+  | { type: "stale"; conversation: string }
   | { type: "read"; conversation: string; seq: bigint }
   | { type: "error"; refusal: Refusal };
 
