@@ -3,11 +3,11 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { text } from "./content.js";
-import type { Told } from "./core.js";
 import { Emitter } from "./emitter.js";
 import { type HistoryResponse, HistoryResponseSchema, ViewChangedSchema } from "./gen/stentor/v1/client_pb.js";
 import { type Event, EventSchema, HiddenReason, Relation } from "./gen/stentor/v1/event_pb.js";
 import { Timeline } from "./timeline.js";
+import type { Told } from "./told.js";
 
 type Fields = MessageInitShape<typeof EventSchema>;
 

@@ -4,13 +4,13 @@ import { create } from "@bufbuild/protobuf";
 import { expect, test, vi } from "vitest";
 import type { Client } from "./client.js";
 import { text } from "./content.js";
-import type { Told } from "./core.js";
 import { Emitter } from "./emitter.js";
 import { type HistoryResponse, HistoryResponseSchema } from "./gen/stentor/v1/client_pb.js";
 import { type Event, EventSchema, Relation } from "./gen/stentor/v1/event_pb.js";
 import { Draws } from "./session/backoff.js";
 import { isThreadOnly } from "./threads.js";
 import { Timeline, type TimelineOptions } from "./timeline.js";
+import type { Told } from "./told.js";
 
 const { UNSPECIFIED, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED } = Relation;
 const RELATIONS = [UNSPECIFIED, UNSPECIFIED, REPLY, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED];

@@ -2,12 +2,12 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { Told } from "../core.js";
 import { Emitter } from "../emitter.js";
 import { refusal, StentorError } from "../error.js";
 import { FileSchema } from "../gen/stentor/v1/api_pb.js";
 import { EventSchema, Relation } from "../gen/stentor/v1/event_pb.js";
 import { relate } from "../relations.js";
+import type { Told } from "../told.js";
 import { FileCache } from "./cache.js";
 import type { FileClient } from "./transfer.js";
 

@@ -3,13 +3,13 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { Client } from "../client.js";
-import type { Told } from "../core.js";
 import { Emitter } from "../emitter.js";
 import { failure, refusal, StentorError } from "../error.js";
 import { type CallStateSchema, JoinCallResponseSchema } from "../gen/stentor/v1/api_pb.js";
 import { SignaledSchema } from "../gen/stentor/v1/client_pb.js";
 import { type CallChangeSchema, CallReason, CallStep, EventSchema } from "../gen/stentor/v1/event_pb.js";
 import type { Status } from "../options.js";
+import type { Told } from "../told.js";
 import { CONTENT_TYPE, decodePacket, encodePacket } from "./channel.js";
 import { CallManager } from "./manager.js";
 import type { Call } from "./types.js";
