@@ -133,7 +133,12 @@ impl Segments {
         Ok(Self { stream, position: 0, pending: Vec::new(), digest: Sha256::new() })
     }
 
-    fn update(&mut self, mut input: &[u8], size: usize, step: fn(&mut Self, bool) -> Result<Vec<u8>>) -> Result<Vec<u8>> {
+    fn update(
+        &mut self,
+        mut input: &[u8],
+        size: usize,
+        step: fn(&mut Self, bool) -> Result<Vec<u8>>,
+    ) -> Result<Vec<u8>> {
         let mut output = Vec::new();
         while !input.is_empty() {
             if self.pending.len() == size {

@@ -5,9 +5,12 @@
 #![forbid(unsafe_code)]
 #![allow(clippy::needless_update, reason = "protocol messages gain fields")]
 
+mod archive;
 mod context;
 mod error;
+pub mod files;
 mod host;
+mod identity;
 mod ids;
 
 pub use error::{Cause, Error, Result};

@@ -22,7 +22,8 @@ const RECOVERY: &str = "stentor recovery";
 impl Identity {
     pub(crate) async fn approve(&self, context: &Context, request: pb::ApproveRequest) -> Result<pb::ApproveResponse> {
         let refuse = |message: &str| Error::refused("BAD_APPROVAL_CODE", message);
-        let code: Code = secret::parse(&request.code).ok_or_else(|| refuse("an approval code has 26 letters and digits"))?;
+        let code: Code =
+            secret::parse(&request.code).ok_or_else(|| refuse("an approval code has 26 letters and digits"))?;
         let keys = {
             let _turn = self.changing.lock().await;
             self.refresh_locked(context).await?
@@ -42,7 +43,9 @@ impl Identity {
         let approved = |name: &String| self.row().devices.iter().any(|own| own.device == *name && own.approved);
         let last = self.last_approval.lock().clone();
         let device = last.filter(|(last, device)| *last == code && approved(device)).map(|(_, device)| device);
-        device.map(|device| pb::ApproveResponse { device }).ok_or_else(|| refuse("no device of this user shows this code"))
+        device
+            .map(|device| pb::ApproveResponse { device })
+            .ok_or_else(|| refuse("no device of this user shows this code"))
     }
 
     pub(crate) async fn create_recovery_key(
@@ -60,7 +63,8 @@ impl Identity {
         let stored_no = row.recovery.as_ref().map_or(0, |stored| stored.no);
         row.recovery_no = context.host.now_ms().max(row.recovery_no.max(stored_no).saturating_add(1));
         self.save(context, Batch::default(), &row).await?;
-        let sealed = SealedSecrets { sealed: seal(context, &key, RECOVERY, &self.user, &secrets)?, no: row.recovery_no };
+        let sealed =
+            SealedSecrets { sealed: seal(context, &key, RECOVERY, &self.user, &secrets)?, no: row.recovery_no };
         share(context, &secrets.public_key, "", sealed.encode_to_vec().into()).await?;
         row.recovery = Some(sealed);
         self.save(context, Batch::default(), &row).await?;
@@ -70,10 +74,12 @@ impl Identity {
 
     pub(crate) async fn recover(&self, context: &Context, request: pb::RecoveryKey) -> Result<pb::Status> {
         let refuse = |message: &str| Error::refused("BAD_RECOVERY_KEY", message);
-        let key: RecoveryKey = secret::parse(&request.key).ok_or_else(|| refuse("a recovery key has 52 letters and digits"))?;
+        let key: RecoveryKey =
+            secret::parse(&request.key).ok_or_else(|| refuse("a recovery key has 52 letters and digits"))?;
         let turn = self.changing.lock().await;
         let (keys, response) = get_keys(context, &context.user).await?;
-        let stored = publish::sealed(response.recovery_secrets).ok_or_else(|| refuse("the user has no recovery key"))?;
+        let stored =
+            publish::sealed(response.recovery_secrets).ok_or_else(|| refuse("the user has no recovery key"))?;
         let secrets = open(context, &key, RECOVERY, &self.user, &stored.sealed)?;
         let secrets = secrets.filter(|secrets| secrets.public_key == keys.user_key);
         let secrets = secrets.ok_or_else(|| refuse("this is not the user's present recovery key"))?;

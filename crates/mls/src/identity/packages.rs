@@ -31,8 +31,8 @@ impl Identity {
             let key = key(&reference);
             let Some(value) = rows.get(&key) else { continue };
             let row: PackageRow = decode(&key, value.clone())?;
-            let bundle =
-                ciborium::from_reader(&row.bundle[..]).map_err(|error| Error::Storage(format!("row {key}: {error}")))?;
+            let bundle = ciborium::from_reader(&row.bundle[..])
+                .map_err(|error| Error::Storage(format!("row {key}: {error}")))?;
             return Ok(Some((reference, bundle)));
         }
         Ok(None)

@@ -67,7 +67,8 @@ impl Identity {
                 self.refresh(context).await?;
             }
             // The user's own list has the devices that await approval.
-            for device in keys.devices.iter().filter(|device| keys.user != context.user || !device.signature.is_empty()) {
+            for device in keys.devices.iter().filter(|device| keys.user != context.user || !device.signature.is_empty())
+            {
                 let credential = Credential::listed(&context.app, keys, device);
                 if !credential.is_some_and(|credential| self.is_signed(context, &credential, &device.key)) {
                     self.warn(context, WarningKind::UnapprovedDevice, "", &keys.user, &device.device).await?;
@@ -139,7 +140,9 @@ impl Identity {
     pub(crate) fn check_sendable(&self, users: impl IntoIterator<Item = Id>) -> Result<()> {
         let pins = self.pins.lock();
         if users.into_iter().any(|user| pins.rows.get(&user).is_some_and(|pin| pin.blocks_sends)) {
-            return Err(key_changed("the key of a verified participant has changed; compare the safety number, or accept it"));
+            return Err(key_changed(
+                "the key of a verified participant has changed; compare the safety number, or accept it",
+            ));
         }
         Ok(())
     }
@@ -165,7 +168,8 @@ impl Identity {
         self.look_up(context, &request.user).await?;
         let _turn = self.pinning.lock().await;
         let (present, pin) = self.safety_number(context, &request.user)?;
-        if !present.number.chars().filter(char::is_ascii_digit).eq(request.number.chars().filter(char::is_ascii_digit)) {
+        if !present.number.chars().filter(char::is_ascii_digit).eq(request.number.chars().filter(char::is_ascii_digit))
+        {
             return Err(key_changed("this is not the present safety number"));
         }
         let trusted_ms = context.host.now_ms().max(pin.trusted_ms.saturating_add(1));
@@ -193,7 +197,9 @@ impl Identity {
                 None => Some(pin),
                 Some(known) if pin.trusted_ms <= known.trusted_ms => None,
                 Some(known) if known.key == pin.key => Some(PinRow { former: known.former, ..pin }),
-                Some(known) => (pin.verified && !known.former.iter().any(|former| former.key == pin.key)).then_some(pin),
+                Some(known) => {
+                    (pin.verified && !known.former.iter().any(|former| former.key == pin.key)).then_some(pin)
+                }
             });
         }
         self.store_pins(context, Batch::default(), taken).await
