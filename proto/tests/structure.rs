@@ -36,7 +36,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("mls", &["proto"]),
     ("client", &["mls", "engine", "transport", "proto"]),
     ("cli-core", &["client", "engine", "transport", "proto"]),
-    ("cli-user", &["cli-core", "client", "engine", "transport", "telemetry", "proto"]),
+    ("cli-user", &["cli-core", "client", "worker", "engine", "transport", "telemetry", "proto"]),
     (
         "cli-admin",
         &["cli-core", "demo", "client", "backup", "files", "worker", "raft-store", "engine", "transport", "proto"],

@@ -23,7 +23,7 @@ pub use config::{BadWorkerConfig, ScannerConfig, WorkerConfig};
 pub use consumer::{Consumer, Progress, ShardFeed};
 pub use inspect::{BY_CONTENT, Content, Inspected, Worker};
 pub use kafka::Kafka;
-pub use picture::{Preview, thumbnail_type};
+pub use picture::{Preview, preview, thumbnail_type};
 pub use push::Push;
 pub use runtime::{Runtime, RuntimeConfig};
 pub use webhooks::Webhooks;

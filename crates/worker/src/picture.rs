@@ -39,7 +39,7 @@ pub fn thumbnail_type(thumbnail: &[u8]) -> &'static str {
 }
 
 /// `None` for a picture that is damaged or too large. This takes CPU time: call it on a blocking thread.
-pub(crate) fn preview(bytes: &[u8], max_pixels: u64) -> Option<Preview> {
+pub fn preview(bytes: &[u8], max_pixels: u64) -> Option<Preview> {
     let mut reader = ImageReader::new(Cursor::new(bytes)).with_guessed_format().ok()?;
     if reader.format()? == ImageFormat::Jpeg && !is_whole_jpeg(bytes) {
         return None;
