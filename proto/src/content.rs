@@ -14,7 +14,8 @@ impl Relation {
 
     /// Whether such an event is about its conversation, and not about an earlier event.
     pub fn is_about_conversation(self) -> bool {
-        matches!(self, Self::Details | Self::Cleared | Self::Call) || self.tells_access()
+        matches!(self, Self::Details | Self::Cleared | Self::Call | Self::EncryptionEnabled | Self::Commit)
+            || self.tells_access()
     }
 }
 

@@ -7,6 +7,7 @@ pub mod bundle;
 mod content;
 #[cfg(feature = "server")]
 pub mod directory_queries;
+pub mod encryption;
 mod erasure;
 #[cfg(feature = "server")]
 pub mod feed;

@@ -13,6 +13,7 @@ mod details;
 mod devices;
 mod directory;
 pub(crate) mod dispatch;
+mod encryption;
 mod erased_messages;
 pub(crate) mod feed;
 mod files;
@@ -107,6 +108,8 @@ public_queries! {
     stentor_proto::push_queries::Users,
     stentor_proto::method::calls::Get,
     stentor_proto::rtc_queries::Row,
+    stentor_proto::method::encryption::GetGroup,
+    stentor_proto::method::encryption::GetWelcome,
     messages::CountReceipts,
     messages::ListPins,
     messages::ListReactions,

@@ -57,7 +57,9 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         | "Conversations/AnswerInvitation"
         | "Conversations/AnswerApplicant" => writes(1).and(Meter::Additions, 1),
         // Reading causes these. They must not use up the sends.
-        "Users/MoveCursors" | "Messages/ReadThread" => read,
+        "Users/MoveCursors" | "Messages/ReadThread" | "Encryption/ConfirmWelcome" => read,
+        "Encryption/ClaimKeyPackages" => writes(1).and(Meter::Calls, WIDE_READ),
+        "Encryption/ListGroupKeys" => Cost::of(Meter::Calls, WIDE_READ),
         // A user without sends left can still stay in a call, and hang up.
         "Calls/Decline" | "Calls/Leave" | "Calls/End" | "Calls/Renew" => read,
         // Drafts are saved while the user types.
@@ -121,7 +123,7 @@ mod tests {
         let mut check = Check(Vec::new());
         method::visit_all(&mut check);
         check.0.sort_unstable();
-        let calls = ["Calls/Decline", "Calls/End", "Calls/Leave", "Calls/Renew"];
+        let calls = ["Calls/Decline", "Calls/End", "Calls/Leave", "Calls/Renew", "Encryption/ConfirmWelcome"];
         let listed = calls.into_iter().chain(["Messages/ReadThread", "Users/MoveCursors", "Users/SetView"]);
         assert_eq!(check.0, listed.map(|name| format!("/stentor.v1.{name}")).collect::<Vec<_>>());
     }

@@ -32,7 +32,7 @@ pub use grpc::{Answers, bearer, caller, while_good};
 pub use handlers::groups::Acks;
 pub use handlers::push_result;
 pub use handlers::search::{SEARCH_CONSUMER, Searchable, SearchablePage};
-pub use handlers::{Handlers, PresenceChanges, ProfileWatch, RtcCounters};
+pub use handlers::{Handlers, PresenceChanges, ProfileWatch, RtcCounters, member_id};
 pub use names::{check_new_user, clean_user};
 pub use rates::{Budget, RateLimiter};
 pub use receipts::{Receipts, tell_receipts};

@@ -64,6 +64,7 @@ pub fn routes(handlers: Handlers, beside: impl FnOnce(Routes) -> Routes) -> Resu
         .add_service(Api::<7>(handlers.clone()))
         .add_service(Api::<8>(handlers.clone()))
         .add_service(Api::<9>(handlers.clone()))
+        .add_service(Api::<10>(handlers.clone()))
         .add_service(Api::<{ SERVICES.len() - 1 }>(handlers))
         .add_service(health)
         .add_service(reflection().build_v1()?)

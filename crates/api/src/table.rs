@@ -163,6 +163,10 @@ fn integration_handler(path: &str) -> Result<Handler, Refusal> {
         method::calls::End => h.end_call(claims, request),
         method::calls::Renew => h.renew_call(claims, request),
         method::calls::Get => h.get_call(claims, request),
+        method::encryption::Enable => h.enable_encryption(claims, request),
+        method::encryption::Commit => h.commit_group(claims, request),
+        method::encryption::Annotate => h.annotate(claims, request),
+        method::encryption::ConfirmWelcome => h.confirm_welcome(claims, request),
         method::moderation::Report => h.report(claims, request),
         files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
     };

@@ -313,6 +313,9 @@ impl<'a, T: Target> Copying<'a, T> {
         // The copy may end earlier, so the inbox reads its events until the next message.
         (head.last_ms, head.last_seq, head.run_seq, head.prior_seq, head.deletion) = (0, 0, 0, 0, 0);
         (head.call, head.last_call_seq) = (0, 0);
+        if head.encrypted_seq > last.seq {
+            (head.encrypted_seq, head.group_epoch, head.changes, head.needs_commit) = (0, 0, 0, false);
+        }
         self.done.participants = head.participants;
         self.part.rows.push((Kind::Conversation as u8, Bytes::new(), Row::from(head).message().into()));
         self.send().await?;

@@ -223,6 +223,7 @@ impl View {
             since_seq: self.stays().last().map_or(0, |s| s.from),
             ownerless: crate::conversation::guard::is_ownerless(&self.conversation),
             conceal_subscribers: self.conversation.conceal_subscribers,
+            encrypted: self.conversation.encrypted_seq > 0,
             call: if self.is_outsider() { 0 } else { self.conversation.call },
             request_pending: self.participant.as_ref().is_some_and(|row| row.request != 0),
             ..v1::Conversation::default()

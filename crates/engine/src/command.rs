@@ -26,6 +26,12 @@ pub use crate::{
         delete::delete_conversation,
         delete_for_me::delete_for_me,
         due::{checked_due, due},
+        encryption::{
+            annotate::annotate,
+            commit::{commit_group, note_key_change},
+            enable::enable_encryption,
+            welcomes::confirm_welcome,
+        },
         expire::expire,
         files::{
             removal::release_files,

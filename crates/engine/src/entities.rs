@@ -27,9 +27,14 @@ pub fn check(entities: &[TextEntity], body: &[u8]) -> Result<(), Refusal> {
         return Ok(());
     }
     let text = std::str::from_utf8(body).map_err(|_| Reason::BadEntity.with("`entities` need a `body` in UTF-8"))?;
-    Reason::BadEntity.at_most("entities", entities.len(), ENTITIES, "entries")?;
-    Reason::BadEntity.at_most("entities", entities.iter().map(Message::encoded_len).sum(), BYTES, "bytes")?;
+    check_size(entities)?;
     entities.iter().enumerate().try_for_each(|(index, entity)| check_one(index, entity, text))
+}
+
+/// Refuses more entities than an event's header has room for.
+pub(crate) fn check_size(entities: &[TextEntity]) -> Result<(), Refusal> {
+    Reason::BadEntity.at_most("entities", entities.len(), ENTITIES, "entries")?;
+    Reason::BadEntity.at_most("entities", entities.iter().map(Message::encoded_len).sum(), BYTES, "bytes")
 }
 
 /// A value is part of the message, so a refusal shows only its length.

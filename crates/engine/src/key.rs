@@ -50,7 +50,8 @@ impl Kind {
         if (Self::Ledger..=Self::Named).contains(&self) {
             return Some(Class::Ledger);
         }
-        let classes = [Some(Class::Conversation), Some(Class::User), Some(Class::Meta), None, Some(Class::Feed)];
+        let conversation = Some(Class::Conversation);
+        let classes = [conversation, Some(Class::User), Some(Class::Meta), None, Some(Class::Feed), conversation];
         classes.get(usize::from(self as u8 - 1) / 0x20).copied().flatten()
     }
 }
@@ -183,6 +184,21 @@ impl Entity {
     /// A deadline of the running call, or the task that deletes a LiveKit room.
     pub fn call_timer(&self, at_ms: u64, number: u64) -> RowKey {
         self.key(Kind::CallTimer, &[&at_ms.to_be_bytes(), &number.to_be_bytes()])
+    }
+
+    /// The Welcomes that wait, and the latest commits.
+    pub fn group(&self) -> RowKey {
+        self.key(Kind::Group, &[])
+    }
+
+    /// The GroupInfo of the present epoch.
+    pub fn group_info(&self) -> RowKey {
+        self.key(Kind::GroupInfo, &[])
+    }
+
+    /// The Welcome of the commit that began this epoch.
+    pub fn welcome(&self, epoch: u64) -> RowKey {
+        self.key(Kind::Welcome, &[&epoch.to_be_bytes()])
     }
 
     /// The number of a user's unsent files.

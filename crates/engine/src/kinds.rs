@@ -237,7 +237,7 @@ macro_rules! row_kinds {
 }
 
 // Bytes from 0x01 belong to conversations, from 0x21 to users, from 0x41 to the meta shard, from 0x61 to a replica,
-// from 0x81 to a feed, from 0x90 to ledgers.
+// from 0x81 to a feed, from 0x90 to ledgers, from 0xa1 to conversations again.
 // Every `Row` takes as much memory as the largest variant, so large messages are boxed.
 row_kinds! {
     // byte, kind: variant of `Row`(message),                  level sub key   erasure   expiry  backup   restore
@@ -389,6 +389,12 @@ row_kinds! {
     0x96 LatestAct: LatestAct(LatestActRow),                       5 Seq       NoName    Never   Local    Refused;
     /// A report or record that names a user. Sub key: user, id.
     0x97 Named = OpenReport,                                       5 UserAnd   Indexed   Never   Local    Refused;
+    /// The Welcomes that wait, and the latest commits. No MLS group survives a restore.
+    0xa1 Group: Group(GroupRow),                                   5 Empty     NoName    Stale   Local    Refused;
+    /// The GroupInfo of the present epoch.
+    0xa2 GroupInfo: GroupInfo(GroupInfoRow),                       5 Empty     NoName    Never   Local    Refused;
+    /// A Welcome. Sub key: its `u64` epoch.
+    0xa3 Welcome: Welcome(WelcomeRow),                             5 Id        NoName    Never   Local    Refused;
 }
 
 impl Kind {

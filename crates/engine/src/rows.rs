@@ -84,8 +84,9 @@ impl Row {
         let kind = Kind::from_number(told.kind)?;
         let mut row = Self::decode_message(kind, &told.value).ok()?;
         if let Self::Conversation(head) = &mut row {
-            // No call survives a restore.
+            // No call and no MLS group survives a restore.
             head.call = 0;
+            crate::conversation::encryption::end_group(head);
         }
         row.is_sound().then_some((kind, row))
     }
@@ -97,7 +98,7 @@ impl Row {
         match self {
             Self::Conversation(row) => {
                 let counts = row.owners <= row.participants && row.participants < u32::MAX / 2;
-                let activity = small(&[row.last_seq, row.run_seq, row.prior_seq, row.last_call_seq]);
+                let activity = small(&[row.last_seq, row.run_seq, row.prior_seq, row.last_call_seq, row.changes]);
                 counts
                     && activity
                     && small(&[row.first_seq, row.next_seq, row.version, row.epoch, row.event_bytes, row.messages])
@@ -139,6 +140,7 @@ impl Row {
             Self::Conversation(row) => {
                 (row.last_ms, row.last_seq, row.run_seq, row.prior_seq, row.deletion) = (0, 0, 0, 0, 0);
                 (row.files, row.last_call_seq) = (false, 0);
+                (row.encrypted_seq, row.group_epoch, row.changes, row.needs_commit) = (0, 0, 0, false);
             }
             Self::Participant(row) => row.own = None,
             Self::UserConversation(row) => {

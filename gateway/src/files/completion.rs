@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use stentor_api::Handlers;
 use stentor_files::{FileName, Reader, StoreError};
 use stentor_proto::{
+    encryption::FILE_TYPE,
     ids::ConversationId,
     reason::Reason,
     v1::{CopyFileRequest, File, Refusal},
@@ -88,6 +89,12 @@ impl Files {
             return Ok(());
         }
         self.store.sync(name).await.map_err(failed)?;
+        if file.content_type == FILE_TYPE {
+            // Ciphertext has nothing to inspect.
+            handlers.complete_file(claims, name.conversation(), file.clone()).await?;
+            self.metrics.completed_uploads.inc();
+            return Ok(());
+        }
         let reader = self.store.reader(name, key, file.size).await.map_err(failed)?;
         let content = Stored { files: self.clone(), user: claims.into(), reader };
         let inspected = self.worker.inspect(file.clone(), &content).await?;

@@ -115,6 +115,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     core.enter(&who, session_no, &inbox).map_err(Reason::refusal)?;
     server.opened(session_no);
     reader.set_max_resume_bytes(MAX_RESUME_BYTES);
+    reader.allow_long_requests();
     let mut out = Outgoing::default();
     out.push(welcome(core, &who, &greeting, session_no));
     let mut session = Session::new(core, who, server, inbox, rates);

@@ -315,7 +315,10 @@ impl Session {
             ClientFrame::MoveCursors(moves) => self.move_cursors(&moves),
             ClientFrame::Credit(credit) => self.credit.add(credit.bytes),
             ClientFrame::Ping(ping) => self.out.push(v1::Pong { token: ping.token }),
-            ClientFrame::Request(request) => self.call(request),
+            ClientFrame::Request(request) => {
+                self.check_length(&request, frame_bytes + 1)?;
+                self.call(request);
+            }
             ClientFrame::Signal(signal) => self.signal(signal),
             // It has been noted.
             ClientFrame::Activity(_) => {}

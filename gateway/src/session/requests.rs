@@ -49,6 +49,18 @@ impl Waiting {
 }
 
 impl Session {
+    /// Only a request of the `Encryption` service may exceed the frame limit. `bytes` includes the frame's kind.
+    pub(super) fn check_length(&self, request: &v1::Request, bytes: usize) -> Result<(), Refusal> {
+        let limit = self.core.config.limits.max_frame_bytes;
+        match &request.call {
+            _ if bytes <= limit => Ok(()),
+            Some(v1::request::Call::Rpc(rpc)) if rpc.method.starts_with(stentor_proto::encryption::SERVICE_PATH) => {
+                Ok(())
+            }
+            _ => Err(Reason::FrameTooLarge.with(stentor_proto::frame::BadFrame::TooLarge { bytes, limit }.to_string())),
+        }
+    }
+
     pub(super) fn call(&mut self, request: v1::Request) {
         self.server.call_started();
         self.core.metrics.calls.inc();

@@ -38,6 +38,8 @@ export const JUDGED: string[] = [
   "UNKNOWN_FILE",
   "FILE_INCOMPLETE",
   "WRONG_EPOCH",
+  "ENCRYPTION_REQUIRED",
+  "COMMIT_NEEDED",
 ];
 const TOO_OLD = "DEDUP_WINDOW_PASSED";
 

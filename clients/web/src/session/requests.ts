@@ -8,6 +8,8 @@ import type { Call, Output, Result, Watched } from "./types.js";
 /** With more unanswered calls a gateway stops reading, and sends would wait behind them. */
 const IN_FLIGHT = 8;
 const WATCH_AGAIN_MS = 500;
+/** A gateway takes requests of the `Encryption` service up to this size, whatever its frame limit. */
+const ENCRYPTION_FRAME_BYTES = 1028 * 1024;
 
 /** The gateway would end the connection over such a call. */
 function tooLarge(maxFrameBytes: number): Result {
@@ -67,7 +69,9 @@ export class Requests {
     for (const [ticket, request] of this.#waiting) {
       this.#waiting.delete(ticket);
       const frame = encode("request", request);
-      if (frame.length <= maxFrameBytes) {
+      const { call } = request;
+      const isLong = call.case === "rpc" && call.value.method?.startsWith("/stentor.v1.Encryption/");
+      if (frame.length <= Math.max(maxFrameBytes, isLong ? ENCRYPTION_FRAME_BYTES : 0)) {
         this.#transmitted.set(request.id, ticket);
         return frame;
       }

@@ -42,7 +42,7 @@ use crate::{
 };
 
 /// The services that [`Api`] serves. Brokers implement `Admin` themselves, and gateways pass it on.
-pub(crate) const SERVICES: [&str; 11] = [
+pub(crate) const SERVICES: [&str; 12] = [
     "stentor.v1.Conversations",
     "stentor.v1.Messages",
     "stentor.v1.Users",
@@ -53,6 +53,7 @@ pub(crate) const SERVICES: [&str; 11] = [
     "stentor.v1.Search",
     "stentor.v1.Moderation",
     "stentor.v1.Calls",
+    "stentor.v1.Encryption",
     "stentor.v1.Gateways",
 ];
 

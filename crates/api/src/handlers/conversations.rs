@@ -13,8 +13,9 @@ use stentor_proto::{
     },
     reason::Reason,
     v1::{
-        Conversation, ConversationKind, CreateRequest, CreateResponse, HoldRequest, HoldResponse, ListRequest,
-        ListResponse, ParticipantRequest, ParticipantResponse, Refusal, ShowRequest, UpdateRequest, UpdateResponse,
+        Conversation, ConversationKind, CreateRequest, CreateResponse, EncryptionMode, HoldRequest, HoldResponse,
+        ListRequest, ListResponse, ParticipantRequest, ParticipantResponse, Refusal, ShowRequest, UpdateRequest,
+        UpdateResponse,
     },
 };
 use stentor_transport::{Host, token::Claims};
@@ -33,7 +34,12 @@ impl Handlers {
         self.check_details(claims, request.details.as_ref())?;
         let setup = self.prepare_create(claims, &conversation, &request).await?;
         let admissions = self.admit_participants(claims, &conversation, &request).await?;
+        // Without the policy, a plain creation needs no newer apply level.
+        let mode = Some(self.encryption_mode(&claims.app))
+            .filter(|&mode| request.encrypted || mode == EncryptionMode::Require);
         let create = Create {
+            encrypted: request.encrypted,
+            encryption_mode: mode.unwrap_or_default() as i32,
             setup,
             admissions: admissions.clone(),
             actor: Some(actor(claims)),
@@ -48,7 +54,8 @@ impl Handlers {
         if let (ConversationKind::Direct, [other]) = (request.kind(), &request.participants[..]) {
             self.may_begin(claims, &conversation, other).await?;
         }
-        match self.propose(&claims.app, &conversation, &made).await? {
+        let outcome = self.propose(&claims.app, &conversation, &made).await;
+        match outcome.map_err(|refusal| self.explain_forbidden(claims, refusal))? {
             Outcome::Accepted { seq, repeat, .. } => {
                 let conversation = conversation.to_string();
                 let response = CreateResponse { conversation, seq: seq.0, repeat, ..CreateResponse::default() };

@@ -8,6 +8,7 @@ mod conversations;
 mod creation;
 mod deletion;
 mod directory;
+mod encryption;
 mod feed;
 mod files;
 pub(crate) mod groups;
@@ -34,6 +35,7 @@ mod users;
 mod views;
 mod watch;
 
+pub use encryption::member_id;
 pub use profile_watch::ProfileWatch;
 pub use push::push_result;
 pub use rtc::RtcCounters;

@@ -73,6 +73,7 @@ impl Handlers {
             needs_role: self.needed_role(claims, &request.entities),
             entities: request.entities,
             fields: request.fields,
+            expect_epoch: request.expect_epoch,
             edited_seq,
             ..about(request.seq, Relation::Edit)
         };

@@ -40,6 +40,9 @@ impl Handlers {
         } = request;
         let conversation = conversation_id(&conversation)?;
         Reason::BodyTooLarge.at_most("draft", draft.as_ref().map_or(0, String::len), DRAFT_BYTES, "bytes")?;
+        if draft.as_ref().is_some_and(|draft| !draft.is_empty()) {
+            self.check_draft(claims, &conversation).await?;
+        }
         if save > 0 {
             self.read_earlier(claims, conversation.as_str(), save).await?;
         }

@@ -14,13 +14,22 @@ pub fn is_hidden(view: Option<&ConversationView>, last_message_seq: u64, last_ca
     view.is_some_and(|view| view.hidden_seq > 0 && last_message_seq.max(last_call_seq) <= view.hidden_seq)
 }
 
+/// The parts of a range of seqs that a user has cleared, between the commits that the user still gets. Some can be empty.
+fn cleared(own: &OwnMarks, (from, to): (u64, u64)) -> impl Iterator<Item = (u64, u64)> + '_ {
+    let to = to.min(own.cleared_seq);
+    let commits = own.commits.iter().copied().filter(move |seq| (from..=to).contains(seq));
+    let firsts = [from].into_iter().chain(commits.clone().map(|seq| seq + 1));
+    firsts.zip(commits.map(|seq| seq.saturating_sub(1)).chain([to]))
+}
+
 impl View {
     fn own(&self) -> Option<&OwnMarks> {
         self.participant.as_ref()?.own.as_deref()
     }
 
     pub(super) fn has_deleted(&self, seq: u64) -> bool {
-        self.own().is_some_and(|own| seq <= own.cleared_seq || own.deleted.binary_search(&seq).is_ok())
+        let is_cleared = |own: &OwnMarks| seq <= own.cleared_seq && own.commits.binary_search(&seq).is_err();
+        self.own().is_some_and(|own| is_cleared(own) || own.deleted.binary_search(&seq).is_ok())
     }
 
     /// The same segments, with the reader's own deletions as hidden ranges.
@@ -36,8 +45,8 @@ impl View {
             };
             let later = own.deleted.iter().skip(own.deleted.partition_point(|&seq| seq < next));
             let singles = later.take_while(|&&seq| seq <= end).map(|&seq| (seq, seq));
-            for (first, last) in [(next, own.cleared_seq.min(end))].into_iter().chain(singles) {
-                if last < next {
+            for (first, last) in cleared(own, (next, end)).chain(singles) {
+                if last < next.max(first) {
                     continue;
                 }
                 if next < first {

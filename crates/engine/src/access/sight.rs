@@ -156,6 +156,11 @@ impl View {
         !self.admin && is_foreign_direct(&self.conversation, self.participant.as_ref())
     }
 
+    /// The head row from which the view was made.
+    pub fn row(&self) -> &ConversationRow {
+        &self.conversation
+    }
+
     /// The first seq that retention has left; 0 if nothing has expired.
     pub fn expired_before(&self) -> u64 {
         if self.conversation.first_seq > 1 { self.conversation.first_seq } else { 0 }

@@ -12,7 +12,15 @@ use stentor_proto::{
     v1::{Details, EventHeader, Permission, Refusal, Relation, Role},
 };
 
-use super::{accepted, client_id, expire, guard::rights_of, load, next_header, prefetch_actor, send::crc_of, vanish};
+use super::{
+    accepted, client_id,
+    encryption::{enable::is_space, is_encrypted},
+    expire,
+    guard::rights_of,
+    load, next_header, prefetch_actor,
+    send::crc_of,
+    vanish,
+};
 use crate::{
     apply::{ApplyError, Txn},
     avatar, command,
@@ -87,6 +95,9 @@ impl Operation for ChangeDetails {
         change(now, details);
         if now.fields.len() > FIELDS || check_space(&now.conversations).is_err() {
             return Err(Reason::BadDetails.into());
+        }
+        if is_encrypted(&head) && is_space(Some(&*now)) {
+            return Err(Reason::EncryptionForbidden.into());
         }
         if let Some(insert) = keys::admit(txn, &entity, actor, key, hash)?? {
             insert.write_change(txn, Seq(head.next_seq), head.version + 1, None);

@@ -211,7 +211,7 @@ pub(super) fn judge_add<R: Rows>(txn: &Txn<'_, R>, head: &ConversationRow, subje
         return Err(Reason::AlreadyParticipant.into());
     }
     subject.gate.check(txn)?;
-    if head.participants >= max_participants(head.kind(), rules) {
+    if head.participants >= max_participants(head, rules) {
         return Err(Reason::TooManyParticipants.into());
     }
     if subject.stays.len() >= rules.stays && !rules.stays_make_room {
@@ -263,6 +263,7 @@ pub(super) fn write<R: Rows>(
         None => {}
     }
     if let Some(removed) = moved {
+        super::encryption::note_change(row);
         outbox(txn, entity, seq, &change.user, removed);
     }
     Ok(())

@@ -8,7 +8,8 @@ use stentor_proto::{
 };
 
 use super::{
-    accepted, client_id, delete::removable_events, guard::rights_of, load, next_header, prefetch_actor, purge,
+    accepted, client_id, delete::removable_events, encryption, guard::rights_of, load, next_header, prefetch_actor,
+    purge,
 };
 use crate::{
     access,
@@ -59,7 +60,7 @@ impl Operation for Clear {
         let cleared = Seq(head.next_seq.saturating_sub(1));
         match self.for_everybody {
             true => for_everybody(txn, &entity, (self, actor), head)?,
-            false => for_actor(txn, &entity, actor, cleared)?,
+            false => for_actor(txn, &entity, actor, (&head, cleared))?,
         }
         if let Some(insert) = insert {
             insert.write_change(txn, cleared, head.version, None);
@@ -69,11 +70,17 @@ impl Operation for Clear {
 }
 
 /// Nothing may be read afterwards.
-fn for_actor<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, actor: &Actor, cleared: Seq) -> Result<(), Stop> {
+fn for_actor<R: Rows>(
+    txn: &mut Txn<'_, R>,
+    entity: &Entity,
+    actor: &Actor,
+    (head, cleared): (&ConversationRow, Seq),
+) -> Result<(), Stop> {
+    let commits = encryption::commit::kept(txn, entity, head)?;
     let key = entity.participant(command::text(&actor.user));
     state::read::<ParticipantRow>(txn.rows, &key)?.and_then(access::role).ok_or(Reason::NotAParticipant)?;
     let own = state::change::<ParticipantRow>(txn.rows, &key)?.own.get_or_insert_default();
-    (own.cleared_seq, own.deleted) = (cleared.0, Vec::new());
+    (own.cleared_seq, own.deleted, own.commits) = (cleared.0, Vec::new(), commits);
     Ok(())
 }
 
@@ -90,7 +97,11 @@ fn for_everybody<R: Rows>(
     let count = removable_events(txn, entity, (actor, &head))?;
     let has_pins = state::read::<DetailsRow>(txn.rows, &entity.details())?.is_some_and(|row| !row.pinned.is_empty());
     let first = Seq(head.next_seq);
+    let group = if encryption::is_encrypted(&head) { encryption::welcomes::all_rows(txn, entity)? } else { Vec::new() };
     purge::start(txn, entity, first)?;
+    // The commits go too, and a device that has not read them could decrypt no later message of this group.
+    group.iter().for_each(|key| txn.rows.remove(key));
+    encryption::end_group(&mut head);
     if has_pins {
         state::change::<DetailsRow>(txn.rows, &entity.details())?.pinned.clear();
     }

@@ -19,7 +19,9 @@ use stentor_proto::{
 use super::{
     accepted,
     change_participant::{self, Subject},
-    client_id, head, next_header, outbox, prefetch_client_key,
+    client_id,
+    encryption::enable,
+    head, next_header, outbox, prefetch_client_key,
 };
 use crate::{
     apply::{ApplyError, Txn},
@@ -42,7 +44,8 @@ impl Operation for Create {
     const SCOPE: Scope = Scope::Conversation;
 
     fn since(&self) -> ApplyLevel {
-        if self.setup.is_some() || !self.admissions.is_empty() { LEVEL_5 } else { Self::SINCE }
+        let has_encryption = self.encrypted || self.encryption_mode != 0;
+        if self.setup.is_some() || !self.admissions.is_empty() || has_encryption { LEVEL_5 } else { Self::SINCE }
     }
 
     fn check(&self, command: &Command, rules: &Rules) -> Result<(), Refusal> {
@@ -84,19 +87,14 @@ impl Operation for Create {
         let hash = crate::dedup::request::create(self);
         let key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         if let Some(head) = head(txn, &head_key)? {
-            if head.kind() == ConversationKind::Direct && head.participants < 2 {
-                // Below level 5 only the caller returns.
-                let others = if txn.ctx.level >= LEVEL_5 { &self.participants[..] } else { &[] };
-                let own = setup::has_actor(self).then_some(&actor.user);
-                let users: Vec<Bytes> = own.into_iter().chain(others).cloned().collect();
-                come_back(txn, &entity, (actor, &head), &users)?;
-                let after = crate::state::read::<ConversationRow>(txn.rows, &head_key)?.copied().unwrap_or(head);
-                super::message_request::begin(txn, &entity, &after, self);
+            if head.kind() == ConversationKind::Direct {
+                open_direct(txn, &entity, head, (self, actor), key.known)?;
             }
             return Ok(existing(self, &head, &key, txn.ctx.level));
         }
         setup::check_request(self)?;
         let deleted = super::delete::predecessor(txn, &entity)?;
+        let is_encrypted = enable::at_creation(self, &deleted)?;
         let insert = keys::admit(txn, &entity, actor, key, hash)??;
         // A conversation of this id may have been lost in a rescue, and devices remember its seqs.
         let first = Seq(txn.rows.seq_floor().max(deleted.next_seq).max(1));
@@ -108,6 +106,8 @@ impl Operation for Create {
             next_seq: first.0,
             version: deleted.version,
             deletion: deleted.deletion,
+            epoch: deleted.epoch,
+            changes: deleted.changes,
             last_ms: if txn.ctx.level >= crate::rules::LEVEL_5 { txn.ctx.shown().0 } else { 0 },
             ..ConversationRow::default()
         };
@@ -124,6 +124,9 @@ impl Operation for Create {
         }
         if let Some(asked) = self.setup.as_deref() {
             setup::write(txn, &entity, (actor, asked), &mut conversation);
+        }
+        if is_encrypted {
+            enable::switch(txn, &entity, (actor, Bytes::new()), &mut conversation);
         }
         super::invitation::at_creation(txn, &entity, &mut conversation, (self, actor));
         let version = conversation.version;
@@ -147,6 +150,35 @@ fn check_direct(command: &Command, actor: &Actor, create: &Create) -> Result<(),
     let expected = [DIRECT_PREFIX.as_bytes(), a, b"/", b].concat();
     let wrong = || Reason::BadId.invalid("conversation", quoted(&command.target), quoted(&expected));
     if command.target == expected { Ok(()) } else { Err(wrong()) }
+}
+
+/// A direct conversation exists already: an erased user's id comes back, and the request can make it encrypted.
+fn open_direct<R: Rows>(
+    txn: &mut Txn<'_, R>,
+    entity: &Entity,
+    head: ConversationRow,
+    (create, actor): (&Create, &Actor),
+    known: Known,
+) -> Result<(), Stop> {
+    let switches = known != Known::Reused && enable::at_opening(txn, entity, &head, (create, actor))?;
+    let current = |txn: &mut Txn<'_, R>| {
+        crate::state::read::<ConversationRow>(txn.rows, &entity.head()).map(|row| row.copied().unwrap_or(head))
+    };
+    if head.participants < 2 {
+        // Below level 5 only the caller returns.
+        let others = if txn.ctx.level >= LEVEL_5 { &create.participants[..] } else { &[] };
+        let own = setup::has_actor(create).then_some(&actor.user);
+        let users: Vec<Bytes> = own.into_iter().chain(others).cloned().collect();
+        come_back(txn, entity, (actor, &head), &users)?;
+        let after = current(txn)?;
+        super::message_request::begin(txn, entity, &after, create);
+    }
+    if switches {
+        let mut after = current(txn)?;
+        enable::switch(txn, entity, (actor, Bytes::new()), &mut after);
+        txn.rows.put(entity.head(), after.into());
+    }
+    Ok(())
 }
 
 /// The id of an erased user was given again. Its new user sees nothing of the past.

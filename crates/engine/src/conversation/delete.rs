@@ -100,7 +100,12 @@ impl Operation for DeleteConversation {
         // From here on nothing is read.
         call.into_iter().for_each(|call| call.discard(txn));
         let (seq, next_seq, version) = (Seq(head.next_seq), head.next_seq + 1, head.version);
-        let tombstone = ConversationRow { first_seq: next_seq, next_seq, version, deletion, ..Default::default() };
+        let mut tombstone = ConversationRow { first_seq: next_seq, next_seq, version, deletion, ..Default::default() };
+        if super::encryption::is_encrypted(&head) {
+            (tombstone.encrypted_seq, tombstone.epoch, tombstone.changes) =
+                (head.encrypted_seq, head.epoch, head.changes);
+            super::encryption::end_group(&mut tombstone);
+        }
         // Stored seqs stay dense, so that the store and incremental backups treat it like an expiry.
         let mut filler = Vec::new();
         record::encode(&next_header(txn, &head, &Actor::default()), &[], txn.command.key_crc, 0, &mut filler);

@@ -22,7 +22,8 @@ pub fn needed_role(policy: Option<&Policy>, entities: &[TextEntity]) -> i32 {
 
 /// Whether the item needs apply level 5.
 pub(crate) fn are_used(item: &RunItem) -> bool {
-    let has_content = !item.fields.is_empty() || !item.files.is_empty();
+    let is_bare = super::encryption::has_bare_entities(&item.content_type, &item.entities);
+    let has_content = !item.fields.is_empty() || !item.files.is_empty() || is_bare;
     has_content || item.silent || item.system || item.needs_role != 0 || item.after.is_some() || item.screened.is_some()
 }
 

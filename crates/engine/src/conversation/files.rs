@@ -10,6 +10,7 @@ mod tests;
 pub(crate) mod upload;
 
 use stentor_proto::{
+    encryption::{FILE_NAME, FILE_TYPE},
     internal::{FileRow, Salt},
     reason::Reason,
     text::quoted,
@@ -60,10 +61,13 @@ fn bits_of(id: &str) -> Salt {
     Salt { high: (bits >> 64) as u64, low: bits as u64 }
 }
 
-/// The fields that describe a file's content, without its id, sender, seq and addresses.
+/// The fields that describe a file's content, without its id, sender, seq and addresses. Of an encrypted file that is its size.
 pub fn described(file: File) -> File {
+    if file.content_type == FILE_TYPE {
+        return File { name: FILE_NAME.into(), content_type: file.content_type, size: file.size, ..File::default() };
+    }
     let (id, sender, url, thumbnail_url) = Default::default();
-    File { id, sender, url, thumbnail_url, seq: 0, url_expires_ms: 0, ..file }
+    File { id, sender, url, thumbnail_url, seq: 0, url_expires_ms: 0, key: None, ..file }
 }
 
 /// Validates a file's id and description.

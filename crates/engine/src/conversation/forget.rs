@@ -70,12 +70,14 @@ pub fn prefix(entity: &Entity, kind: Kind, user: &str) -> RowKey {
 
 /// Notes what an event has of a user. What he has set for the conversation, such as its title, is the conversation's.
 pub fn note(found: &mut ForgetEvents, Event { header, body }: &Event, user: &str) {
-    use Relation::{Edit, ReactionAdded, ReactionRemoved, Voted};
+    use Relation::{Edit, Encrypted, ReactionAdded, ReactionRemoved, Voted};
     if header.sender == user.as_bytes() {
         found.senders.push(header.seq);
         let is_message = matches!(header.kind(), EventKind::Message | EventKind::Action);
         let is_own = header.subject.is_empty();
-        if is_message || is_own && matches!(header.relation(), Edit | ReactionAdded | ReactionRemoved | Voted) {
+        if is_message
+            || is_own && matches!(header.relation(), Edit | Encrypted | ReactionAdded | ReactionRemoved | Voted)
+        {
             found.contents.push(header.seq);
         }
         if header.relation() == Relation::Reply {

@@ -10,6 +10,7 @@ pub mod delete;
 pub(crate) mod delete_for_me;
 mod direct;
 pub(crate) mod due;
+pub mod encryption;
 pub mod erase;
 pub mod expire;
 pub mod extras;
@@ -68,10 +69,11 @@ pub fn default_role(kind: ConversationKind) -> Role {
     }
 }
 
-/// How many participants a conversation of this kind holds.
-fn max_participants(kind: ConversationKind, rules: &Rules) -> u32 {
-    match kind {
+/// How many participants a conversation holds.
+fn max_participants(head: &ConversationRow, rules: &Rules) -> u32 {
+    match head.kind() {
         ConversationKind::Direct => 2,
+        _ if encryption::is_encrypted(head) => encryption::MEMBERS,
         ConversationKind::Channel => rules.channel_participants,
         _ => rules.group_participants,
     }

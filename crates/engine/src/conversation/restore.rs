@@ -10,6 +10,7 @@ use stentor_proto::{
     v1::FeedEntryKind,
 };
 
+use super::encryption::skip_lost_epochs;
 use crate::{
     apply::{FIRST_RESULTS, Txn},
     command,
@@ -62,8 +63,9 @@ impl Operation for Restore {
         let follows = if txn.ctx.level >= rescue::SINCE { Seq::follows } else { Seq::follows_by_era };
         if let Some(head) = known.as_ref().filter(|head| !is_under_way(head)) {
             // The last part may come twice, as each of the others.
-            let repeated =
-                end.is_some_and(|end| next_seq(end, self.leap, floor) == head.next_seq && is_as_before(end, head));
+            let repeated = end.is_some_and(|end| {
+                next_seq(end, self.leap, floor) == head.next_seq && is_as_before(end, head, self.leap)
+            });
             return if repeated { Ok(Outcome::Done) } else { Err(Reason::AlreadyExists.into()) };
         }
         let gaps = state::read::<GapsRow>(txn.rows, &entity.gaps())?.cloned().unwrap_or_default();
@@ -113,8 +115,12 @@ fn next_seq(head: &ConversationRow, leap: bool, floor: u64) -> u64 {
     }
 }
 
-fn is_as_before(restored: &ConversationRow, head: &ConversationRow) -> bool {
-    ConversationRow { next_seq: head.next_seq, ..*restored } == *head
+fn is_as_before(restored: &ConversationRow, head: &ConversationRow, leap: bool) -> bool {
+    let mut restored = ConversationRow { next_seq: head.next_seq, ..*restored };
+    if leap {
+        skip_lost_epochs(&mut restored);
+    }
+    restored == *head
 }
 
 /// The records that are not there yet; `None`: some before them are missing.
@@ -160,6 +166,7 @@ fn write<R: Rows>(
         let next = next_seq(&head, leap, txn.rows.seq_floor());
         gaps.gaps.push(Stay { from: head.next_seq, to: next - 1 });
         head.next_seq = next;
+        skip_lost_epochs(&mut head);
     }
     if !gaps.gaps.is_empty() {
         txn.rows.put(entity.gaps(), gaps.into());

@@ -18,7 +18,7 @@ use stentor_proto::{
 
 use self::beside::Beside;
 use super::{
-    accepted, client_id, entities, extras,
+    accepted, client_id, encryption, extras,
     guard::Voice,
     head, next_header, prefetch_client_key,
     vanish::{self, Vanishes},
@@ -302,7 +302,7 @@ pub(super) fn content(item: &RunItem, rules: &Rules) -> Result<(), Refusal> {
     vanish::check(Reason::BadTime, item.vanish_after_ms, item.vanish_from_read)?;
     check_client_key(item.client_key.as_ref())?;
     check_content(&item.content_type, (item.body.len(), !item.files.is_empty()), rules)?;
-    entities::check(&item.entities, &item.body)?;
+    encryption::check_entities(&item.content_type, &item.entities, &item.body)?;
     extras::check(item)
 }
 
@@ -463,16 +463,14 @@ fn decide<'h>(
     if item.expect_version.is_some_and(|version| version != head.version) {
         return Err(Reason::WrongVersion.into());
     }
-    if item.expect_epoch.is_some_and(|epoch| epoch != head.epoch) {
-        return Err(Reason::WrongEpoch.into());
-    }
+    encryption::check_send(head, item)?;
     if item.reply_to >= head.next_seq || answers.hides(item.reply_to) {
         return Err(Reason::UnknownEvent.into());
     }
     if answers.is_full(item.reply_to) {
         return Err(Reason::TooManyReplies.into());
     }
-    files.check(item)?;
+    files.check(item, head)?;
     match *key {
         Key::Refused(reason) => Err(reason.into()),
         _ => Ok(Decision::Append(head)),

@@ -104,7 +104,8 @@ pub(crate) fn send(item: &RunItem) -> RequestHash {
 }
 
 pub(crate) fn create(create: &Create) -> RequestHash {
-    let request = Create { actor: None, client_key: None, admissions: Default::default(), ..create.clone() };
+    let request =
+        Create { actor: None, client_key: None, admissions: Default::default(), encryption_mode: 0, ..create.clone() };
     RequestHash::of(keys::hash_of_create(create), &request)
 }
 
@@ -198,7 +199,7 @@ mod tests {
     #[test]
     fn a_client_id_covers_every_field_of_its_command() {
         assert_eq!(unhashed(send), [1, 4, 7, 193, 194], "checksum, sender's clock, key, policy, predecessor");
-        assert_eq!(unhashed(create), [1, 5, 130], "actor, key, policy");
+        assert_eq!(unhashed(create), [1, 5, 130, 521], "actor, key, policy");
         assert_eq!(unhashed(change_participant), [1, 6, 130], "actor, key, policy");
         assert_eq!(unhashed(relate), [1, 5, 6, 9, 11, 162, 163, 191, 210], "actor, key, lookups, policy");
         assert_eq!(unhashed(change_details), [1, 4], "actor, key");

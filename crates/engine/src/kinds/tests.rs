@@ -83,6 +83,9 @@ fn sample(kind: Kind) -> Option<Row> {
             ..Default::default()
         }.into(),
         Kind::CallTimer => internal::CallTimerRow::default().into(),
+        Kind::Group => internal::GroupRow { commits: vec![OLD], ..Default::default() }.into(),
+        Kind::GroupInfo => internal::GroupInfoRow { group_info: "x".into() }.into(),
+        Kind::Welcome => internal::WelcomeRow { welcome: "x".into() }.into(),
         Kind::Purge => internal::PurgeRow { seq: OLD }.into(),
         Kind::Scheduled => internal::ScheduledRow::default().into(),
         Kind::UsedLinks => internal::UsedLinksRow::default().into(),

@@ -10,7 +10,7 @@ use stentor_proto::{
 use crate::{
     apply::{ApplyError, Txn},
     command,
-    conversation::restore::is_under_way,
+    conversation::{encryption, restore::is_under_way},
     effect::Outcome,
     key::Entity,
     operation::{self, Operation, Scope, Stop},
@@ -85,6 +85,7 @@ pub(crate) fn leap(head: &mut ConversationRow, gaps: &mut Vec<Stay>, floor: u64)
         None => gaps.push(Stay { from: head.next_seq, to: floor - 1 }),
     }
     head.next_seq = floor;
+    encryption::skip_lost_epochs(head);
 }
 
 /// The head of a user's own stream as readers get it. It covers the lost changes that gateways may have heard of.

@@ -151,7 +151,8 @@ fn own_deletions(before: &ViewRow, set: &SetView) -> Option<Box<OwnMarks>> {
     let seqs: BTreeSet<u64> =
         before.deleted.into_iter().chain([set.deleted_seq]).filter(|&seq| seq > cleared_seq).collect();
     let seqs: Vec<u64> = seqs.iter().copied().skip(seqs.len().saturating_sub(MAX_DELETED)).collect();
-    (cleared_seq > 0 || !seqs.is_empty()).then(|| Box::new(OwnMarks { cleared_seq, deleted: seqs, sent_seq: 0 }))
+    (cleared_seq > 0 || !seqs.is_empty())
+        .then(|| Box::new(OwnMarks { cleared_seq, deleted: seqs, ..OwnMarks::default() }))
 }
 
 /// The conversations that a user has marked as unread and now reads, though perhaps nothing new. Nearly nobody has marked one,

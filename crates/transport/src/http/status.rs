@@ -137,7 +137,11 @@ fn code(reason: Reason) -> Code {
         FeedTaken => Code::Aborted,
         WrongShard => Code::Unavailable,
         CannotSplit | CallEnded | CallAnswered | NotInCall | NoTurnServer => Code::FailedPrecondition,
-        CallFull => Code::ResourceExhausted,
+        CallFull | ArchiveFull => Code::ResourceExhausted,
+        EncryptionRequired | EncryptionForbidden | NotEncrypted | CommitNeeded | WrongUserKey => {
+            Code::FailedPrecondition
+        }
+        UnknownWelcome => Code::NotFound,
         MediaUnavailable => Code::Unavailable,
         TooManyConsumers | TooManyNotes => Code::ResourceExhausted,
         TooManyGroups => Code::ResourceExhausted,

@@ -25,6 +25,8 @@ const COALESCED_BYTES: usize = 16 * 1024;
 
 /// `ClientFrame::Resume`; a test keeps it so.
 const RESUME_KIND: u8 = 2;
+/// The kind of a `Request`.
+const REQUEST_KIND: u8 = 9;
 
 /// How long [`FrameWriter::finish`] waits for the other side to have everything.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
@@ -102,6 +104,8 @@ pub struct FrameReader {
     buffer: BytesMut,
     max_frame_bytes: usize,
     max_resume_bytes: usize,
+    /// A `Request` may have this many bytes, if that is more than `max_frame_bytes`.
+    max_request_bytes: u32,
     ended: bool,
 }
 
@@ -112,6 +116,7 @@ impl FrameReader {
             buffer: BytesMut::new(),
             max_frame_bytes: frame::DEFAULT_MAX_BYTES,
             max_resume_bytes: frame::MAX_RESUME_BYTES,
+            max_request_bytes: 0,
             ended: false,
         }
     }
@@ -127,12 +132,18 @@ impl FrameReader {
         self.max_resume_bytes = bytes;
     }
 
+    /// Accepts `Request`s as long as those of the `Encryption` service. The caller refuses other ones of that length.
+    pub fn allow_long_requests(&mut self) {
+        self.max_request_bytes = stentor_proto::encryption::MAX_FRAME_BYTES as u32;
+    }
+
     /// The next frame: kind and message. `None` when the other side finished the stream between two frames.
     /// Cancel-safe: no byte is lost when the future is dropped.
     pub async fn next(&mut self) -> Result<Option<(u8, Bytes)>, ReadError> {
         loop {
             self.check_resume()?;
-            if let Some(frame) = frame::split(&mut self.buffer, self.max_frame_bytes)? {
+            let own_limit = if self.buffer.get(4) == Some(&REQUEST_KIND) { self.max_request_bytes as usize } else { 0 };
+            if let Some(frame) = frame::split(&mut self.buffer, self.max_frame_bytes.max(own_limit))? {
                 if self.buffer.is_empty() {
                     // An idle connection holds no buffer.
                     self.buffer = BytesMut::new();
@@ -365,6 +376,7 @@ mod tests {
     #[test]
     fn the_kind_with_a_limit_of_its_own_is_resume() {
         assert_eq!(ClientFrame::from(v1::Resume::default()).kind(), RESUME_KIND);
+        assert_eq!(ClientFrame::from(v1::Request::default()).kind(), REQUEST_KIND);
     }
 
     proptest! {

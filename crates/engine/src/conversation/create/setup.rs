@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Whether the actor becomes a participant.
-pub(super) fn has_actor(create: &Create) -> bool {
+pub(in crate::conversation) fn has_actor(create: &Create) -> bool {
     create.setup.as_ref().is_none_or(|setup| !setup.without_actor)
 }
 

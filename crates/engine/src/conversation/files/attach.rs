@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use stentor_proto::{
     ids::Seq,
-    internal::{Actor, AttachedRow, FileRow, RunItem, command::Op},
+    internal::{Actor, AttachedRow, ConversationRow, FileRow, RunItem, command::Op},
     reason::Reason,
     v1::Attachment,
 };
@@ -17,6 +17,7 @@ use super::{
 use crate::{
     apply::{ApplyError, Txn},
     command,
+    conversation::encryption,
     key::{Entity, RowKey},
     rows::Rows,
 };
@@ -65,9 +66,9 @@ impl Attaching {
     }
 
     /// Whether the item can have its files.
-    pub(in crate::conversation) fn check(&self, item: &RunItem) -> Result<(), Reason> {
+    pub(in crate::conversation) fn check(&self, item: &RunItem, head: &ConversationRow) -> Result<(), Reason> {
         item.files.iter().try_for_each(|id| match self.free.get(id) {
-            Some(row) if row.complete => Ok(()),
+            Some(row) if row.complete => row.file.iter().try_for_each(|file| encryption::check_file(head, file)),
             Some(_) => Err(Reason::FileIncomplete),
             None => Err(Reason::UnknownFile),
         })

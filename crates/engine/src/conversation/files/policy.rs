@@ -1,6 +1,7 @@
 //! An app's limits on the size and the media type of uploads. The proposer applies them, since `apply` cannot see the policy.
 
 use stentor_proto::{
+    encryption::FILE_TYPE,
     reason::Reason,
     text::quoted,
     v1::{Policy, Refusal},
@@ -32,7 +33,10 @@ pub fn admit(policy: &Policy, size: u64, content_type: Option<&str>) -> Result<(
         let expected = format!("at most {} bytes, by the app's policy", policy.max_file_bytes);
         return Err(Reason::FileTooLarge.invalid("size", size, expected));
     }
-    let Some(content_type) = content_type.filter(|_| !policy.file_types.is_empty()) else { return Ok(()) };
+    // Nobody can tell the type of an encrypted file.
+    let Some(content_type) = content_type.filter(|&it| !policy.file_types.is_empty() && it != FILE_TYPE) else {
+        return Ok(());
+    };
     let essence = content_type.split(';').next().map(str::trim).filter(|it| !it.is_empty()).unwrap_or(UNKNOWN_TYPE);
     let allows = |pattern: &String| match pattern.strip_suffix("/*") {
         Some(main) => essence.split_once('/').is_some_and(|(own, _)| own.eq_ignore_ascii_case(main)),

@@ -16,7 +16,7 @@ use super::{KEY_BYTES, UNSENT_MS, UPLOADS, bits_of, check_id, described, is_uplo
 use crate::{
     apply::{ApplyError, Txn},
     command,
-    conversation::{direct, guard::rights_of, load, prefetch_actor},
+    conversation::{direct, encryption, guard::rights_of, load, prefetch_actor},
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
     key::{Entity, RowKey},
@@ -77,6 +77,7 @@ impl Operation for CreateFile {
             Known::Absent | Known::NoKey => {}
         }
         may_upload(txn, &entity, actor, &head)?;
+        encryption::check_file(&head, &file)?;
         let count = uploads(txn, &entity, user)?;
         if count >= UPLOADS {
             return Err(Reason::TooManyUploads.into());

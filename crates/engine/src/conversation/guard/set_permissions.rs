@@ -11,7 +11,7 @@ use super::Change;
 use crate::{
     apply::Txn,
     command,
-    conversation::{prefetch_actor, public, rtc::Expulsion},
+    conversation::{encryption, prefetch_actor, public, rtc::Expulsion},
     dedup::request,
     effect::Outcome,
     key::{Entity, RowKey},
@@ -73,6 +73,9 @@ impl Operation for SetPermissions {
         change.rights.may_rule(highest, txn.ctx.shown())?;
         if self.expect_version.is_some_and(|version| version != change.head.version) {
             return Err(Reason::WrongVersion.into());
+        }
+        if then.public() && encryption::is_encrypted(&change.head) {
+            return Err(Reason::EncryptionForbidden.into());
         }
         if then == now {
             return change.unchanged(txn);

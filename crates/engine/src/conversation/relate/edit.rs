@@ -9,7 +9,7 @@ use stentor_proto::{
 
 use super::{Also, By, Kind};
 use crate::{
-    conversation::{entities, send::check_content},
+    conversation::{encryption, send::check_content},
     fields,
     rights::Denied,
     rules::Rules,
@@ -23,7 +23,7 @@ pub(super) struct Edit;
 impl Kind for Edit {
     fn check(&self, relate: &Relate, rules: &Rules) -> Result<(), Refusal> {
         check_content(&relate.content_type, (relate.body.len(), relate.has_files), rules)?;
-        entities::check(&relate.entities, &relate.body)?;
+        encryption::check_entities(&relate.content_type, &relate.entities, &relate.body)?;
         fields::check(&relate.fields, &relate.entities)
     }
 

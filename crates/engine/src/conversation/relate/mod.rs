@@ -20,8 +20,8 @@ use stentor_proto::{
 
 use self::beside::{Also, Beside};
 use super::{
-    accepted, client_id, erase, extras, files::removal::Removal, guard::rights_of, load, mentions::Mentioned,
-    next_header, prefetch_actor, send::crc_of,
+    accepted, client_id, encryption, erase, extras, files::removal::Removal, guard::rights_of, load,
+    mentions::Mentioned, next_header, prefetch_actor, send::crc_of,
 };
 use crate::{
     access::{self, View},
@@ -99,7 +99,9 @@ impl Operation for Relate {
     fn since(&self) -> ApplyLevel {
         let has_version = self.edited_seq.is_some() || self.expect_edited_seq.is_some() || self.keeps_poll;
         let has_extras = !self.fields.is_empty() || self.needs_role != 0 || self.has_files || self.screened.is_some();
-        if has_version || has_extras || !self.user.is_empty() { LEVEL_5 } else { Self::SINCE }
+        let is_bare = encryption::has_bare_entities(&self.content_type, &self.entities);
+        let is_ciphertext = is_bare || self.expect_epoch.is_some();
+        if has_version || has_extras || is_ciphertext || !self.user.is_empty() { LEVEL_5 } else { Self::SINCE }
     }
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
@@ -147,6 +149,7 @@ impl Operation for Relate {
             // Nothing more can be done about a message that is deleted.
             return Err(Reason::UnknownEvent.into());
         }
+        encryption::check_relate(&head, self)?;
         let mut related =
             state::read::<RelatedRow>(txn.rows, &entity.related(Seq(self.seq)))?.cloned().unwrap_or_default();
         poll::check_version(self, &related, txn.ctx.level)?;

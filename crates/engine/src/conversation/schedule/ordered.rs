@@ -59,12 +59,13 @@ impl Call<'_> {
             &self.rights,
             details.scheduled < limit && queue.entries.len() < SCHEDULED as usize,
         )?;
+        crate::conversation::encryption::check_plain(&self.head)?;
         self.schedule
             .item
             .iter()
             .try_for_each(|item| extras::authorize(item, self.actor, self.rights.role(), &self.head))?;
         let files = Attaching::read(txn, &self.entity, self.actor, self.schedule.item.as_slice())?;
-        self.schedule.item.iter().try_for_each(|item| files.check(item))?;
+        self.schedule.item.iter().try_for_each(|item| files.check(item, &self.head))?;
         self.store_key(txn)?;
         // The key has a running number instead of the id, so that timers fire in the order of scheduling.
         let no = details.last_scheduled.saturating_add(1);

@@ -479,6 +479,8 @@ fn tells_the_outcome(reason: Option<Reason>) -> bool {
                 | UnknownFile
                 | FileIncomplete
                 | WrongEpoch
+                | EncryptionRequired
+                | CommitNeeded
         )
     )
 }

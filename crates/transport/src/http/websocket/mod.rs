@@ -55,7 +55,7 @@ pub async fn connect(to: &Address, tls: &ClientTls) -> io::Result<(FrameWriter, 
     let connecting = client_async_with_config(uri, stream, Some(limits(MAX_ANSWER_BYTES)));
     let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "the gateway does not answer");
     let (socket, _) = timeout(SILENCE, connecting).await.map_err(silent)?.map_err(io::Error::other)?;
-    let (writer, reader, carry) = frames(socket);
+    let (writer, reader, carry) = frames(socket, stentor_proto::frame::DEFAULT_MAX_BYTES);
     tokio::spawn(carry);
     Ok((writer, reader))
 }
@@ -65,8 +65,12 @@ fn limits(message_bytes: usize) -> WebSocketConfig {
     config.max_message_size(Some(message_bytes)).max_frame_size(Some(message_bytes))
 }
 
-/// The frames of a socket, and what carries them until the writer is finished and all is written.
-fn frames<S>(socket: WebSocketStream<S>) -> (FrameWriter, FrameReader, impl Future<Output = ()> + Send)
+/// The frames of a socket, and what carries them until the writer is finished and all is written. Writes are split into
+/// messages of at most `message_bytes`.
+fn frames<S>(
+    socket: WebSocketStream<S>,
+    message_bytes: usize,
+) -> (FrameWriter, FrameReader, impl Future<Output = ()> + Send)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
@@ -77,14 +81,23 @@ where
     let send = async move {
         // Also while much is written: a device that only receives shows with its answers that it is there.
         let mut pings = interval_at(Instant::now() + PING_EVERY, PING_EVERY);
+        let mut rest = Bytes::new();
         loop {
-            let message = tokio::select! {
-                chunk = written.recv() => match chunk {
-                    Some(chunk) => Message::Binary(chunk),
-                    None => break,
-                },
-                _ = pings.tick() => Message::Ping(Bytes::new()),
-            };
+            if rest.is_empty() {
+                rest = tokio::select! {
+                    chunk = written.recv() => match chunk {
+                        Some(chunk) => chunk,
+                        None => break,
+                    },
+                    _ = pings.tick() => {
+                        if sink.send(Message::Ping(Bytes::new())).await.is_err() {
+                            return;
+                        }
+                        continue;
+                    }
+                };
+            }
+            let message = Message::Binary(rest.split_to(rest.len().min(message_bytes)));
             if sink.send(message).await.is_err() {
                 return;
             }

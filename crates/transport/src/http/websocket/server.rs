@@ -60,7 +60,7 @@ where
             Err(error) => return tracing::debug!(%error, "a device left before its connection was a WebSocket"),
         };
         let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(limits(MAX_MESSAGE_BYTES))).await;
-        let (writer, reader, carry) = frames(socket);
+        let (writer, reader, carry) = frames(socket, usize::MAX);
         tokio::join!(serve(writer, reader), carry);
     });
     Ok(response)

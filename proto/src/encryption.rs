@@ -1,0 +1,14 @@
+//! The names and sizes of end-to-end encryption on which servers and devices agree (docs/internals/encryption.md).
+
+/// The content type of an encrypted message, edit or annotation.
+pub const MESSAGE_TYPE: &str = "message/mls";
+/// The media type of an encrypted upload.
+pub const FILE_TYPE: &str = "application/vnd.stentor.encrypted";
+/// The name of an encrypted upload.
+pub const FILE_NAME: &str = "encrypted";
+/// The start of the paths of the service whose requests may exceed a gateway's frame limit.
+pub const SERVICE_PATH: &str = "/stentor.v1.Encryption/";
+/// The limit of a frame with such a request: 1 MiB, and room for its ids.
+pub const MAX_FRAME_BYTES: usize = (1024 + 4) * 1024;
+/// Bytes of the hashed id of a device.
+pub const MEMBER_ID_BYTES: usize = 16;
