@@ -33,7 +33,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("worker", &["files", "push", "search", "api", "engine", "transport", "telemetry", "proto"]),
     ("broker", &["push", "api", "gossip", "engine", "transport", "telemetry", "raft-store", "proto"]),
     ("gateway", &["files", "worker", "api", "gossip", "engine", "transport", "telemetry", "proto"]),
-    ("mls", &["proto"]),
+    ("mls", &["engine", "proto"]),
     ("client", &["mls", "engine", "transport", "proto"]),
     ("cli-core", &["client", "engine", "transport", "proto"]),
     ("cli-user", &["cli-core", "client", "worker", "engine", "transport", "telemetry", "proto"]),

@@ -22,6 +22,7 @@ use crate::{
     ids,
     pb::{WarningKind, notice::Notice},
     rows::{ArchiveContent, ArchivePartRow, ArchiveRow, UserSecrets},
+    vault,
 };
 
 const STATE: &str = "a/state";
@@ -383,30 +384,4 @@ fn pins_mark(identity: &Identity) -> u64 {
 
 fn key(id: &[u8]) -> String {
     format!("{PARTS}{}", ids::hex(id))
-}
-
-// TEMPORARY: replace this module by `use crate::vault;`.
-mod vault {
-    use super::{Bytes, Context, Result};
-    pub(super) struct Section(String);
-    impl Section {
-        pub(super) fn name(&self) -> &str {
-            &self.0
-        }
-    }
-    pub(super) async fn changed(_: &Context) -> Result<Vec<Section>> {
-        Ok(Vec::new())
-    }
-    pub(super) async fn export(_: &Context, _: &Section) -> Result<Vec<Bytes>> {
-        Ok(Vec::new())
-    }
-    pub(super) async fn mark_archived(_: &Context, _: &Section) -> Result<()> {
-        Ok(())
-    }
-    pub(super) async fn mark_all_changed(_: &Context) -> Result<()> {
-        Ok(())
-    }
-    pub(super) async fn import(_: &Context, _: Vec<Bytes>) -> Result<()> {
-        Ok(())
-    }
 }

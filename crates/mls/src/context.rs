@@ -94,6 +94,11 @@ impl Batch {
         self.0.insert(key, None);
     }
 
+    /// Whether it changes a key that begins with `prefix`.
+    pub(crate) fn has_any(&self, prefix: &str) -> bool {
+        self.0.range(prefix.to_owned()..end_of(prefix)).next().is_some()
+    }
+
     pub(crate) async fn get<M: Message + Default>(&self, context: &Context, key: &str) -> Result<Option<M>> {
         match self.0.get(key) {
             Some(value) => value.clone().map(|value| decode(key, value)).transpose(),

@@ -7,12 +7,16 @@
 
 mod archive;
 mod context;
+mod device;
 mod error;
 pub mod files;
 mod host;
 mod identity;
 mod ids;
+mod proxy;
+mod vault;
 
+pub use device::Device;
 pub use error::{Cause, Error, Result};
 pub use host::{Change, Host, Scan};
 /// The messages of `stentor.device.v1`.

@@ -1,0 +1,235 @@
+//! A device: its identity, its groups, and the entry points of an SDK.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
+
+use futures_util::lock::{Mutex as AsyncMutex, OwnedMutexGuard};
+use parking_lot::Mutex;
+use stentor_proto::{
+    method::encryption,
+    reason::Reason,
+    record,
+    v1::{self, Relation, item::Item},
+};
+
+use crate::{
+    Error, Host, Result,
+    context::Context,
+    groups::Group,
+    identity::Identity,
+    pb,
+    rows::EncryptedConversation,
+    vault::{self, Renderer},
+};
+
+/// The groups that stay in memory while they are not in use.
+const GROUPS: usize = 64;
+/// The conversations that are remembered as plain, and the views that are remembered.
+pub(crate) const REMEMBERED: usize = 10_000;
+
+/// The encryption of one device. Its methods can run concurrently, and a dropped future leaves it consistent.
+pub struct Device {
+    pub(crate) context: Context,
+    pub(crate) identity: Identity,
+    groups: Mutex<HashMap<String, Arc<AsyncMutex<Option<Group>>>>>,
+    /// What the server has reported as plain on this connection.
+    plain: Mutex<HashSet<String>>,
+    /// The latest views of encrypted conversations, for the notice of a changed draft.
+    pub(crate) views: Mutex<HashMap<String, v1::ConversationView>>,
+}
+
+impl std::fmt::Debug for Device {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Device").field("device", &self.context.device).finish_non_exhaustive()
+    }
+}
+
+/// Exclusive use of a group. Its state in memory is dropped unless [`Self::release`] gets a success.
+pub(crate) struct Locked {
+    slot: OwnedMutexGuard<Option<Group>>,
+    pub(crate) group: Group,
+}
+
+impl Locked {
+    pub(crate) fn release<T>(mut self, result: Result<T>) -> Result<T> {
+        *self.slot = result.is_ok().then_some(self.group);
+        result
+    }
+}
+
+impl Device {
+    /// Reads the device's keys from the host's store. It makes no request.
+    pub async fn open(host: Arc<dyn Host>, app: &str, user: &str, device: &str) -> Result<Self> {
+        let context =
+            Context { app: app.into(), user: user.into(), device: device.into(), host, crypto: <_>::default() };
+        let identity = Identity::load(&context).await?;
+        Ok(Self { context, identity, groups: <_>::default(), plain: <_>::default(), views: <_>::default() })
+    }
+
+    /// Returns the items of a conversation's stream in plain text. After an error, call it again with the same items.
+    pub async fn receive(&self, conversation: &str, items: Vec<v1::Item>) -> Result<Vec<v1::Item>> {
+        let Some(row) = self.recognize(conversation, &items).await? else { return Ok(items) };
+        let upto = items.iter().filter_map(last_seq).max().unwrap_or(0);
+        self.advance(conversation, &items, upto).await?;
+        let (mut renderer, mut rendered) = (self.renderer(&row), Vec::with_capacity(items.len()));
+        for item in items {
+            rendered.push(renderer.item(item).await?);
+        }
+        renderer.finish().await.map(|()| rendered)
+    }
+
+    /// Adds the local draft to a view, and erases what the user has cleared or deleted for themselves.
+    pub async fn view(&self, mut changed: v1::ViewChanged) -> Result<v1::ViewChanged> {
+        if vault::find(&self.context, &changed.conversation).await?.is_some() {
+            self.complete_view(&changed.conversation, &mut changed.view).await?;
+        }
+        Ok(changed)
+    }
+
+    pub(crate) async fn complete_view(
+        &self,
+        conversation: &str,
+        view: &mut Option<v1::ConversationView>,
+    ) -> Result<()> {
+        let mut whole = view.clone().unwrap_or_default();
+        if whole.cleared_seq > 0 || !whole.deleted.is_empty() {
+            let (before_seq, seqs) = (whole.cleared_seq.saturating_add(1), whole.deleted.clone());
+            vault::forget(&self.context, &pb::ForgetRequest { conversation: conversation.into(), before_seq, seqs })
+                .await?;
+        }
+        whole.draft = vault::draft(&self.context, conversation).await?;
+        if view.is_some() || !whole.draft.is_empty() {
+            *view = Some(whole.clone());
+        }
+        let mut views = self.views.lock();
+        if views.len() < REMEMBERED || views.contains_key(conversation) {
+            views.insert(conversation.into(), whole);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn renderer<'d>(&'d self, row: &'d EncryptedConversation) -> Renderer<'d> {
+        Renderer::new(&self.context, row, self.identity.is_approved())
+    }
+
+    pub(crate) async fn lock(&self, conversation: &str) -> Result<Locked> {
+        let slot = {
+            let mut groups = self.groups.lock();
+            if groups.len() >= GROUPS && !groups.contains_key(conversation) {
+                groups.retain(|_, slot| Arc::strong_count(slot) > 1);
+            }
+            Arc::clone(groups.entry(conversation.into()).or_default())
+        };
+        let mut slot = slot.lock_owned().await;
+        let group = match slot.take() {
+            Some(group) => group,
+            None => Group::load(&self.context, conversation).await?,
+        };
+        Ok(Locked { slot, group })
+    }
+
+    /// Decrypts the log up to a seq. A final refusal, as for a user who has left, does not keep the reader from what it has.
+    pub(crate) async fn advance(&self, conversation: &str, items: &[v1::Item], upto: u64) -> Result<()> {
+        let mut locked = self.lock(conversation).await?;
+        let result = locked.group.advance(&self.context, &self.identity, items, upto).await;
+        unless_final(locked.release(result)).map(drop)
+    }
+
+    /// Decrypts the log up to its present head.
+    pub(crate) async fn sync(&self, conversation: &str) -> Result<()> {
+        let mut locked = self.lock(conversation).await?;
+        let result = locked.group.sync(&self.context, &self.identity).await;
+        locked.release(result).map(drop)
+    }
+
+    /// The conversation's row if it is encrypted. The server is asked once per connection about a plain one.
+    pub(crate) async fn encrypted(&self, conversation: &str) -> Result<Option<EncryptedConversation>> {
+        if let Some(row) = vault::find(&self.context, conversation).await? {
+            return Ok(Some(row));
+        }
+        if self.plain.lock().contains(conversation) {
+            return Ok(None);
+        }
+        self.ask(conversation).await
+    }
+
+    pub(crate) async fn ask(&self, conversation: &str) -> Result<Option<EncryptedConversation>> {
+        let request = v1::GetGroupRequest { conversation: conversation.into(), ..<_>::default() };
+        let from_seq = match self.context.call::<encryption::GetGroup>(request).await {
+            Ok(group) => group.encrypted_seq,
+            // Older clusters have no encryption.
+            Err(error) if error.is(Reason::NotBuilt) || error.is(Reason::Malformed) => 0,
+            Err(error) => return Err(error),
+        };
+        if from_seq > 0 {
+            return vault::pin(&self.context, conversation, from_seq).await.map(Some);
+        }
+        let mut plain = self.plain.lock();
+        if plain.len() >= REMEMBERED {
+            plain.clear();
+        }
+        plain.insert(conversation.into());
+        Ok(None)
+    }
+
+    /// Remembers a conversation that is encrypted since `seq` at the latest, whatever the server says now.
+    pub(crate) async fn pin(&self, conversation: &str, seq: u64) -> Result<EncryptedConversation> {
+        if let Some(row) = vault::find(&self.context, conversation).await? {
+            return Ok(row);
+        }
+        match unless_final(self.ask(conversation).await)?.flatten() {
+            Some(row) => Ok(row),
+            None => vault::pin(&self.context, conversation, seq.max(1)).await,
+        }
+    }
+
+    /// The conversation's row, if it is known to be encrypted or these items show that.
+    pub(crate) async fn recognize(
+        &self,
+        conversation: &str,
+        items: &[v1::Item],
+    ) -> Result<Option<EncryptedConversation>> {
+        let is_encrypted =
+            |header: &v1::EventHeader| header.epoch > 0 || header.relation() == Relation::EncryptionEnabled;
+        match items.iter().filter_map(header).find(is_encrypted) {
+            Some(header) => self.pin(conversation, header.seq).await.map(Some),
+            None => vault::find(&self.context, conversation).await,
+        }
+    }
+
+    pub(crate) async fn maintain(&self, request: pb::MaintainRequest) -> Result<pb::MaintainResponse> {
+        if request.connected {
+            self.plain.lock().clear();
+        }
+        if let Some(retention_ms) = request.retention_ms {
+            vault::set_retention(&self.context, None, retention_ms).await?;
+        }
+        let mut due_ms = vault::sweep(&self.context).await?;
+        if request.online {
+            due_ms = due_ms.min(self.identity.maintain(&self.context, request.connected).await?);
+        }
+        Ok(pb::MaintainResponse { due_ms: due_ms.min(self.context.host.now_ms().saturating_add(MAINTAIN_MS)) })
+    }
+}
+
+/// The longest time between two calls of `Maintain`.
+const MAINTAIN_MS: u64 = 60 * 60 * 1_000;
+
+/// `None` for a refusal that a retry would get again.
+pub(crate) fn unless_final<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Ok(value) => Ok(Some(value)),
+        Err(Error::Refused(refusal)) if !refusal.retryable => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+fn header(item: &v1::Item) -> Option<v1::EventHeader> {
+    if let Some(Item::Record(bytes)) = &item.item { record::header(bytes).ok() } else { None }
+}
+
+fn last_seq(item: &v1::Item) -> Option<u64> {
+    if let Some(Item::Hidden(hidden)) = &item.item { Some(hidden.to) } else { header(item).map(|header| header.seq) }
+}

@@ -1,0 +1,103 @@
+//! The vault in sections of 256 seqs, for the archive. A section is written again after each change, so a deletion reaches the
+//! archive too. Vanishing messages are never in it.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use prost::Message;
+
+use super::{entry_key, erase, put};
+use crate::{
+    Result, Scan,
+    context::{Batch, Context, decode, end_of, prefix},
+    pb::notice::Notice,
+    rows::VaultEntry,
+};
+
+/// The hex digits at the end of an entry's key that do not name its section.
+const DIGITS: usize = 2;
+/// Changes are collected for this long.
+const ARCHIVE_DELAY_MS: u64 = 30_000;
+
+/// A section that has changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Section {
+    name: String,
+    mark: Bytes,
+}
+
+impl Section {
+    /// Equal on all devices.
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+}
+
+fn mark(context: &Context, batch: &mut Batch, entry_key: &str) -> Result<String> {
+    let name = entry_key.get(2..entry_key.len().saturating_sub(DIGITS)).unwrap_or_default();
+    batch.put_bytes(format!("d/{name}"), Bytes::copy_from_slice(&context.random::<8>()?));
+    Ok(name.into())
+}
+
+pub(super) fn mark_changed(context: &Context, batch: &mut Batch, conversation: &str, seq: u64) -> Result<()> {
+    if !batch.has_any("d/") {
+        context.host.notify(Notice::MaintainMs(context.host.now_ms().saturating_add(ARCHIVE_DELAY_MS)));
+    }
+    mark(context, batch, &entry_key(conversation, seq)).map(drop)
+}
+
+pub(crate) async fn mark_all_changed(context: &Context) -> Result<()> {
+    let (mut from, mut batch) = ("m/".to_owned(), Batch::default());
+    while let Some((key, _)) = context.host.scan(Scan { from, to: end_of("m/"), limit: 1, reverse: false }).await?.pop()
+    {
+        from = end_of(&format!("m/{}", mark(context, &mut batch, &key)?));
+    }
+    batch.write(context).await
+}
+
+pub(crate) async fn changed(context: &Context) -> Result<Vec<Section>> {
+    let section = |(key, mark): (String, Bytes)| Section { name: key.get(2..).unwrap_or_default().into(), mark };
+    Ok(context.list("d/").await?.into_iter().map(section).collect())
+}
+
+pub(crate) async fn export(context: &Context, section: &Section) -> Result<Vec<Bytes>> {
+    let mut rows = Vec::new();
+    for (key, value) in context.list(&format!("m/{}", section.name)).await? {
+        let entry: VaultEntry = decode(&key, value)?;
+        if entry.vanishes_ms == 0 && entry.cause.is_empty() {
+            rows.push(VaultEntry { is_imported: false, ..entry }.encode_to_vec().into());
+        }
+    }
+    Ok(rows)
+}
+
+/// The section stays marked if it has changed again.
+pub(crate) async fn mark_archived(context: &Context, section: &Section) -> Result<()> {
+    let (key, mut batch) = (format!("d/{}", section.name), Batch::default());
+    if context.host.get(key.clone()).await?.as_ref() == Some(&section.mark) {
+        batch.remove(key);
+    }
+    batch.write(context).await
+}
+
+/// Adds the entries that the device lacks, and applies the deletions among them.
+pub(crate) async fn import(context: &Context, rows: Vec<Bytes>) -> Result<()> {
+    let (mut batch, mut changed) = (Batch::default(), BTreeSet::new());
+    for mut entry in rows.into_iter().filter_map(|row| VaultEntry::decode(row).ok()) {
+        if entry.seq < batch.get::<u64>(context, &prefix("b", &entry.conversation)).await?.unwrap_or(0) {
+            continue;
+        }
+        entry.is_imported = true;
+        match batch.get::<VaultEntry>(context, &entry_key(&entry.conversation, entry.seq)).await? {
+            Some(known) if known.is_deleted() => continue,
+            Some(known) if entry.is_deleted() => erase::remove(context, &mut batch, &known).await?,
+            Some(known) if known.cause.is_empty() && known.edited_seq >= entry.edited_seq => continue,
+            _ => {}
+        }
+        put(context, &mut batch, &entry)?;
+        changed.insert(entry.conversation);
+    }
+    batch.write(context).await?;
+    changed.into_iter().for_each(|conversation| context.host.notify(Notice::Reload(conversation)));
+    Ok(())
+}
