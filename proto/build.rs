@@ -21,6 +21,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/integrations.proto",
         "stentor/internal/v1/ledger.proto",
         "stentor/internal/v1/push.proto",
+        "stentor/internal/v1/keys.proto",
         "stentor/internal/v1/rtc.proto",
     ];
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("no OUT_DIR")?);
@@ -43,6 +44,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.v1.Conversation.permissions")
         .boxed(".stentor.v1.Event.access")
         .boxed(".stentor.internal.v1.Create.setup")
+        .boxed(".stentor.internal.v1.KeyPublication.request")
         .boxed(".stentor.internal.v1.RunItem.after")
         .boxed(".stentor.internal.v1.RunItem.screened")
         .boxed(".stentor.internal.v1.Relate.screened")

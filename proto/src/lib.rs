@@ -18,6 +18,8 @@ pub mod ids;
 #[cfg(feature = "server")]
 pub mod inbox_queries;
 #[cfg(feature = "server")]
+pub mod key_queries;
+#[cfg(feature = "server")]
 pub mod ledger_queries;
 pub mod method;
 #[cfg(feature = "server")]

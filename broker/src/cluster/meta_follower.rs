@@ -102,6 +102,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
     let (Some(cluster), Some(placement)) = (cluster, placement) else { return Ok(None) };
     for app in &mut apps {
         app.config = configs.get(app.app.as_bytes()).cloned();
+        app.retention_ms = retentions.get(app.app.as_bytes()).copied().unwrap_or_default();
         app.integrations = integrations.get(app.app.as_bytes()).cloned();
         app.suspended = suspensions.get(app.app.as_bytes()).map(|all| suspended::pack(all)).unwrap_or_default();
     }

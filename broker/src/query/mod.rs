@@ -21,6 +21,7 @@ pub(crate) mod filtered;
 mod hold;
 mod inbox;
 mod invitations;
+mod keys;
 mod ledgers;
 mod lists;
 mod names;
@@ -102,6 +103,12 @@ public_queries! {
     stentor_proto::ledger_queries::Records,
     stentor_proto::ledger_queries::Reports,
     stentor_proto::method::gateways::RedeemSignInCode,
+    stentor_proto::key_queries::Encrypted,
+    stentor_proto::key_queries::Holders,
+    stentor_proto::key_queries::Rows,
+    stentor_proto::method::encryption::GetArchivePart,
+    stentor_proto::method::encryption::GetKeys,
+    stentor_proto::method::encryption::ListArchiveParts,
     stentor_proto::push_queries::Attempts,
     stentor_proto::push_queries::Audience,
     stentor_proto::push_queries::Owners,

@@ -6,6 +6,7 @@ pub(crate) mod eviction;
 pub(crate) mod feeds;
 mod files;
 mod invitations;
+mod key_changes;
 mod ledgers;
 mod outbox;
 mod purge;

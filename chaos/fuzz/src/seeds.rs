@@ -338,6 +338,7 @@ fn user() -> Vec<Op> {
         op!(SetView { conversation: "c".into(), hidden_seq: Some(3), cleared_seq: 1, deleted_seq: 3 }),
         op!(SetView { conversation: "c".into(), push_level: Some(2) }),
         Op::ChangePush(push_registration()),
+        Op::ChangeKeys(key_publication()),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Ann".into()) })) }),
         op!(Block { user: "bob".into() }),
         op!(BlockTold { user: "bob".into(), seq: 4 }),
@@ -384,6 +385,14 @@ fn contacts() -> Vec<Op> {
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Cat".into()) })), backend_fields: vec!["@name".into()] }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { picture: Some(avatar::picture(b"x")) })), avatar: "x".into() }),
     ]
+}
+
+fn key_publication() -> stentor_proto::internal::ChangeKeys {
+    use stentor_proto::internal::{ChangeKeys, KeyPublication, change_keys::Change};
+    let device = Some(v1::DeviceKey { key: vec![2; 32].into(), signature: vec![3; 64].into(), ..Default::default() });
+    let (user_key, last_resort) = (vec![1; 32].into(), "package".into());
+    let request = Some(Box::new(v1::PublishKeysRequest { user_key, device, last_resort, ..Default::default() }));
+    ChangeKeys { change: Some(Change::Publish(KeyPublication { device: "d".into(), request, ..Default::default() })) }
 }
 
 fn push_registration() -> stentor_proto::internal::ChangePush {

@@ -126,7 +126,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
 
 /// The handlers of files, the feed, push, search, moderation and calls.
 fn integration_handler(path: &str) -> Result<Handler, Refusal> {
-    let handler: Handler = table! { path or query_handler, |h, claims, request, via|
+    let handler: Handler = table! { path or keys_handler, |h, claims, request, via|
         method::feed::CreateGroup => {
             let act = h.admin_act(claims, "Feed/CreateGroup", &request.group, String::new());
             h.audited(act, Box::pin(h.create_group(claims, request)))
@@ -169,6 +169,22 @@ fn integration_handler(path: &str) -> Result<Handler, Refusal> {
         method::encryption::ConfirmWelcome => h.confirm_welcome(claims, request),
         method::moderation::Report => h.report(claims, request),
         files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
+    };
+    Ok(handler)
+}
+
+/// The handlers of users' keys and archives.
+fn keys_handler(path: &str) -> Result<Handler, Refusal> {
+    use method::encryption::{GetArchivePart, ListArchiveParts};
+    let handler: Handler = table! { path or query_handler, |h, claims, request, via|
+        method::encryption::GetKeys => h.get_keys(claims, request),
+        method::encryption::PublishKeys => h.publish_keys(claims, request, via),
+        method::encryption::ShareSecrets => h.share_secrets(claims, request),
+        method::encryption::ListGroupKeys => h.list_group_keys(claims, request),
+        method::encryption::ClaimKeyPackages => h.claim_key_packages(claims, request),
+        method::encryption::PutArchivePart => h.put_archive_part(claims, request),
+        ListArchiveParts => h.read_archive::<ListArchiveParts>(claims, request),
+        GetArchivePart => h.read_archive::<GetArchivePart>(claims, request),
     };
     Ok(handler)
 }

@@ -339,6 +339,16 @@ row_kinds! {
     0x31 PushPreferences: PushPreferences(PushPreferencesRow, Box), 5 Empty     Owned     Never   Rows     IfAbsent;
     /// One bucket of the index from a push token to its user. The bucket is stored as a user.
     0x32 PushOwners: PushOwners(PushOwnersRow),                    5 Empty     Owned     Never   Local    Refused;
+    /// The user key, the devices' keys and packages of last resort, and the sealed secrets.
+    0x33 UserKeys: UserKeys(UserKeysRow, Box),                     5 Empty     Owned     Never   Rows     IfAbsent;
+    /// A device's single-use key packages. A restore must not bring a used one back. Sub key: device.
+    0x34 KeyPackages: KeyPackages(KeyPackagesRow),                 5 Id        Owned     Never   Local    Refused;
+    /// A change of the approved devices on its way to the user's encrypted conversations.
+    0x35 KeyChange: KeyChange(KeyChangeRow),                       5 Empty     Owned     Never   Rows     IfAbsent;
+    /// The version and size of a part of the history archive. Sub key: `u64` generation, id.
+    0x36 ArchiveEntry: ArchiveEntry(ArchiveEntryRow),              5 Id        Owned     Never   Rows     IfAbsent;
+    /// The bytes of that part, under the same sub key.
+    0x37 ArchiveData: ArchiveData(ArchiveDataRow),                 5 Id        Owned     Never   Rows     IfAbsent;
     /// Cluster id, apply level and gossip keys.
     0x41 Cluster: Cluster(ClusterRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// An app's signing keys. Sub key: app.

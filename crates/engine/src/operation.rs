@@ -205,7 +205,7 @@ operations! {
     ReadThread Forget ForgetUser PutRetention
     PutAppConfig PutIntegrations PutSafeguards Suspend
     PutSignInCode UseSignInCode
-    ChangePush
+    ChangePush ChangeKeys
     ChangeFeed TrimFeed
     FileReport ReviewReport AppendAudit ForgetInLedger ExpireLedger RestoreLedger RemoveLedger
 }

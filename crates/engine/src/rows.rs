@@ -129,6 +129,7 @@ impl Row {
             Self::Invitation(row) => small(&[row.version]),
             Self::Social(row) => small(&[row.clock]),
             Self::Contact(row) => small(&[row.version]),
+            Self::UserKeys(row) => small(&[row.clock, row.archive_bytes]) && row.archive_parts < u32::MAX / 2,
             _ => true,
         }
     }

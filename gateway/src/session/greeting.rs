@@ -167,7 +167,7 @@ async fn open(
 }
 
 fn welcome(core: &Core, who: &Who, greeting: &Greeting, session_no: SessionNo) -> v1::Welcome {
-    let own = &core.config.limits;
+    let (own, keys) = (&core.config.limits, core.keys());
     v1::Welcome {
         version: greeting.version,
         session_no: session_no.0,
@@ -182,5 +182,7 @@ fn welcome(core: &Core, who: &Who, greeting: &Greeting, session_no: SessionNo) -
         gateway: core.config.name.clone(),
         gateways: core.other_gateways(),
         addressed_signals: true,
+        encryption: keys.config(&who.app).encryption.map_or(0, |policy| policy.mode),
+        retention_ms: keys.retention_ms(&who.app),
     }
 }

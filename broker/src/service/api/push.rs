@@ -105,7 +105,7 @@ pub(super) async fn set(api: &Api, app: &AppId, request: SetPushDeliveryRequest)
     Ok(PushDelivery { webhook_secret, ..changed })
 }
 
-/// Revokes access tokens, and then removes the push tokens that were registered with them.
+/// Revokes access tokens, and then removes the push tokens and encryption keys that were registered with them.
 pub(super) async fn revoke(api: &Api, admin: &Claims, request: RevokeRequest) -> Result<RevokeResponse, Refusal> {
     let began_ms = api.node.wall_ms();
     let response = super::revoke::revoke(&api.node, admin, request.clone()).await?;
@@ -113,11 +113,11 @@ pub(super) async fn revoke(api: &Api, admin: &Claims, request: RevokeRequest) ->
     if request.token.is_empty() {
         let issued_upto_ms = if request.issued_upto_ms > 0 { request.issued_upto_ms } else { began_ms };
         let user = UserId::from_field("user", &request.user)?;
-        handlers.revoke_push_of_user(&admin.app, &user, &request.device, issued_upto_ms).await?;
+        handlers.revoke_devices_of_user(&admin.app, &user, &request.device, issued_upto_ms).await?;
     } else if let Some(owner) =
         api.node.meta.view().and_then(|view| view.keys.owner(&request.token, now_ms / 1_000).ok())
     {
-        handlers.revoke_push_of_token(&owner, None).await?;
+        handlers.revoke_devices_of_token(&owner, None).await?;
     }
     Ok(response)
 }

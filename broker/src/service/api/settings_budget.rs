@@ -52,6 +52,7 @@ fn growth<'a>(view: &MetaView, command: &'a Command, now_ms: u64) -> Option<(&'a
                 policy: old.policy.filter(|_| new.policy.is_some()),
                 tokens: old.tokens.filter(|_| new.tokens.is_some()),
                 limits: old.limits.filter(|_| new.limits.is_some()),
+                encryption: old.encryption.filter(|_| new.encryption.is_some()),
             };
             (&put.app[..], new.encoded_len(), replaced.encoded_len(), Reason::Malformed)
         }

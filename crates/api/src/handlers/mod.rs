@@ -15,6 +15,7 @@ pub(crate) mod groups;
 mod guard;
 mod inbox;
 mod invitations;
+mod keys;
 mod messages;
 mod presence;
 mod profile_watch;

@@ -6,6 +6,7 @@ mod reads;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use futures_util::future::join;
 use stentor_engine::{
     push::{CONSUMER, is_active},
     rules::LEVEL_5,
@@ -14,7 +15,7 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, DeviceId, UserId},
-    internal::{EnablePushRequest, PushPreferencesChange, PushRegistration, PushRemoval, SetView, change_push::Change},
+    internal::{EnablePushRequest, KeyRevocation, PushPreferencesChange, PushRegistration, PushRemoval, SetView, change_push::Change},
     reason::Reason,
     v1::{
         GetPushKeyRequest, GetPushKeyResponse, GetPushSettingsRequest, PushDevice, PushPreferences, PushProvider,
@@ -41,7 +42,7 @@ fn device_of(claims: &Claims, named: &str) -> Result<DeviceId, Refusal> {
     }
 }
 
-fn credential_of(caller: &Caller) -> u64 {
+pub(super) fn credential_of(caller: &Caller) -> u64 {
     u64::from_be_bytes(caller.token_digest().first_chunk().copied().unwrap_or_default())
 }
 
@@ -214,28 +215,32 @@ impl Handlers {
         Ok(self.push_settings_of(claims, "").await?.devices.iter().any(|it| it.device == own))
     }
 
-    /// Removes the push tokens that were registered with an access token, and those that its device has registered with an
-    /// older one. `named` is the device of a token that names none.
-    pub async fn revoke_push_of_token(&self, owner: &Caller, named: Option<&DeviceId>) -> Result<(), Refusal> {
+    /// Removes the push tokens and keys that were registered with an access token, and those that its device has registered
+    /// with an older one. `named` is the device of a token that names none.
+    pub async fn revoke_devices_of_token(&self, owner: &Caller, named: Option<&DeviceId>) -> Result<(), Refusal> {
         let (credential, issued_ms) = (credential_of(owner), owner.issued_ms());
         let device = owner.device.as_ref().or(named).map_or("", |device| device.as_str());
         let is_its =
             |it: &PushRegistration| it.credential == credential || it.device == device && it.issued_ms <= issued_ms;
-        self.revoke_push_tokens(&owner.app, &owner.user, is_its).await
+        let keys = KeyRevocation { credential, device: device.into(), all_devices: false, issued_upto_ms: issued_ms };
+        let (app, user) = (&owner.app, &owner.user);
+        let (keys, push) = join(self.revoke_keys(app, user, keys), self.revoke_push_tokens(app, user, is_its)).await;
+        push.and(keys)
     }
 
-    /// Removes the push tokens that were registered with access tokens issued up to a time. An empty `device` means all.
-    pub async fn revoke_push_of_user(
+    /// The same for the access tokens that were issued up to a time. An empty `device` means all.
+    pub async fn revoke_devices_of_user(
         &self,
         app: &AppId,
         user: &UserId,
         device: &str,
         issued_upto_ms: u64,
     ) -> Result<(), Refusal> {
-        self.revoke_push_tokens(app, user, |it| {
-            (device.is_empty() || it.device == device) && it.issued_ms <= issued_upto_ms
-        })
-        .await
+        let all_devices = device.is_empty();
+        let is_its = |it: &PushRegistration| (all_devices || it.device == device) && it.issued_ms <= issued_upto_ms;
+        let keys = KeyRevocation { credential: 0, device: device.into(), all_devices, issued_upto_ms };
+        let (keys, push) = join(self.revoke_keys(app, user, keys), self.revoke_push_tokens(app, user, is_its)).await;
+        push.and(keys)
     }
 
     /// Removes a token that its provider no longer knows, unless the device has registered another one since.

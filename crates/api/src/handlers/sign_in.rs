@@ -43,25 +43,25 @@ impl Handlers {
             // First, since a retry with the revoked token would be refused.
             let caller = self.caller.as_deref().filter(|caller| caller.token_digest() == owner.token_digest());
             let device = caller.and(claims.device.as_ref());
-            let removed = Box::pin(self.revoke_push_of_token(&owner, device)).await;
+            let removed = Box::pin(self.revoke_devices_of_token(&owner, device)).await;
             // The revocation does not depend on the user's shard.
             self.cluster.record_sign_out(sign_out::revocation(&owner)).await?;
             if removed.as_ref().is_err_and(|refusal| refusal.retryable) {
-                self.revoke_push_later(owner, device.cloned());
+                self.revoke_devices_later(owner, device.cloned());
             }
             removed?;
         }
         Ok(SignOutResponse {})
     }
 
-    /// Goes on trying to remove the push tokens of a sign-out, which its caller can no longer do.
-    fn revoke_push_later(&self, owner: Caller, device: Option<DeviceId>) {
+    /// Goes on trying to remove the push tokens and keys of a sign-out, which its caller can no longer do.
+    fn revoke_devices_later(&self, owner: Caller, device: Option<DeviceId>) {
         let Ok(permit) = LATE_REMOVALS.try_acquire() else { return };
         let handlers = self.clone();
         tokio::spawn(async move {
             for _ in 0..LATE_ATTEMPTS {
                 sleep(LATE_PAUSE).await;
-                let removed = Box::pin(handlers.revoke_push_of_token(&owner, device.as_ref())).await;
+                let removed = Box::pin(handlers.revoke_devices_of_token(&owner, device.as_ref())).await;
                 if !matches!(removed, Err(Refusal { retryable: true, .. })) {
                     break;
                 }

@@ -102,7 +102,7 @@ impl Handlers {
     }
 
     /// The number of a device's newest session; one that has none gets its first.
-    async fn session_of(&self, claims: &Claims, device: &DeviceId) -> Result<SessionNo, Refusal> {
+    pub(super) async fn session_of(&self, claims: &Claims, device: &DeviceId) -> Result<SessionNo, Refusal> {
         let known = self.devices(claims).await?.devices;
         if let Some(known) = known.into_iter().find(|known| known.device == device.as_str()) {
             return Ok(SessionNo(known.session_no));

@@ -39,6 +39,11 @@ impl Content {
         }
     }
 
+    /// Whether it is an end-to-end encrypted message, which has no readable part.
+    pub(super) fn is_ciphertext(&self) -> bool {
+        self.content_type == "message/mls" && self.fields.is_empty() && self.entities.iter().all(|it| it.length == 0)
+    }
+
     /// Whether `apply` would take it.
     pub(super) fn check(&self, max_body_bytes: usize) -> Result<(), Refusal> {
         Reason::BodyTooLarge.at_most(BODY, self.body.len(), max_body_bytes, "bytes")?;

@@ -121,6 +121,8 @@ pub(super) fn decision(body: &[u8], content: &Content, max_body_bytes: usize) ->
             let reason = Reason::HookRefused;
             return Ok(Err(if shown.trim().is_empty() { reason.refusal() } else { reason.with(shown) }));
         }
+        // Any change would make it undecryptable.
+        Response::Rewrite { .. } if content.is_ciphertext() => return Ok(Ok(None)),
         Response::Rewrite { text: None, entities: None, fields: None } => {
             return Err("a rewrite needs `text`, `entities` or `fields`".into());
         }

@@ -119,6 +119,7 @@ fn missing_sections(encoded: &Hex, known: Option<&AppConfig>) -> Hex {
         policy: config.policy.filter(|_| known.policy.is_none()),
         tokens: config.tokens.filter(|_| known.tokens.is_none()),
         limits: config.limits.filter(|_| known.limits.is_none()),
+        encryption: config.encryption.filter(|_| known.encryption.is_none()),
     };
     Hex(missing.encode_to_vec())
 }

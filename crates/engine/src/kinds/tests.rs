@@ -106,8 +106,19 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::PushTokens => internal::PushTokensRow { registrations: vec![Default::default()] }.into(),
         Kind::PushPreferences => internal::PushPreferencesRow { user: Some(Default::default()), ..Default::default() }.into(),
         Kind::PushOwners => internal::PushOwnersRow { owners: vec![Default::default()] }.into(),
+        Kind::UserKeys | Kind::KeyPackages | Kind::KeyChange | Kind::ArchiveEntry | Kind::ArchiveData => sample_of_keys(kind),
         _ => sample_of_other_class(kind),
     })
+}
+
+fn sample_of_keys(kind: Kind) -> Row {
+    match kind {
+        Kind::UserKeys => internal::UserKeysRow { clock: 1, ..Default::default() }.into(),
+        Kind::KeyPackages => internal::KeyPackagesRow { no: 1, ..Default::default() }.into(),
+        Kind::KeyChange => internal::KeyChangeRow { version: 1, ..Default::default() }.into(),
+        Kind::ArchiveEntry => internal::ArchiveEntryRow { version: 1, bytes: 1 }.into(),
+        _ => internal::ArchiveDataRow { data: "x".into() }.into(),
+    }
 }
 
 /// The same for the kinds that belong to neither a conversation nor a user.

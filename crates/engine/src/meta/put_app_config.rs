@@ -5,7 +5,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel},
     internal::{AppConfigRow, AppRow, Command, PutAppConfig, command::Op},
     reason::Reason,
-    v1::{AppConfig, Refusal},
+    v1::{AppConfig, EncryptionMode, Refusal},
 };
 
 use super::{app_config_key, app_key, policy};
@@ -49,6 +49,12 @@ impl Operation for PutAppConfig {
     }
 
     fn check_content(&self, rules: &Rules) -> Result<(), Refusal> {
+        if let Some(encryption) = self.config.as_ref().and_then(|config| config.encryption)
+            && encryption.mode() == EncryptionMode::Unspecified
+        {
+            let expected = "ENCRYPTION_MODE_FORBID, ENCRYPTION_MODE_ALLOW or ENCRYPTION_MODE_REQUIRE";
+            return Err(Reason::Malformed.invalid("encryption.mode", encryption.mode, expected));
+        }
         let policy = self.config.as_ref().and_then(|config| config.policy.as_ref());
         policy.map_or(Ok(()), |it| policy::check(it, rules))
     }
@@ -69,6 +75,7 @@ impl Operation for PutAppConfig {
             policy: new.policy.or(old.policy),
             tokens: new.tokens.or(old.tokens),
             limits: new.limits.or(old.limits),
+            encryption: new.encryption.or(old.encryption),
         };
         txn.rows.put(key, AppConfigRow { config: Some(config) }.into());
         Ok(Outcome::Done)

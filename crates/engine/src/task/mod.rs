@@ -31,6 +31,8 @@ pub enum TaskKind {
     File,
     /// Ends the ringing or a lease of a call, or deletes a room in LiveKit.
     Call,
+    /// Reports a change of a user's approved devices to the user's encrypted conversations.
+    KeyChange,
 }
 
 /// How the tasks of one kind are stored and retried.
@@ -48,7 +50,7 @@ pub struct Declaration {
 
 impl TaskKind {
     /// All kinds, in the order of the enum.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Outbox,
         Self::Timer,
         Self::UserBlock,
@@ -57,6 +59,7 @@ impl TaskKind {
         Self::Invitation,
         Self::File,
         Self::Call,
+        Self::KeyChange,
     ];
 
     /// Its storage and retry rules.
@@ -67,6 +70,7 @@ impl TaskKind {
             Self::UserBlock => ("block", Kind::Blocked, false, |row| matches!(row, Row::Blocked(it) if !it.told)),
             Self::File => ("file", Kind::FileTimer, true, |_| true),
             Self::Call => ("call", Kind::CallTimer, true, |_| true),
+            Self::KeyChange => ("keys", Kind::KeyChange, false, |_| true),
             Self::Purge => ("purge", Kind::Purge, false, |_| true),
             Self::Contact => ("contact", Kind::Contact, false, |row| matches!(row, Row::Contact(it) if it.pending)),
             Self::Invitation => {

@@ -8,6 +8,7 @@ pub(crate) mod decline_request;
 pub(crate) mod forget_conversation;
 pub(crate) mod forget_user;
 pub mod invitations;
+pub mod keys;
 pub(crate) mod move_cursors;
 pub(crate) mod open_session;
 pub mod push;

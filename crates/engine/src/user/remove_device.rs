@@ -8,7 +8,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{device_key, limits_key, push, user_key};
+use super::{device_key, keys::{Keys, keys_key}, limits_key, push, user_key};
 use crate::{
     apply::Txn,
     command::{self, bytes},
@@ -43,6 +43,7 @@ impl Operation for RemoveDevice {
         visit(limits_key(user));
         visit(push::tokens_key(user));
         visit(push::preferences_key(user));
+        visit(keys_key(user));
         cursor_keys(user, self).for_each(visit);
     }
 
@@ -63,7 +64,8 @@ impl Operation for RemoveDevice {
             }
         }
         let push = push::Departure::removed(txn, &entity, command::text(&self.device))?;
-        if !known && cursors.is_empty() && push.is_empty() {
+        let keys = Keys::without(txn, &entity, &[command::text(&self.device)])?;
+        if !known && cursors.is_empty() && push.is_empty() && keys.is_none() {
             return Err(Reason::UnknownDevice.into());
         }
         let limits_key = limits_key(&entity);
@@ -72,6 +74,9 @@ impl Operation for RemoveDevice {
             limits.signed_in.retain(|it| it.device != command::text(&self.device));
         }
         push.write(txn);
+        if let Some(keys) = keys {
+            keys.write(txn);
+        }
         cursors.iter().for_each(|key| txn.rows.remove(key));
         txn.rows.remove(&device_key);
         if user.is_some() {

@@ -8,7 +8,7 @@ use stentor_proto::{
     v1::{Policy, Refusal},
 };
 
-use super::{device_key, limits_key, push::Departure};
+use super::{device_key, keys::Keys, limits_key, push::Departure};
 use crate::{
     apply::{ApplyError, Txn},
     command,
@@ -57,6 +57,7 @@ pub(super) struct Plan {
     /// The devices that are signed out, with their tokens.
     displaced: Vec<(RowKey, u64)>,
     push: Departure,
+    keys: Option<Keys>,
     /// The device itself is among them: its session is older than the limit and than the other sessions.
     pub(super) is_displaced: bool,
 }
@@ -84,8 +85,9 @@ pub(super) fn plan<R: Rows>(
             displaced.push((key, old.token));
         }
     }
-    let push = Departure::signed_out(txn, user, &oldest.iter().map(|it| it.device.as_str()).collect::<Vec<_>>())?;
-    Ok(Some(Plan { key, limits, displaced, push, is_displaced: oldest.iter().any(|it| it.device == device) }))
+    let names: Vec<_> = oldest.iter().map(|it| it.device.as_str()).collect();
+    let (push, keys) = (Departure::signed_out(txn, user, &names)?, Keys::without(txn, user, &names)?);
+    Ok(Some(Plan { key, limits, displaced, push, keys, is_displaced: names.contains(&device) }))
 }
 
 impl Plan {
@@ -99,6 +101,9 @@ impl Plan {
             super::change_list(txn, user);
         }
         self.push.write(txn);
+        if let Some(keys) = self.keys {
+            keys.write(txn);
+        }
         txn.rows.put(self.key, self.limits.into());
         Ok(())
     }

@@ -213,6 +213,11 @@ impl Keys {
         self.configs.get(app.as_str()).unwrap_or(&self.default_config).clone()
     }
 
+    /// The age at which an app's events are removed; 0: never.
+    pub fn retention_ms(&self, app: &AppId) -> u64 {
+        self.apps.iter().find(|known| known.app == app.as_str()).map_or(0, |known| known.retention_ms)
+    }
+
     /// Requires this audience of the tokens of apps that have none of their own.
     #[must_use]
     pub fn for_audience(self, audience: Option<String>) -> Self {

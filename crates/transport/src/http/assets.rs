@@ -21,9 +21,9 @@ use twox_hash::XxHash3_64;
 use crate::origins::Origins;
 
 /// Up to the places that a page may connect to besides its own.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; \
-    media-src 'self' blob:; worker-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; \
-    frame-ancestors 'none'; require-trusted-types-for 'script'; connect-src 'self'";
+const POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; \
+    img-src 'self' data: blob:; media-src 'self' blob:; worker-src 'self'; manifest-src 'self'; base-uri 'none'; \
+    form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; connect-src 'self'";
 
 /// Only the page itself may capture sound and pictures, and no frame in it.
 const PERMISSIONS: &str = "camera=(self), microphone=(self), display-capture=(self)";
@@ -135,6 +135,7 @@ fn media_type(path: &str) -> &'static str {
         Some("html") => "text/html; charset=utf-8",
         Some("js") => "text/javascript; charset=utf-8",
         Some("css") => "text/css; charset=utf-8",
+        Some("wasm") => "application/wasm",
         Some("png") => "image/png",
         Some("webmanifest") => "application/manifest+json",
         Some("svg") => "image/svg+xml",
