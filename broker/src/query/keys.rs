@@ -2,6 +2,7 @@
 
 use stentor_engine::{
     access,
+    conversation::encryption::is_encrypted,
     key::{Entity, Kind},
     limits,
     rows::Row,
@@ -126,7 +127,7 @@ impl Query for KeyHoldersRequest {
         let reader = &cx.hosted.reader;
         // The head comes first: a change during the scans then makes the commit fail.
         let head = conversation_of(reader.row(&entity.head()).await?)?.ok_or(Reason::UnknownConversation)?;
-        if !head.is_encrypted() {
+        if !is_encrypted(&head) {
             return Err(Reason::NotEncrypted.into());
         }
         let mut holders = KeyHolders { changes: head.changes, head: head.next_seq - 1, ..KeyHolders::default() };
@@ -163,7 +164,7 @@ impl Query for EncryptedAmong {
         ids.iter().try_for_each(|id| ConversationId::check(id.as_bytes()).map(drop)).map_err(bad_id)?;
         let heads = ids.iter().map(|id| Entity::conversation(&cx.lookup.app, id).head()).collect();
         let heads = ids.iter().zip(cx.hosted.reader.rows(heads).await?);
-        let encrypted = heads.filter(|(_, row)| matches!(row, Some(Row::Conversation(head)) if head.is_encrypted()));
+        let encrypted = heads.filter(|(_, row)| matches!(row, Some(Row::Conversation(head)) if is_encrypted(head)));
         Ok(Self { conversations: encrypted.map(|(id, _)| id.clone()).collect() })
     }
 }

@@ -35,7 +35,7 @@ pub enum ConfigVerb {
         /// Such as policy.add_users=contacts; lists have commas; an empty value restores the default
         #[arg(value_name = "KEY=VALUE", value_parser = field, required_unless_present = "file")]
         changes: Vec<(String, String)>,
-        /// A JSON file with the sections policy, tokens or limits; -: the standard input
+        /// A JSON file with the sections policy, tokens, limits or encryption; -: the standard input
         #[arg(long, value_name = "FILE")]
         file: Option<PathBuf>,
     },

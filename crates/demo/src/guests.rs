@@ -5,19 +5,40 @@ use stentor_cli_core::{
     api::Api, cluster_file::ClusterFile, context::ApiContext, credential::Credential, failure::Failure, output::Output,
 };
 use stentor_proto::{
-    method::{conversations, users},
-    v1::{Cursor, GetProfilesRequest, ListRequest, MoveCursors, Profile, UpdateProfileRequest},
+    method::{admin, conversations, users},
+    v1::{AppConfig, Cursor, EncryptionMode, EncryptionPolicy, GetAppConfigRequest, SetAppConfigRequest, GetProfilesRequest, ListRequest, MoveCursors, Profile, UpdateProfileRequest},
 };
 
 /// So many events stay unread in each conversation.
 const UNREAD: u64 = 3;
 
+/// Lets the guests encrypt their conversations, unless the folder's app has a policy already.
+pub(super) async fn allow_encryption(cluster: &ClusterFile, output: Output) -> Result<(), Failure> {
+    let api = api_of(cluster, &cluster.admin_token, output)?;
+    let allowed = async {
+        if api.call::<admin::GetAppConfig>(GetAppConfigRequest {}).await?.encryption.is_none() {
+            let encryption = Some(EncryptionPolicy { mode: EncryptionMode::Allow.into() });
+            let config = Some(AppConfig { encryption, ..AppConfig::default() });
+            api.call::<admin::SetAppConfig>(SetAppConfigRequest { config }).await?;
+        }
+        Ok::<(), Failure>(())
+    };
+    match allowed.await {
+        // A folder of an earlier release may not have the apply level yet.
+        Err(Failure::Refused(_)) => Ok(()),
+        result => result,
+    }
+}
+
+fn api_of(cluster: &ClusterFile, token: &str, output: Output) -> Result<Api, Failure> {
+    let (apis, credential) = (cluster.apis().into_iter().map(Into::into).collect(), Credential::Token(token.into()));
+    Api::new(&ApiContext { apis, ca: Some(cluster.ca.clone()), credential, device: None, output })
+}
+
 /// A guest who has a name was prepared by an earlier run, and is left alone.
 pub(super) async fn prepare(cluster: &ClusterFile, output: Output) -> Result<(), Failure> {
     for guest in &cluster.users {
-        let apis = cluster.apis().into_iter().map(Into::into).collect();
-        let credential = Credential::Token(guest.token.clone());
-        let api = Api::new(&ApiContext { apis, ca: Some(cluster.ca.clone()), credential, device: None, output })?;
+        let api = api_of(cluster, &guest.token, output)?;
         let own = api.call::<users::GetProfiles>(GetProfilesRequest::default()).await?;
         if own.profiles.into_iter().any(|told| told.profile.is_some_and(|it| it.name.is_some())) {
             continue;

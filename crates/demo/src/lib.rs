@@ -144,6 +144,7 @@ async fn execute(
     let began = Instant::now();
     let (files, users, devices, skipped) =
         (plan.conversations.len(), plan.users.len(), plan.devices.len(), plan.skipped);
+    guests::allow_encryption(cluster, output).await?;
     let (mut played, last) = play::play(cluster, plan, output).await?;
     let report = Report::new(files, users, devices, skipped, &mut played, began.elapsed());
     match guests::prepare(cluster, output).await {

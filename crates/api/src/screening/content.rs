@@ -6,6 +6,7 @@ use serde_json::Value;
 use stentor_engine::{command::BODY, entities, fields};
 use stentor_proto::{
     Bytes,
+    encryption::MESSAGE_TYPE,
     reason::Reason,
     v1::{EntityKind, Refusal, TextEntity},
 };
@@ -41,7 +42,7 @@ impl Content {
 
     /// Whether it is an end-to-end encrypted message, which has no readable part.
     pub(super) fn is_ciphertext(&self) -> bool {
-        self.content_type == "message/mls" && self.fields.is_empty() && self.entities.iter().all(|it| it.length == 0)
+        self.content_type == MESSAGE_TYPE && self.fields.is_empty() && self.entities.iter().all(|it| it.length == 0)
     }
 
     /// Whether `apply` would take it.

@@ -10,7 +10,7 @@ use stentor_engine::{
     apply::LEVEL,
     command,
     conversation::{
-        change_details, default_role, entities,
+        change_details, default_role, encryption,
         forget::Named,
         guard::Recount,
         leaving::Leaving,
@@ -164,6 +164,9 @@ impl Conversation {
         if counts {
             change_details::recount(&mut self.details, &header, &body);
         }
+        if header.relation() == Relation::EncryptionEnabled {
+            encrypt(&mut self.head, header.seq);
+        }
         self.named.note(&header);
         self.head.details = self.details != DetailsRow::default();
         self.guard.note(&header, &body);
@@ -253,7 +256,7 @@ impl Conversation {
 
     /// What the cluster would say if it were sent now; the checksum of its body.
     fn check(&self, header: &EventHeader, body: &Bytes) -> Result<u32, Reason> {
-        entities::check(&header.entities, body)?;
+        encryption::check_entities(&header.content_type, &header.entities, body)?;
         fields::check(&header.fields, &header.entities)?;
         if header.erased {
             return if body.is_empty() && header.fields.is_empty() { Ok(0) } else { Err(Reason::BadKind) };
@@ -271,7 +274,11 @@ impl Conversation {
         if is_call {
             stentor_proto::v1::CallChange::decode(body.clone()).map_err(|_| Reason::Malformed)?;
         }
-        if is_access || is_erasure || is_call || matches!(header.kind(), EventKind::Message | EventKind::Action) {
+        if header.relation() == Relation::Commit {
+            stentor_proto::v1::CommitEvent::decode(body.clone()).map_err(|_| Reason::Malformed)?;
+        }
+        let is_mls = matches!(header.relation(), Relation::Commit | Relation::Encrypted);
+        if is_access || is_erasure || is_call || is_mls || matches!(header.kind(), EventKind::Message | EventKind::Action) {
             let files = header.files.iter().map(|file| file.id.clone()).collect();
             let item = command::checked_item(
                 RunItem { kind, content_type, body, files, ..RunItem::default() },
@@ -279,7 +286,7 @@ impl Conversation {
             );
             return Reason::from_number(item.refused).map_or(Ok(item.body_crc), Err);
         }
-        if matches!(header.relation(), Relation::Unspecified | Relation::Opened | Relation::Cleared) {
+        if matches!(header.relation(), Relation::Unspecified | Relation::Opened | Relation::Cleared | Relation::EncryptionEnabled) {
             return if body.is_empty() { Ok(0) } else { Err(Reason::BadKind) };
         }
         let Some(id) = &self.id else { return Ok(0) };
@@ -390,6 +397,12 @@ impl Conversation {
             let (named, line) = self.furthest;
             return Err((Some(line), format!("a participant's stay names event {named}, and the last one is {last}")));
         }
+        let ConversationRow { history_full, participants, .. } = self.head;
+        let is_unfit = history_full || self.head.kind() == ConversationKind::Channel || participants > encryption::MEMBERS;
+        if encryption::is_encrypted(&self.head) && is_unfit {
+            let most = encryption::MEMBERS;
+            return Err((None, format!("an encrypted conversation is no channel, has no `history_full` and at most {most} participants")));
+        }
         match id.direct_users() {
             Some((a, b)) if self.head.kind() == ConversationKind::Direct => {
                 let both = self.present.iter().all(|user| [a, b].contains(&user.as_str()));
@@ -415,7 +428,16 @@ fn identity(about: &About) -> Result<(ConversationId, ConversationRow), String> 
     }
     let (history_full, created_ms) = (about.history_full.unwrap_or_default(), about.created_ms.unwrap_or_default());
     let (kind, conceal_subscribers) = (kind.into(), about.conceal_subscribers);
-    Ok((id, ConversationRow { kind, history_full, conceal_subscribers, created_ms, ..ConversationRow::default() }))
+    let mut head = ConversationRow { kind, history_full, conceal_subscribers, created_ms, ..ConversationRow::default() };
+    if about.encrypted {
+        encrypt(&mut head, 1);
+    }
+    Ok((id, head))
+}
+
+/// An export has no state of the MLS group, so the first sender starts a new one.
+fn encrypt(head: &mut ConversationRow, seq: u64) {
+    (head.encrypted_seq, head.changes, head.needs_commit) = (seq, 1, true);
 }
 
 fn are_in_order(stays: &[Stay]) -> bool {

@@ -13,6 +13,7 @@ use stentor_client::Event;
 use stentor_engine::conversation::DEFAULT_CONTENT_TYPE;
 use stentor_proto::{
     Bytes, Message,
+    encryption::MESSAGE_TYPE,
     ids::{ClientId, DeviceId, UserId},
     record,
     v1::{ConversationKind, Details, EventHeader, EventKind, Related, Relation, Role},
@@ -131,7 +132,7 @@ impl EventLine {
         } else {
             None
         };
-        let is_binary = relation.tells_access() || matches!(relation, Relation::Erased | Relation::Call);
+        let is_binary = relation.tells_access() || matches!(relation, Relation::Erased | Relation::Call | Relation::Commit) || header.content_type == MESSAGE_TYPE;
         let text = std::str::from_utf8(&event.body).ok().filter(|_| details.is_none() && !is_binary);
         let name = |is_any: bool, name: &str, prefix: &str| if is_any { short(name, prefix) } else { String::new() };
         let counts = related.into_iter().flat_map(|related| &related.reactions);

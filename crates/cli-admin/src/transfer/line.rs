@@ -48,6 +48,9 @@ pub(super) struct About {
     pub(super) history_full: Option<bool>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) conceal_subscribers: bool,
+    /// The event that began the encryption may have expired.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) encrypted: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) created_ms: Option<u64>,
     #[serde(default)]

@@ -89,6 +89,7 @@ impl Listing {
             kind: short(row.kind().as_str_name(), "CONVERSATION_KIND_"),
             history_full: Some(row.history_full),
             conceal_subscribers: row.conceal_subscribers,
+            encrypted: row.encrypted_seq > 0,
             created_ms: Some(row.created_ms),
             participants: Vec::new(),
         };

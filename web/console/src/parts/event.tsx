@@ -14,6 +14,7 @@ function describe(event: Event): string {
   const { hidden, content, relation } = event;
   if (hidden) return `events ${hidden.from} to ${hidden.to} are hidden: ${words(HiddenReason[hidden.reason])}`;
   if (event.deleted) return "deleted";
+  if (event.kind === EventKind.MESSAGE && event.contentType === "message/mls") return "end-to-end encrypted";
   if (event.kind === EventKind.MESSAGE && content.case === "body")
     return `${event.contentType}, ${count(content.value.length, "byte")}`;
   if (event.kind === EventKind.MESSAGE && !relation) return "";

@@ -1,8 +1,9 @@
-// Apps and the keys that sign their tokens.
+// Apps, the keys that sign their tokens, and the encryption policy of the admin's own app.
 
 import type { App } from "@stentor/client/api";
 import type { VNode } from "preact";
 import { AddKey, RemoveKey } from "../actions/access.js";
+import { Encryption } from "../actions/encryption.js";
 import { admin } from "../api.js";
 import { useLive } from "../live.js";
 import { Badge, Card, Loaded, Title } from "../parts/basic.js";
@@ -23,6 +24,7 @@ export function Apps(): VNode {
         )}
       </Title>
       <Loaded from={listed}>{({ apps }) => apps.map((app) => <Keys key={app.app} of={app} />)}</Loaded>
+      <Encryption />
     </>
   );
 }

@@ -100,11 +100,12 @@ export function Conversation({ conversation }: { conversation: string }): VNode 
       ) : (
         <>
           <Loaded from={shown}>
-            {({ details, kind, participants, head, version }) => (
+            {({ details, kind, encrypted, participants, head, version }) => (
               <Facts
                 of={{
                   Title: <bdi>{details?.title || "–"}</bdi>,
                   Kind: words(ConversationKind[kind]),
+                  Encryption: encrypted ? "End-to-end" : "None",
                   Participants: number(participants),
                   "Last event": number(head),
                   Version: number(version),
