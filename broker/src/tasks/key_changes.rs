@@ -48,7 +48,8 @@ pub(super) async fn run(batch: &Batch<'_>) -> Option<()> {
 /// Tells the conversations in these slots, or all of them, and returns the slots that remain.
 async fn tell_all(batch: &Batch<'_>, user: &UserId, only: &[u32]) -> Option<Vec<u32>> {
     let (app, view) = (batch.app.as_str(), batch.node.meta.view()?);
-    let (of, slot) = (Entity::user(app, user.as_str()).key(Kind::UserConversation, &[]), |id: &str| Slot::of(app, id).0);
+    let (of, slot) =
+        (Entity::user(app, user.as_str()).key(Kind::UserConversation, &[]), |id: &str| Slot::of(app, id).0);
     let (mut after, mut remaining, mut unreachable) = (None::<RowKey>, BTreeSet::new(), BTreeSet::new());
     loop {
         let mut rows = batch.hosted.reader.scan(of.as_bytes(), after.as_ref(), SCAN_ROWS).await.ok()?;

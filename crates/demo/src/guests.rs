@@ -6,7 +6,10 @@ use stentor_cli_core::{
 };
 use stentor_proto::{
     method::{admin, conversations, users},
-    v1::{AppConfig, Cursor, EncryptionMode, EncryptionPolicy, GetAppConfigRequest, SetAppConfigRequest, GetProfilesRequest, ListRequest, MoveCursors, Profile, UpdateProfileRequest},
+    v1::{
+        AppConfig, Cursor, EncryptionMode, EncryptionPolicy, GetAppConfigRequest, GetProfilesRequest, ListRequest,
+        MoveCursors, Profile, SetAppConfigRequest, UpdateProfileRequest,
+    },
 };
 
 /// So many events stay unread in each conversation.

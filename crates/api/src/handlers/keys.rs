@@ -132,7 +132,9 @@ impl Handlers {
         let (deadline, mut pause) = (Instant::now() + LISTING_TIMEOUT, Duration::from_millis(2));
         while (1..=head).contains(&unlisted_seq) {
             if Instant::now() >= deadline {
-                return Err(Reason::Unavailable.with("the shard of a new participant has not recorded the addition yet"));
+                return Err(
+                    Reason::Unavailable.with("the shard of a new participant has not recorded the addition yet")
+                );
             }
             sleep(pause).await;
             pause = (pause * 2).min(LISTING_PAUSE);
@@ -170,7 +172,8 @@ impl Handlers {
         try_join_all(proposals).await?;
         let users = wanted.keys().map(ToString::to_string).collect();
         let found = self.key_rows(claims, KeyRowsRequest { users, claim, revoked: None }).await?.packages;
-        let mut found: BTreeMap<_, _> = found.into_iter().map(|it| ((it.user.clone(), it.device.clone()), it)).collect();
+        let mut found: BTreeMap<_, _> =
+            found.into_iter().map(|it| ((it.user.clone(), it.device.clone()), it)).collect();
         let devices = devices.into_iter().filter_map(|named| found.remove(&(named.user, named.device))).collect();
         Ok(ClaimKeyPackagesResponse { devices })
     }
@@ -256,7 +259,8 @@ mod tests {
     #[test]
     fn users_with_many_devices_displace_no_other_users_devices() {
         let bounded = |counts: [usize; 3], most| {
-            let mut users = counts.map(|count| UserKeys { devices: vec![Default::default(); count], ..Default::default() });
+            let mut users =
+                counts.map(|count| UserKeys { devices: vec![Default::default(); count], ..Default::default() });
             bound_devices(&mut users, most);
             users.map(|it| it.devices.len())
         };

@@ -15,7 +15,10 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, DeviceId, UserId},
-    internal::{EnablePushRequest, KeyRevocation, PushPreferencesChange, PushRegistration, PushRemoval, SetView, change_push::Change},
+    internal::{
+        EnablePushRequest, KeyRevocation, PushPreferencesChange, PushRegistration, PushRemoval, SetView,
+        change_push::Change,
+    },
     reason::Reason,
     v1::{
         GetPushKeyRequest, GetPushKeyResponse, GetPushSettingsRequest, PushDevice, PushPreferences, PushProvider,

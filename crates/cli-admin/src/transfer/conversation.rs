@@ -278,7 +278,12 @@ impl Conversation {
             stentor_proto::v1::CommitEvent::decode(body.clone()).map_err(|_| Reason::Malformed)?;
         }
         let is_mls = matches!(header.relation(), Relation::Commit | Relation::Encrypted);
-        if is_access || is_erasure || is_call || is_mls || matches!(header.kind(), EventKind::Message | EventKind::Action) {
+        if is_access
+            || is_erasure
+            || is_call
+            || is_mls
+            || matches!(header.kind(), EventKind::Message | EventKind::Action)
+        {
             let files = header.files.iter().map(|file| file.id.clone()).collect();
             let item = command::checked_item(
                 RunItem { kind, content_type, body, files, ..RunItem::default() },
@@ -286,7 +291,10 @@ impl Conversation {
             );
             return Reason::from_number(item.refused).map_or(Ok(item.body_crc), Err);
         }
-        if matches!(header.relation(), Relation::Unspecified | Relation::Opened | Relation::Cleared | Relation::EncryptionEnabled) {
+        if matches!(
+            header.relation(),
+            Relation::Unspecified | Relation::Opened | Relation::Cleared | Relation::EncryptionEnabled
+        ) {
             return if body.is_empty() { Ok(0) } else { Err(Reason::BadKind) };
         }
         let Some(id) = &self.id else { return Ok(0) };
@@ -398,10 +406,16 @@ impl Conversation {
             return Err((Some(line), format!("a participant's stay names event {named}, and the last one is {last}")));
         }
         let ConversationRow { history_full, participants, .. } = self.head;
-        let is_unfit = history_full || self.head.kind() == ConversationKind::Channel || participants > encryption::MEMBERS;
+        let is_unfit =
+            history_full || self.head.kind() == ConversationKind::Channel || participants > encryption::MEMBERS;
         if encryption::is_encrypted(&self.head) && is_unfit {
             let most = encryption::MEMBERS;
-            return Err((None, format!("an encrypted conversation is no channel, has no `history_full` and at most {most} participants")));
+            return Err((
+                None,
+                format!(
+                    "an encrypted conversation is no channel, has no `history_full` and at most {most} participants"
+                ),
+            ));
         }
         match id.direct_users() {
             Some((a, b)) if self.head.kind() == ConversationKind::Direct => {
@@ -428,7 +442,8 @@ fn identity(about: &About) -> Result<(ConversationId, ConversationRow), String> 
     }
     let (history_full, created_ms) = (about.history_full.unwrap_or_default(), about.created_ms.unwrap_or_default());
     let (kind, conceal_subscribers) = (kind.into(), about.conceal_subscribers);
-    let mut head = ConversationRow { kind, history_full, conceal_subscribers, created_ms, ..ConversationRow::default() };
+    let mut head =
+        ConversationRow { kind, history_full, conceal_subscribers, created_ms, ..ConversationRow::default() };
     if about.encrypted {
         encrypt(&mut head, 1);
     }

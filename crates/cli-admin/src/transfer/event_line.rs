@@ -132,7 +132,9 @@ impl EventLine {
         } else {
             None
         };
-        let is_binary = relation.tells_access() || matches!(relation, Relation::Erased | Relation::Call | Relation::Commit) || header.content_type == MESSAGE_TYPE;
+        let is_binary = relation.tells_access()
+            || matches!(relation, Relation::Erased | Relation::Call | Relation::Commit)
+            || header.content_type == MESSAGE_TYPE;
         let text = std::str::from_utf8(&event.body).ok().filter(|_| details.is_none() && !is_binary);
         let name = |is_any: bool, name: &str, prefix: &str| if is_any { short(name, prefix) } else { String::new() };
         let counts = related.into_iter().flat_map(|related| &related.reactions);

@@ -144,7 +144,14 @@ impl Export {
             let (kind, mut members) = (short(listed.kind().as_str_name(), "CONVERSATION_KIND_"), members);
             let participants = members.by_ref().take(MEMBERS).collect();
             let (conceal_subscribers, encrypted) = (listed.conceal_subscribers, listed.encrypted);
-            self.out.line(&About { id: id.clone(), kind, conceal_subscribers, encrypted, participants, ..About::default() })?;
+            self.out.line(&About {
+                id: id.clone(),
+                kind,
+                conceal_subscribers,
+                encrypted,
+                participants,
+                ..About::default()
+            })?;
             let members: Vec<Member> = members.collect();
             for some in members.chunks(MEMBERS) {
                 self.out.line(&Members { participants: some.to_vec() })?;

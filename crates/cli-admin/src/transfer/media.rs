@@ -19,6 +19,7 @@ use stentor_engine::{conversation::files, key::Kind};
 use stentor_files::{FileName, Key, PIECE_BYTES, Piece, Reader, Store};
 use stentor_proto::{
     Bytes,
+    encryption::FILE_TYPE,
     ids::AppId,
     internal::{AttachedRow, FileRow},
     reason::Reason,
@@ -154,7 +155,10 @@ impl Media {
                 hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, salt), &[at.as_bytes(), hash.as_ref()].concat())
             };
             let key = Bytes::copy_from_slice(derive("key").as_ref());
-            entry.id = derive("id").as_ref()[..16].iter().map(|byte| format!("{byte:02x}")).collect();
+            // The ciphertext of its message names an encrypted file by its id.
+            if entry.content_type != FILE_TYPE {
+                entry.id = derive("id").as_ref()[..16].iter().map(|byte| format!("{byte:02x}")).collect();
+            }
             let Attachment { id, kind, width, height } = entry.attachment()?;
             let file = v1::File {
                 name: entry.name.clone(),
@@ -229,6 +233,9 @@ impl Media {
             let mut piece = Piece::new(&key, chain.length());
             piece.push(&bytes)?;
             store.append(name, &mut chain, piece).await?;
+        }
+        if file.content_type == FILE_TYPE {
+            return Ok(file.clone());
         }
         let content = Stored(store.reader(name, &key, file.size).await?);
         let inspected = worker.inspect(file.clone(), &content).await.map_err(|refusal| refusal.message)?;

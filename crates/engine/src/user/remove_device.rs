@@ -8,7 +8,11 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{device_key, keys::{Keys, keys_key}, limits_key, push, user_key};
+use super::{
+    device_key,
+    keys::{Keys, keys_key},
+    limits_key, push, user_key,
+};
 use crate::{
     apply::Txn,
     command::{self, bytes},

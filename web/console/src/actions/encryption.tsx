@@ -1,6 +1,6 @@
 // Shows and changes whether the app's conversations can be end-to-end encrypted.
 
-import { EncryptionMode } from "@stentor/client/api";
+import { EncryptionMode } from "@stentor/client";
 import type { VNode } from "preact";
 import { admin } from "../api.js";
 import { useLive } from "../live.js";

@@ -185,7 +185,12 @@ pub(crate) async fn restore_settings(
 /// Each section by itself: together they may exceed the size of one command.
 fn sections(AppConfig { policy, tokens, limits, encryption }: AppConfig) -> impl Iterator<Item = AppConfig> {
     let none = AppConfig::default;
-    let all = [AppConfig { policy, ..none() }, AppConfig { tokens, ..none() }, AppConfig { limits, ..none() }, AppConfig { encryption, ..none() }];
+    let all = [
+        AppConfig { policy, ..none() },
+        AppConfig { tokens, ..none() },
+        AppConfig { limits, ..none() },
+        AppConfig { encryption, ..none() },
+    ];
     all.into_iter().filter(move |section| *section != none())
 }
 

@@ -48,7 +48,8 @@ pub(super) fn check(claim: &KeyClaim, rules: &Rules) -> Result<(), Refusal> {
 
 pub(super) fn claim<R: Rows>(txn: &mut Txn<'_, R>, keys: &Keys, claim: &KeyClaim) -> Result<(), ApplyError> {
     let (mut changed, now_ms) = (Vec::new(), txn.ctx.stamp.0);
-    for device in keys.row.devices.iter().filter(|it| is_approved(it) && claim.devices.iter().any(|id| id == name(it))) {
+    for device in keys.row.devices.iter().filter(|it| is_approved(it) && claim.devices.iter().any(|id| id == name(it)))
+    {
         let key = packages_key(&keys.user, name(device));
         let mut row = state::read::<KeyPackagesRow>(txn.rows, &key)?.cloned().unwrap_or_default();
         if row.claims.iter().any(|it| it.id == claim.id) {
