@@ -10,6 +10,7 @@ mod context;
 mod device;
 mod error;
 pub mod files;
+mod groups;
 mod host;
 mod identity;
 mod ids;

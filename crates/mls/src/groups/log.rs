@@ -1,0 +1,267 @@
+//! Follows a conversation's log in order: it decrypts each message once, and passes every event to the vault.
+
+use openmls::prelude::{ContentType, ProcessedMessageContent, Sender};
+use prost::Message;
+use stentor_proto::{
+    ids::key_crc,
+    method::{encryption, messages},
+    reason::Reason,
+    record,
+    v1::{self, EventKind, Relation, item::Item},
+};
+
+use super::{Env, Group, parse};
+use crate::{Cause, MLS_TYPE, Result, context::Context, identity::Identity, pb, rows::GroupAbsence, vault};
+
+/// The most items of one History request, and so of one write.
+const PAGE: u64 = 256;
+/// The pause after a failed attempt to join again.
+const REJOIN_PAUSE_MS: u64 = 5_000;
+
+type Decrypted = Option<Result<pb::Payload, Cause>>;
+
+enum Entry {
+    Event(Box<record::Event>),
+    Hidden(v1::Hidden),
+}
+
+impl Entry {
+    /// The first and the last seq.
+    fn range(&self) -> (u64, u64) {
+        match self {
+            Self::Event(event) => (event.header.seq, event.header.seq),
+            Self::Hidden(hidden) => (hidden.from, hidden.to),
+        }
+    }
+}
+
+impl Group {
+    /// Processes the log up to `upto`, from `items` where they continue it and otherwise from History. Then it looks at new
+    /// leaves, and joins again if the device has lost the group. Their failure holds no message back.
+    pub(crate) async fn advance(
+        &mut self,
+        context: &Context,
+        identity: &Identity,
+        items: &[v1::Item],
+        upto: u64,
+    ) -> Result<()> {
+        let env = Env { context, identity };
+        if !self.started {
+            let info = self.describe(context, false).await?;
+            self.start(context, &info).await?;
+        }
+        self.follow(env, items, upto).await?;
+        if Box::pin(self.tidy(env)).await.is_err() {
+            let rejoin_ms = self.memory.rejoin_ms;
+            *self = Self::load(context, &self.conversation).await?;
+            self.memory.rejoin_ms = rejoin_ms;
+        }
+        Ok(())
+    }
+
+    /// Processes the log up to its head, and returns the server's state of the group there.
+    pub(crate) async fn sync(&mut self, context: &Context, identity: &Identity) -> Result<v1::GetGroupResponse> {
+        let env = Env { context, identity };
+        let info = self.catch_up(env, false).await?;
+        self.review(env).await?;
+        Ok(info)
+    }
+
+    pub(super) async fn catch_up(&mut self, env: Env<'_>, with_group_info: bool) -> Result<v1::GetGroupResponse> {
+        let info = self.describe(env.context, with_group_info).await?;
+        if !self.started {
+            self.start(env.context, &info).await?;
+        }
+        self.follow(env, &[], info.head).await?;
+        if info.epoch > self.state.epoch {
+            self.skip_to(env, info.epoch).await?;
+            self.save(env.context).await?;
+        }
+        self.memory.needs_commit = info.needs_commit && info.epoch == self.state.epoch;
+        self.memory.synced_ms = env.context.host.now_ms();
+        Ok(info)
+    }
+
+    pub(super) async fn describe(&self, context: &Context, with_group_info: bool) -> Result<v1::GetGroupResponse> {
+        let request = v1::GetGroupRequest { conversation: self.conversation.clone(), with_group_info };
+        let info = context.call::<encryption::GetGroup>(request).await?;
+        if info.encrypted_seq == 0 { Err(Reason::NotEncrypted.refusal().into()) } else { Ok(info) }
+    }
+
+    /// Nothing before its first Welcome is readable for a device.
+    async fn start(&mut self, context: &Context, info: &v1::GetGroupResponse) -> Result<()> {
+        (self.started, self.state.encrypted_seq) = (true, info.encrypted_seq);
+        match info.welcome_seq {
+            0 => (self.state.position, self.state.epoch) = (info.head, info.epoch),
+            seq => (self.state.position, self.state.epoch) = (seq - 1, info.welcome_epoch.saturating_sub(1)),
+        }
+        self.save(context).await
+    }
+
+    async fn tidy(&mut self, env: Env<'_>) -> Result<()> {
+        self.review(env).await?;
+        let now_ms = env.context.host.now_ms();
+        if self.state.rejoin && env.identity.is_approved() && now_ms.abs_diff(self.memory.rejoin_ms) >= REJOIN_PAUSE_MS
+        {
+            self.memory.rejoin_ms = now_ms;
+            self.catch_up(env, false).await?;
+            if self.state.rejoin {
+                self.ready(env).await?;
+            }
+            self.memory.rejoin_ms = 0;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn follow(&mut self, env: Env<'_>, items: &[v1::Item], upto: u64) -> Result<()> {
+        let crc = key_crc(env.context.app.as_bytes(), self.conversation.as_bytes());
+        let mut given = items.iter().filter_map(|item| decode(item, crc).ok()).peekable();
+        while self.state.position < upto {
+            let before = self.state.position;
+            while let Some(entry) = given.next_if(|entry| self.continues(entry, upto)) {
+                Box::pin(self.apply(env, entry)).await?;
+            }
+            if self.state.position == before {
+                // History has what this item leaves out.
+                let next = given.peek().map_or(upto, |entry| entry.range().0.clamp(before + 1, upto));
+                for item in self.history(env.context, next).await? {
+                    let entry = decode(&item, crc)?;
+                    if entry.range().0 <= upto {
+                        Box::pin(self.apply(env, entry)).await?;
+                    }
+                }
+            }
+            if self.state.position == before {
+                return Err(Reason::Unavailable.with(format!("the history ends before seq {upto}")).into());
+            }
+            self.save(env.context).await?;
+        }
+        self.confirm_welcome(env.context).await;
+        Ok(())
+    }
+
+    /// Whether a given item can be used. A deleted message could be an own one, and only History tells that.
+    fn continues(&self, entry: &Entry, upto: u64) -> bool {
+        let (from, to) = entry.range();
+        let deleted = matches!(entry, Entry::Hidden(hidden) if hidden.reason() == v1::HiddenReason::Redacted);
+        let next = from <= self.state.position.saturating_add(1) && from <= upto;
+        to <= self.state.position || (next && !(deleted && self.unread_posts() > 0))
+    }
+
+    async fn history(&self, context: &Context, upto: u64) -> Result<Vec<v1::Item>> {
+        let request = v1::HistoryRequest {
+            conversation: self.conversation.clone(),
+            after_seq: Some(self.state.position),
+            limit: (upto - self.state.position).min(PAGE) as u32,
+            at_least_seq: upto,
+            with_deleted: true,
+            with_erasures: true,
+            ..v1::HistoryRequest::default()
+        };
+        Ok(context.call::<messages::History>(request).await?.items)
+    }
+
+    async fn apply(&mut self, env: Env<'_>, entry: Entry) -> Result<()> {
+        let last = entry.range().1;
+        if last <= self.state.position {
+            return Ok(());
+        }
+        match entry {
+            Entry::Hidden(hidden) => {
+                self.note_hidden(&hidden);
+                vault::record_hidden(env.context, &mut self.batch, &self.conversation, &hidden).await?;
+            }
+            Entry::Event(event) => {
+                self.note_participant(env.context, &event.header);
+                if event.header.relation() == Relation::Commit {
+                    self.merge(env, &event).await?;
+                }
+                let decrypted = self.read(env, &event).await?;
+                vault::record(env.context, &mut self.batch, &self.conversation, &event, decrypted).await?;
+            }
+        }
+        self.state.position = last;
+        Ok(())
+    }
+
+    async fn read(&mut self, env: Env<'_>, event: &record::Event) -> Result<Decrypted> {
+        let header = &event.header;
+        let annotation = header.relation() == Relation::Encrypted;
+        let message = matches!(header.kind(), EventKind::Message | EventKind::Action);
+        if !annotation && !message && header.relation() != Relation::Edit {
+            return Ok(None);
+        }
+        let own = self.take_own(env.context, event);
+        if header.erased {
+            return Ok(None);
+        }
+        if !annotation && header.content_type != MLS_TYPE.as_bytes() {
+            return Ok(Some(Err(Cause::NotEncrypted)));
+        }
+        if header.epoch > self.state.epoch {
+            self.skip_to(env, header.epoch).await?;
+        }
+        let plaintext = match own {
+            Some(payload) => Ok(payload),
+            None if self.mls.is_some() => self.decrypt(env, event).await?,
+            None => {
+                self.state.rejoin = true;
+                let member = self.state.absence() != GroupAbsence::NotAMember;
+                return Ok(member.then_some(Err(Cause::MissedCommit)));
+            }
+        };
+        Ok(Some(plaintext.and_then(|plaintext| {
+            let payload = pb::Payload::decode(plaintext).map_err(|_| Cause::Invalid)?;
+            if fits(&payload, header) { Ok(payload) } else { Err(Cause::Forged) }
+        })))
+    }
+
+    async fn decrypt(&mut self, env: Env<'_>, event: &record::Event) -> Result<Result<bytes::Bytes, Cause>> {
+        let message = parse(&event.body).and_then(|message| message.try_into_protocol_message().ok());
+        let message = message.filter(|message| message.content_type() == ContentType::Application);
+        let (Some(mls), Some(message)) = (self.mls.as_mut(), message) else { return Ok(Err(Cause::Invalid)) };
+        let (index, plaintext) = {
+            let Ok(processed) = mls.process_message(&self.storage.with(&env.context.crypto), message) else {
+                return Ok(Err(Cause::Invalid));
+            };
+            match (processed.sender().clone(), processed.into_content()) {
+                (Sender::Member(index), ProcessedMessageContent::ApplicationMessage(message)) => {
+                    (index, message.into_bytes())
+                }
+                _ => return Ok(Err(Cause::Invalid)),
+            }
+        };
+        let (Ok(user), Ok(device)) = (str::from_utf8(&event.header.sender), str::from_utf8(&event.header.device))
+        else {
+            return Ok(Err(Cause::Forged));
+        };
+        let genuine = self.is_sender(env, index, (user, device), Some(event.header.shown_ms())).await?;
+        Ok(if genuine { Ok(plaintext.into()) } else { Err(Cause::Forged) })
+    }
+}
+
+fn decode(item: &v1::Item, crc: u32) -> Result<Entry> {
+    match &item.item {
+        Some(Item::Record(bytes)) => match record::decode(bytes, crc) {
+            Ok(event) => Ok(Entry::Event(Box::new(event))),
+            Err(error) => Err(Reason::Damaged.with(error.to_string()).into()),
+        },
+        Some(Item::Hidden(hidden)) => Ok(Entry::Hidden(*hidden)),
+        None => Err(Reason::Damaged.with("an item is empty").into()),
+    }
+}
+
+/// Whether the event is what its sender meant it to be. The server could otherwise turn a reply into an edit, or move it.
+fn fits(payload: &pb::Payload, header: &v1::EventHeader) -> bool {
+    let kind = if payload.kind == 0 { EventKind::Message as i32 } else { payload.kind };
+    payload.about_seq == header.about_seq
+        && match header.relation() {
+            Relation::Encrypted => matches!(
+                payload.relation(),
+                Relation::ReactionAdded | Relation::ReactionRemoved | Relation::Voted | Relation::PollEnded
+            ),
+            Relation::Edit => payload.relation == header.relation,
+            Relation::Unspecified | Relation::Reply => payload.relation == header.relation && kind == header.kind,
+            _ => false,
+        }
+}
