@@ -15,6 +15,8 @@ mod host;
 mod identity;
 mod ids;
 mod proxy;
+#[cfg(test)]
+mod testing;
 mod vault;
 
 pub use device::Device;

@@ -83,7 +83,21 @@ impl Group {
         post: Post,
         payload: &pb::Payload,
     ) -> Result<v1::Sent> {
-        let (env, id) = (Env { context, identity }, post.id()?);
+        let result = self.deliver(Env { context, identity }, post, payload).await;
+        if result.as_ref().is_err_and(|error| error.is(Reason::NotEncrypted)) {
+            // A restore has lost the switch.
+            let request = v1::EnableEncryptionRequest {
+                conversation: self.conversation.clone(),
+                client_id: context.client_id()?,
+            };
+            context.call::<encryption::Enable>(request).await?;
+            return Err(contended());
+        }
+        result
+    }
+
+    async fn deliver(&mut self, env: Env<'_>, post: Post, payload: &pb::Payload) -> Result<v1::Sent> {
+        let (context, id) = (env.context, post.id()?);
         if self.unread_posts() >= UNREAD_POSTS {
             Box::pin(self.catch_up(env, false)).await?;
         }
