@@ -147,6 +147,7 @@ pub fn commands() -> Vec<Command> {
         ("a", "lobby", public_group()),
         ("a", "f", files()),
         ("a", "v", calls()),
+        ("a", "e", encrypted_group()),
         ("a", "posts", vec![op!(Create { actor: actor("ann"), kind: channel, setup: Some(Box::new(concealed)) })]),
         ("a", "ann", user()),
         ("a", "", vec![op!(TrimFeed { remove: true }), op!(ChangeFeed { open: "search".into() })]),
@@ -282,6 +283,26 @@ fn calls() -> Vec<Op> {
         step("ann", Change::Leave(message!(LeaveCall { call: 3, user: "bob".into() }))),
         op!(CallDue { at_ms: 5, number: 6 }),
         step("ann", Change::End(EndCall { call: 3 })),
+    ]
+}
+
+/// The message has seq 6.
+#[rustfmt::skip]
+fn encrypted_group() -> Vec<Op> {
+    let (ann, allow, member) = (|| actor("ann"), v1::EncryptionMode::Allow as i32, || Bytes::from(vec![7; 16]));
+    let commit = Some(v1::CommitEvent { message: "c".into(), reset: true, added: vec![member()] });
+    let mention = message!(v1::TextEntity { kind: v1::EntityKind::Mention as i32, value: "bob".into() });
+    let item = message!(RunItem { content_type: "message/mls".into(), body: "x".into(), body_crc: crc32fast::hash(b"x"), expect_epoch: Some(1), entities: vec![mention] });
+    vec![
+        op!(Create { actor: ann(), kind: v1::ConversationKind::Group as i32, participants: vec!["bob".into()], encrypted: true, encryption_mode: allow }),
+        op!(EnableEncryption { actor: ann(), mode: allow }),
+        op!(CommitGroup { actor: ann(), expect_changes: Some(0), commit: commit, welcome: "w".into(), group_info: "i".into() }),
+        op!(Annotate { actor: ann(), seq: 4, body: "a".into(), expect_epoch: 1 }),
+        op!(SendRun { actor: ann(), items: vec![item] }),
+        op!(Relate { actor: ann(), seq: 6, relation: v1::Relation::Edit as i32, author: "ann".into(), content_type: "message/mls".into(), body: "y".into(), expect_epoch: Some(1) }),
+        op!(ConfirmWelcome { actor: actor("bob"), member: member(), epoch: 1 }),
+        Op::NoteKeyChange(NoteKeyChange {}),
+        op!(Clear { actor: actor("bob") }),
     ]
 }
 

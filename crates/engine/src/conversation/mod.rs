@@ -5,6 +5,8 @@ pub(crate) mod blocked;
 pub mod change_details;
 pub(crate) mod change_participant;
 pub(crate) mod clear;
+#[cfg(test)]
+mod cold;
 pub(crate) mod create;
 pub mod delete;
 pub(crate) mod delete_for_me;

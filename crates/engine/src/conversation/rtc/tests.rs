@@ -3,12 +3,10 @@
 mod access;
 mod life;
 
-use std::collections::BTreeSet;
-
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use stentor_proto::{
     Message,
-    ids::{Seq, StampMs, UserId, key_crc},
+    ids::{Seq, UserId, key_crc},
     internal::{ConversationRow, Create, DeclineCall, EndCall, JoinCall, LeaveCall, RenewCall, StartCall},
     record,
     v1::{CallChange, ConversationKind, Relation},
@@ -16,63 +14,14 @@ use stentor_proto::{
 
 use super::*;
 use crate::{
-    apply::{ApplyError, Context, LEVEL, apply_command},
-    effect::{Applied, Outcome},
+    conversation::cold,
+    effect::Outcome,
     key::{Entity, RowKey},
-    rows::{MemoryRows, NotLoaded, Row, Rows},
+    rows::{MemoryRows, Row},
     task::{Task, TaskKind},
 };
 
 const RING_MS: u32 = 45_000;
-
-/// Rows of which none is loaded at first. It fails a command that has written before it has read all.
-struct Cold<'r> {
-    rows: &'r mut MemoryRows,
-    loaded: BTreeSet<RowKey>,
-    has_written: bool,
-}
-
-impl Rows for Cold<'_> {
-    fn get(&mut self, key: &RowKey) -> Result<Option<&Row>, NotLoaded> {
-        if self.loaded.insert(key.clone()) {
-            assert!(!self.has_written, "{key:?} is read after a write");
-            return Err(NotLoaded(key.clone()));
-        }
-        self.rows.get(key)
-    }
-
-    fn get_mut(&mut self, key: &RowKey) -> Option<&mut Row> {
-        assert!(self.loaded.contains(key), "{key:?} was not read");
-        self.has_written = true;
-        self.rows.get_mut(key)
-    }
-
-    fn put(&mut self, key: RowKey, row: Row) {
-        self.has_written = true;
-        self.loaded.insert(key.clone());
-        self.rows.put(key, row);
-    }
-
-    fn remove(&mut self, key: &RowKey) {
-        self.has_written = true;
-        self.rows.remove(key);
-    }
-
-    fn append_event(&mut self, conversation: &Entity, seq: Seq, record: &[u8]) {
-        let last = self.rows.events.keys().next_back();
-        assert!(last.is_none_or(|(_, last)| last.next() == seq), "{seq:?} after {last:?}");
-        self.has_written = true;
-        self.rows.append_event(conversation, seq, record);
-    }
-
-    fn expire_events(&mut self, conversation: &Entity, first: Seq, count: u64) {
-        self.rows.expire_events(conversation, first, count);
-    }
-
-    fn remove_events(&mut self, conversation: &Entity, count: u64) {
-        self.rows.remove_events(conversation, count);
-    }
-}
 
 fn app() -> AppId {
     AppId::new("app").unwrap()
@@ -122,14 +71,7 @@ impl Chat {
     }
 
     fn apply(&mut self, op: Op) -> Outcome {
-        let command = crate::command::encode(&crate::command::of(&app(), self.id.as_str(), op));
-        let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(self.now), level: LEVEL, time_ms: 0 });
-        let mut cold = Cold { rows: &mut self.rows, loaded: BTreeSet::new(), has_written: false };
-        while let Err(error) = apply_command(&mut cold, &ctx, &command, &mut BytesMut::new(), &mut out) {
-            assert!(matches!(error, ApplyError::NotLoaded(_)), "{error}");
-        }
-        let (has_written, outcome) = (cold.has_written, out.outcomes.remove(0));
-        assert!(!has_written || outcome.refusal().is_none(), "a refusal changes nothing");
+        let outcome = cold::apply(&mut self.rows, self.now, &crate::command::of(&app(), self.id.as_str(), op));
         self.check_rows();
         outcome
     }
