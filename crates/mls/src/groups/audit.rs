@@ -145,7 +145,9 @@ impl Group {
         let departed: HashSet<Bytes> = self.roster.departed.iter().cloned().collect();
         let (mut users, mut lookups) = (Vec::new(), 0);
         self.memory.audited = None;
-        for member in self.leaves().into_iter().filter(|member| Some(member.index) != own) {
+        let mut others = self.leaves();
+        others.retain(|member| Some(member.index) != own);
+        for member in others {
             let Some(credential) = Credential::parse(&member.credential) else { return Ok(false) };
             let Some(user) = names.get(&credential.user).filter(|_| !departed.contains(&credential.user[..])) else {
                 return Ok(false);

@@ -60,15 +60,21 @@ impl Pins {
 impl Identity {
     /// Pins the keys that the server lists, and warns of changed keys and of devices that their users have not signed.
     pub(crate) async fn observe(&self, context: &Context, users: &[v1::UserKeys]) -> Result<()> {
-        let others = users.iter().filter(|keys| keys.user != context.user);
-        self.pin(context, others.map(|keys| (&keys.user[..], &keys.user_key[..])).collect(), true).await?;
+        let others = users
+            .iter()
+            .filter(|keys| keys.user != context.user)
+            .map(|keys| (&keys.user[..], &keys.user_key[..]))
+            .collect();
+        self.pin(context, others, true).await?;
         for keys in users {
             if keys.user == context.user && self.secrets().is_some_and(|own| own.public_key != keys.user_key) {
                 self.refresh(context).await?;
             }
             // The user's own list has the devices that await approval.
-            for device in keys.devices.iter().filter(|device| keys.user != context.user || !device.signature.is_empty())
-            {
+            for device in &keys.devices {
+                if keys.user == context.user && device.signature.is_empty() {
+                    continue;
+                }
                 let credential = Credential::listed(&context.app, keys, device);
                 if !credential.is_some_and(|credential| self.is_signed(context, &credential, &device.key)) {
                     self.warn(context, WarningKind::UnapprovedDevice, "", &keys.user, &device.device).await?;

@@ -36,8 +36,9 @@ pub(crate) async fn search(
     limit: usize,
 ) -> Result<Vec<Found>> {
     let (terms, mut all) = (terms(&request.query), Vec::new());
-    let rows = conversations(context).await?;
-    for row in rows.iter().filter(|row| request.conversation.is_empty() || row.conversation == request.conversation) {
+    let mut rows = conversations(context).await?;
+    rows.retain(|row| request.conversation.is_empty() || row.conversation == request.conversation);
+    for row in rows {
         let from = prefix("m", &row.conversation);
         let (mut to, mut count) = (end_of(&from), 0);
         while count < limit {
