@@ -8,7 +8,7 @@ use stentor_engine::{limits, session::frames};
 use stentor_proto::{
     method::{Method, users::WatchProfiles},
     reason::Reason,
-    v1::{self, response},
+    v1::{self, Refusal, response},
 };
 use stentor_transport::token::Claims;
 
