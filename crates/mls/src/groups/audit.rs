@@ -6,12 +6,11 @@ use std::collections::{HashMap, HashSet};
 use bytes::Bytes;
 use openmls::prelude::{LeafNodeIndex, Member};
 use stentor_proto::{
-    ids::Seq,
     method::encryption,
     v1::{self, EventKind, HiddenReason},
 };
 
-use super::{Env, Group, MAX_DEVICES, is_shut_out};
+use super::{Env, Group, MAX_DEVICES, is_later_era, is_shut_out};
 use crate::{
     Error, Result,
     context::Context,
@@ -77,7 +76,8 @@ impl Group {
     /// Users can have come and gone in a range that this device was not shown.
     pub(super) fn note_hidden(&mut self, hidden: &v1::Hidden) {
         let outside = matches!(hidden.reason(), HiddenReason::NotParticipant | HiddenReason::BeforeJoin);
-        let expired = hidden.reason() == HiddenReason::Retention && !is_restore(hidden);
+        let expired = hidden.reason() == HiddenReason::Retention
+            && !is_later_era(hidden.from.saturating_sub(1), hidden.to.saturating_add(1));
         if outside {
             self.state.set_absence(GroupAbsence::NotAMember);
         }
@@ -265,10 +265,4 @@ fn is_flagged(member: &pb::Member) -> bool {
 /// The user id (0) or the member id (1) in a leaf's credential, signed or not.
 fn claim(member: &Member, part: usize) -> Option<Id> {
     member.credential.serialized_content().get(16 * part..)?.first_chunk().copied()
-}
-
-/// Whether the range reaches the seq at which a restored conversation continues.
-fn is_restore(hidden: &v1::Hidden) -> bool {
-    let within = |seq: u64| Seq(seq.min(u64::MAX / 2));
-    within(hidden.from.saturating_sub(1)).next_era() <= within(hidden.to.saturating_add(1))
 }

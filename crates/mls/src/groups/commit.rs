@@ -94,10 +94,6 @@ impl Group {
     async fn prepare(&mut self, env: Env<'_>, reset: bool) -> Result<()> {
         let context = env.context;
         let mut info = self.catch_up(env, false).await?;
-        if info.epoch < self.state.epoch {
-            let message = format!("the server is at epoch {}, and this device at {}", info.epoch, self.state.epoch);
-            return Err(Reason::Damaged.with(message).into());
-        }
         let own = env.identity.own(context).await?;
         let joined = self.has_leaf(&own);
         if !reset && joined && !self.is_due(context) && self.is_clean(env).await? {
@@ -270,7 +266,7 @@ impl Group {
         let external = request.expect_changes.is_none();
         let outcome = match env.context.call::<encryption::Commit>(request).await {
             Ok(response) => {
-                self.follow(env, &[], response.seq).await?;
+                self.follow(env, Vec::new(), response.seq).await?;
                 // An external commit leaves the list of changes as it was.
                 if external {
                     self.catch_up(env, false).await?;

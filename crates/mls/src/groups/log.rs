@@ -1,5 +1,7 @@
 //! Follows a conversation's log in order: it decrypts each message once, and passes every event to the vault.
 
+use std::collections::VecDeque;
+
 use openmls::prelude::{ContentType, ProcessedMessageContent, Sender};
 use prost::Message;
 use stentor_proto::{
@@ -20,7 +22,7 @@ const REJOIN_PAUSE_MS: u64 = 5_000;
 
 type Decrypted = Option<Result<pb::Payload, Cause>>;
 
-enum Entry {
+pub(super) enum Entry {
     Event(Box<record::Event>),
     Hidden(v1::Hidden),
 }
@@ -46,11 +48,14 @@ impl Group {
         upto: u64,
     ) -> Result<()> {
         let env = Env { context, identity };
-        if !self.started {
+        let crc = self.crc(context);
+        let entries: Vec<Entry> = items.iter().filter_map(|item| decode(item, crc).ok()).collect();
+        let rewritten = entries.iter().any(|entry| self.is_rewritten(entry));
+        if !self.started || rewritten || entries.iter().any(|entry| self.is_of_past_epoch(entry)) {
             let info = self.describe(context, false).await?;
-            self.start(context, &info).await?;
+            self.align(context, &info, rewritten).await?;
         }
-        self.follow(env, items, upto).await?;
+        self.follow(env, entries, upto).await?;
         if Box::pin(self.tidy(env)).await.is_err() {
             let rejoin_ms = self.memory.rejoin_ms;
             *self = Self::load(context, &self.conversation).await?;
@@ -69,10 +74,8 @@ impl Group {
 
     pub(super) async fn catch_up(&mut self, env: Env<'_>, with_group_info: bool) -> Result<v1::GetGroupResponse> {
         let info = self.describe(env.context, with_group_info).await?;
-        if !self.started {
-            self.start(env.context, &info).await?;
-        }
-        self.follow(env, &[], info.head).await?;
+        self.align(env.context, &info, false).await?;
+        self.follow(env, Vec::new(), info.head).await?;
         if info.epoch > self.state.epoch {
             self.skip_to(env, info.epoch).await?;
             self.save(env.context).await?;
@@ -88,8 +91,41 @@ impl Group {
         if info.encrypted_seq == 0 { Err(Reason::NotEncrypted.refusal().into()) } else { Ok(info) }
     }
 
-    /// Nothing before its first Welcome is readable for a device.
-    async fn start(&mut self, context: &Context, info: &v1::GetGroupResponse) -> Result<()> {
+    fn crc(&self, context: &Context) -> u32 {
+        key_crc(context.app.as_bytes(), self.conversation.as_bytes())
+    }
+
+    /// Whether the seq has been processed with another event. The stamps of one log never go back.
+    fn is_rewritten(&self, entry: &Entry) -> bool {
+        let Entry::Event(event) = entry else { return false };
+        event.header.seq <= self.state.position
+            && self.state.stamp_ms > 0
+            && event.header.stamp_ms > self.state.stamp_ms
+    }
+
+    fn is_of_past_epoch(&self, entry: &Entry) -> bool {
+        let Entry::Event(event) = entry else { return false };
+        let commit = u64::from(event.header.relation() == Relation::Commit);
+        event.header.seq > self.state.position && event.header.epoch.saturating_sub(commit) < self.state.epoch
+    }
+
+    /// Finds the first position of a new device, or a new one if the server's log is not the one that was followed.
+    async fn align(&mut self, context: &Context, info: &v1::GetGroupResponse, rewritten: bool) -> Result<()> {
+        if self.started && !rewritten && info.head >= self.state.position && info.epoch >= self.state.epoch {
+            return Ok(());
+        }
+        if self.started {
+            let position = self.state.position;
+            self.erase(context).await?;
+            if !rewritten && super::is_later_era(position, info.head) {
+                // A backup from before the switch was restored, and the conversation was encrypted again.
+                (self.state.position, self.state.encrypted_seq) = (position, info.encrypted_seq);
+                return self.save(context).await;
+            }
+            // Another cluster answers at the same address.
+            vault::restart(context, &mut self.batch, &self.conversation).await?;
+        }
+        // Nothing before its first Welcome is readable for a device.
         (self.started, self.state.encrypted_seq) = (true, info.encrypted_seq);
         match info.welcome_seq {
             0 => (self.state.position, self.state.epoch) = (info.head, info.epoch),
@@ -113,17 +149,17 @@ impl Group {
         Ok(())
     }
 
-    pub(super) async fn follow(&mut self, env: Env<'_>, items: &[v1::Item], upto: u64) -> Result<()> {
-        let crc = key_crc(env.context.app.as_bytes(), self.conversation.as_bytes());
-        let mut given = items.iter().filter_map(|item| decode(item, crc).ok()).peekable();
+    pub(super) async fn follow(&mut self, env: Env<'_>, entries: Vec<Entry>, upto: u64) -> Result<()> {
+        let (crc, mut given) = (self.crc(env.context), VecDeque::from(entries));
         while self.state.position < upto {
             let before = self.state.position;
-            while let Some(entry) = given.next_if(|entry| self.continues(entry, upto)) {
+            while given.front().is_some_and(|entry| self.continues(entry, upto)) {
+                let Some(entry) = given.pop_front() else { break };
                 Box::pin(self.apply(env, entry)).await?;
             }
             if self.state.position == before {
                 // History has what this item leaves out.
-                let next = given.peek().map_or(upto, |entry| entry.range().0.clamp(before + 1, upto));
+                let next = given.front().map_or(upto, |entry| entry.range().0.clamp(before + 1, upto));
                 for item in self.history(env.context, next).await? {
                     let entry = decode(&item, crc)?;
                     if entry.range().0 <= upto {
@@ -168,10 +204,13 @@ impl Group {
         }
         match entry {
             Entry::Hidden(hidden) => {
+                // What it hides can be shown later, with a later stamp.
+                self.state.stamp_ms = 0;
                 self.note_hidden(&hidden);
                 vault::record_hidden(env.context, &mut self.batch, &self.conversation, &hidden).await?;
             }
             Entry::Event(event) => {
+                self.state.stamp_ms = self.state.stamp_ms.max(event.header.stamp_ms);
                 self.note_participant(env.context, &event.header);
                 if event.header.relation() == Relation::Commit {
                     self.merge(env, &event).await?;

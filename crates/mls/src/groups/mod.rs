@@ -19,7 +19,7 @@ use openmls::prelude::{
     tls_codec::Deserialize as _,
 };
 pub(crate) use post::Post;
-use stentor_proto::reason::Reason;
+use stentor_proto::{ids::Seq, reason::Reason};
 use storage::{Storage, Values};
 
 use crate::{
@@ -139,6 +139,16 @@ impl Group {
         self.mls.is_some()
     }
 
+    /// Forgets everything about the group.
+    async fn erase(&mut self, context: &Context) -> Result<()> {
+        for (key, _) in context.list(&self.prefix).await? {
+            self.batch.remove(key);
+        }
+        (self.state, self.roster, self.commit, self.outgoing, self.posted) = Default::default();
+        (self.storage, self.mls, self.memory) = Default::default();
+        Ok(())
+    }
+
     /// Decodes the MLS state in the storage.
     fn open(&mut self, context: &Context) -> Result<()> {
         let mls = MlsGroup::load(&self.storage, &self.group_id(context, self.state.group_epoch))?;
@@ -191,6 +201,11 @@ fn parse(message: &[u8]) -> Option<MlsMessageIn> {
 
 fn own_id(context: &Context) -> Id {
     ids::member_id(&context.app, &context.user, &context.device)
+}
+
+/// Whether a restore lies between two seqs.
+fn is_later_era(earlier: u64, later: u64) -> bool {
+    Seq(earlier.min(u64::MAX / 2)).next_era().0 <= later
 }
 
 /// The SDK repeats the call after a pause.
