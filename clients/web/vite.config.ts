@@ -76,15 +76,23 @@ const importBase: Plugin = {
     /\/src\/(stores|files|rtc)\/index\.ts$/.test(id) ? `export * from "../base.js";${code}` : undefined,
 };
 
+/** The offline cache shares the rules of the inbox with the stores. */
+const importStores: Plugin = {
+  name: "import-stores",
+  transform: (code, id) =>
+    id.endsWith("/src/offline/index.ts") ? `export * from "../stores/index.js";${code}` : undefined,
+};
+
 const entry = {
   stentor: "src/base.ts",
   "stentor-stores": "src/stores/index.ts",
+  "stentor-offline": "src/offline/index.ts",
   "stentor-files": "src/files/index.ts",
   "stentor-calls": "src/rtc/index.ts",
 };
 
 export default defineConfig({
-  plugins: [copyForCalls, trimApi, rawDescriptors, importBase],
+  plugins: [copyForCalls, trimApi, rawDescriptors, importBase, importStores],
   build: {
     outDir: PAGES,
     emptyOutDir: false,

@@ -96,7 +96,8 @@ export class Calls {
     }
     open.refusal = result.value;
     open.isInDoubt ||= result.value.reason === LOST.reason;
-    if (!result.value.retryable || open.retryClass === Retry.UNSPECIFIED) this.#fail(ticket, open, result.value);
+    if (!result.value.retryable || result.value.reason === "NOT_STORED" || open.retryClass === Retry.UNSPECIFIED)
+      this.#fail(ticket, open, result.value);
     else
       open.retry = setTimeout(
         () => this.#attempt(ticket, open),

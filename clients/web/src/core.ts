@@ -24,8 +24,8 @@ import { max, randomId } from "./numbers.js";
 import {
   boundTo,
   type ClientOptions,
+  deviceOf,
   type Identity,
-  identityOf,
   openersOf,
   type Status,
   tokenOf,
@@ -66,10 +66,10 @@ export class Core extends Emitter<Told> {
   #closed: Promise<void> | undefined;
   #tokenTimer: ReturnType<typeof setTimeout> | undefined;
   #wishes: Wishes = { users: [], conversations: [] };
-  /** By ticket. Only this client's own have `settle`. */
+  /** By ticket. Only this client's own have `settle`. With `isUnstored`, it does not count as pending yet. */
   readonly #sends = new Map<
     string,
-    { send: Send; postedMs?: number; settle?: (answer: Sent | StentorError) => void }
+    { send: Send; postedMs?: number; isUnstored?: boolean; settle?: (answer: Sent | StentorError) => void }
   >();
   /** The last seq that was told, by conversation. */
   readonly #told = new Map<string, bigint>();
@@ -112,7 +112,7 @@ export class Core extends Emitter<Told> {
 
   /** The sends of this device that have no answer yet, in their order. */
   get pending(): Send[] {
-    return [...this.#sends.values()].map(({ send }) => send);
+    return [...this.#sends.values()].flatMap(({ send, isUnstored }) => (isUnstored ? [] : send));
   }
 
   /** Sends a message exactly once and in order, whenever there is a connection: also after the page was closed and opened again. */
@@ -126,7 +126,7 @@ export class Core extends Emitter<Told> {
     send.clientId ||= ticket;
     send.sentAtMs ||= BigInt(Date.now());
     const answer = await new Promise<Sent | StentorError>((settle) => {
-      this.#sends.set(ticket, { send, settle });
+      this.#sends.set(ticket, { send, settle, isUnstored: !!this.options.offline });
       this.#postSend(ticket);
       this.emit("pending");
     });
@@ -227,7 +227,7 @@ export class Core extends Emitter<Told> {
   /** The token says which device this is, and so which store and which tabs are its own. */
   async #start(): Promise<void> {
     try {
-      this.#identity = identityOf(await tokenOf(this.options), this.options.device);
+      this.#identity = await deviceOf(this.options);
     } catch (error) {
       if (error instanceof StentorError) return this.#end(refusal(error.reason, error.message));
       if (!this.#closed) this.#tokenTimer = setTimeout(() => this.#start(), TOKEN_AGAIN_MS);
@@ -343,6 +343,7 @@ export class Core extends Emitter<Told> {
     signalRefused: ({ refused }) => this.emit("signalRefused", refused),
     received: ({ received }) => this.emit("receipts", received),
     expired: ({ conversation, firstSeq }) => this.emit("expired", conversation, firstSeq),
+    stale: ({ conversation }) => this.emit("stale", conversation),
     presence: ({ users }) => users.length && this.emit("presence", users),
     presenceEnded: ({ refusal }) => this.emit("error", new StentorError(refusal)),
     profiles: ({ users }) => this.emit("profiles", users),
@@ -356,8 +357,9 @@ export class Core extends Emitter<Told> {
     lost: ({ ticket }) => this.#calls.lost(ticket),
     answered: ({ ticket, answer }) => this.#answered(ticket, answer),
     queued: ({ ticket, send }) => {
-      if (this.#sends.has(ticket)) return;
-      this.#sends.set(ticket, { send });
+      const entry = this.#sends.get(ticket);
+      if (entry && !entry.isUnstored) return;
+      this.#sends.set(ticket, { send, ...entry, isUnstored: false });
       this.emit("pending");
     },
     outbox: ({ client, sends }) => {
@@ -365,7 +367,10 @@ export class Core extends Emitter<Told> {
       const own = [...this.#sends].filter(([, { settle }]) => settle);
       this.#sends.clear();
       for (const [ticket, send] of sends) this.#sends.set(ticket, { send });
-      for (const [ticket, entry] of own) this.#sends.set(ticket, entry);
+      for (const [ticket, entry] of own) {
+        entry.isUnstored &&= !this.#sends.has(ticket);
+        this.#sends.set(ticket, entry);
+      }
       const held = this.#holdsSends ? own : [];
       this.#holdsSends = false;
       for (const [ticket] of held) this.#postSend(ticket);

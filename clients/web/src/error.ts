@@ -6,7 +6,7 @@ import { type Refusal, RefusalSchema } from "./gen/stentor/v1/event_pb.js";
 /** Why a call, a send or the session has failed. */
 export class StentorError extends Error {
   override readonly name = "StentorError";
-  /** Stable: a refusal reason of the API, or `CLOSED`, `TIMEOUT` or `STORAGE` of the SDK. */
+  /** Stable: a refusal reason of the API, or `CLOSED`, `TIMEOUT`, `STORAGE` or `NOT_STORED` of the SDK. */
   readonly reason: string;
   /** The same call may succeed later. */
   readonly retryable: boolean;

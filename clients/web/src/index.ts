@@ -3,5 +3,6 @@
 export * from "./base.js";
 export * from "./feed.js";
 export * from "./files/index.js";
+export * from "./offline/index.js";
 export * from "./push.js";
 export * from "./stores/index.js";

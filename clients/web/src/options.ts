@@ -33,6 +33,10 @@ export interface ClientOptions {
   store?: Store;
   /** Takes part in end-to-end encrypted conversations. */
   encryption?: LayerModule;
+  /** Keeps inbox, history and profiles on the device, and answers from them without a connection: `offline()`. */
+  offline?: LayerModule;
+  /** Lets the client start before `token`, a function, has returned one. It is `identityOf` an earlier token of this device. */
+  identity?: Identity;
   /** Makes the WebSockets, where the global class does not do. */
   webSocket?: (url: string) => WebSocket;
   /** Makes the requests for files, where there is no `XMLHttpRequest`. The client for Node has its own. */
@@ -92,6 +96,15 @@ export async function tokenOf({ token }: ClientOptions): Promise<string> {
   } finally {
     clearTimeout(timer);
   }
+}
+
+/** Which device the options stand for. */
+export async function deviceOf(options: ClientOptions): Promise<Identity> {
+  if (!options.identity || typeof options.token !== "function")
+    return identityOf(await tokenOf(options), options.device);
+  const { app, user, device } = options.identity;
+  if ([app, user, device].every((name) => name && typeof name === "string")) return { app, user, device };
+  throw failure("MALFORMED", "the option `identity` needs `app`, `user` and `device`");
 }
 
 /** Options whose fresh tokens must name the same device: its sends must not go out as somebody else's. */

@@ -40,6 +40,11 @@ const MAX_DELAY_MS = 2 ** 31 - 1;
 
 type Bounds = { afterSeq?: bigint; beforeSeq?: bigint; limit?: number; thread?: bigint };
 
+/** The offline cache lacks a page that the window can do without. `stale` follows with the next connection. */
+function ifNotStored(error: StentorError): undefined {
+  if (error.reason !== "NOT_STORED") throw error;
+}
+
 export class Timeline extends Emitter<{ change: [] }> {
   /** Ascending, without those that only change others. An event that changes is replaced, and so is the list. */
   events: readonly Event[] = [];
@@ -85,6 +90,7 @@ export class Timeline extends Emitter<{ change: [] }> {
     this.#stops = [
       client.on("event", (event, of) => of === conversation && this.#live(event)),
       client.on("skipped", (of, head) => of === conversation && this.#missed(head)),
+      client.on("stale", (of) => (!of || of === conversation) && this.#reload(true)),
       client.on("expired", (of, firstSeq) => of === conversation && this.#expired(firstSeq)),
       client.on("view", ({ conversation: of, view }) => of === conversation && view && this.#dropOwn(view)),
       client.on("status", (status) => status.state === "online" && this.#reconnected()),
@@ -151,7 +157,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   /** Reads an event again, as after `readThread`. */
   refresh(seq: bigint): Promise<void> {
     return this.#load(`event ${seq}`, async () => {
-      const [fresh] = (await this.#page({ afterSeq: seq - 1n, limit: 1, thread: 0n })).events;
+      const [fresh] = (await this.#page({ afterSeq: seq - 1n, limit: 1, thread: 0n }).catch(ifNotStored))?.events ?? [];
       if (this.#found.has(seq)) this.#found.set(seq, fresh);
       if (fresh?.seq === seq) this.events = this.events.map((event) => (event.seq === seq ? fresh : event));
     });
@@ -285,7 +291,10 @@ export class Timeline extends Emitter<{ change: [] }> {
       const edge = events.at(-1);
       if (!edge || !more || 2 * shown >= wanted || pages === SCAN.pages) break;
       limit = Math.min(limit * SCAN.growth, SCAN.events);
-      page = await this.#page(isForward ? { afterSeq: edge.seq, limit } : { beforeSeq: firstSeq(edge), limit });
+      const next = isForward ? { afterSeq: edge.seq, limit } : { beforeSeq: firstSeq(edge), limit };
+      const further = await this.#page(next).catch(ifNotStored);
+      if (!further) break;
+      page = further;
     }
     this.#noteHidden(events);
     return isForward ? { ...page, events, more } : { ...first, events: events.reverse(), more };
@@ -356,10 +365,15 @@ export class Timeline extends Emitter<{ change: [] }> {
   /** The stream has left out events, which may have changed any of those that are held. */
   #missed(head: bigint): void {
     this.#head = max(this.#head, head);
-    void this.#load("missed", async () => {
+    this.#reload(false);
+  }
+
+  #reload(always: boolean): void {
+    void this.#load(always ? "stale" : "missed", async () => {
       const beforeSeq = this.hasNewer || !this.follows ? this.#to + 1n : undefined;
       const limit = beforeSeq ? this.#options.maxEvents : this.#options.pageSize;
-      if (this.#seen < this.#head) await this.#replace({ beforeSeq, limit });
+      if (always) this.#found.clear();
+      if (always || this.#seen < this.#head) await this.#replace({ beforeSeq, limit });
     });
   }
 

@@ -37,6 +37,8 @@ export interface Told {
   contacts: [changed: ContactsChanged];
   /** Retention has removed the events before `firstSeq`: drop their copies. */
   expired: [conversation: string, firstSeq: bigint];
+  /** Pages of history that were read before are out of date: read them again. Empty: those of all conversations. */
+  stale: [conversation: string];
   presence: [users: UserPresence[]];
   /** The user has read up to here, in this tab or another one. */
   read: [conversation: string, seq: bigint];

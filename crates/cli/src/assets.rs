@@ -14,6 +14,7 @@ pub(crate) static ASSETS: &[File] = &[
     File { is_for_anybody: true, ..built!("/stentor.js") },
     File { is_for_anybody: true, ..built!("/stentor-files.js") },
     File { is_for_anybody: true, ..built!("/stentor-stores.js") },
+    File { is_for_anybody: true, ..built!("/stentor-offline.js") },
     File { is_for_anybody: true, ..built!("/stentor-calls.js") },
     File { is_for_anybody: true, ..built!("/stentor-livekit.js") },
     built!("/chat/index.html"),
@@ -49,9 +50,8 @@ mod tests {
             built.extend(files.map(|file| format!("{folder}{}", file.file_name().display())));
         }
         assert_eq!(built, ASSETS.iter().map(|file| file.path.to_owned()).collect());
-        let shared: Vec<_> = ASSETS.iter().filter(|file| file.is_for_anybody).map(|file| file.path).collect();
-        let sdk =
-            ["/stentor.js", "/stentor-files.js", "/stentor-stores.js", "/stentor-calls.js", "/stentor-livekit.js"];
-        assert_eq!(shared, sdk);
+        for file in ASSETS {
+            assert_eq!(file.is_for_anybody, file.path.starts_with("/stentor"), "{}", file.path);
+        }
     }
 }

@@ -1,5 +1,5 @@
-// The chat's service worker: shows push notifications and rings, and leads from them to their conversation. It has no
-// `fetch` handler and no cache, so the chat always comes from the gateway. Its settings are the query of its own URL.
+// The chat's service worker: shows push notifications and rings, and leads from them to their conversation. It opens the
+// chat without a connection. Its settings are the query of its own URL.
 
 import {
   type Notice,
@@ -15,6 +15,7 @@ import {
   withdrawRing,
 } from "../src/model/notice.js";
 import { type Payload, parsePayload, textsOf, wordsOf } from "../src/text/push.js";
+import { onFetch } from "./shell.js";
 
 declare const self: ServiceWorkerGlobalScope;
 
@@ -115,6 +116,8 @@ async function onButton(subject: Subject & Ring, action: "answer" | "decline"): 
 }
 
 self.addEventListener("install", () => self.skipWaiting());
+
+self.addEventListener("fetch", (event) => onFetch(event, self.registration.scope));
 
 self.addEventListener("push", (event) => {
   const payload = parsePayload(event.data?.text());

@@ -51,6 +51,7 @@ export class Device implements Port {
   /** As the layers have passed it on. */
   #status: Status = { state: "connecting" };
   readonly #options: ClientOptions;
+  #stored: Promise<void> | undefined;
 
   constructor(
     setup: Omit<LayerContext, keyof Pipe>,
@@ -67,7 +68,11 @@ export class Device implements Port {
       withReadPositions: true,
     };
     this.#session = new Session({ ...config, onlyListed, withContacts: !onlyListed, creditBytes: CREDIT_BYTES, seed });
-    this.#kept = new Kept(store, (error) => tell({ type: "error", refusal: refusal("STORAGE", describe(error)) }));
+    this.#kept = new Kept(
+      store,
+      (error) => tell({ type: "error", refusal: refusal("STORAGE", describe(error)) }),
+      !!options.offline,
+    );
     this.#driver = new Driver(this.#session, new Dialer(urlsOf(options), openersOf(options), this.#kept), options, {
       output: (output) => this.#at(this.#layers.length - 1).up(output),
       status: (status) => this.#at(this.#layers.length - 1).up({ type: "status", status }),
@@ -127,6 +132,7 @@ export class Device implements Port {
     if (command.type === "send") this.#session.send(now(), command.send, command.ticket);
     else if (command.type === "request") this.#session.requests.push(command.call, command.ticket);
     else if (command.type === "cancel") this.#session.requests.cancel(command.ticket);
+    else if (command.type === "read") this.#session.moveCursors(now(), command.conversation, 0n, command.seq);
     else if (command.type === "signal") this.#session.signal(command.signal);
     this.#driver.touch();
   }
@@ -174,13 +180,16 @@ export class Device implements Port {
   #queue(ticket: string, send: Send, ageMs: number | undefined): void {
     if (this.#kept.sends.has(ticket)) return;
     const unsent = { ticket, send, triedAt: ageMs === undefined ? undefined : now() - ageMs };
-    this.tell({ type: "queued", ticket, send });
-    if (this.#status.state === "online" && !this.#unsent.length) {
-      this.#release(unsent);
-    } else {
-      this.#kept.putSend(ticket, send);
-      this.#unsent.push(unsent);
-    }
+    this.#kept.putSend(ticket, send);
+    this.#whenStored(() => this.tell({ type: "queued", ticket, send }));
+    if (this.#status.state === "online" && !this.#unsent.length) this.#release(unsent);
+    else this.#unsent.push(unsent);
+  }
+
+  /** An offline device shows and transmits a send only once it is on disk, or the store has failed. The order is kept. */
+  #whenStored(work: () => void): void {
+    if (this.#options.offline) this.#stored = Promise.all([this.#stored, this.#kept.saved]).then(work);
+    else work();
   }
 
   /**
@@ -190,7 +199,7 @@ export class Device implements Port {
   #release({ ticket, send, triedAt = now() }: Unsent): void {
     const stamped = { ...send, firstTryMs: send.firstTryMs || BigInt(Math.max(triedAt + this.#clockOffsetMs, 1)) };
     this.#kept.putSend(ticket, stamped);
-    this.#at(0).down({ type: "send", ticket, send: stamped });
+    this.#whenStored(() => this.#at(0).down({ type: "send", ticket, send: stamped }));
   }
 
   #subscribe({ client, conversation, after, resumes }: Extract<Command, { type: "subscribe" }>): void {
@@ -200,7 +209,8 @@ export class Device implements Port {
     const isServed = position !== undefined && start !== "head" && (resumes ? position <= start : position === start);
     if (!isServed) this.#restart(conversation, start === "head" ? undefined : start);
     if (after !== "cursor") this.#restored.delete(conversation);
-    if (!resumes) this.tell({ type: "subscribed", client, conversation });
+    // From below, so that it overtakes no event that a layer holds back.
+    if (!resumes) this.#at(this.#layers.length - 1).up({ type: "subscribed", client, conversation });
   }
 
   #unsubscribe(conversation: string, client: string): void {
@@ -212,8 +222,10 @@ export class Device implements Port {
   }
 
   #move(conversation: string, delivered: bigint, read: bigint): void {
-    this.#kept.raiseCursor(conversation, this.#session.moveCursors(now(), conversation, delivered, read));
-    if (read) this.tell({ type: "read", conversation, seq: read });
+    this.#kept.raiseCursor(conversation, this.#session.moveCursors(now(), conversation, delivered, 0n));
+    if (!read) return;
+    this.#at(0).down({ type: "read", conversation, seq: read });
+    this.tell({ type: "read", conversation, seq: read });
   }
 
   /** The device is in use while any client is, and watches whom any client watches. */

@@ -25,6 +25,8 @@ export class Kept implements Memory {
   constructor(
     private readonly store: Store,
     private readonly onError: (error: unknown) => void,
+    /** Sends are flushed to disk. */
+    private readonly flushes = false,
   ) {}
 
   async load(): Promise<void> {
@@ -47,6 +49,11 @@ export class Kept implements Memory {
     }
     for (const { ticket, ...entry } of sends.sort((a, b) => a.place - b.place)) this.sends.set(ticket, entry);
     this.#lastPlace = sends.at(-1)?.place ?? 0;
+  }
+
+  /** Resolves when the changes so far are saved, or have failed. */
+  get saved(): Promise<void> {
+    return this.#saved;
   }
 
   get transport(): Transport | undefined {
@@ -98,6 +105,6 @@ export class Kept implements Memory {
   #save(): Promise<void> {
     const changes = this.#changes;
     this.#changes = new Map();
-    return this.store.save(changes);
+    return this.store.save(changes, this.flushes && [...changes].some(([key, value]) => value && key.startsWith(SEND)));
   }
 }

@@ -12,6 +12,8 @@ import type { Command, Notice } from "./messages.js";
 export type Down =
   | Extract<Command, { type: "request" | "cancel" | "signal" }>
   | { type: "send"; ticket: string; send: Send }
+  /** The user has read up to here. */
+  | { type: "read"; conversation: string; seq: bigint }
   /** The conversation's stream begins anew or ends: a layer drops the events that it holds back. */
   | { type: "restart"; conversation: string };
 
@@ -47,6 +49,6 @@ export interface LayerModule {
 }
 
 /** The layers that the options ask for, the uppermost first. If one fails to load, the client closes with `NOT_LOADED`. */
-export function layersOf({ encryption }: ClientOptions): (LayerModule | Promise<LayerModule>)[] {
-  return encryption ? [encryption] : [];
+export function layersOf({ offline, encryption }: ClientOptions): (LayerModule | Promise<LayerModule>)[] {
+  return [offline, encryption].filter((layer) => !!layer);
 }

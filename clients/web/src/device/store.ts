@@ -3,8 +3,8 @@
 /** Texts by key, for one device. */
 export interface Store {
   load(): Promise<Map<string, string>>;
-  /** Writes all changes or none; `undefined` removes a key. Calls take effect in their order. */
-  save(changes: Map<string, string | undefined>): Promise<void>;
+  /** Writes all changes or none; `undefined` removes a key. Calls take effect in their order. `flushes`: they must survive a power loss. */
+  save(changes: Map<string, string | undefined>, flushes?: boolean): Promise<void>;
   close?(): void;
 }
 
@@ -38,12 +38,16 @@ export class IndexedDbStore implements Store {
   constructor(private readonly name: string) {}
 
   async load(): Promise<Map<string, string>> {
-    const [keys, values] = await this.#transact("readonly", (table) => [table.getAllKeys(), table.getAll()] as const);
+    const [keys, values] = await this.#transact(
+      "readonly",
+      false,
+      (table) => [table.getAllKeys(), table.getAll()] as const,
+    );
     return new Map(keys.result.map((key, at) => [String(key), values.result[at]]));
   }
 
-  save(changes: Map<string, string | undefined>): Promise<void> {
-    return this.#transact("readwrite", (table) => {
+  save(changes: Map<string, string | undefined>, flushes?: boolean): Promise<void> {
+    return this.#transact("readwrite", flushes, (table) => {
       for (const [key, value] of changes) {
         if (value === undefined) table.delete(key);
         else table.put(value, key);
@@ -56,9 +60,13 @@ export class IndexedDbStore implements Store {
     this.#database = undefined;
   }
 
-  async #transact<T>(mode: IDBTransactionMode, work: (table: IDBObjectStore) => T): Promise<T> {
+  async #transact<T>(
+    mode: IDBTransactionMode,
+    flushes: boolean | undefined,
+    work: (table: IDBObjectStore) => T,
+  ): Promise<T> {
     this.#database ??= this.#open();
-    const transaction = (await this.#database).transaction(TABLE, mode);
+    const transaction = (await this.#database).transaction(TABLE, mode, { durability: flushes ? "strict" : "default" });
     const result = work(transaction.objectStore(TABLE));
     // Without waiting for the page to hear of each request: it may be closing.
     transaction.commit();

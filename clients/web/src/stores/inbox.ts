@@ -131,6 +131,7 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
     client.on("readStored", (id, seq) => live(() => this.#readStored(id, seq)));
     client.on("skipped", (id, head) => live(() => this.#skipped(id, head)));
     client.on("expired", (id, firstSeq) => live(() => this.#expired(id, firstSeq)));
+    client.on("stale", (id) => (id ? this.#items.has(id) && this.#markStale(id) : this.#reload()));
     client.on("ended", (id, { reason }) => GONE.includes(reason) && live(() => this.#ended(id)));
     client.on("status", (status) => this.#status(status));
     if (client.status.state === "online") this.#clockOffsetMs = client.status.clockOffsetMs ?? 0;

@@ -110,6 +110,8 @@ export function isFiltered({ messagesOnly, aroundMs, seqs }: Partial<HistoryRequ
 
 /** A page of history with its `events`, and in each what later events say of it. */
 export function readPage(app: string, asked: HistoryRequest, page: HistoryResponse): HistoryResponse {
+  // A mark of the offline cache, which no response can have.
+  if ("isStored" in page) return page;
   const key = keyCrc(app, asked.conversation);
   const related = new Map(page.related.map((about) => [about.seq, about]));
   let last = asked.afterSeq;

@@ -106,7 +106,7 @@ export function hasToken(account: string): boolean {
   return read("localStorage", account) !== undefined;
 }
 
-/** Removes an account's tokens, data, notes and the SDK's database. */
+/** Removes an account's tokens, data, notes and the SDK's databases. */
 export function forgetAccount(account: string): void {
   // The empty name has what was written after the tab had lost its account.
   for (const name of [account, ""]) {
@@ -117,7 +117,13 @@ export function forgetAccount(account: string): void {
   write("localStorage", account, undefined);
   if (read("localStorage", ACCOUNT) === account) write("localStorage", ACCOUNT, undefined);
   const names: string[] = JSON.parse(account.slice(TOKEN.length));
-  globalThis.indexedDB?.deleteDatabase(`stentor/${names.map(encodeURIComponent).join("/")}`);
+  const database = `stentor/${names.map(encodeURIComponent).join("/")}`;
+  for (const name of [database, `${database}/offline`]) globalThis.indexedDB?.deleteDatabase(name);
+  // Listing finds those of other layers too, but takes longer than a page that is closing has.
+  const dropLayers = (all: IDBDatabaseInfo[]): void => {
+    for (const { name } of all) if (name?.startsWith(`${database}/`)) indexedDB.deleteDatabase(name);
+  };
+  globalThis.indexedDB?.databases().then(dropLayers, () => {});
 }
 
 /** A choice that all tabs share. */

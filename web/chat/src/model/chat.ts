@@ -42,6 +42,8 @@ export class Chat {
   readonly pending = signal<Send[]>([]);
   readonly current = signal<Room | undefined>(undefined);
   readonly isListed = computed(() => this.#list.value.isLoaded);
+  /** Until then, the page shows only what this browser has stored. */
+  readonly hasConnected = signal(false);
   readonly isSignedOut = signal(false);
   /** What has gone wrong last. */
   readonly problem = signal("");
@@ -222,6 +224,7 @@ export class Chat {
       wasOnline = status.state === "online";
       if (status.state === "closed" && status.refusal.reason === "SIGNED_OUT") this.isSignedOut.value = true;
       if (!isNew) return;
+      this.hasConnected.value = true;
       void this.current.value?.refresh();
       for (const room of this.#rooms.values()) {
         void room.draft.reconnected();

@@ -4,7 +4,6 @@ import { computed, type ReadonlySignal, type Signal, signal } from "@preact/sign
 import {
   type Client,
   type Conversation,
-  ConversationKind,
   type Event,
   type InboxItem,
   inThread,
@@ -148,15 +147,15 @@ export class Room {
 
   send(message: Message): void {
     const { client, chat, outcomes } = this;
-    const before = client.pending.length;
-    const sent = client.send(this.id, message);
-    const isPending = client.pending.length > before;
-    sent.catch((error) => {
+    let isPending = false;
+    client.send(this.id, message).catch((error) => {
       // A refusal stands at its message.
       if (!isPending && !chat.isSignedOut.value)
         outcomes.add(message, { reason: error.reason, message: error.message, maybeDone: false });
       else if (!outcomes.refused.some(({ refusal }) => refusal?.message === error.message)) chat.report(error);
     });
+    // A send that the client does not take has rejected by then.
+    queueMicrotask(() => (isPending = true));
   }
 
   /** Turns the drafts into refused messages, as the user is no longer in the conversation. */

@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { signal } from "@preact/signals";
-import { Client, RefusalSchema, StentorError } from "@stentor/client";
+import { Client, offline, RefusalSchema, StentorError } from "@stentor/client";
 import { GATEWAY, sleep, storageKey } from "../../../shared/gateway.js";
 import { type Grant, ProviderError } from "../../../shared/oidc.js";
 import { Renewal } from "../../../shared/renewal.js";
@@ -13,6 +13,7 @@ import * as account from "./account.js";
 import { applyClaims, type Claimed, claimed } from "./claims.js";
 import { onScreen, setBadge } from "./notice.js";
 import { endPush } from "./push.js";
+import { keepShell } from "./shell.js";
 
 /** A conversation that is further behind is read from history instead of being streamed. */
 const MAX_BACKLOG = 100;
@@ -47,7 +48,7 @@ export function keepGrant(grant: Grant, claims: Record<string, unknown>): string
 
 /** Connects. Throws for a text that is no token. */
 export function openSession(token: string): Session {
-  const { user } = account.keepToken(token, false);
+  const identity = account.keepToken(token, false);
   void current?.client.close();
   current?.renewal?.stop();
   const renewal = readJson("localStorage", grantKey()) ? new Renewal(grantKey()) : undefined;
@@ -56,9 +57,11 @@ export function openSession(token: string): Session {
     url: GATEWAY.href,
     token: source,
     device: account.browserDevice,
+    identity,
+    offline: offline(),
     maxBacklog: MAX_BACKLOG,
   });
-  const session = { client, user: account.verifiedUser() ?? user, token, renewal };
+  const session = { client, user: account.verifiedUser() ?? identity.user, token, renewal };
   current = session;
   client.on("status", (status) => {
     if (status.state === "offline" && OF_OLD_TOKENS.includes(status.reason ?? "")) renewal?.refused();
@@ -69,6 +72,7 @@ export function openSession(token: string): Session {
       if (current !== session) return;
       account.keepToken(token, true);
       account.keepVerifiedUser(user);
+      keepShell();
     },
     () => {},
   );

@@ -39,16 +39,17 @@ function Retrying({
   chat: Chat;
   status: Exclude<Status, { state: "online" | "closed" }>;
 }): VNode | null {
-  const [{ reason, cause = "" }, wasOnline] = [status, chat.isListed.value];
+  const [{ reason, cause = "" }, wasOnline] = [status, chat.hasConnected.value];
+  const before = chat.isListed.value ? t.list.offline : t.list.cannotConnect;
   const [isLate, setLate] = useState(false);
   useEffect(() => {
     const timer = setTimeout(setLate, RENEWAL_MS, true);
     return () => clearTimeout(timer);
   }, []);
-  if ((!reason && !wasOnline) || (reason === "TOKEN_EXPIRED" && !isLate)) return null;
+  if ((!reason && !wasOnline && !chat.isListed.value) || (reason === "TOKEN_EXPIRED" && !isLate)) return null;
   return (
     <p>
-      {wasOnline ? t.list.reconnecting : t.list.cannotConnect}
+      {wasOnline ? t.list.reconnecting : before}
       <button type="button" onClick={() => chat.client.reconnect()}>
         {t.list.tryNow}
       </button>

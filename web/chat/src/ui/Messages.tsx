@@ -39,6 +39,7 @@ export function Messages({ pane }: { pane: Pane }): VNode {
     event.preventDefault();
     row.querySelector<HTMLElement>(".more")?.click();
   };
+  const isNotStored = timeline.error?.reason === "NOT_STORED";
   return (
     <div class="history">
       <section
@@ -50,14 +51,16 @@ export function Messages({ pane }: { pane: Pane }): VNode {
         onKeyDown={onKey}
       >
         <div>
-          {(timeline.hasOlder || !timeline.isLoaded) && <p class="note">{t.core.loading}</p>}
+          {(timeline.hasOlder || !timeline.isLoaded) && (
+            <p class="note">{isNotStored ? t.list.notStored : t.core.loading}</p>
+          )}
           {rows(pane, reading.newAfter.value)}
           {timeline.hasNewer && <p class="note">{t.core.loading}</p>}
           {outgoing(pane)}
           <Parcels pane={pane} />
         </div>
       </section>
-      {timeline.error && (
+      {timeline.error && !isNotStored && (
         <p class="failed" role="alert">
           {t.list.messagesFailed(sentence(timeline.error))}{" "}
           <button type="button" onClick={() => timeline.retry()}>

@@ -33,6 +33,8 @@ export const list = {
   toEnd: "Go to the newest message",
   connection: "Connection",
   reconnecting: "Reconnecting… What you write is sent afterwards.",
+  offline: "Offline. You see what this browser has stored, and what you write is sent later.",
+  notStored: "Earlier messages need a connection.",
   cannotConnect: "Cannot connect. Still trying…",
   tryNow: "Try now",
   tryAgain: "Try again",

@@ -34,6 +34,8 @@ export const list: Catalogue["list"] = {
   toEnd: "跳到最新消息",
   connection: "连接",
   reconnecting: "正在重新连接…你写的消息会在连接后发送。",
+  offline: "当前离线。显示的是此浏览器保存的内容，你写的消息会在连接后发送。",
+  notStored: "更早的消息需要联网后才能查看。",
   cannotConnect: "无法连接，仍在重试…",
   tryNow: "立即重试",
   tryAgain: "重试",

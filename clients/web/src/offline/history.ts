@@ -1,0 +1,53 @@
+// Pages of history from the cache.
+
+import { create } from "@bufbuild/protobuf";
+import { type HistoryRequest, type HistoryResponse, HistoryResponseSchema } from "../gen/stentor/v1/client_pb.js";
+import { type Event, Relation } from "../gen/stentor/v1/event_pb.js";
+import { min } from "../numbers.js";
+import { firstSeq, isFiltered } from "../wire/record.js";
+import type { Cached } from "./conversation.js";
+import { clipped, LAST_SEQ } from "./log.js";
+
+const MAX_REPLIES = 100;
+
+/** Whether the request sees events as the stream does, and so as the cache has them. */
+function isLikeStream({ withDeleted, withErasures, held }: HistoryRequest): boolean {
+  return withDeleted && withErasures && !held;
+}
+
+/** Whether the response has consecutive events that the cache can keep. */
+export function isCacheable(request: HistoryRequest): boolean {
+  return isLikeStream(request) && !request.thread && !isFiltered(request);
+}
+
+/** Undefined if the cache cannot tell. A page ends early, with `more`, where the cached range does. */
+export async function readHistory({ row, log }: Cached, request: HistoryRequest): Promise<HistoryResponse | undefined> {
+  const { afterSeq, beforeSeq, thread, seqs } = request;
+  const isUnsupported = request.linearizable || request.messagesOnly || request.aroundMs !== undefined;
+  if (!row.to || isUnsupported || !isLikeStream(request) || request.atLeastSeq > row.to) return undefined;
+  if (afterSeq !== undefined && beforeSeq !== undefined) return undefined;
+  const page = (events: Event[], more: boolean): HistoryResponse =>
+    create(HistoryResponseSchema, { events, more, head: row.to });
+  const [from, to] = [(afterSeq ?? 0n) + 1n, min((beforeSeq ?? LAST_SEQ) - 1n, row.to)];
+  if (seqs.length) {
+    if (seqs.some((seq) => seq < row.from || seq > row.to)) return undefined;
+    return page(
+      (await log.read(seqs.reduce(min))).filter((event) => !event.hidden && seqs.includes(event.seq)),
+      false,
+    );
+  }
+  if (thread) {
+    if (thread < row.from || thread > row.to) return undefined;
+    const isReply = (event: Event): boolean => event.relation === Relation.REPLY && event.aboutSeq === thread;
+    const replies = (await log.read(from, to)).filter(isReply);
+    const limit = Math.min(request.limit || MAX_REPLIES, MAX_REPLIES);
+    return page(afterSeq === undefined ? replies.slice(-limit) : replies.slice(0, limit), replies.length > limit);
+  }
+  if (from > to) return page([], false);
+  if ((afterSeq === undefined ? to : from) < row.from) return undefined;
+  const limit = request.limit || row.count;
+  const read = await (afterSeq === undefined ? log.readBack(to, limit) : log.read(from, to, limit));
+  const events = read.map((event) => clipped(event, from, to));
+  const [first, last] = [events[0], events.at(-1)];
+  return first && last && page(events, afterSeq === undefined ? firstSeq(first) > 1n : last.seq < to);
+}
