@@ -38,14 +38,14 @@ function trimmed(encoded: string, isKept: (service: string) => boolean): string 
   return base64Encode(toBinary(FileDescriptorProtoSchema, file));
 }
 
-/** No module exports `Admin` or `Feed`, and only /stentor-calls.js exports `Calls`. */
+/** No module exports `Admin`, `Feed` or `Encryption`, and only /stentor-calls.js exports `Calls`. */
 const trimApi: Plugin = {
   name: "trim-api",
   enforce: "pre",
   transform(code, id) {
     if (!id.includes("/api_pb.ts")) return undefined;
     const isKept = (service: string): boolean =>
-      id.endsWith(FOR_CALLS) ? service === "Calls" : !["Admin", "Feed", "Calls"].includes(service);
+      id.endsWith(FOR_CALLS) ? service === "Calls" : !["Admin", "Feed", "Calls", "Encryption"].includes(service);
     return code.replace(/(?<=fileDesc\(")[^"]+/, (encoded) => trimmed(encoded, isKept));
   },
 };
