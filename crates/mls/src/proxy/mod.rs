@@ -5,6 +5,8 @@ mod files;
 mod posts;
 mod reads;
 mod search;
+#[cfg(test)]
+mod tests;
 
 use futures_util::{FutureExt, future::BoxFuture};
 use prost::Message;

@@ -1,0 +1,88 @@
+//! Whatever removes a message on the server also removes its decrypted copies.
+
+use super::*;
+use crate::vault;
+
+/// A message with an edit and a reaction, which both devices have read.
+fn discussed(ann: &Person, bob: &Person, send: v1::Send) -> u64 {
+    let seq = ann.send(send);
+    ann.edit(seq, "secret edit").unwrap();
+    bob.react(seq, "secret-reaction", false);
+    for person in [ann, bob] {
+        assert_eq!(person.related(seq).reactions.len(), 1);
+        assert!(person.host.holds("secret edit"));
+    }
+    seq
+}
+
+fn archive(person: &Person) -> Vec<Bytes> {
+    let context = &person.device.context;
+    let sections = block_on(vault::changed(context)).unwrap();
+    sections.iter().flat_map(|section| block_on(vault::export(context, section)).unwrap()).collect()
+}
+
+#[test]
+fn a_deletion_erases_edits_and_reactions_and_no_archive_brings_them_back() {
+    let (server, ann, bob) = pair();
+    let seq = discussed(&ann, &bob, text("secret"));
+    let before = archive(&bob);
+    let tablet = server.host("bob", "tablet");
+    block_on(vault::import(&tablet.context(), before.clone())).unwrap();
+    assert!(tablet.holds("secret edit"));
+
+    ann.call::<messages::Delete>(v1::DeleteRequest { conversation: ROOM.into(), seq, ..<_>::default() }).unwrap();
+    for person in [&ann, &bob] {
+        person.page(1);
+        assert!(!person.host.holds("secret"));
+    }
+    block_on(vault::import(&bob.device.context, before)).unwrap();
+    block_on(vault::import(&tablet.context(), archive(&bob))).unwrap();
+    assert!(!bob.host.holds("secret") && !tablet.holds("secret"));
+}
+
+#[test]
+fn a_message_vanishes_without_a_network_and_is_never_archived() {
+    let (server, ann, bob) = pair();
+    let seq = discussed(&ann, &bob, v1::Send { vanish_after_ms: 5_000, ..text("secret") });
+    assert!(archive(&bob).is_empty());
+    let (due_ms, requests) = (bob.maintain(false), server.count(""));
+    assert_eq!(due_ms, server.state().now_ms + 5_000);
+    server.state().now_ms = due_ms;
+    for person in [&ann, &bob] {
+        person.maintain(false);
+        assert!(!person.host.holds("secret"));
+    }
+    assert_eq!(server.count(""), requests);
+    assert!(bob.event(seq).unwrap().header.erased);
+}
+
+#[test]
+fn retention_and_clearing_erase_only_what_they_cover() {
+    let (server, ann, bob) = pair();
+    let seq = discussed(&ann, &bob, text("secret"));
+    server.state().now_ms += 60_000;
+    let kept = ann.send(text("recent"));
+    for person in [&ann, &bob] {
+        assert_eq!(person.event(kept).unwrap().body, "recent");
+    }
+    let request = pb::MaintainRequest { retention_ms: Some(50_000), ..<_>::default() };
+    let due_ms = bob.driver::<pb::MaintainResponse>("Maintain", &request).due_ms;
+    assert_eq!(due_ms, server.state().now_ms + 50_000);
+    let view = Some(v1::ConversationView { cleared_seq: seq, ..<_>::default() });
+    block_on(ann.device.view(v1::ViewChanged { conversation: ROOM.into(), view })).unwrap();
+    for person in [&ann, &bob] {
+        assert!(!person.host.holds("secret") && person.host.holds("recent"));
+    }
+}
+
+#[test]
+fn the_erasure_of_a_user_removes_their_reaction() {
+    let (server, ann, bob) = pair();
+    let seq = ann.send(text("hello"));
+    let reaction = bob.react(seq, "secret-reaction", false);
+    assert_eq!(ann.related(seq).reactions.len(), 1);
+    let header = v1::EventHeader { relation: Relation::Erased.into(), about_seq: reaction, ..<_>::default() };
+    let erasure = v1::Erasure { contents: vec![reaction], ..<_>::default() };
+    server.state().conversation(ROOM).append(header, erasure.encode_to_vec().into());
+    assert!(ann.related(seq).reactions.is_empty() && !ann.host.holds("secret"));
+}
