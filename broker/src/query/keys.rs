@@ -24,7 +24,7 @@ use super::{
     Context, Query,
     access::{Admin, Caller, Member},
     paging::sub,
-    reader::{NotRead, bad_id, conversation_of},
+    reader::{NotRead, bad_id},
 };
 
 /// Rows of one scan, and parts on one page of an archive.
@@ -123,11 +123,11 @@ impl Query for KeyHoldersRequest {
         true
     }
 
-    async fn run(&self, cx: Context<'_>, Member { entity, .. }: Member) -> Result<KeyHolders, NotRead> {
+    async fn run(&self, cx: Context<'_>, Member { entity, view }: Member) -> Result<KeyHolders, NotRead> {
         let reader = &cx.hosted.reader;
-        // The head comes first: a change during the scans then makes the commit fail.
-        let head = conversation_of(reader.row(&entity.head()).await?)?.ok_or(Reason::UnknownConversation)?;
-        if !is_encrypted(&head) {
+        // The head was read first: a change during the scans then makes the commit fail.
+        let head = view.row();
+        if !is_encrypted(head) {
             return Err(Reason::NotEncrypted.into());
         }
         let mut holders = KeyHolders { changes: head.changes, head: head.next_seq - 1, ..KeyHolders::default() };

@@ -110,3 +110,16 @@ fn only_a_clear_response_of_the_hook_is_a_decision() {
         assert!(decide(body).is_err(), "{body}");
     }
 }
+
+#[test]
+fn ciphertext_is_never_rewritten_but_can_be_refused() {
+    let entities = vec![entity(EntityKind::Mention, 0, 0, "ann")];
+    let sealed = Content { content_type: "message/mls".into(), entities, ..text("darn") };
+    assert_eq!(sealed.filtered(&WordFilters::new(&[filter(FilterAction::Block, &["darn"])]), 10), Ok(None));
+    let rewrite = br#"{"action":"rewrite","fields":{"lang":"en"}}"#;
+    assert_eq!(decision(rewrite, &sealed, 10), Ok(Ok(None)));
+    assert!(decision(br#"{"action":"refuse"}"#, &sealed, 10).unwrap().is_err());
+    // The content type alone does not protect readable fields.
+    let posing = Content { fields: [("a".into(), "b".into())].into(), entities: Vec::new(), ..sealed };
+    assert!(decision(rewrite, &posing, 10).unwrap().unwrap().is_some());
+}

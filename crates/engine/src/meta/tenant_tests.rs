@@ -96,6 +96,15 @@ fn a_restore_adds_only_the_sections_that_are_missing() {
 }
 
 #[test]
+fn an_encryption_policy_needs_a_known_mode() {
+    let validate = |mode| {
+        let encryption = Some(stentor_proto::v1::EncryptionPolicy { mode });
+        command::check(&command::put_app_config(&app("a"), AppConfig { encryption, ..AppConfig::default() }))
+    };
+    assert_eq!([0, 1, 3, 4].map(|mode| validate(mode).is_ok()), [false, true, true, false]);
+}
+
+#[test]
 fn an_invalid_policy_is_refused_with_its_field() {
     let validate = |policy| {
         command::validate(&command::put_app_config(
