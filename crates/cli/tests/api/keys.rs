@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use stentor_proto::{
     ids::{SLOTS, Slot},
-    v1::EncryptionMode,
+    v1::{EncryptionMode, Welcome},
 };
 use stentor_transport::grpc::{self, Channel};
 
@@ -70,10 +70,11 @@ impl App {
         self.try_call(who, call, request).await.unwrap_or_else(|reason| panic!("{call} by {who}: {reason}"))
     }
 
-    async fn welcome(&self) -> stentor_proto::v1::Welcome {
+    async fn welcome(&self) -> Welcome {
         let mut device = Device::connect(self.cluster.quic("gateway-1"), &self.cluster.tls, "probe").await;
         device.send(hello(self.cluster.token("probe", "phone"), [1; 16])).await;
-        device.welcome().await.unwrap()
+        let ServerFrame::Welcome(welcome) = device.next().await else { panic!("no welcome") };
+        welcome
     }
 
     async fn allow(&self) {
@@ -196,7 +197,7 @@ async fn the_archive_is_private_and_ends_with_its_user_key(app: &App) {
     app.call("eve", "Encryption/PublishKeys", replacement).await;
     assert!(app.parts("eve").await.is_empty());
     assert_eq!(app.try_call("eve", "Encryption/PutArchivePart", large).await.unwrap_err(), "WRONG_USER_KEY");
-    // The gauge must first have seen the task, which a commit of the same shard cannot show. An erasure counts the rows.
+    // The erasure counts the rows that the sweep has left.
     let backlog = |broker: &str| app.cluster.metrics(broker).get("stentor_broker_task_backlog{kind=\"keys\"}").copied();
     until("the sweep", async || ["broker-1", "broker-2", "broker-3"].map(backlog) == [Some(0.0); 3]).await;
     let erased = app.cluster.run(&["admin", "erase-user", "eve", "--yes", "--json"], b"").well().rows().remove(0);
@@ -204,8 +205,7 @@ async fn the_archive_is_private_and_ends_with_its_user_key(app: &App) {
     assert_eq!(app.call("ann", "Encryption/GetKeys", json!({ "user": "eve" })).await, json!({ "keys": { "user": "eve" } }));
 }
 
-/// Returns the export.
-async fn an_import_keeps_a_conversation_encrypted(app: &App) -> String {
+async fn an_import_keeps_a_conversation_encrypted(app: &App) {
     let epoch = app.reset("tea").await;
     let send = |id: &str, epoch: u64| {
         let entities = json!([{ "kind": "ENTITY_KIND_MENTION", "value": "bob" }]);
@@ -227,7 +227,6 @@ async fn an_import_keeps_a_conversation_encrypted(app: &App) -> String {
     let plain = json!({ "conversation": "copy", "text": "hi" });
     assert_eq!(app.try_call("ann", "Messages/Send", plain).await.unwrap_err(), "ENCRYPTION_REQUIRED");
     app.call("ann", "Messages/Send", send("copy", app.reset("copy").await)).await;
-    exported
 }
 
 async fn a_restore_brings_back_all_but_single_use_packages(app: App) {

@@ -8,6 +8,7 @@ mod cases;
 mod event;
 pub(crate) mod frames;
 mod inbox;
+mod keys;
 mod live;
 mod meaning;
 mod people;

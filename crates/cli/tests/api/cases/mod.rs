@@ -13,6 +13,7 @@ mod edits;
 mod entities;
 mod files;
 mod history;
+mod keys;
 mod messages;
 mod moderation;
 mod numbers;
@@ -105,6 +106,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         threads::groups(),
         backends::groups(),
         files::groups(),
+        keys::groups(),
         reports::groups(),
         rtc::groups(),
     ] {
