@@ -8,6 +8,7 @@ use futures_util::{StreamExt, stream};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use stentor_proto::{
+    frame::ServerFrame,
     ids::{SLOTS, Slot},
     v1::{EncryptionMode, Welcome},
 };
@@ -84,8 +85,7 @@ impl App {
     }
 
     async fn create(&self, id: &str, participants: &[&str]) {
-        let request =
-            json!({ "conversation": id, "kind": "CONVERSATION_KIND_GROUP", "participants": participants, "encrypted": true });
+        let request = json!({ "conversation": id, "kind": "CONVERSATION_KIND_GROUP", "participants": participants, "encrypted": true });
         self.call("ann", "Conversations/Create", request).await;
     }
 
@@ -141,7 +141,8 @@ async fn every_end_of_a_device_reaches_its_encrypted_conversations(app: &App) {
         devices.push(device);
         app.changes("tea", app.publish(device), &devices).await;
     }
-    let waiting = json!({ "expectUserKey": coded([1; 32]), "device": { "key": coded([9; 32]), "approvalProof": coded("p") } });
+    let waiting =
+        json!({ "expectUserKey": coded([1; 32]), "device": { "key": coded([9; 32]), "approvalProof": coded("p") } });
     app.call("bob/new", "Encryption/PublishKeys", waiting).await;
     for (device, secrets) in [("new", "for the device"), ("", "for the recovery key")] {
         let share = json!({ "expectUserKey": coded([1; 32]), "device": device, "secrets": coded(secrets) });
@@ -156,7 +157,8 @@ async fn every_end_of_a_device_reaches_its_encrypted_conversations(app: &App) {
     }
     let revoke = app.call("admin", "Admin/Revoke", json!({ "user": "bob", "device": "revoked" }));
     app.changes("tea", revoke, &devices[..3]).await;
-    let sign_out = app.call("bob/signed-out", "Users/SignOut", json!({ "token": app.cluster.token("bob", "signed-out") }));
+    let sign_out =
+        app.call("bob/signed-out", "Users/SignOut", json!({ "token": app.cluster.token("bob", "signed-out") }));
     app.changes("tea", sign_out, &devices[..2]).await;
     app.changes("tea", app.call("bob", "Users/RemoveDevice", json!({ "device": "removed" })), &devices[..1]).await;
 }
@@ -200,9 +202,12 @@ async fn the_archive_is_private_and_ends_with_its_user_key(app: &App) {
     // The erasure counts the rows that the sweep has left.
     let backlog = |broker: &str| app.cluster.metrics(broker).get("stentor_broker_task_backlog{kind=\"keys\"}").copied();
     until("the sweep", async || ["broker-1", "broker-2", "broker-3"].map(backlog) == [Some(0.0); 3]).await;
-    let erased = app.cluster.run(&["admin", "erase-user", "eve", "--yes", "--json"], b"").well().rows().remove(0);
+    let erased = app.cluster.run(&["admin", "erase-user", "eve", "--json"], b"").well().rows().remove(0);
     assert!((1..10).contains(&erased["rows"].as_u64().unwrap()), "{erased}");
-    assert_eq!(app.call("ann", "Encryption/GetKeys", json!({ "user": "eve" })).await, json!({ "keys": { "user": "eve" } }));
+    assert_eq!(
+        app.call("ann", "Encryption/GetKeys", json!({ "user": "eve" })).await,
+        json!({ "keys": { "user": "eve" } })
+    );
 }
 
 async fn an_import_keeps_a_conversation_encrypted(app: &App) {
@@ -217,7 +222,12 @@ async fn an_import_keeps_a_conversation_encrypted(app: &App) {
     let mut edit = change;
     edit["contentType"] = "message/mls".into();
     app.call("ann", "Messages/Edit", edit).await;
-    app.call("bob", "Moderation/Report", json!({ "conversation": "tea", "seq": seq, "category": "REPORT_CATEGORY_SPAM" })).await;
+    app.call(
+        "bob",
+        "Moderation/Report",
+        json!({ "conversation": "tea", "seq": seq, "category": "REPORT_CATEGORY_SPAM" }),
+    )
+    .await;
     let export = |id: &str| app.cluster.run(&["admin", "export", "--conversation", id], b"").well().stdout;
     let exported = export("tea");
     assert!(exported.contains("\"encrypted\":true") && exported.contains(&coded("ascii")), "{exported:.2000}");
@@ -284,7 +294,9 @@ async fn a_removed_device_is_reported_although_both_leaders_are_killed() {
     kill_process(of_group, Signal::KILL).unwrap();
     app.call(&user, "Users/RemoveDevice", json!({ "device": "phone" })).await;
     kill_process(of_user, Signal::KILL).unwrap();
-    eventually("broker-2 is back", || (app.cluster.run(&["cluster", "start", "broker-2"], b"").code == 0).then_some(()));
+    eventually("broker-2 is back", || {
+        (app.cluster.run(&["cluster", "start", "broker-2"], b"").code == 0).then_some(())
+    });
     let listed = async || app.try_call("ann", "Encryption/ListGroupKeys", json!({ "conversation": id })).await;
     until("the change", async || listed().await.is_ok_and(|listed| number(&listed["changes"]) > before)).await;
 }
@@ -295,7 +307,8 @@ async fn the_keys_of_500_devices_are_listed_and_claimed() {
     let app = App::new(Processes::up(1, 16));
     app.allow().await;
     let users: Vec<String> = (1..500).map(|n| format!("user-{n}")).collect();
-    let devices: Vec<String> = users.iter().map(String::as_str).chain(["ann"]).map(|it| format!("{it}/phone")).collect();
+    let devices: Vec<String> =
+        users.iter().map(String::as_str).chain(["ann"]).map(|it| format!("{it}/phone")).collect();
     stream::iter(&devices).for_each_concurrent(16, |device| app.publish(device)).await;
     app.create("all", &Vec::from_iter(users.iter().map(String::as_str))).await;
     for round in ["first", "second", "third"] {

@@ -107,7 +107,12 @@ impl Ann {
     /// The access token is as old as the command.
     fn publish(&mut self, device: &str, request: PublishKeysRequest) -> Result<(), Reason> {
         let (request, issued_ms) = (Some(Box::new(request)), self.now_ms);
-        self.change(Change::Publish(KeyPublication { device: device.into(), request, credential: issued_ms, issued_ms }))
+        self.change(Change::Publish(KeyPublication {
+            device: device.into(),
+            request,
+            credential: issued_ms,
+            issued_ms,
+        }))
     }
 
     fn share(&mut self, device: &str, secrets: &'static str) -> Result<(), Reason> {
@@ -129,7 +134,11 @@ impl Ann {
     }
 
     fn row(&self) -> UserKeysRow {
-        if let Some(Row::UserKeys(row)) = self.rows.rows.get(&keys_key(&entity())) { (**row).clone() } else { Default::default() }
+        if let Some(Row::UserKeys(row)) = self.rows.rows.get(&keys_key(&entity())) {
+            (**row).clone()
+        } else {
+            Default::default()
+        }
     }
 
     fn devices(&self) -> Vec<String> {
@@ -141,7 +150,11 @@ impl Ann {
     }
 
     fn task(&self) -> Option<KeyChangeRow> {
-        if let Some(Row::KeyChange(row)) = self.rows.rows.get(&change_key(&entity())) { Some(row.clone()) } else { None }
+        if let Some(Row::KeyChange(row)) = self.rows.rows.get(&change_key(&entity())) {
+            Some(row.clone())
+        } else {
+            None
+        }
     }
 
     /// Whether a task was pending.
@@ -196,7 +209,8 @@ fn a_package_is_given_once_and_a_repeat_gets_the_same() {
     assert_eq!(ann.claim("phone", 4).unwrap(), "last", "a late repeat brings no package back");
     ann.publish("phone", with_packages(signed(10), 100, 2)).unwrap();
     assert_eq!(ann.claim("phone", 3).unwrap(), "last");
-    let single_use: BTreeSet<_> = (10..400).filter_map(|number| ann.claim("phone", number)).filter(|it| it != "last").collect();
+    let single_use: BTreeSet<_> =
+        (10..400).filter_map(|number| ann.claim("phone", number)).filter(|it| it != "last").collect();
     assert_eq!(single_use.len(), packages::SINGLE_USE_CLAIMS - 2);
     assert_eq!(ann.claim("phone", 1), Some(filled(1, 1)));
     ann.now_ms = packages::KEPT_MS;
@@ -284,7 +298,10 @@ fn a_full_archive_can_shrink() {
 fn a_malformed_publication_is_refused_with_its_field() {
     let device = |key, signature, proof| {
         let (key, signature, approval_proof) = (filled(0, key), filled(0, signature), filled(0, proof));
-        PublishKeysRequest { device: Some(DeviceKey { key, signature, approval_proof, ..Default::default() }), ..signed(1) }
+        PublishKeysRequest {
+            device: Some(DeviceKey { key, signature, approval_proof, ..Default::default() }),
+            ..signed(1)
+        }
     };
     for (field, request) in [
         ("`userKey`", PublishKeysRequest { user_key: filled(1, 31), ..signed(1) }),
