@@ -141,6 +141,22 @@ fn calls_keep_their_rules_and_take_every_step() {
     }
 }
 
+/// Racing commits with little else, under the faults and splits of each seed. `STENTOR_SEEDS` runs others.
+#[test]
+fn commits_keep_their_order() {
+    let workload = workload::Plan { operations: 1, ..workload::Plan::small(0) };
+    let plan = Plan { commits: true, background: false, shards: 1, splits: 2, workload, ..Plan::default() };
+    let mut steps = BTreeSet::new();
+    for seed in if env::var("STENTOR_SEEDS").is_ok() { range() } else { 0..3 } {
+        let report = run(seed, &plan);
+        assert!(report.violations.is_empty(), "{report}");
+        steps.extend(report.call_steps);
+    }
+    for step in ["committed", "WRONG_EPOCH", "COMMIT_NEEDED"] {
+        assert!(steps.contains(step), "no seed has reached {step}");
+    }
+}
+
 /// Slow ways and disks hold up answers until others have overtaken them: devices that are added and removed all the time
 /// ask for their counts, and hear of them on two ways at once. No send may be reported as refused that is an event.
 #[test]

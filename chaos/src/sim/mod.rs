@@ -5,6 +5,7 @@
 mod applied;
 mod background;
 mod cluster;
+mod commits;
 mod feed;
 mod nemesis;
 mod rtc;

@@ -13,7 +13,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::{Aim, Cluster, Fault, Schedule, background::Background, feed::Feed, rtc::Calls, splits};
+use super::{Aim, Cluster, Fault, Schedule, background::Background, commits::Commits, feed::Feed, rtc::Calls, splits};
 use crate::{
     oracle::{Device, Judged, Recorder, Verdict, judge},
     workload::{self, Connect, Workload},
@@ -71,6 +71,8 @@ pub struct Plan {
     pub background: bool,
     /// Whether other users make voice and video calls meanwhile.
     pub calls: bool,
+    /// Whether other users race to commit in an encrypted group meanwhile.
+    pub commits: bool,
     /// Keep every note of the transcript, to see where two runs part.
     pub lines: bool,
 }
@@ -100,6 +102,7 @@ impl Default for Plan {
             workload,
             background: true,
             calls: false,
+            commits: false,
             lines: false,
         }
     }
@@ -159,7 +162,7 @@ pub struct Report {
     pub splits: usize,
     /// The crashes that have hit a step of a split.
     pub hits: Vec<Aim>,
-    /// The steps and refusals of voice and video calls that have occurred.
+    /// The steps and refusals of voice and video calls, and of commits, that have occurred.
     pub call_steps: BTreeSet<String>,
     /// What the judgement rests on.
     pub judged: Judged,
@@ -264,7 +267,7 @@ async fn scenario(seed: u64, plan: &Plan) -> Report {
     }
 }
 
-/// Before, during and after the faults. Returns the steps that calls have taken.
+/// Before, during and after the faults. Returns the steps that calls and commits have taken.
 async fn chaos(
     seed: u64,
     plan: &Plan,
@@ -286,6 +289,9 @@ async fn chaos(
     let calls = OptionFuture::from(plan.calls.then(|| Box::pin(Calls::begin(cluster, seed, clocks_jump)))).await;
     let calls = calls.transpose().map_err(|error| format!("calls cannot begin: {error}"))?;
     let calling = OptionFuture::from(calls.as_ref().map(|calls| Box::pin(calls.run(seed))));
+    let commits = OptionFuture::from(plan.commits.then(|| Box::pin(Commits::begin(cluster, seed)))).await;
+    let commits = commits.transpose().map_err(|error| format!("commits cannot begin: {error}"))?;
+    let committing = OptionFuture::from(commits.as_ref().map(|commits| Box::pin(commits.run(seed))));
     let nemesis = async {
         schedule.carry_out(cluster).await;
         Schedule::heal(cluster).await;
@@ -295,12 +301,15 @@ async fn chaos(
         }
         progressed
     };
-    let ((), _, _, progressed) = tokio::join!(workload.run(), others, calling, nemesis);
+    let ((), _, _, _, progressed) = tokio::join!(workload.run(), others, calling, committing, nemesis);
     violations.extend(progressed.err().map(|error| format!("L: no progress {PROGRESS:?} after healing: {error}")));
     let missing = workload.settle(SETTLE).await;
     violations.extend(missing.into_iter().map(|missing| format!("L: {missing}")));
     if let Some(feed) = feed {
         violations.extend(feed.settle(&recorder.history(), SETTLE).await);
+    }
+    if let Some(commits) = &commits {
+        violations.extend(commits.settle().await);
     }
     if plan.background || plan.calls {
         // What was stamped while clocks were ahead is due that much later. Moving all clocks is cheaper than waiting.
@@ -323,7 +332,7 @@ async fn chaos(
     if let Err(error) = cluster.ready(PROGRESS).await {
         violations.push(format!("L: {error}"));
     }
-    Ok(calls.map(|calls| calls.reached()).unwrap_or_default())
+    Ok(calls.iter().flat_map(Calls::reached).chain(commits.iter().flat_map(Commits::reached)).collect())
 }
 
 fn prober(n: usize) -> Device {

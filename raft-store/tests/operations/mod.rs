@@ -5,6 +5,7 @@ mod churn;
 mod consent;
 mod dead_ends;
 mod draw;
+mod encryption;
 mod erasure;
 mod feed;
 mod files;

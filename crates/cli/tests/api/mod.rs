@@ -5,6 +5,7 @@ mod access;
 mod apps;
 mod backends;
 mod cases;
+mod commits;
 mod event;
 pub(crate) mod frames;
 mod inbox;

@@ -4,6 +4,7 @@ mod access;
 mod backends;
 mod basics;
 mod clearing;
+mod commits;
 mod contacts;
 mod creating;
 mod cursors;
@@ -109,6 +110,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         keys::groups(),
         reports::groups(),
         rtc::groups(),
+        commits::groups(),
     ] {
         groups.extend(topic);
     }
