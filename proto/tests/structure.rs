@@ -154,7 +154,8 @@ fn members() -> Vec<String> {
     let listed = manifest(&root().join("Cargo.toml"))["workspace"]["members"].as_array().unwrap().clone();
     let top = listed.iter().map(|m| m.as_str().unwrap().to_owned()).filter(|m| m != "crates/*");
     let nested = fs::read_dir(root().join("crates")).unwrap().map(|entry| entry.unwrap().file_name());
-    top.chain(nested.map(|name| name.into_string().unwrap())).collect()
+    // The WebAssembly module is a workspace of its own.
+    top.chain(nested.map(|name| name.into_string().unwrap()).filter(|name| name != "mls-wasm")).collect()
 }
 
 fn folder(member: &str) -> PathBuf {

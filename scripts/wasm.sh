@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# The WebAssembly module of end-to-end encryption. It is committed, so that no other build needs its toolchain.
+#   (no argument)  builds clients/web/wasm/stentor-mls.wasm, and records the hashes of the module and its sources
+#   check          fails if those hashes are out of date; it needs no toolchain
+# The toolchain comes from conda-forge. STENTOR_WASM_RUST names the prefix of another one that has the target.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+rust=1.96.0
+target=wasm32-unknown-unknown
+module=clients/web/wasm/stentor-mls.wasm
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor
+
+# Tests and lines with only a comment are left out, so that their changes need no build.
+sources() {
+  git ls-files --cached --others --exclude-standard crates/mls-wasm crates/mls/{Cargo.toml,build.rs,proto,src} \
+    proto/{build.rs,src} proto/proto/stentor/{v1,device} scripts/wasm.sh |
+    grep -Ev '(^|/|_)test(s|ing)(/|\.rs$)' | LC_ALL=C sort -u | xargs grep -Ev '^\s*(//|$)'
+}
+
+hashes() {
+  echo "sources $(sources | sha256sum | cut -c1-64)"
+  echo "module $(sha256sum <"$module" | cut -c1-64)"
+}
+
+build() {
+  local prefix=${STENTOR_WASM_RUST:-$cache/wasm-rust} flags
+  [ -d "$prefix/lib/rustlib/$target" ] ||
+    micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge \
+      "rust=$rust" "rust-std-$target=$rust"
+  # Panics name their source files, which must not show this machine's folders. Of several rules, the last one wins.
+  flags=(--cfg 'getrandom_backend="custom"' "--remap-path-prefix=$cache=" "--remap-path-prefix=$PWD/=")
+  export PATH=$prefix/bin:$PATH CARGO_TARGET_DIR=$cache/wasm-target
+  cargo fetch --quiet --manifest-path crates/mls-wasm/Cargo.toml --target "$target"
+  for registry in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/; do flags+=("--remap-path-prefix=$registry="); done
+  CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
+    cargo build --release --manifest-path crates/mls-wasm/Cargo.toml --target "$target"
+  install -m 644 "$CARGO_TARGET_DIR/$target/release/stentor_mls_wasm.wasm" "$module"
+  hashes >"${module%.wasm}.sha256"
+  echo "$module: $(wc -c <"$module") bytes, $(gzip -9 <"$module" | wc -c) with gzip"
+}
+
+case ${1:-} in
+  "") build ;;
+  check) hashes | cmp -s - "${module%.wasm}.sha256" || { echo "$module is out of date: run 'make wasm'" && false; } ;;
+  *) sed -n '2,5s/^# //p' scripts/wasm.sh >&2 && exit 2 ;;
+esac
