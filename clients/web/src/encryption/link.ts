@@ -1,0 +1,17 @@
+// What the parts of the encryption layer share.
+
+import type { Pipe } from "../device/layer.js";
+import type { Engine } from "./engine.js";
+
+/** The content type of an encrypted signal or upload. */
+export const ENCRYPTED = "application/vnd.stentor.encrypted";
+
+/** `down` leads to the session, and `up` to the clients. */
+export interface Link extends Pipe {
+  readonly engine: Engine;
+  readonly closed: AbortSignal;
+  /** As the gateway has verified it. */
+  readonly app: string;
+  /** Rejects with `Refused`. */
+  isEncrypted(conversation: string): Promise<boolean>;
+}
