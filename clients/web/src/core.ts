@@ -4,7 +4,7 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { Calls, checked } from "./calls.js";
 import { CLOSED, Device, SIGNED_OUT } from "./device/device.js";
-import { layersOf } from "./device/layer.js";
+import { layersOf, loadEncryption } from "./device/layer.js";
 import type { Command, Notice, Port, Start, Wishes } from "./device/messages.js";
 import { empty, IndexedDbStore, MemoryStore } from "./device/store.js";
 import { hasTabs, Tabs } from "./device/tabs.js";
@@ -103,11 +103,15 @@ export class Core extends Emitter<Told> {
     return this.#identity;
   }
 
-  /** For HTTP requests: the base URLs of the given gateways and of the connected one, and a source of tokens. */
-  get endpoint(): { urls: string[]; token(): Promise<string>; http?: ClientOptions["http"] } {
+  /**
+   * For files and calls: the base URLs of the given gateways and of the connected one, a source of tokens, and with the option
+   * `encryption` its module.
+   */
+  get endpoint(): { urls: string[]; token(): Promise<string>; http?: ClientOptions["http"]; encryption?: typeof loadEncryption } {
     const connected = this.#status.state === "online" ? this.#status.url : undefined;
     const urls = [...new Set(urlsOf(this.options).concat(connected ?? []))];
-    return { urls, token: () => tokenOf(this.#bound ?? this.options), http: this.options.http };
+    const encryption = this.options.encryption ? loadEncryption : undefined;
+    return { urls, token: () => tokenOf(this.#bound ?? this.options), http: this.options.http, encryption };
   }
 
   /** The sends of this device that have no answer yet, in their order. */
@@ -246,7 +250,7 @@ export class Core extends Emitter<Told> {
     const start = (tell: (notice: Notice) => void): Port => new Device({ options, identity, name }, store, tell);
     this.#erase = async () => {
       await empty(store);
-      for (const layer of layersOf(options)) await (await layer).erase(name);
+      for (const layer of layersOf(options)) await (await layer).erase(name, options);
     };
     this.#bound = options;
     // In a turn of its own: listeners may call back into the device.
@@ -339,6 +343,7 @@ export class Core extends Emitter<Told> {
       if (view.view?.unread) this.#read.delete(view.conversation);
       this.emit("view", view);
     },
+    encryption: ({ notice }) => this.emit("encryption", notice),
     signal: ({ signal }) => this.emit("signal", signal),
     signalRefused: ({ refused }) => this.emit("signalRefused", refused),
     received: ({ received }) => this.emit("receipts", received),

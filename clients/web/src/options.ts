@@ -3,6 +3,7 @@
 import { base64Decode } from "@bufbuild/protobuf/wire";
 import type { LayerModule } from "./device/layer.js";
 import type { Store } from "./device/store.js";
+import type { RowStore } from "./encryption/rows.js";
 import { failure } from "./error.js";
 import type { Http } from "./files/http.js";
 import type { Refusal } from "./gen/stentor/v1/event_pb.js";
@@ -31,8 +32,8 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** Keeps cursors and unanswered sends. Without it: IndexedDB, or memory where there is none. */
   store?: Store;
-  /** Takes part in end-to-end encrypted conversations. */
-  encryption?: LayerModule;
+  /** Takes part in end-to-end encrypted conversations. The code for that loads on demand. */
+  encryption?: boolean | EncryptionOptions;
   /** Keeps inbox, history and profiles on the device, and answers from them without a connection: `offline()`. */
   offline?: LayerModule;
   /** Lets the client start before `token`, a function, has returned one. It is `identityOf` an earlier token of this device. */
@@ -41,6 +42,13 @@ export interface ClientOptions {
   webSocket?: (url: string) => WebSocket;
   /** Makes the requests for files, where there is no `XMLHttpRequest`. The client for Node has its own. */
   http?: Http;
+}
+
+export interface EncryptionOptions {
+  /** Keeps the device's keys and its decrypted history. Without it: IndexedDB. */
+  store?: RowStore;
+  /** The address of `stentor-mls.wasm`, if it is not where the package or the gateway has it. */
+  module?: string | URL;
 }
 
 export interface Identity {

@@ -33,7 +33,7 @@ export async function invoke<Input extends DescMessage, Output extends DescMessa
 }
 
 /** The request in the method's own field of `Request`, or else in `rpc`. */
-function callOf<Input extends DescMessage>(method: DescMethodUnary<Input>, request: MessageShape<Input>): Call {
+export function callOf<Input extends DescMessage>(method: DescMethodUnary<Input>, request: MessageShape<Input>): Call {
   const named = getOption(method, frame);
   const field = RequestSchema.fields.find(({ name, message }) =>
     named ? name === named : message?.typeName === method.input.typeName,
@@ -45,7 +45,7 @@ function callOf<Input extends DescMessage>(method: DescMethodUnary<Input>, reque
   return { case: "rpc", value: create(RpcSchema, { method: path, request: toBinary(method.input, request) }) };
 }
 
-function responseOf<Output extends DescMessage>(output: Output, result: Result): MessageShape<Output> {
+export function responseOf<Output extends DescMessage>(output: Output, result: Result): MessageShape<Output> {
   try {
     if (result.case === "rpc") return fromBinary(output, result.value);
   } catch (error) {

@@ -1,6 +1,7 @@
 // The events of a client, with their arguments.
 
 import type { StentorError } from "./error.js";
+import type { Notice as EncryptionNotice } from "./gen/stentor/device/v1/device_pb.js";
 import type {
   ContactsChanged,
   Received,
@@ -48,6 +49,8 @@ export interface Told {
   pending: [];
   /** A send of this device has its answer, also one of another tab or of an earlier visit. */
   answered: [send: Send, answer: Sent | StentorError];
+  /** A warning, a change of the device's keys, a new epoch, or messages that have become readable. */
+  encryption: [notice: EncryptionNotice];
   /** The store or the watch of presence has failed. The client goes on. */
   error: [error: StentorError];
 }

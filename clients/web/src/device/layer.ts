@@ -45,10 +45,14 @@ export interface LayerContext extends Pipe {
 export interface LayerModule {
   open(context: LayerContext): Layer | Promise<Layer>;
   /** Removes everything that the layer has stored for the device. The layer is closed, or runs in no tab. */
-  erase(name: string): Promise<void>;
+  erase(name: string, options: ClientOptions): Promise<void>;
 }
 
 /** The layers that the options ask for, the uppermost first. If one fails to load, the client closes with `NOT_LOADED`. */
 export function layersOf({ offline, encryption }: ClientOptions): (LayerModule | Promise<LayerModule>)[] {
-  return [offline, encryption].filter((layer) => !!layer);
+  return [offline, encryption && loadEncryption()].filter((layer) => !!layer);
+}
+
+export function loadEncryption(): Promise<typeof import("../encryption/runtime.js")> {
+  return import("../encryption/runtime.js");
 }

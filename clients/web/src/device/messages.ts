@@ -1,5 +1,6 @@
 // What clients and their device say to each other. The device may live in another tab, so all of it is plain data.
 
+import type { Notice as EncryptionNotice } from "../gen/stentor/device/v1/device_pb.js";
 import type { Send, Signal } from "../gen/stentor/v1/client_pb.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import type { Status } from "../options.js";
@@ -44,6 +45,7 @@ export type Notice =
   | { type: "skipped"; conversation: string; head: bigint }
   /** Cached copies of this conversation's events, or of all if it is empty, are out of date. */
   | { type: "stale"; conversation: string }
+  | { type: "encryption"; notice: EncryptionNotice }
   | { type: "read"; conversation: string; seq: bigint }
   | { type: "error"; refusal: Refusal };
 
