@@ -7,7 +7,7 @@ DIST = "$$CARGO_TARGET_DIR/dist/stentor"
 # What is shipped and measured links RocksDB from source.
 SOURCE_ENV = export STENTOR_PREBUILT=0 && . scripts/env.sh
 
-.PHONY: help setup dev build run test one web web-figures deploy-check alerts-test cluster-test compose-test release soak upgrade-test verify fix bench peers chaos
+.PHONY: help setup dev build run test one web wasm web-figures deploy-check alerts-test cluster-test compose-test release soak upgrade-test verify fix bench peers chaos
 help:
 	@echo "make run [ARGS=…]  build, start a cluster in one process, replay real conversations, prove the result"
 	@echo "                   (ARGS=--exit ends after that; ARGS is passed on to 'stentor dev --demo')"
@@ -16,6 +16,7 @@ help:
 	@echo "make test          all checks, then all tests"
 	@echo "make one CRATE=engine [TEST=NAME] [T=FILTER]  the unit tests of a crate, or its tests/NAME, that match FILTER"
 	@echo "make web           build chat, console and TypeScript SDK into web/dist, which the binary embeds"
+	@echo "make wasm          build the WebAssembly module of end-to-end encryption, then web/dist"
 	@echo "make web-figures   the browser tests at full size, with their time limits; renews the pictures in docs/"
 	@echo "make deploy-check  check the chart, the image and the other files in deploy/, without a cluster"
 	@echo "make alerts-test   make faults in a real cluster and see the right alerts fire, as root (ARGS='--only disk')"
@@ -72,6 +73,9 @@ one: setup
 
 web:
 	@scripts/web.sh build
+
+wasm:
+	@scripts/wasm.sh && scripts/web.sh build
 
 web-figures: build
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/web.sh figures

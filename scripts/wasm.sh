@@ -14,7 +14,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor
 # Tests and lines with only a comment are left out, so that their changes need no build.
 sources() {
   git ls-files --cached --others --exclude-standard crates/mls-wasm crates/mls/{Cargo.toml,build.rs,proto,src} \
-    proto/{build.rs,src} proto/proto/stentor/{v1,device} scripts/wasm.sh |
+    crates/engine/src/{entities,fields}.rs proto/{build.rs,src} proto/proto/stentor/{v1,device} scripts/wasm.sh |
     grep -Ev '(^|/|_)test(s|ing)(/|\.rs$)' | LC_ALL=C sort -u | xargs grep -Ev '^\s*(//|$)'
 }
 

@@ -1,13 +1,15 @@
 // The SDK as gateways serve it: /stentor.js, and modules that add to it and import their shared code from it.
 
+import { readFileSync } from "node:fs";
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
 import { type DescriptorProto, FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
-import { defineConfig, type Plugin } from "vite";
+import { defineConfig, minifySync, type Plugin } from "vite";
 import { CREDIT, PAGES } from "../../web/shared/page.ts";
 
 /** Marks the copy of a module that /stentor-calls.js has for itself. */
 const FOR_CALLS = "?calls";
+const WORKER = "stentor-livekit-worker.js";
 
 /**
  * The descriptor of api.proto with only what the kept services need. Generated code finds types by index, so the others stay as
@@ -15,7 +17,11 @@ const FOR_CALLS = "?calls";
  */
 function trimmed(encoded: string, isKept: (service: string) => boolean): string {
   const file = fromBinary(FileDescriptorProtoSchema, base64Decode(encoded));
-  for (const service of file.service) if (!isKept(service.name)) service.method = [];
+  for (const service of file.service) {
+    if (!isKept(service.name)) service.method = [];
+    // Only the WebAssembly module calls the others.
+    if (service.name === "Encryption") service.method = service.method.filter(({ name }) => name === "Enable");
+  }
   const typesOf = (message: DescriptorProto): string[] => [
     ...message.field.map((field) => field.typeName),
     ...message.nestedType.flatMap(typesOf),
@@ -83,16 +89,37 @@ const importStores: Plugin = {
     id.endsWith("/src/offline/index.ts") ? `export * from "../stores/index.js";${code}` : undefined,
 };
 
+/** A library's assets would be inlined, or get addresses from the site's root. These two are files beside the modules. */
+const beside: Plugin = {
+  name: "beside",
+  enforce: "pre",
+  buildStart() {
+    const worker = readFileSync(new URL(import.meta.resolve("livekit-client/e2ee-worker")), "utf8");
+    const module = readFileSync(new URL("wasm/stentor-mls.wasm", import.meta.url));
+    this.emitFile({ type: "asset", fileName: "stentor-mls.wasm", source: module });
+    this.emitFile({ type: "asset", fileName: WORKER, source: `${CREDIT.livekit}\n${minifySync(WORKER, worker).code}` });
+  },
+  transform(code, id) {
+    const near = (name: string): string => `new URL(/* @vite-ignore */ "./${name}", import.meta.url)`;
+    if (id.endsWith("/encryption/wasm.ts")) return code.replace(/new URL\("\.\.[^)]+\)/, near("stentor-mls.wasm"));
+    if (!id.endsWith("/rtc/frame-keys.ts")) return undefined;
+    // A page of another origin can start the gateway's script only through one of its own.
+    const own = `(url) => url.origin === location.origin ? url : "data:text/javascript,import " + JSON.stringify(url)`;
+    return code.replace(/new URL\([^)]+\)/, `(${own})(${near(WORKER)})`);
+  },
+};
+
 const entry = {
   stentor: "src/base.ts",
   "stentor-stores": "src/stores/index.ts",
   "stentor-offline": "src/offline/index.ts",
   "stentor-files": "src/files/index.ts",
+  "stentor-encryption": "src/encryption/runtime.ts",
   "stentor-calls": "src/rtc/index.ts",
 };
 
 export default defineConfig({
-  plugins: [copyForCalls, trimApi, rawDescriptors, importBase, importStores],
+  plugins: [beside, copyForCalls, trimApi, rawDescriptors, importBase, importStores],
   build: {
     outDir: PAGES,
     emptyOutDir: false,

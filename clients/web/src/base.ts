@@ -13,6 +13,7 @@ export {
   type Contact,
   ContactState,
   Conversations,
+  Encryption,
   Files,
   type FoundUser,
   type InboxEntry,

@@ -5,7 +5,16 @@ import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } fro
 import { checked } from "./calls.js";
 import { messageOf } from "./content.js";
 import { Core } from "./core.js";
-import { Conversations, Files, Messages, Moderation, Presence, Search, Users } from "./gen/stentor/v1/api_pb.js";
+import {
+  Conversations,
+  Encryption,
+  Files,
+  Messages,
+  Moderation,
+  Presence,
+  Search,
+  Users,
+} from "./gen/stentor/v1/api_pb.js";
 import * as pb from "./gen/stentor/v1/client_pb.js";
 import { ConversationKind } from "./gen/stentor/v1/event_pb.js";
 import { readPage } from "./wire/record.js";
@@ -18,6 +27,8 @@ const WEEK_MS = 7 * 24 * 60 * 60 * 1_000;
 export class Client extends Core {
   /** Makes a group or channel, or opens a direct conversation. */
   readonly create = this.#wrap(Conversations.method.create);
+  /** Encrypts all later messages of a direct conversation or a group. This cannot be undone. */
+  readonly enableEncryption = this.#wrap(Encryption.method.enable);
   /** A conversation with its details, permissions and pins. */
   readonly show = this.#wrap(Conversations.method.show);
   /** A page of the user's conversations, with unread counts. */
@@ -154,9 +165,9 @@ export class Client extends Core {
     return readPage(this.identity?.app ?? "", asked, page);
   }
 
-  /** The id of the direct conversation with a user, which is made if there is none. */
-  async direct(user: string): Promise<string> {
-    return (await this.create({ kind: ConversationKind.DIRECT, participants: [user] })).conversation;
+  /** The id of the direct conversation with a user, which is made if there is none. `encrypted` also switches one that exists. */
+  async direct(user: string, { encrypted = false } = {}): Promise<string> {
+    return (await this.create({ kind: ConversationKind.DIRECT, participants: [user], encrypted })).conversation;
   }
 
   /** Sends a user a join link for one use, in the direct conversation with them. */

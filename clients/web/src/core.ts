@@ -107,7 +107,12 @@ export class Core extends Emitter<Told> {
    * For files and calls: the base URLs of the given gateways and of the connected one, a source of tokens, and with the option
    * `encryption` its module.
    */
-  get endpoint(): { urls: string[]; token(): Promise<string>; http?: ClientOptions["http"]; encryption?: typeof loadEncryption } {
+  get endpoint(): {
+    urls: string[];
+    token(): Promise<string>;
+    http?: ClientOptions["http"];
+    encryption?: typeof loadEncryption;
+  } {
     const connected = this.#status.state === "online" ? this.#status.url : undefined;
     const urls = [...new Set(urlsOf(this.options).concat(connected ?? []))];
     const encryption = this.options.encryption ? loadEncryption : undefined;

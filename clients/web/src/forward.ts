@@ -4,19 +4,27 @@ import type { Client } from "./client.js";
 import { contentOf, messageOf } from "./content.js";
 import type { Message } from "./core.js";
 import { failure } from "./error.js";
+import type { FileClient } from "./files/transfer.js";
 import { Files } from "./gen/stentor/v1/api_pb.js";
 import { EntityKind, type Event } from "./gen/stentor/v1/event_pb.js";
-import { isMessage } from "./wire/record.js";
+import { isMessage, UNDECRYPTABLE } from "./wire/record.js";
 
 const FIELD = "stentor.forwarded_from";
 /** Stands for an erased author. No user id has a slash. */
 const NOBODY = "/";
 
-/** Not a deleted or vanishing message, an invitation or the press of a button. */
+/** Not a deleted, vanishing or undecryptable message, an invitation or the press of a button. */
 export function canForward(event: Event): boolean {
   const type = contentOf(event)?.type;
   const vanishes = event.vanishesMs > 0n || event.vanishAfterReadMs > 0n;
-  return isMessage(event) && !event.deleted && !vanishes && type !== "invitation" && type !== "press";
+  return (
+    isMessage(event) &&
+    !event.deleted &&
+    !vanishes &&
+    type !== "invitation" &&
+    type !== "press" &&
+    event.contentType !== UNDECRYPTABLE
+  );
 }
 
 /** The author of a forwarded message, as its sender states it; empty for an erased user. */
@@ -26,15 +34,14 @@ export function forwardedFrom({ fields }: Pick<Event, "fields">): string | undef
 
 /** The message that forwards `event` of the conversation `from`, for one `send` to `to`. It copies the files there. */
 export async function forwarded(
-  client: Pick<Client, "call">,
+  client: Pick<Client, "call"> | FileClient,
   event: Event,
   from: string,
   to: string,
 ): Promise<Exclude<Message, string>> {
   if (!canForward(event)) throw failure("BAD_KIND", "this message cannot be forwarded");
   const files: string[] = [];
-  for (const { id } of event.files)
-    files.push((await client.call(Files.method.copy, { conversation: from, id, toConversation: to })).id);
+  for (const { id } of event.files) files.push((await copy(client, from, id, to)).id);
   const fields = { [FIELD]: (forwardedFrom(event) ?? event.sender) || NOBODY };
   const known = contentOf(event);
   // Nobody would move the copy of a live location.
@@ -44,4 +51,15 @@ export async function forwarded(
   const entities = event.entities.filter(({ kind }) => kind !== EntityKind.MENTION && kind !== EntityKind.MENTION_ALL);
   const words = content.case === "body" ? { body: content.value } : { text: content.value };
   return { ...words, contentType, entities, files, fields };
+}
+
+async function copy(
+  client: Pick<Client, "call"> | FileClient,
+  from: string,
+  id: string,
+  to: string,
+): Promise<{ id: string }> {
+  if ("endpoint" in client && client.endpoint.encryption)
+    return (await client.endpoint.encryption()).copyFile(client, from, id, to);
+  return client.call(Files.method.copy, { conversation: from, id, toConversation: to });
 }

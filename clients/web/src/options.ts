@@ -6,7 +6,7 @@ import type { Store } from "./device/store.js";
 import type { RowStore } from "./encryption/rows.js";
 import { failure } from "./error.js";
 import type { Http } from "./files/http.js";
-import type { Refusal } from "./gen/stentor/v1/event_pb.js";
+import type { EncryptionMode, Refusal } from "./gen/stentor/v1/event_pb.js";
 import type { Opener, Transport } from "./link/link.js";
 import { webSockets } from "./link/websocket.js";
 import { openWebTransport } from "./link/webtransport.js";
@@ -62,7 +62,7 @@ export type Status =
   | { state: "connecting"; reason?: string; cause?: string }
   /**
    * `upToDate`: everything that the device has missed has arrived. `identity`: as the gateway has verified it.
-   * `clockOffsetMs`: the gateway's clock minus this device's.
+   * `clockOffsetMs`: the gateway's clock minus this device's. `encryption`: the app's policy.
    */
   | {
       state: "online";
@@ -72,6 +72,7 @@ export type Status =
       upToDate: boolean;
       identity?: Identity;
       clockOffsetMs?: number;
+      encryption?: EncryptionMode;
     }
   /** `reason` is stable, and `cause` is for people. `retryAtMs` is the time of the next attempt, in ms since 1970. */
   | { state: "offline"; reason?: string; cause: string; retryAtMs: number }

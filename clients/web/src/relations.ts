@@ -6,6 +6,8 @@ import { type Erasure, type Event, HiddenReason, ReactionSchema, Relation } from
 /** Whether the event only changes an earlier one or is withheld from the reader, and so has no line of its own. */
 export function isChange(event: Event): boolean {
   if (event.hidden?.reason === HiddenReason.NOT_FOR_YOU) return true;
+  // Only a reset of the group has content.
+  if (event.relation === Relation.COMMIT) return !event.content.case;
   return event.aboutSeq > 0n && event.relation !== Relation.REPLY;
 }
 

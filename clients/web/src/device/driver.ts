@@ -246,6 +246,7 @@ export class Driver {
           transport: link.transport,
           upToDate: false,
           identity,
+          encryption: output.welcome.encryption,
         });
       } else if (output.type === "upToDate" && this.status.state === "online") {
         this.#tell({ ...this.status, upToDate: true });

@@ -52,7 +52,7 @@ export async function uploadEncrypted(
   const file = { ...prepared.file, id: stored.id };
   await client.call(Driver.method.addFile, { conversation, file });
   unfinished.delete(content);
-  return { ...file, sender: stored.sender, url: stored.url, urlExpiresMs: stored.urlExpiresMs };
+  return { ...file, sender: stored.sender };
 }
 
 async function prepare(content: Blob, options: UploadOptions): Promise<Prepared> {

@@ -93,7 +93,8 @@ export class Incoming {
     const instance = await link.engine.running();
     if (!instance) return arrival;
     if (arrival.type === "view") return { type: "view", view: await instance.view(arrival.view) };
-    if (arrival.type === "expired") await ask(instance, Driver.method.forget, { conversation, beforeSeq: arrival.firstSeq });
+    if (arrival.type === "expired")
+      await ask(instance, Driver.method.forget, { conversation, beforeSeq: arrival.firstSeq });
     if (arrival.type === "ended" && arrival.refusal.reason === "UNKNOWN_CONVERSATION")
       await ask(instance, Driver.method.forget, { conversation, beforeSeq: LAST_SEQ });
     return arrival;

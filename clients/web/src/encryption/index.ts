@@ -4,6 +4,7 @@ import type { DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/
 import type { Core } from "../core.js";
 import { Keys } from "../gen/stentor/device/v1/device_pb.js";
 import type { Event } from "../gen/stentor/v1/event_pb.js";
+import { UNDECRYPTABLE } from "../wire/record.js";
 
 export {
   Keys,
@@ -16,11 +17,8 @@ export {
   type Warning,
   WarningKind,
 } from "../gen/stentor/device/v1/device_pb.js";
-export { Encryption } from "../gen/stentor/v1/api_pb.js";
-export { type Change, MemoryRowStore, type RowStore, type Rows, type Scan } from "./rows.js";
-
-/** The content type of a message that this device cannot decrypt. */
-export const UNDECRYPTABLE = "application/vnd.stentor.undecryptable";
+export { type Change as RowChange, MemoryRowStore, type RowStore, type Rows, type Scan as RowScan } from "./rows.js";
+export { UNDECRYPTABLE };
 
 const CAUSES = ["NOT_APPROVED", "NOT_A_MEMBER", "MISSED_COMMIT", "INVALID", "FORGED", "NOT_ENCRYPTED"] as const;
 export type Cause = (typeof CAUSES)[number];
@@ -41,6 +39,6 @@ export type DeviceKeys = {
 
 /** The keys of the client's device. The client needs the option `encryption`. Changes arrive as its event `encryption`. */
 export function keysOf(client: Pick<Core, "call">): DeviceKeys {
-  const wrap = (method: DescMethodUnary) => (request?: object) => client.call(method, request ?? {});
+  const wrap = (method: DescMethodUnary) => (request?: Record<string, unknown>) => client.call(method, request ?? {});
   return Object.fromEntries(Object.entries(Keys.method).map(([name, method]) => [name, wrap(method)])) as DeviceKeys;
 }

@@ -106,7 +106,10 @@ export class EncryptionLayer implements Layer {
         return void this.#asked.settle(notice.ticket, result.case === "refusal" ? new Refused(result.value) : result);
       }
       case "lost":
-        return void this.#asked.settle(notice.ticket, refused(UNKNOWN, "the connection ended before the response", true));
+        return void this.#asked.settle(
+          notice.ticket,
+          refused(UNKNOWN, "the connection ended before the response", true),
+        );
       case "answered":
         if (this.#queues.get(notice.ticket)?.[1].answered(notice.ticket, notice.answer)) return;
         break;
@@ -153,9 +156,13 @@ export class EncryptionLayer implements Layer {
   async #serve(ticket: string, call: Call): Promise<void> {
     const stop = new AbortController();
     this.#serving.set(ticket, stop);
-    const result = await this.#call(call, stop.signal).catch(
-      (error): Result => ({ case: "refusal", value: refusalOf(error) }),
-    );
+    const result = await this.#call(call, stop.signal)
+      .catch((error) => {
+        if (call.case !== "create" || refusalOf(error).reason !== "ENCRYPTION_REQUIRED") throw error;
+        // The app has no other kind of direct conversations and groups.
+        return this.#call({ case: "create", value: { ...call.value, encrypted: true } }, stop.signal);
+      })
+      .catch((error): Result => ({ case: "refusal", value: refusalOf(error) }));
     if (this.#serving.get(ticket) === stop) this.#serving.delete(ticket);
     if (!stop.signal.aborted) this.#tell({ type: "response", ticket, result });
   }
@@ -165,7 +172,10 @@ export class EncryptionLayer implements Layer {
     if (call.case === "rpc" && call.value.method === IS_ENCRYPTED) {
       const { conversation } = fromBinary(pb.ConversationRequestSchema, call.value.request);
       const encrypted = await this.#isEncrypted(conversation, signal);
-      return { case: "rpc", value: toBinary(pb.IsEncryptedResponseSchema, create(pb.IsEncryptedResponseSchema, { encrypted })) };
+      return {
+        case: "rpc",
+        value: toBinary(pb.IsEncryptedResponseSchema, create(pb.IsEncryptedResponseSchema, { encrypted })),
+      };
     }
     const instance = engine.isWanted ? await engine.running() : undefined;
     if (instance) return instance.call(call, signal);
@@ -196,7 +206,11 @@ export class EncryptionLayer implements Layer {
     const pass = async (): Promise<void> => {
       if (!this.#isOnline) throw refused("UNAVAILABLE", "there is no connection", true);
       if (!(await this.#isEncrypted(conversation))) return this.context.down({ type: "signal", signal });
-      const sealed = await ask(await this.#engine.need(), pb.Driver.method.encryptSignal, { conversation, contentType, body });
+      const sealed = await ask(await this.#engine.need(), pb.Driver.method.encryptSignal, {
+        conversation,
+        contentType,
+        body,
+      });
       this.context.down({ type: "signal", signal: { ...signal, contentType: ENCRYPTED, body: sealed.body } });
     };
     const refuse = (error: unknown): void => {
@@ -218,7 +232,8 @@ export class EncryptionLayer implements Layer {
       (arrival.type === "events" && arrival.events.some(isOfEncryption)) ||
       (arrival.type === "signal" && arrival.signal.contentType === ENCRYPTED);
     if (!this.#engine.isWanted && !isEncrypted) return false;
-    const queue = this.#incoming.get(conversation) ?? new Incoming(this.#link, conversation, () => this.#rested(conversation));
+    const queue =
+      this.#incoming.get(conversation) ?? new Incoming(this.#link, conversation, () => this.#rested(conversation));
     this.#incoming.set(conversation, queue);
     queue.push(arrival);
     return true;

@@ -15,7 +15,10 @@ export async function pictureOf(content: Blob): Promise<Picture | undefined> {
     const { width, height } = bitmap;
     const draw = (longest: number): OffscreenCanvasRenderingContext2D => {
       const scale = Math.min(longest / Math.max(width, height), 1);
-      const canvas = new OffscreenCanvas(Math.max(Math.round(width * scale), 1), Math.max(Math.round(height * scale), 1));
+      const canvas = new OffscreenCanvas(
+        Math.max(Math.round(width * scale), 1),
+        Math.max(Math.round(height * scale), 1),
+      );
       const context = canvas.getContext("2d") as OffscreenCanvasRenderingContext2D;
       context.imageSmoothingQuality = "high";
       context.drawImage(bitmap, 0, 0, canvas.width, canvas.height);

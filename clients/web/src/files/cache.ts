@@ -1,14 +1,14 @@
 // Descriptions and addresses of files, for a screen: loaded in batches, renewed before they expire, and dropped with their
 // messages.
 
-import type { StentorError } from "../error.js";
+import { failure, type StentorError } from "../error.js";
 import { type File as FileInfo, Files } from "../gen/stentor/v1/api_pb.js";
 import { type Event, Relation } from "../gen/stentor/v1/event_pb.js";
 import type { FileClient } from "./transfer.js";
 
 export type FileState =
   | { state: "loading" }
-  /** `url` and `thumbnailUrl` of the file are absolute. */
+  /** `url` and `thumbnailUrl` of the file are absolute. An encrypted file has neither: use `address`. */
   | { state: "ready"; file: FileInfo }
   /** Deleted, or hidden from the user. */
   | { state: "gone" }
@@ -22,7 +22,11 @@ interface Entry {
   /** When it must be loaded again, in ms since 1970. */
   dueMs: number;
   timer?: ReturnType<typeof setTimeout>;
+  /** The `blob:` addresses of an encrypted file. */
+  decrypted?: Partial<Record<FilePart, Promise<string>>>;
 }
+
+export type FilePart = "content" | "thumbnail";
 
 const LOADING: FileState = { state: "loading" };
 const GONE: FileState = { state: "gone" };
@@ -33,10 +37,13 @@ const RENEW_BEFORE_MS = 5 * 60_000;
 /** The bounds of the time to a renewal. They matter when the device's clock is wrong. */
 const RENEW_MS = { least: 60_000, most: 60 * 60_000 };
 const RETRY_MS = 10_000;
+/** Decrypted files beyond this size in all are dropped, unless they are watched. */
+const MAX_DECRYPTED_BYTES = 128 << 20;
 
-/** The description with absolute addresses, at the first gateway of the option `url`. */
+/** The description with absolute addresses, at the first gateway of the option `url`. An encrypted file gets none. */
 export function withAbsoluteUrls(client: FileClient, file: FileInfo): FileInfo {
-  const absolute = (path: string): string => path && new URL(path, `${client.endpoint.urls[0]}/`).href;
+  const absolute = (path: string): string =>
+    path && !file.key ? new URL(path, `${client.endpoint.urls[0]}/`).href : "";
   return { ...file, url: absolute(file.url), thumbnailUrl: absolute(file.thumbnailUrl) };
 }
 
@@ -87,6 +94,30 @@ export class FileCache {
     return entry.value;
   }
 
+  /**
+   * An address of a file, or of its thumbnail if it has one. An encrypted file is downloaded and decrypted first. Its `blob:`
+   * address is valid while the file is watched.
+   */
+  async address(conversation: string, file: FileInfo, wanted: FilePart = "content"): Promise<string> {
+    const part = file.hasThumbnail ? wanted : "content";
+    if (!file.key) return withAbsoluteUrls(this.client, file)[part === "content" ? "url" : "thumbnailUrl"];
+    const entry = this.#entry(conversation, file.id);
+    if (entry.value === LOADING) this.put(conversation, file);
+    entry.decrypted ??= {};
+    const { decrypted } = entry;
+    const decrypt = async (): Promise<string> => {
+      const encryption = await this.client.endpoint.encryption?.();
+      if (!encryption) throw failure("ENCRYPTION_REQUIRED", "the client lacks the option `encryption`");
+      return URL.createObjectURL(await encryption.downloadEncrypted(this.client, conversation, file, part));
+    };
+    decrypted[part] ??= decrypt().catch((error) => {
+      delete decrypted[part];
+      throw error;
+    });
+    this.#trim(entry);
+    return decrypted[part];
+  }
+
   /** Takes a description from `listFiles` or `copyFile`, which saves a call. */
   put(conversation: string, file: FileInfo): void {
     const untilMs = Number(file.urlExpiresMs) - RENEW_BEFORE_MS - Date.now();
@@ -96,7 +127,10 @@ export class FileCache {
 
   close(): void {
     for (const stop of this.#stops.splice(0)) stop();
-    for (const { timer } of this.#entries.values()) clearTimeout(timer);
+    for (const entry of this.#entries.values()) {
+      clearTimeout(entry.timer);
+      release(entry);
+    }
     this.#entries.clear();
   }
 
@@ -104,15 +138,26 @@ export class FileCache {
     const key = `${id} ${conversation}`;
     const entry = this.#entries.get(key) ?? { conversation, id, value: LOADING, listeners: new Set(), dueMs: 0 };
     this.#entries.delete(key);
-    for (const [oldest, { listeners }] of this.#entries) {
+    for (const [oldest, other] of this.#entries) {
       if (this.#entries.size < MAX_ENTRIES) break;
-      if (!listeners.size) this.#entries.delete(oldest);
+      if (!other.listeners.size && this.#entries.delete(oldest)) release(other);
     }
     this.#entries.set(key, entry);
     return entry;
   }
 
+  #trim(newest: Entry): void {
+    let bytes = 0;
+    for (const entry of [...this.#entries.values()].reverse()) {
+      if (!entry.decrypted || entry.value.state !== "ready") continue;
+      const { size, key } = entry.value.file;
+      bytes += Number(entry.decrypted.content ? size : key?.thumbnailBytes);
+      if (bytes > MAX_DECRYPTED_BYTES && !entry.listeners.size && entry !== newest) release(entry);
+    }
+  }
+
   #set(entry: Entry, value: FileState, validMs: number): void {
+    if (value === GONE) release(entry);
     entry.value = value;
     entry.dueMs = Date.now() + validMs;
     this.#schedule(entry);
@@ -178,8 +223,14 @@ export class FileCache {
     for (const [key, entry] of [...this.#entries]) {
       if (entry.conversation !== conversation || entry.value.state !== "ready") continue;
       if (!isRemoved(entry.value.file.seq)) continue;
+      release(entry);
       if (entry.listeners.size) this.#set(entry, GONE, RENEW_MS.least);
       else this.#entries.delete(key);
     }
   }
+}
+
+function release(entry: Entry): void {
+  for (const address of Object.values(entry.decrypted ?? {})) address.then(URL.revokeObjectURL, () => {});
+  entry.decrypted = undefined;
 }

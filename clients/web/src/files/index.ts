@@ -1,6 +1,6 @@
 // The exports for files. Gateways serve them as /stentor-files.js.
 
-export { FileCache, type FileState, withAbsoluteUrls } from "./cache.js";
+export { FileCache, type FilePart, type FileState, withAbsoluteUrls } from "./cache.js";
 export type { Http, HttpRequest, HttpResponse } from "./http.js";
 export type { TransferOptions } from "./transfer.js";
 export { downloadFile, removeUpload, type UploadOptions, uploadFile } from "./upload.js";

@@ -34,12 +34,30 @@ const REQUEST_BYTES = 32 << 20;
 const SMALL_REQUEST_BYTES = 1 << 20;
 const MAX_NAME_BYTES = 255;
 
-/** Uploads a file to a conversation. Pass the `id` of the result in `files` of a message. */
+/** Uploads a file to a conversation, encrypted if the conversation is. Pass the `id` of the result in `files` of a message. */
 export async function uploadFile(
   client: FileClient,
   conversation: string,
   content: Blob,
   options: UploadOptions = {},
+): Promise<FileInfo> {
+  const encryption = await client.endpoint.encryption?.();
+  if (!encryption) return uploadBytes(client, conversation, content, options);
+  try {
+    const isEncrypted = await new Transfer(client, options).retry(() => encryption.isEncrypted(client, conversation));
+    if (!isEncrypted) return await uploadBytes(client, conversation, content, options);
+  } catch (error) {
+    if ((error as StentorError).reason !== "ENCRYPTION_REQUIRED") throw error;
+  }
+  return encryption.uploadEncrypted(client, conversation, content, options);
+}
+
+/** Uploads the bytes as they are. */
+export async function uploadBytes(
+  client: FileClient,
+  conversation: string,
+  content: Blob,
+  options: UploadOptions,
 ): Promise<FileInfo> {
   const transfer = new Transfer(client, options);
   const id = options.resume ?? (await create(transfer, conversation, content, options));
@@ -70,7 +88,7 @@ export async function removeUpload(client: FileClient, conversation: string, id:
   await transfer.retry(() => transfer.request("DELETE", pathOf(conversation, id)));
 }
 
-/** Reads a whole file into a `Blob`. For streaming, use the address of its description. */
+/** Reads a whole file into a `Blob`, and decrypts it. For streaming a plain file, use the address of its description. */
 export async function downloadFile(
   client: FileClient,
   conversation: string,
@@ -78,7 +96,17 @@ export async function downloadFile(
   options: TransferOptions = {},
 ): Promise<Blob> {
   const transfer = new Transfer(client, options);
+  const encryption = await client.endpoint.encryption?.();
+  if (encryption && (await transfer.retry(() => encryption.isEncrypted(client, conversation)))) {
+    const [file] = (await transfer.retry(() => client.call(Files.method.get, { conversation, ids: [id] }))).files;
+    if (!file) throw failure("UNKNOWN_FILE", "there is no such file, or this device lacks its key");
+    if (file.key) return encryption.downloadEncrypted(client, conversation, file, "content", options);
+  }
   return (await transfer.retry(() => transfer.request("GET", pathOf(conversation, id)))).body;
+}
+
+export function nameOf(content: Blob, { name = (content as Partial<File>).name ?? "" }: UploadOptions): string {
+  return shortened(name.replace(/\p{Cc}/gu, " "));
 }
 
 async function create(
@@ -87,11 +115,11 @@ async function create(
   content: Blob,
   options: UploadOptions,
 ): Promise<string> {
-  const { name = (content as Partial<File>).name ?? "", kind, width, height, durationMs, waveform } = options;
+  const { kind, width, height, durationMs, waveform } = options;
   const metadata = {
     conversation,
     client_id: randomId(),
-    filename: shortened(name.replace(/\p{Cc}/gu, " ")),
+    filename: nameOf(content, options),
     filetype: content.type.split(";")[0],
     kind: kind === FileKind.UNSPECIFIED ? "file" : kind && FileKind[kind].toLowerCase(),
     width,

@@ -3,6 +3,7 @@
 
 import type { Client } from "../client.js";
 import { describe, failure, StentorError } from "../error.js";
+import type { CallKey } from "../gen/stentor/device/v1/device_pb.js";
 import { type CallDevice, CallMode, type CallState, Calls, type JoinCallResponse } from "../gen/stentor/v1/api_pb.js";
 import { Cell, stable } from "../stores/store.js";
 import { Capture } from "./capture.js";
@@ -58,6 +59,8 @@ export class ActiveCall implements Call {
   readonly #offs: (() => void)[];
   #seat: Seat | undefined;
   #media: Media | undefined;
+  /** Set if the conversation is encrypted. */
+  #keyOf: ((call: bigint) => Promise<CallKey>) | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #wasConnected = false;
   /** The media has stopped. The reason may follow a moment later. */
@@ -117,7 +120,8 @@ export class ActiveCall implements Call {
       const speaker = this.options.devices?.speaker;
       if (speaker) void opened.then(() => this.#playback.setSpeaker(speaker));
       // Nobody is rung while the user looks at a prompt.
-      if (await asks) await Promise.race([opened, this.#ended()]);
+      const [isAsking] = await Promise.all([asks, Promise.race([this.#secure(), this.#ended()])]);
+      if (isAsking) await Promise.race([opened, this.#ended()]);
       if (!this.#isStopped) await this.#take(await this.#request(call));
     } catch (thrown) {
       const error = thrown instanceof StentorError ? thrown : failure("MEDIA_UNAVAILABLE", describe(thrown));
@@ -192,6 +196,20 @@ export class ActiveCall implements Call {
     return new Promise((resolve) => (this.#isStopped ? resolve() : this.subscribe(() => this.#isStopped && resolve())));
   }
 
+  /** In an encrypted conversation, brings the group up to date. A device that cannot encrypt rings nobody. */
+  async #secure(): Promise<void> {
+    const [client, { conversation }] = [this.#client, this];
+    const encryption = await client.endpoint.encryption?.();
+    if (!encryption && (await client.show({ conversation })).encrypted)
+      throw failure(
+        "ENCRYPTION_REQUIRED",
+        "the conversation is encrypted, and the client lacks the option `encryption`",
+      );
+    if (!encryption || !(await encryption.isEncrypted(client, conversation))) return;
+    this.#keyOf = (call) => encryption.callKey(client, conversation, call);
+    await this.#keyOf(0n);
+  }
+
   #request(call: bigint | undefined): Promise<JoinCallResponse> {
     const common = { conversation: this.conversation, leaseMs: this.context.options.leaseMs };
     if (call !== undefined) return this.#client.call(Calls.method.join, { ...common, call });
@@ -217,9 +235,12 @@ export class ActiveCall implements Call {
       throw failure("NO_TURN_SERVER", "hiding this device's address needs a TURN server, and none is configured");
     context.tracker.accept(conversation, access);
     const host = this.#host(self, lease);
-    const Room = state.mode === CallMode.LIVEKIT ? (await import("./livekit.js")).LiveKit : undefined;
-    if (this.#isStopped) return;
-    this.#media = Room ? new Room(host) : new Mesh(host, this.#client, conversation, this.#mailbox);
+    const livekit = state.mode === CallMode.LIVEKIT ? await import("./livekit.js") : undefined;
+    const keyOf = this.#keyOf;
+    const keys = keyOf && (await livekit?.FrameKeys.open(this.#client, conversation, () => keyOf(state.call)));
+    if (this.#isStopped) return keys?.close();
+    this.#offs.push(() => keys?.close());
+    this.#media = livekit ? new livekit.LiveKit(host, keys) : new Mesh(host, this.#client, conversation, this.#mailbox);
     this.#media.grant(this.#seat.access);
     this.#follow();
     void this.#tick();

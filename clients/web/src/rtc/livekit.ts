@@ -18,6 +18,7 @@ import {
   VideoQuality,
 } from "livekit-client";
 import type { CallDevice, JoinCallResponse } from "../gen/stentor/v1/api_pb.js";
+import { type FrameKeys, frameWorker } from "./frame-keys.js";
 import {
   configurationOf,
   type Media,
@@ -28,6 +29,8 @@ import {
   type Source,
 } from "./media.js";
 import type { ProblemReason, Quality } from "./types.js";
+
+export { FrameKeys } from "./frame-keys.js";
 
 const SOURCES = {
   microphone: Track.Source.Microphone,
@@ -60,6 +63,10 @@ const RETRY_MS = { first: 500, longest: 10_000 };
 interface Stay {
   room: Room;
   roomNo: number;
+  /** Of an encrypted call. */
+  worker: Worker | undefined;
+  /** The devices of an encrypted call for which LiveKit has announced a plain track. Their frames would not be checked. */
+  plain: Set<string>;
   /** LiveKit gets clones, since it stops and enables tracks by itself. */
   published: Partial<Record<Source, { original: MediaStreamTrack; track: LocalAudioTrack | LocalVideoTrack }>>;
   /** Connecting, then publishing, one step at a time. */
@@ -78,18 +85,31 @@ export class LiveKit implements Media {
   #attempts = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(private readonly host: MediaHost) {}
+  constructor(
+    private readonly host: MediaHost,
+    /** Of an encrypted call. */
+    private readonly keys?: FrameKeys,
+  ) {}
 
   grant(access: JoinCallResponse): void {
     const roomNo = access.call?.roomNo ?? 0;
     if (!access.livekit || this.#stay?.roomNo === roomNo) return;
     this.close();
-    const room = new Room({ dynacast: true, disconnectOnPageLeave: false });
+    const encryption = this.keys && { keyProvider: this.keys, worker: frameWorker() };
+    const room = new Room({ dynacast: true, disconnectOnPageLeave: false, encryption });
     const rtcConfig = configurationOf(access, this.host.relayOnly);
     const options = { autoSubscribe: false, rtcConfig, peerConnectionTimeout: this.host.connectTimeoutMs };
-    const stay: Stay = { room, roomNo, published: {}, work: Promise.resolve() };
+    const stay: Stay = {
+      room,
+      roomNo,
+      worker: encryption?.worker,
+      plain: new Set(),
+      published: {},
+      work: Promise.resolve(),
+    };
     this.#stay = stay;
     for (const change of CHANGES) room.on(change, () => queueMicrotask(() => this.#changed(stay)));
+    room.on(RoomEvent.TrackPublished, () => this.#notePlain(stay));
     const { url, token } = access.livekit;
     this.#queue(stay, async () => {
       let isReached = false;
@@ -97,6 +117,7 @@ export class LiveKit implements Media {
         isReached = true;
       });
       try {
+        if (encryption) await room.setE2EEEnabled(true);
         await room.connect(url, token, options);
       } catch (error) {
         // The room is gone when the call has just moved or ended.
@@ -115,6 +136,7 @@ export class LiveKit implements Media {
     const kept = this.#listed.filter((id) => ids.includes(id));
     if (kept.length === ids.length && kept.length === this.#listed.length) return;
     this.#listed = [...new Set([...kept, ...ids])];
+    this.keys?.refresh();
     for (const id of this.#met) if (!ids.includes(id)) this.#met.delete(id);
     const stay = this.#stay;
     if (!stay || [ConnectionState.Disconnected, ConnectionState.Connecting].includes(stay.room.state)) return;
@@ -185,7 +207,10 @@ export class LiveKit implements Media {
     this.#stay = undefined;
     this.#lostAt ??= performance.now();
     for (const { track } of Object.values(stay?.published ?? {})) track.stop();
-    stay?.room.disconnect().catch(() => {});
+    stay?.room
+      .disconnect()
+      .catch(() => {})
+      .finally(() => stay.worker?.terminate());
   }
 
   #queue(stay: Stay, step: () => Promise<unknown>): void {
@@ -235,16 +260,23 @@ export class LiveKit implements Media {
     });
   }
 
-  #subscribe({ room }: Stay): void {
+  #notePlain({ room, worker, plain }: Stay): void {
+    for (const [id, other] of worker ? room.remoteParticipants : [])
+      for (const { isEncrypted } of other.trackPublications.values()) if (!isEncrypted) plain.add(id);
+  }
+
+  #subscribe(stay: Stay): void {
+    const { room, plain } = stay;
+    this.#notePlain(stay);
     if (room.state !== ConnectionState.Connected) return;
     const others = room.remoteParticipants;
-    const filmed = this.#listed.filter((id) => others.get(id)?.isCameraEnabled).slice(0, CAMERAS);
+    const filmed = this.#listed.filter((id) => others.get(id)?.isCameraEnabled && !plain.has(id)).slice(0, CAMERAS);
     const usual = filmed.length > 4 ? VideoQuality.LOW : filmed.length > 1 ? VideoQuality.MEDIUM : VideoQuality.HIGH;
     for (const [id, other] of others) {
       const isListed = this.#listed.includes(id);
       if (isListed) this.#met.add(id);
       for (const publication of other.trackPublications.values()) {
-        if (publication.source !== Track.Source.Camera) receive(publication, isListed);
+        if (publication.source !== Track.Source.Camera) receive(publication, isListed && !plain.has(id));
         else receive(publication, filmed.includes(id), id === this.host.activeSpeaker ? VideoQuality.HIGH : usual);
       }
     }

@@ -25,6 +25,8 @@ class Server extends Emitter<Told> {
   status: Status = { state: "online", gateway: "g", transport: "websocket", upToDate: false };
   requests: { name: string; request: object; resolve(response: unknown): void; reject(error: Error): void }[] = [];
   inbox = async (): Promise<unknown> => ({ entries: [] });
+  show = async (): Promise<unknown> => ({ encrypted: false });
+  endpoint = {};
   signal = vi.fn();
   override emit = super.emit;
 

@@ -6,6 +6,7 @@ import type { HistoryRequest, HistoryResponse } from "../gen/stentor/v1/client_p
 import {
   AccessChangeSchema,
   CallChangeSchema,
+  CommitEventSchema,
   DetailsSchema,
   ErasureSchema,
   type Event,
@@ -17,6 +18,8 @@ import {
   Relation,
 } from "../gen/stentor/v1/event_pb.js";
 
+/** The content type of a message that this device cannot decrypt. */
+export const UNDECRYPTABLE = "application/vnd.stentor.undecryptable";
 const PREFIX_BYTES = 20;
 const PLAIN_TEXT = "text/plain; charset=utf-8";
 const OF_ACCESS = [Relation.PERMISSIONS, Relation.RESTRICTED, Relation.LINK, Relation.ASKED_TO_JOIN];
@@ -83,7 +86,7 @@ function named({ $typeName, $unknown, erased, ...header }: EventHeader, body: Ui
     device,
     clientId: UTF8.decode(header.clientId) || (header.sendNo ? `${device}-${header.sendNo}` : ""),
     contentType,
-    content: hasContent ? contentOf(contentType, body) : undefined,
+    content: hasContent || isReset(header, body) ? contentOf(contentType, body) : undefined,
     timeMs: header.timeMs || header.stampMs,
     deleted: erased,
     files: erased ? [] : header.files,
@@ -92,6 +95,11 @@ function named({ $typeName, $unknown, erased, ...header }: EventHeader, body: Ui
     call: header.relation === Relation.CALL ? fromBinary(CallChangeSchema, body) : undefined,
     access: OF_ACCESS.includes(header.relation) ? fromBinary(AccessChangeSchema, body) : undefined,
   });
+}
+
+/** A commit that replaces an earlier group. No other commit has content. */
+function isReset({ relation, epoch }: Pick<Event, "relation" | "epoch">, body: Uint8Array): boolean {
+  return relation === Relation.COMMIT && epoch > 1n && fromBinary(CommitEventSchema, body).reset;
 }
 
 function contentOf(contentType: string, body: Uint8Array): Event["content"] {

@@ -128,7 +128,7 @@ function Other({ room, shape, state }: Props): VNode {
     );
   }
   const isSound = file.kind === FileKind.VOICE || file.kind === FileKind.AUDIO;
-  return isSound ? <SoundFile place={room} file={file} /> : <FileRow file={file} />;
+  return isSound ? <SoundFile place={room} file={file} /> : <FileRow place={room} file={file} />;
 }
 
 function Absent({ room, shape, state }: Props): VNode {

@@ -68,7 +68,7 @@ function Listed({ room, tab }: { room: Room; tab: Tab }): VNode {
     <>
       <div class={tab === "visual" ? "tiles" : "files"}>
         {files.map((file) => {
-          if (tab === "plain") return <FileRow key={file.id} file={file} />;
+          if (tab === "plain") return <FileRow key={file.id} place={room} file={file} />;
           if (tab === "sound") return <SoundFile key={file.id} place={room} file={file} />;
           return (
             <button key={file.id} type="button" class="tile" onClick={() => (viewed.value = file.id)}>

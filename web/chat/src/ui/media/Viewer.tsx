@@ -84,7 +84,7 @@ export function Viewer({ place, ids, current }: { place: Place; ids: string[]; c
         {file?.kind === FileKind.PICTURE && (
           <IconButton icon="plus" label={words.zoomIn} onClick={() => zoom(ZOOM_STEP)} />
         )}
-        {file && <Download file={file} />}
+        {file && <Download place={place} file={file} />}
         <IconButton icon="close" label={t.core.close} onClick={close} />
       </header>
       <div ref={stage} class="stage" {...gestures}>

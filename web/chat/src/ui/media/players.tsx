@@ -172,7 +172,7 @@ export function SoundFile({ place, file }: { place: Place; file: FileInfo }): VN
         waveform={isVoice ? file.waveform : undefined}
         title={isVoice ? undefined : <FileName name={file.name} />}
       />
-      {(!isVoice || source.hasFailed) && <Download file={file} />}
+      {(!isVoice || source.hasFailed) && <Download place={place} file={file} />}
     </fieldset>
   );
 }
@@ -200,7 +200,7 @@ export function Video({ place, file }: { place: Place; file: FileInfo }): VNode 
   if (source.hasFailed) {
     return (
       <span class="absent" role="alert">
-        {t.media.notPlayed} <Download file={file} />
+        {t.media.notPlayed} <Download place={place} file={file} />
       </span>
     );
   }
