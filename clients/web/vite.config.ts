@@ -75,11 +75,13 @@ const rawDescriptors: Plugin = {
       : undefined,
 };
 
-/** Makes /stentor.js the home of all shared code. */
+/** Makes /stentor.js the home of all shared code, and /stentor-files.js that of what encryption shares with it. */
 const importBase: Plugin = {
   name: "import-base",
-  transform: (code, id) =>
-    /\/src\/(stores|files|rtc)\/index\.ts$/.test(id) ? `export * from "../base.js";${code}` : undefined,
+  transform(code, id) {
+    if (id.endsWith("/src/encryption/runtime.ts")) return `export * from "../files/index.js";${code}`;
+    return /\/src\/(stores|files|rtc)\/index\.ts$/.test(id) ? `export * from "../base.js";${code}` : undefined;
+  },
 };
 
 /** The offline cache shares the rules of the inbox with the stores. */

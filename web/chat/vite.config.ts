@@ -2,6 +2,7 @@ import { page } from "../shared/page.ts";
 import { emojiData } from "./emoji-data.ts";
 
 // Browsers find updates of the service worker under its old name.
-const worker = { rolldownOptions: { output: { entryFileNames: "worker.js" } } };
+const entryFileNames = ({ name }: { name: string }): string => (name === "main" ? "worker.js" : "[name].js");
+const worker = { rolldownOptions: { output: { entryFileNames } } };
 
 export default { ...page("chat"), worker, plugins: [emojiData] };
