@@ -95,7 +95,7 @@ export class Timeline extends Emitter<{ change: [] }> {
       client.on("view", ({ conversation: of, view }) => of === conversation && view && this.#dropOwn(view)),
       client.on("encryption", ({ notice }) => {
         if (notice.case === "reload" && [conversation, ""].includes(notice.value))
-          void this.#load("reload", () => this.#reload());
+          void this.#load("reread", () => this.#reread());
       }),
       client.on("status", (status) => status.state === "online" && this.#reconnected()),
     ];
@@ -420,7 +420,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   }
 
   /** Messages have become readable, also some that were left out. A window in the past stays where it is. */
-  #reload(): Promise<void> {
+  #reread(): Promise<void> {
     this.#found.clear();
     return this.hasNewer ? this.#recount() : this.#replace({});
   }

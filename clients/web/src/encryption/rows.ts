@@ -27,7 +27,7 @@ export interface RowStore {
   erase(name: string): Promise<void>;
 }
 
-const SUPERSEDED = "another client has opened the device's keys";
+export const SUPERSEDED = "another client has opened the device's keys";
 
 /** Rows in memory, in the order of their keys. */
 export class Table {
