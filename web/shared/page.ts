@@ -11,7 +11,7 @@ export const CREDIT = {
   sdk: "/*! Stentor (Apache-2.0), with Protobuf-ES (Apache-2.0 and BSD-3-Clause; Buf Technologies, Google). */",
   livekit:
     "/*! With LiveKit's client (Apache-2.0; LiveKit), Protobuf-ES (Apache-2.0 and BSD-3-Clause; Buf Technologies, Google), webrtc-adapter (BSD-3-Clause; the WebRTC project authors), and events, jose, loglevel, machina, sdp and sdp-transform (MIT; their authors). */",
-  page: "/*! With Preact and Preact Signals (MIT; Jason Miller, the Preact team), oauth4webapi (MIT; Filip Skokan), ThumbHash (MIT; Evan Wallace), Emojibase (MIT; Miles Johnson; data of Unicode), in the console Connect (Apache-2.0). */",
+  page: "/*! With Preact and Preact Signals (MIT; Jason Miller, the Preact team), oauth4webapi (MIT; Filip Skokan), ThumbHash (MIT; Evan Wallace), qr (MIT; Paul Miller), Emojibase (MIT; Miles Johnson; data of Unicode), in the console Connect (Apache-2.0). */",
 };
 
 export function page(name: string): UserConfig {

@@ -174,3 +174,71 @@ impl Segments {
 fn undecryptable(why: &str) -> Error {
     Error::refused("UNDECRYPTABLE", format_args!("the file cannot be decrypted: {why}"))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::hex;
+
+    const SECRET: [u8; 32] = [7; 32];
+
+    fn plain(bytes: usize) -> Vec<u8> {
+        (0..bytes).map(|at| (at % 251) as u8).collect()
+    }
+
+    fn key(digest: Bytes) -> FileKey {
+        FileKey { secret: SECRET.to_vec().into(), thumbnail_digest: digest.clone(), digest, ..Default::default() }
+    }
+
+    /// The digests are those of Node's AES-GCM with the documented nonces.
+    #[test]
+    fn the_format_is_the_documented_one() {
+        let digest = |part, bytes| hex(&encrypt(&SECRET, part, &plain(bytes)).unwrap().1);
+        assert_eq!(digest(Part::Content, 0), "1a79ad5675b61daa04ee012b4ac6978b0dceb23df35c8f6e29e8506cf89c22e7");
+        assert_eq!(digest(Part::Content, 2 * SEGMENT_BYTES), "018b0edb03596c817d4446ee964b88b355e4bf22ae62df5fef047f273613b0cf");
+        assert_eq!(digest(Part::Thumbnail, SEGMENT_BYTES + 1), "bcdac3dcd3cca8e0fcca9960bd0473bae2b35f1e82ee11e341abe92467b85ab0");
+    }
+
+    #[test]
+    fn pieces_of_any_size_give_the_same_file() {
+        for bytes in [0, 1, SEGMENT_BYTES - 1, SEGMENT_BYTES, SEGMENT_BYTES + 1, 2 * SEGMENT_BYTES] {
+            let (plain, mut encryptor) = (plain(bytes), Encryptor::new(&SECRET, Part::Content).unwrap());
+            let mut encrypted = Vec::from_iter(plain.chunks(9973).flat_map(|piece| encryptor.update(piece).unwrap()));
+            let (last, digest) = encryptor.finish().unwrap();
+            encrypted.extend(last);
+            assert_eq!(encrypt(&SECRET, Part::Content, &plain).unwrap(), (encrypted.clone(), digest.clone()));
+            assert_eq!(encrypted_len(bytes as u64), encrypted.len() as u64);
+            assert_eq!(plain_len(encrypted.len() as u64), Some(bytes as u64));
+
+            let mut decryptor = Decryptor::new(&key(digest), Part::Content).unwrap();
+            let mut read = Vec::from_iter(encrypted.chunks(4099).flat_map(|piece| decryptor.update(piece).unwrap()));
+            read.extend(decryptor.finish().unwrap());
+            assert_eq!(read, plain);
+        }
+        for impossible in [0, 15, ENCRYPTED_SEGMENT_BYTES + 1, ENCRYPTED_SEGMENT_BYTES + TAG_BYTES] {
+            assert_eq!(plain_len(impossible as u64), None);
+        }
+    }
+
+    #[test]
+    fn a_changed_file_is_refused() {
+        let (whole, digest) = encrypt(&SECRET, Part::Content, &plain(2 * SEGMENT_BYTES + 5)).unwrap();
+        let segments = Vec::from_iter(whole.chunks(ENCRYPTED_SEGMENT_BYTES));
+        let mut flipped = whole.clone();
+        flipped[100] ^= 1;
+        let cases = [
+            ("empty", Vec::new()),
+            ("flipped", flipped),
+            ("cut at a segment", segments[..2].concat()),
+            ("reordered", [segments[1], segments[0], segments[2]].concat()),
+            ("extended", [&whole[..], &[0]].concat()),
+            ("replaced by a recipient", encrypt(&SECRET, Part::Content, b"other").unwrap().0),
+        ];
+        for (name, encrypted) in cases {
+            let error = decrypt(&key(digest.clone()), Part::Content, &encrypted).expect_err(name);
+            assert!(error.to_string().starts_with("UNDECRYPTABLE"), "{name}: {error}");
+        }
+        assert!(decrypt(&key(digest), Part::Thumbnail, &whole).is_err());
+        assert!(decrypt(&FileKey::default(), Part::Content, &whole).is_err());
+    }
+}

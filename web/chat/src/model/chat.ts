@@ -15,6 +15,7 @@ import {
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Calls } from "./calls.js";
+import { Encryption } from "./encryption.js";
 import { watchNotes } from "./lasting.js";
 import { mirror } from "./mirror.js";
 import { REFUSED } from "./outcomes.js";
@@ -37,6 +38,7 @@ export class Chat {
   readonly social: Social;
   readonly pushes: Pushes;
   readonly calls: Calls;
+  readonly encryption: Encryption;
   readonly status: ReadonlySignal<Status>;
   readonly unread: ReadonlySignal<Unread>;
   readonly pending = signal<Send[]>([]);
@@ -80,6 +82,7 @@ export class Chat {
     this.people = new People(this.stores);
     this.social = new Social(this);
     this.pushes = new Pushes(client);
+    this.encryption = new Encryption(client);
     this.status = mirror(this.stores.status);
     this.unread = mirror(this.stores.inbox.unread);
     this.#list = mirror(this.stores.inbox.list());

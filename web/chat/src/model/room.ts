@@ -107,6 +107,10 @@ export class Room {
     return !!this.view.value?.muted;
   }
 
+  get isEncrypted(): boolean {
+    return !!(this.listed.value?.encrypted || this.shown.value?.encrypted);
+  }
+
   get role(): Role {
     return this.info.value?.role ?? Role.UNSPECIFIED;
   }
@@ -207,6 +211,7 @@ export class Room {
   }
 
   onEvent(event: Event): void {
+    if (event.relation === Relation.COMMIT && this.isEncrypted) return;
     const changesShown = !isMessage(event) && !event.call && (!event.aboutSeq || OF_SHOWN.includes(event.relation));
     const isNeeded = this.chat.current.value === this || (event.details && this.shown.value);
     if (changesShown && isNeeded && event.seq > (this.shown.value?.head ?? 0n)) void this.refresh();

@@ -16,6 +16,7 @@ import {
   type Role,
   text,
   type UserPresence,
+  whyUndecryptable,
 } from "@stentor/client";
 import { t } from "../texts/index.js";
 import { pieces } from "./markup.js";
@@ -26,7 +27,7 @@ type Name = (user: string) => string;
 const SUMMARY_CHARACTERS = 200;
 
 /** Keeps a name that is written from right to left from turning the sentence around it. */
-const isolated = (words: string): string => `\u2068${words}\u2069`;
+export const isolated = (words: string): string => `\u2068${words}\u2069`;
 
 /** An error or a refusal. The catalogue's text for its reason comes before the server's English message. */
 export function sentence(error: unknown): string {
@@ -44,6 +45,7 @@ export function roleName(role: Role): string {
 export function summary(event: Event, name: Name): string {
   if (!isMessage(event)) return happening(event, (user) => isolated(name(user)));
   if (event.deleted) return t.core.deleted;
+  if (whyUndecryptable(event)) return t.encryption.undecryptable;
   const content = contentOf(event);
   if (content) return shortened(contentSummary(content)).replace(/\s+/g, " ");
   if (event.content.case !== "text" && !event.files.length) return t.core.unknownContent(event.contentType);
@@ -106,6 +108,8 @@ function happening(event: Event, name: Name): string {
   if (details?.title) return texts.named(who, isolated(details.title));
   if (details?.vanishAfterMs !== undefined) return (details.vanishAfterMs ? texts.vanishOn : texts.vanishOff)(who);
   if (details?.picture !== undefined) return texts.picture(who);
+  if (relation === Relation.ENCRYPTION_ENABLED) return t.encryption.enabled(who);
+  if (relation === Relation.COMMIT) return t.encryption.reset(who);
   if (relation === Relation.CLEARED) return texts.cleared(who);
   if (relation === Relation.PERMISSIONS) return texts.permissions(who);
   if (relation === Relation.LINK) return (access?.revoked ? texts.linkRevoked : texts.linkCreated)(who);

@@ -10,6 +10,7 @@ import { Connection } from "./Connection.js";
 import { CallLayer } from "./calls/CallLayer.js";
 import { Overlays } from "./controls/Overlays.js";
 import { JoinDialog } from "./dialogs.js";
+import { EncryptionDialogs } from "./encryption/Safety.js";
 import { OpenCard } from "./Person.js";
 import { IconButton, rescueFocus } from "./parts.js";
 import { RoomView } from "./RoomView.js";
@@ -34,6 +35,7 @@ export function App({ chat, invitation }: { chat: Chat; invitation: string | nul
         {room ? <RoomView key={room.id} room={room} /> : <p class="splash">{chat.isListed.value && t.list.choose}</p>}
       </main>
       <OpenCard chat={chat} />
+      <EncryptionDialogs chat={chat} />
       <Problem chat={chat} />
       <Overlays chat={chat} />
       <Announcer chat={chat} />

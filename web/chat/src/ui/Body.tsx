@@ -11,6 +11,7 @@ import {
   messageOf,
   Role,
   text,
+  whyUndecryptable,
 } from "@stentor/client";
 import type { ComponentChildren, VNode } from "preact";
 import type { Room } from "../model/room.js";
@@ -18,6 +19,7 @@ import { addresses, type Entity, type Piece, pieces } from "../text/markup.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { join } from "./dialogs.js";
+import { Undecryptable } from "./encryption/InRoom.js";
 import { Files } from "./media/Files.js";
 import { LocationCard } from "./media/Location.js";
 
@@ -41,6 +43,8 @@ const TAGS: Partial<Record<EntityKind, "strong" | "em" | "s" | "code" | "q" | "m
 };
 
 export function Body({ room, event }: { room: Room; event: Event }): VNode {
+  const cause = !event.deleted && whyUndecryptable(event);
+  if (cause) return <Undecryptable cause={cause} />;
   if (!event.files.length || event.deleted) return <Said room={room} event={event} />;
   return (
     <>

@@ -9,6 +9,7 @@ import { moment } from "../text/time.js";
 import { presenceLine, roleName, stateName } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { AvatarEditor } from "./AvatarEditor.js";
+import { EncryptionSettings } from "./encryption/InRoom.js";
 import { Invite } from "./Invite.js";
 import { Gallery } from "./media/Gallery.js";
 import { ConversationNotifications } from "./Notifications.js";
@@ -40,6 +41,7 @@ export function Details({ room }: { room: Room }): VNode {
         </p>
       )}
       <Keeping room={room} />
+      <EncryptionSettings room={room} />
       <ConversationNotifications room={room} />
       <Gallery room={room} />
       {room.may("changeDetails") && (

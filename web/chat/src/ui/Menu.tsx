@@ -1,7 +1,7 @@
 // What can be done with one message.
 
 import { useSignal } from "@preact/signals";
-import { canForward, type Event, forwardedFrom, text } from "@stentor/client";
+import { canForward, type Event, forwardedFrom, text, whyUndecryptable } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import { coalesce } from "../model/coalesce.js";
@@ -86,9 +86,9 @@ function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }):
       <div role="toolbar" aria-orientation="vertical" onKeyDown={(key) => moveFocus(key, "button")}>
         {canWrite && !thread && item(words.reply, () => pane.reply(event))}
         {!thread && item(words.openThread, () => (side.value = event.replies ? seq : event.aboutSeq || seq))}
-        {canForward(event) && next(words.forward, "forward")}
+        {canForward(event) && !whyUndecryptable(event) && next(words.forward, "forward")}
         {text(event) && item(words.copyText, () => copy(text(event)))}
-        {canKeepSticker(event) && item(t.media.keepSticker, () => keepStickers(room, event))}
+        {canKeepSticker(event) && !room.isEncrypted && item(t.media.keepSticker, () => keepStickers(room, event))}
         {item(words.copyLink, () => copy(linkTo(conversation, seq)))}
         {item(isSaved ? words.unsave : words.save, () =>
           room.client.setView(isSaved ? { conversation, unsave: seq } : { conversation, save: seq }),

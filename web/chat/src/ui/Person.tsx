@@ -122,6 +122,11 @@ function Card({ chat, user }: PersonProps): VNode {
               </button>
             )}
             {!isBlocked && <ContactActions chat={chat} user={user} run={run} />}
+            {chat.encryption.isUsed.value && (
+              <button type="button" aria-haspopup="dialog" onClick={() => (chat.encryption.dialog.value = { user })}>
+                {t.encryption.safetyNumber}
+              </button>
+            )}
             <button type="button" class="danger" onClick={() => run(social.block(user, isBlocked))}>
               {isBlocked ? t.people.unblock : t.people.block}
             </button>

@@ -16,6 +16,7 @@ import { ScheduledList } from "./controls/ScheduledList.js";
 import { SendingNotes } from "./controls/Sending.js";
 import { ThreadList, UnreadThreads } from "./controls/Threads.js";
 import { Details } from "./Details.js";
+import { Lock, Warnings } from "./encryption/InRoom.js";
 import { Quote, showQuoted } from "./Message.js";
 import { Messages } from "./Messages.js";
 import { isVisible, Pane, type Side, useTimeline } from "./pane.js";
@@ -39,6 +40,7 @@ export function RoomView({ room }: { room: Room }): VNode {
     <>
       <section class={`pane ${side ? "covered" : ""}`} aria-labelledby="title">
         <Header pane={pane} />
+        <Warnings room={room} />
         <JoinBanner room={room} />
         <Pinned pane={pane} />
         {(room.info.value?.participants ?? 0) > LIVE_RECEIPTS && <AskingReceipts pane={pane} />}
@@ -121,9 +123,12 @@ function Header({ pane: { room, side } }: { pane: Pane }): VNode {
       <IconButton icon="back" label={t.controls.allConversations} onClick={() => room.chat.open(undefined)} />
       <Avatar id={room.partner ?? room.id} name={room.title} state={stateName(presence)} />
       <div class="lines">
-        <h2 id="title">
-          <bdi>{room.title}</bdi>
-        </h2>
+        <div class="locked">
+          <h2 id="title">
+            <bdi>{room.title}</bdi>
+          </h2>
+          <Lock room={room} />
+        </div>
         <small class={typing ? "accent" : "quiet"}>{typing || (room.partner ? presenceLine(presence) : size)}</small>
       </div>
       <CallButtons room={room} />

@@ -6,11 +6,11 @@ import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import { relayCalls, theme } from "../model/account.js";
 import type { Chat } from "../model/chat.js";
-import { signOut } from "../model/session.js";
 import { t } from "../texts/index.js";
 import { AvatarEditor } from "./AvatarEditor.js";
+import { SignOut } from "./encryption/Device.js";
 import { NotificationSettings } from "./Notifications.js";
-import { Dialog, Field, type Fields, Form } from "./parts.js";
+import { Dialog, Field, type Fields, Form, Icon } from "./parts.js";
 import { LanguageChoice } from "./SignIn.js";
 
 const STATES = {
@@ -48,6 +48,11 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
           </select>
         </label>
         <LanguageChoice />
+        {chat.encryption.isUsed.value && (
+          <button type="button" aria-haspopup="dialog" onClick={() => (chat.encryption.dialog.value = "device")}>
+            <Icon name="lock" /> {t.encryption.title}
+          </button>
+        )}
         <NotificationSettings chat={chat} />
         <label class="check">
           <input
@@ -71,9 +76,7 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
             ? t.account.connected(status.gateway, TRANSPORTS[status.transport])
             : t.account.notConnected}
         </small>
-        <button type="button" class="danger" onClick={signOut}>
-          {unsent ? t.account.signOutAndDiscard(unsent) : t.account.signOut}
-        </button>
+        <SignOut chat={chat} label={unsent ? t.account.signOutAndDiscard(unsent) : t.account.signOut} />
       </div>
     </Dialog>
   );

@@ -15,6 +15,7 @@ import { ContactsButton } from "./Contacts.js";
 import { callPreview } from "./calls/InRoom.js";
 import { More } from "./controls/More.js";
 import { NewDialog } from "./dialogs.js";
+import { ApprovalOffer, Lock } from "./encryption/InRoom.js";
 import { Avatar, Icon, IconButton, moveFocus } from "./parts.js";
 import { Requests } from "./Requests.js";
 import { isSearching, openSearch, SidebarSearch } from "./Search.js";
@@ -51,6 +52,7 @@ export function Sidebar({ chat }: { chat: Chat }): VNode {
         <SidebarSearch chat={chat} />
       ) : (
         <>
+          <ApprovalOffer chat={chat} />
           <PostsRow chat={chat} />
           <SpaceBar chat={chat} />
           <Rooms chat={chat} />
@@ -182,6 +184,7 @@ function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: 
               <bdi>{room.title}</bdi>
             </strong>
             <span class="unseen">{stateLabel(presence)}</span>
+            <Lock room={room} />
             {!!room.view.value?.favourite && <Icon name="star" label={t.list.favourite} />}
             {room.isMuted && <Icon name="muted" label={t.list.muted} />}
             <small class="quiet">{brief(room.timeMs.value)}</small>

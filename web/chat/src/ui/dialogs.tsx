@@ -8,6 +8,7 @@ import type { Chat } from "../model/chat.js";
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Browse } from "./Browse.js";
+import { EncryptOption } from "./encryption/InRoom.js";
 import { PeoplePicker, useChoice } from "./PeoplePicker.js";
 import type { Pane } from "./pane.js";
 import { Dialog, Field, type Fields, Form } from "./parts.js";
@@ -48,9 +49,10 @@ export function NewDialog({ chat, onClose }: DialogProps): VNode {
 
 function NewDirect({ chat, onClose }: DialogProps): VNode {
   const [choice, failed] = [useChoice(chat), useSignal<{ user: string; error: unknown } | undefined>(undefined)];
+  const isEncrypted = useSignal(false);
   const open = async (user: string): Promise<void> => {
     try {
-      const conversation = await chat.client.direct(user);
+      const conversation = await chat.client.direct(user, { encrypted: isEncrypted.value });
       onClose();
       chat.open(conversation);
     } catch (error) {
@@ -61,6 +63,7 @@ function NewDirect({ chat, onClose }: DialogProps): VNode {
   return (
     <>
       <PeoplePicker choice={choice} label={t.people.user} onPick={open} isOpen />
+      <EncryptOption chat={chat} isOn={isEncrypted} />
       {failed.value && (
         <p role="alert" class="problem">
           {needsContact ? t.people.needsContact(chat.people.label(failed.value.user)) : sentence(failed.value.error)}
@@ -77,9 +80,11 @@ function NewDirect({ chat, onClose }: DialogProps): VNode {
 
 function NewGroup({ chat, isChannel, onClose }: DialogProps & { isChannel: boolean }): VNode {
   const [{ client, people }, choice] = [chat, useChoice(chat)];
+  const wantsEncryption = useSignal(false);
+  const encrypted = !isChannel && (wantsEncryption.value || chat.encryption.isRequired.value);
   const create = async (field: Fields): Promise<void> => {
     const kind = isChannel ? ConversationKind.CHANNEL : ConversationKind.GROUP;
-    const request = { kind, participants: await choice.resolve(), historyFull: !!field("history") };
+    const request = { kind, participants: await choice.resolve(), historyFull: !!field("history"), encrypted };
     const [details, permissions] = [{ title: field("title") }, field("public") ? { public: true } : undefined];
     const { conversation, leftOut } = await client.create({ ...request, details, permissions }).catch(async (error) => {
       // During a rolling upgrade the title needs a call of its own.
@@ -97,12 +102,17 @@ function NewGroup({ chat, isChannel, onClose }: DialogProps & { isChannel: boole
       {isChannel && <small class="quiet">{t.people.aboutChannels}</small>}
       <Field label={t.people.title} name="title" required />
       <PeoplePicker choice={choice} label={t.people.participants} isOpen />
-      <label class="check">
-        <input type="checkbox" name="history" defaultChecked /> {t.people.fullHistory}
-      </label>
-      <label class="check">
-        <input type="checkbox" name="public" /> {t.people.makePublic}
-      </label>
+      {!isChannel && <EncryptOption chat={chat} isOn={wantsEncryption} />}
+      {!encrypted && (
+        <>
+          <label class="check">
+            <input type="checkbox" name="history" defaultChecked /> {t.people.fullHistory}
+          </label>
+          <label class="check">
+            <input type="checkbox" name="public" /> {t.people.makePublic}
+          </label>
+        </>
+      )}
     </Form>
   );
 }

@@ -55,6 +55,7 @@ const ICONS = {
   grid: "M4 5h16v14H4zM12 5v14M4 12h16",
   spotlight: "M4 5h16v14H4zM15 5v14M15 12h5",
   shield: "M12 3l7 3v6c0 4-3 7.500-7 9-4-1.500-7-5-7-9V6z",
+  lock: "M6 11h12v9H6zM8.500 11V8a3.500 3.500 0 0 1 7 0v3",
   incoming: "M17 7L7 17M7 9v8h8",
   outgoing: "M7 17L17 7M9 7h8v8",
   tick: "M5 13l4 4L19 7",

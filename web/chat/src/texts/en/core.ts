@@ -1,5 +1,7 @@
 // English texts: words that several parts use, and the summaries of events.
 
+import { encryption } from "./encryption.js";
+
 export const core = {
   cancel: "Cancel",
   close: "Close",
@@ -68,6 +70,7 @@ export const core = {
   },
   /** By reason. For all others, the server's own message is shown. */
   refusals: {
+    ...encryption.refusals,
     SLOW_MODE: "Slow mode is on. Wait before you send again",
     TOO_MANY_REPORTS: "No more reports can be accepted right now. Try again later",
     WORD_BLOCKED: "This contains a word that is not allowed here",

@@ -5,6 +5,7 @@ import { calls } from "./calls.js";
 import { composer } from "./composer.js";
 import { controls } from "./controls.js";
 import { core } from "./core.js";
+import { encryption } from "./encryption.js";
 import { list } from "./list.js";
 import { media } from "./media.js";
 import { notify } from "./notify.js";
@@ -20,6 +21,7 @@ export const en = {
   composer,
   controls,
   core,
+  encryption,
   list,
   media,
   notify,

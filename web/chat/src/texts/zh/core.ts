@@ -1,6 +1,7 @@
 // Chinese texts: words that several parts use, and the summaries of events.
 
 import type { Catalogue } from "../en/index.js";
+import { encryption } from "./encryption.js";
 
 export const core: Catalogue["core"] = {
   cancel: "取消",
@@ -68,6 +69,7 @@ export const core: Catalogue["core"] = {
     unmuted: (who, whom) => `${who} 解除了对 ${whom} 的禁言`,
   },
   refusals: {
+    ...encryption.refusals,
     INTERNAL: "服务器内部错误",
     UNAVAILABLE: "服务暂时不可用，请稍后重试",
     OVERLOADED: "服务器繁忙，请稍后重试",

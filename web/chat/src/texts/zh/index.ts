@@ -6,6 +6,7 @@ import { calls } from "./calls.js";
 import { composer } from "./composer.js";
 import { controls } from "./controls.js";
 import { core } from "./core.js";
+import { encryption } from "./encryption.js";
 import { list } from "./list.js";
 import { media } from "./media.js";
 import { notify } from "./notify.js";
@@ -21,6 +22,7 @@ export const zh: Catalogue = {
   composer,
   controls,
   core,
+  encryption,
   list,
   media,
   notify,

@@ -45,7 +45,7 @@ export function Report({ room, event, onClose }: { room: Room; event: Event; onC
             <input type="checkbox" name="block" /> {words.block(people.label(event.sender))}
           </label>
         )}
-        <small class="quiet">{words.privacy}</small>
+        <small class="quiet">{event.epoch && room.isEncrypted ? t.encryption.reportPrivacy : words.privacy}</small>
       </Form>
     </Dialog>
   );

@@ -18,6 +18,7 @@ export function useWriteBar(room: Room): string {
   const shown = room.shown.value;
   const untilMs = Number(shown?.mutedUntilMs ?? 0);
   const isAhead = useIsAhead(untilMs);
+  if (room.isEncrypted && room.chat.encryption.awaitsApproval.value) return t.encryption.cannotWrite;
   if (shown?.muted && !untilMs) return t.controls.muted;
   if (shown?.muted && isAhead) return t.controls.mutedUntil(moment(untilMs));
   if (room.may("send")) return "";
@@ -65,9 +66,11 @@ export function SendOptions({ pane, message, onScheduled }: OptionsProps): VNode
       {anchor.value && (
         <Dialog title={t.controls.sendOptions} anchor={anchor.value} onClose={() => (anchor.value = undefined)}>
           <div role="toolbar" aria-orientation="vertical" onKeyDown={(key) => moveFocus(key, "button")}>
-            <button type="button" class="plain" onClick={() => open("schedule")}>
-              {t.controls.sendLater}
-            </button>
+            {!pane.room.isEncrypted && (
+              <button type="button" class="plain" onClick={() => open("schedule")}>
+                {t.controls.sendLater}
+              </button>
+            )}
             <button type="button" class="plain" onClick={() => open("vanish")}>
               {t.controls.makeVanish}
             </button>

@@ -1,0 +1,101 @@
+// Chinese texts: end-to-end encryption.
+
+import type { Catalogue } from "../en/index.js";
+
+export const encryption: Catalogue["encryption"] = {
+  title: "加密",
+  encrypted: "已端到端加密",
+  option: "启用端到端加密",
+  about: "只有这些人的设备能查看消息和文件、收听通话。服务器仍能看到参与者、标题和发送时间。",
+  isPlain: "服务器可以查看此会话。",
+  cannotBe: "公开群组或向新成员显示历史消息的群组无法加密。",
+  enableEffect:
+    "此后只有参与者已批准的设备能查看新消息。之前的消息对服务器仍然可见。将无法再定时发送消息。此操作无法撤销。",
+  enabled: (who) => `${who}启用了端到端加密`,
+  reset: (who) => `${who}重新开始了加密`,
+  undecryptable: "加密消息",
+  causes: {
+    NOT_APPROVED: "批准此设备后才能查看这条消息。",
+    NOT_A_MEMBER: "这条消息发送时，此设备还无法接收它。",
+    MISSED_COMMIT: "此设备错过了这条消息的密钥。",
+    INVALID: "这条消息已损坏，无法解密。",
+    FORGED: "无法确认发送者，这条消息已隐藏。",
+    NOT_ENCRYPTED: "这条消息未加密，已隐藏。",
+  },
+  reportPrivacy: "审核人员无法查看这条加密消息。如需他们查看，请在补充说明中引用。发送者不会知道是谁举报的。",
+
+  readers: "谁可以查看",
+  noGroup: "发送下一条消息后，设备会列在这里。",
+  deviceCount: (count) => `${count} 台设备`,
+  verified: "已验证",
+  leftOut: (names, count) =>
+    `尚无设备，因此无法查看：${names.join("、")}${count > names.length ? `等 ${count} 人` : ""}。`,
+
+  warnings: "加密警告",
+  review: "查看",
+  keyChanged: (name) => `你与${name}的安全码已更改。`,
+  ownKeyChanged: "你的密钥已在别处更换。如果不是你本人操作，请告知管理员。",
+  unapprovedDevice: (name) => `发现一台未经${name}批准的设备。它不会收到新消息。`,
+  unknownMember: "发现一台不属于任何参与者的设备。它会在下一条消息发送前被移除。",
+  memberReturned: (name) => `${name}曾被移除，现在未经添加又回来了。`,
+  archiveFull: "你的存档已满。新设备将无法获得最新消息。",
+
+  safetyNumber: "安全码",
+  compare: (name) => `请当面或通过可信的方式，与${name}看到的安全码比对。如果一致，说明你们之间没有第三方。`,
+  isVerified: (name) => `你已验证${name}。`,
+  isNotVerified: (name) => `你尚未验证${name}。`,
+  verify: "标记为已验证",
+  unverify: "取消验证",
+  accept: "不比对，直接接受",
+  differs: "安全码不一致，未完成验证。",
+
+  qrCode: "二维码",
+  scan: "扫描二维码",
+  stopScan: "停止扫描",
+  camera: "摄像头",
+  noCamera: "无法使用摄像头。",
+  copy: "复制",
+  copied: "已复制",
+
+  approvalOffer: "批准此设备以查看加密消息",
+  notApproved: "此设备尚未获得批准。",
+  cannotWrite: "请先批准此设备。",
+  approveThis: "批准此设备",
+  enterCode: "请在已能查看消息的设备上依次打开“设置”和“加密”，然后扫描或输入此批准码。",
+  code: "批准码",
+  keepCode: "请勿向他人出示此批准码。",
+  isApproved: "此设备已获批准。",
+  devices: "你的设备",
+  since: (time) => `添加于 ${time}`,
+  awaitsApproval: "等待批准",
+  otherCode: "新设备的批准码",
+  approveEffect: "该设备随后可以查看你的所有消息。切勿输入别人发给你的批准码。",
+  approve: "批准",
+  approved: (device) => `已批准设备 ${device}。`,
+
+  recoveryKey: "恢复密钥",
+  aboutRecovery: "有了恢复密钥，即使丢失设备也能找回消息。消息的加密副本会保存在服务器上。",
+  createKey: "创建恢复密钥",
+  saveKey: "请妥善保管此密钥。它只显示一次，任何人都无法找回。",
+  hasKey: "你已有恢复密钥。消息的加密副本保存在服务器上。",
+  replaceRecoveryKey: "创建新的恢复密钥",
+  replaceRecoveryKeyEffect: "当前的恢复密钥将失效。",
+  useRecoveryKey: "使用恢复密钥",
+  recover: "恢复",
+
+  stolen: "设备或恢复密钥被盗",
+  lostEverything: "没有其他设备，也没有恢复密钥",
+  replaceKeys: "更换我的密钥",
+  replaceKeysEffect:
+    "你的其他设备需要重新批准，恢复密钥将失效。所有设备上都没有的消息将丢失。与你聊天的人会看到警告。",
+  replaced: "密钥已更换。",
+  signOutEffect: "这会从此设备清除你的加密消息。你没有恢复密钥，除非其他已批准的设备存有这些消息，否则它们将丢失。",
+
+  refusals: {
+    DEVICE_NOT_APPROVED: "此设备尚未获得批准",
+    KEY_CHANGED: "有安全码已更改，请先查看再发送",
+    NO_KEYS: "对方还没有支持加密的设备",
+    BAD_APPROVAL_CODE: "你的设备中没有显示此批准码的",
+    BAD_RECOVERY_KEY: "这不是你的恢复密钥",
+  },
+};

@@ -1,0 +1,176 @@
+// Encryption in the chat: the option, approval of devices, the recovery key, safety numbers and warnings.
+
+import { expect, type Locator, type Page } from "@playwright/test";
+import { Tab, test } from "./support/chat.js";
+import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
+
+/** A camera that shows what `window.filmed` draws: the path of a QR code and its size. */
+const CAMERA = `navigator.mediaDevices.getUserMedia = async () => {
+  const [canvas, [path, size]] = [document.createElement("canvas"), window.filmed];
+  canvas.width = canvas.height = size * 8;
+  const pen = canvas.getContext("2d");
+  pen.scale(8, 8);
+  setInterval(() => {
+    pen.fillStyle = "white";
+    pen.fillRect(0, 0, size, size);
+    pen.fillStyle = "black";
+    pen.fill(new Path2D(path));
+  }, 50);
+  return (window.stream = canvas.captureStream());
+};`;
+
+const dialog = ({ page }: Tab, name: string): Locator => page.getByRole("dialog", { name, exact: true });
+const warnings = ({ page }: Tab): Locator => page.getByRole("status", { name: "Encryption warnings" });
+
+/** Opens the settings of encryption. */
+async function openKeys(tab: Tab): Promise<Locator> {
+  await tab.page.getByRole("button", { name: "Settings" }).click();
+  await tab.button("Encryption").click();
+  return dialog(tab, "Encryption");
+}
+
+async function closeDialogs({ page }: Tab): Promise<void> {
+  await page.evaluate(`document.querySelectorAll("dialog").forEach((dialog) => dialog.close())`);
+  await expect(page.getByRole("dialog")).toHaveCount(0);
+}
+
+async function awaitKeys(tab: Tab): Promise<void> {
+  await expect(await openKeys(tab)).toContainText("This device is approved.");
+  await closeDialogs(tab);
+}
+
+/** Holds the QR code on one screen before the camera of another. */
+async function scan(scanner: Tab, shown: Page): Promise<void> {
+  const code = shown.getByRole("img", { name: "QR code" });
+  await expect(code.locator("path")).toHaveAttribute("d", /M/);
+  const filmed = [await code.locator("path").getAttribute("d"), (await code.getAttribute("viewBox"))?.split(" ")[2]];
+  await scanner.page.evaluate(`window.filmed = ${JSON.stringify(filmed)}`);
+  await scanner.button("Scan QR code").click();
+}
+
+async function openSafetyNumber(tab: Tab, user: string): Promise<Locator> {
+  await tab.button("Details").click();
+  await tab.page.locator("summary", { hasText: "End-to-end encrypted" }).click();
+  await tab.page.getByRole("list", { name: "Who can read" }).getByRole("button", { name: user }).click();
+  return dialog(tab, "Safety number").getByRole("status", { name: "Safety number" });
+}
+
+test.beforeEach(({ cluster }) => cluster.run("admin", "config", "set", "encryption.mode=allow"));
+
+test("new devices are approved by QR code and by the recovery key", async ({ cluster, visit, newBrowser }) => {
+  const device = async (name: string, options = {}): Promise<Tab> => {
+    const page = await (await newBrowser({ colorScheme: "light", ...options })).newPage();
+    await page.goto(`${cluster.url()}/chat/#token=${await cluster.token("ann", name)}`);
+    return new Tab(page);
+  };
+  const ann = await visit("ann", { script: CAMERA, colorScheme: "light" });
+  await awaitKeys(ann);
+  await ann.button("New conversation").click();
+  await ann.button("Group").click();
+  await ann.page.getByLabel("Title").fill("Diary");
+  await ann.page.getByLabel("Encrypt end to end").check();
+  await expect(ann.page.getByRole("dialog").getByRole("checkbox")).toHaveCount(1);
+  await ann.button("Create").click();
+  await expect(ann.room("Diary").getByRole("img", { name: "End-to-end encrypted" })).toBeVisible();
+  await ann.say("Written before the phone");
+  await expect(ann.message("Written before the phone")).toHaveAttribute("data-seq", /\d/);
+  await ann.button("Send options").click();
+  await expect(dialog(ann, "Send options").getByRole("button")).toHaveText([/vanish/]);
+  await closeDialogs(ann);
+
+  const phone = await device("phone", { viewport: PHONE });
+  await expect(phone.button("Approve this device to read encrypted messages")).toBeVisible();
+  await phone.room("Diary").click();
+  await expect(phone.texts).toHaveText(["Approve this device to read this message."]);
+  await expect(phone.box).toHaveCount(0);
+  await screenshot(phone.page, "keys-waiting");
+  await phone.button("Approve this device").click();
+  await expect(phone.page.getByLabel("Approval code")).toHaveText(/^(\w{4}-){6}\w\w$/);
+  await expectAccessible(phone.page);
+  await screenshot(phone.page, "keys-code");
+
+  const keys = await openKeys(ann);
+  await keys.getByLabel("Code of a new device").fill("0000-0000-0000-0000-0000-0000-00");
+  await ann.button("Approve").click();
+  await expect(keys.getByRole("alert")).toHaveText("None of your devices shows this code.");
+  await scan(ann, phone.page);
+  await expect(keys.getByLabel("Code of a new device")).toHaveValue(await phone.page.getByLabel("Approval code").innerText());
+  await expect.poll(() => ann.page.evaluate("stream.active")).toBe(false);
+  await ann.button("Approve").click();
+  await expect(dialog(phone, "Encryption")).toContainText("This device is approved.");
+  await closeDialogs(phone);
+  await expect(phone.texts).toHaveText(["Written before the phone"]);
+  await phone.say("From the phone");
+  await expect(ann.page.locator("article .text")).toHaveText(["Written before the phone", "From the phone"]);
+
+  await ann.button("Create a recovery key").click();
+  const key = await keys.getByLabel("Recovery key").innerText();
+  await expectAccessible(ann.page);
+  await screenshot(ann.page, "keys-devices");
+  await ann.page.keyboard.press("Escape");
+  await ann.button("Sign out").click();
+  await expect(ann.page.getByRole("navigation")).toHaveCount(0);
+  await phone.page.close();
+
+  const laptop = await device("laptop", { locale: "zh-CN" });
+  await laptop.button("批准此设备以查看加密消息").click();
+  await laptop.page.getByText("使用恢复密钥").click();
+  await laptop.page.getByRole("textbox", { name: "恢复密钥" }).fill(key.toLowerCase().replaceAll("-", " "));
+  await screenshot(laptop.page, "keys-recover");
+  await laptop.button("恢复").click();
+  await expect(dialog(laptop, "加密")).toContainText("此设备已获批准");
+  await closeDialogs(laptop);
+  await laptop.room("Diary").click();
+  await expect(laptop.page.locator("article .text")).toHaveText(["Written before the phone", "From the phone"]);
+});
+
+test("a verified key that changes stops sends until it is accepted", async ({ visit }) => {
+  const bob = await visit("bob");
+  await awaitKeys(bob);
+  const cat = await visit("cat", { more: "with=bob", script: CAMERA, colorScheme: "light" });
+  await cat.say("In the open");
+  await cat.button("Details").click();
+  await cat.page.locator("summary", { hasText: "Encryption" }).click();
+  await cat.button("Encrypt end to end").click();
+  await cat.button("Confirm").click();
+  await expect(cat.list).toContainText("turned end-to-end encryption on");
+  await cat.button("Details").click();
+  await cat.say("In private");
+  await bob.room("cat").click();
+  await expect(bob.texts).toHaveText(["In the open", "In private"]);
+
+  const [ofBob, ofCat] = [await openSafetyNumber(bob, "cat"), await openSafetyNumber(cat, "bob")];
+  await expect(ofBob).toHaveText(/^(\d{5} ){11}\d{5}$/);
+  const number = await ofBob.innerText();
+  await expect(ofCat).toHaveText(number);
+  await scan(cat, bob.page);
+  await expect(dialog(cat, "Safety number")).toContainText("You have verified bob.");
+  await expectAccessible(cat.page);
+  await screenshot(cat.page, "keys-safety");
+  await Promise.all([closeDialogs(bob), closeDialogs(cat)]);
+  await expect(cat.page.getByRole("list", { name: "Who can read" })).toContainText("Verified");
+
+  await (await openKeys(bob)).getByText("was stolen").click();
+  await bob.button("Replace my keys").click();
+  await bob.button("Confirm").click();
+  await expect(bob.page.getByText("Your keys are replaced.")).toBeVisible();
+  await closeDialogs(bob);
+  await bob.say("With a new key");
+  await expect(warnings(cat)).toContainText(/Your safety number with .bob. has changed/);
+  await cat.say("Is that you?");
+  await expect(cat.message("Is that you?")).toContainText("A safety number has changed");
+  await expectAccessible(cat.page);
+  await screenshot(cat.page, "keys-warning");
+  await cat.button("Review").click();
+  await expect(ofCat).not.toHaveText(number);
+  await cat.button("Accept without comparing").click();
+  await expect(dialog(cat, "Safety number")).toContainText("You have not verified bob.");
+  await closeDialogs(cat);
+  await expect(warnings(cat)).toBeEmpty();
+  await cat.button("Send again").click();
+  await expect(bob.texts).toHaveText(["In the open", "In private", "With a new key", "Is that you?"]);
+
+  await bob.page.getByRole("button", { name: "Settings" }).click();
+  await bob.button("Sign out").click();
+  await expect(dialog(bob, "Sign out")).toContainText("You have no recovery key");
+});
