@@ -4,6 +4,9 @@
 //! another device has overwritten its content unseen. The archive is kept while there is a recovery key, and for a week after an
 //! approval.
 
+#[cfg(test)]
+mod tests;
+
 use std::{
     collections::BTreeMap,
     sync::atomic::{AtomicU64, Ordering},
@@ -120,10 +123,9 @@ impl Archive {
             }
             Err(_) => return result,
         }
-        if result.is_ok() && self.full_until_ms.swap(0, Ordering::Relaxed) > 0 {
-            let mut batch = Batch::default();
-            warnings::clear(context, &mut batch, WarningKind::ArchiveFull, &context.user);
-            batch.write(context).await?;
+        if result.is_ok() {
+            self.full_until_ms.store(0, Ordering::Relaxed);
+            warnings::withdraw(context, WarningKind::ArchiveFull, &context.user).await?;
         }
         self.pins.store(pins, Ordering::Relaxed);
         self.synced_ms.store(now_ms, Ordering::Relaxed);

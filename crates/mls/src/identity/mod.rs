@@ -9,6 +9,8 @@ mod packages;
 mod pins;
 mod publish;
 pub(crate) mod secret;
+#[cfg(test)]
+pub(crate) mod tests;
 pub(crate) mod warnings;
 
 use std::sync::{

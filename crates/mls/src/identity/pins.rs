@@ -208,7 +208,15 @@ impl Identity {
                 }
             });
         }
-        self.store_pins(context, Batch::default(), taken).await
+        let (mut batch, mut raised) = (Batch::default(), Vec::new());
+        for pin in taken.iter().filter(|pin| !pin.key.is_empty()) {
+            if pin.changed {
+                raised.push(warnings::new(context, WarningKind::KeyChanged, "", &pin.user, ""));
+            } else if id_of(pin).is_some_and(|id| self.has_changed(&id)) {
+                warnings::clear(context, &mut batch, WarningKind::KeyChanged, &pin.user);
+            }
+        }
+        self.store_and_warn(context, batch, taken, raised).await
     }
 
     /// Keeps the messages readable that the user's devices have sent under a key that has now been replaced.
@@ -242,26 +250,37 @@ impl Identity {
     /// Pins the keys of users who have no pin. With `replace` it also moves pins, and warns of that.
     async fn pin(&self, context: &Context, keys: Vec<(&str, &[u8])>, replace: bool) -> Result<()> {
         let _turn = self.pinning.lock().await;
-        let (mut batch, mut changed, mut raised) = (Batch::default(), Vec::new(), Vec::new());
+        let (mut changed, mut raised) = (Vec::new(), Vec::new());
         // A user who is listed twice counts once, so that no second key is pinned without a warning.
         for (user, key) in BTreeMap::from_iter(keys.into_iter().filter(|(_, key)| key.len() == 32)) {
             let (id, key) = (ids::user_id(&context.app, user), Bytes::copy_from_slice(key));
             let known = self.pins.lock().rows.get(&id).cloned();
             match known {
-                None => changed.push(PinRow { user_id: id.to_vec().into(), key, ..PinRow::default() }),
+                None => changed.push(PinRow { user_id: id.to_vec().into(), user: user.into(), key, ..PinRow::default() }),
                 Some(mut pin) if replace && pin.key != key => {
                     let old = std::mem::replace(&mut pin.key, key);
                     retire(&mut pin, old, context.host.now_ms());
                     let blocks_sends = pin.blocks_sends || pin.verified;
                     changed.push(PinRow { verified: false, changed: true, blocks_sends, ..pin });
-                    let warning = warnings::new(context, WarningKind::KeyChanged, "", user, "");
-                    warnings::put(&mut batch, &warning);
-                    raised.push(warning);
+                    raised.push(warnings::new(context, WarningKind::KeyChanged, "", user, ""));
                 }
                 Some(_) => {}
             }
         }
-        self.store_pins(context, batch, changed).await?;
+        self.store_and_warn(context, Batch::default(), changed, raised).await
+    }
+
+    async fn store_and_warn(
+        &self,
+        context: &Context,
+        mut batch: Batch,
+        pins: Vec<PinRow>,
+        raised: Vec<pb::Warning>,
+    ) -> Result<()> {
+        for warning in &raised {
+            warnings::put(&mut batch, warning);
+        }
+        self.store_pins(context, batch, pins).await?;
         for warning in raised {
             context.host.notify(pb::notice::Notice::Warning(warning));
         }

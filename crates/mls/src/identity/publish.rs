@@ -66,6 +66,10 @@ impl Identity {
         if now.approved && (!before.approved || now.has_recovery_key != before.has_recovery_key) {
             context.host.notify(Notice::MaintainMs(context.host.now_ms()));
         }
+        if now.approved && !before.approved {
+            // Messages have been shown as undecryptable for that cause.
+            context.host.notify(Notice::Reload(String::new()));
+        }
         if now != *before {
             context.host.notify(Notice::Status(now));
         }
@@ -146,6 +150,7 @@ impl Identity {
         row.unpublished.clear();
         self.save(context, batch, row).await?;
         send(context, &next, &secrets, Some(present)).await?;
+        row.approved_ms = 0;
         self.adopt(context, row, secrets).await?;
         row.packages_ms = context.host.now_ms().max(1);
         self.save(context, Batch::default(), row).await

@@ -11,7 +11,7 @@ use crate::{
 
 const PREFIX: &str = "w/";
 /// A server can invent devices without end. Key changes are stored beyond this limit.
-const MAX_WARNINGS: usize = 1000;
+const MAX_WARNINGS: usize = 200;
 
 impl Identity {
     /// Stores and reports a warning, unless that has been done.
@@ -73,8 +73,17 @@ pub(super) fn put(batch: &mut Batch, warning: &pb::Warning) {
 }
 
 /// Removes a warning about a user whose cause has gone.
-pub(crate) fn clear(context: &Context, batch: &mut Batch, kind: WarningKind, user: &str) {
+pub(super) fn clear(context: &Context, batch: &mut Batch, kind: WarningKind, user: &str) {
     batch.remove(key(&new(context, kind, "", user, "")));
+}
+
+/// As [`clear`], with a write of its own if there is such a warning.
+pub(crate) async fn withdraw(context: &Context, kind: WarningKind, user: &str) -> Result<()> {
+    let (key, mut batch) = (key(&new(context, kind, "", user, "")), Batch::default());
+    if context.get::<WarningRow>(&key).await?.is_some() {
+        batch.remove(key);
+    }
+    batch.write(context).await
 }
 
 /// Each with whether it is dismissed.
