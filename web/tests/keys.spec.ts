@@ -94,7 +94,9 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
   await ann.button("Approve").click();
   await expect(keys.getByRole("alert")).toHaveText("None of your devices shows this code.");
   await scan(ann, phone.page);
-  await expect(keys.getByLabel("Code of a new device")).toHaveValue(await phone.page.getByLabel("Approval code").innerText());
+  await expect(keys.getByLabel("Code of a new device")).toHaveValue(
+    await phone.page.getByLabel("Approval code").innerText(),
+  );
   await expect.poll(() => ann.page.evaluate("stream.active")).toBe(false);
   await ann.button("Approve").click();
   await expect(dialog(phone, "Encryption")).toContainText("This device is approved.");

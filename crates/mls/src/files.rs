@@ -195,8 +195,14 @@ mod tests {
     fn the_format_is_the_documented_one() {
         let digest = |part, bytes| hex(&encrypt(&SECRET, part, &plain(bytes)).unwrap().1);
         assert_eq!(digest(Part::Content, 0), "1a79ad5675b61daa04ee012b4ac6978b0dceb23df35c8f6e29e8506cf89c22e7");
-        assert_eq!(digest(Part::Content, 2 * SEGMENT_BYTES), "018b0edb03596c817d4446ee964b88b355e4bf22ae62df5fef047f273613b0cf");
-        assert_eq!(digest(Part::Thumbnail, SEGMENT_BYTES + 1), "bcdac3dcd3cca8e0fcca9960bd0473bae2b35f1e82ee11e341abe92467b85ab0");
+        assert_eq!(
+            digest(Part::Content, 2 * SEGMENT_BYTES),
+            "018b0edb03596c817d4446ee964b88b355e4bf22ae62df5fef047f273613b0cf"
+        );
+        assert_eq!(
+            digest(Part::Thumbnail, SEGMENT_BYTES + 1),
+            "bcdac3dcd3cca8e0fcca9960bd0473bae2b35f1e82ee11e341abe92467b85ab0"
+        );
     }
 
     #[test]

@@ -107,7 +107,10 @@ fn the_archive_follows_messages_and_deletions() {
     call!(ann, maintain, false).unwrap();
     assert!(stored(&server, "ann").archive.values().map(|(_, data)| data.len()).sum::<usize>() < 160_000);
     tablet.sync();
-    assert_eq!(Vec::from_iter(seqs.iter().map(|&seq| tablet.text(seq).is_some())), [false, false, false, true, true, true]);
+    assert_eq!(
+        Vec::from_iter(seqs.iter().map(|&seq| tablet.text(seq).is_some())),
+        [false, false, false, true, true, true]
+    );
 
     let written = server.count("/PutArchivePart");
     for phone in [&ann, &tablet, &ann, &tablet] {

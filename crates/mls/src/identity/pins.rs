@@ -256,7 +256,9 @@ impl Identity {
             let (id, key) = (ids::user_id(&context.app, user), Bytes::copy_from_slice(key));
             let known = self.pins.lock().rows.get(&id).cloned();
             match known {
-                None => changed.push(PinRow { user_id: id.to_vec().into(), user: user.into(), key, ..PinRow::default() }),
+                None => {
+                    changed.push(PinRow { user_id: id.to_vec().into(), user: user.into(), key, ..PinRow::default() })
+                }
                 Some(mut pin) if replace && pin.key != key => {
                     let old = std::mem::replace(&mut pin.key, key);
                     retire(&mut pin, old, context.host.now_ms());

@@ -31,6 +31,7 @@ export class Encryption {
   /** Whether the device has keys. An app that now forbids encryption keeps its encrypted conversations. */
   readonly isUsed: ReadonlySignal<boolean> = computed(() => !!this.mode.value || !!this.status.value);
   readonly awaitsApproval: ReadonlySignal<boolean> = computed(() => this.status.value?.approved === false);
+  #hasAsked = false;
 
   constructor(client: Client) {
     this.keys = keysOf(client);
@@ -72,6 +73,12 @@ export class Encryption {
     return this.warnings.value.filter(({ kind, conversation, user }) =>
       conversation ? conversation === room.id : kind !== WarningKind.ARCHIVE_FULL && isIn(user),
     );
+  }
+
+  /** Asks the browser not to evict the keys and the decrypted messages. Some browsers ask the user, so it follows a send. */
+  persist(): void {
+    if (!this.#hasAsked) navigator.storage?.persist?.().catch(() => {});
+    this.#hasAsked = true;
   }
 
   async dismiss(warning: Warning): Promise<void> {

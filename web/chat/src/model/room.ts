@@ -150,6 +150,7 @@ export class Room {
   }
 
   send(message: Message): void {
+    if (this.isEncrypted) this.chat.encryption.persist();
     const { client, chat, outcomes } = this;
     let isPending = false;
     client.send(this.id, message).catch((error) => {

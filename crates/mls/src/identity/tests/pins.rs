@@ -83,7 +83,10 @@ fn unsigned_devices_warn_once_and_within_a_limit() {
     let copied = list(vec![real.clone(), v1::DeviceKey { device: "copy".into(), ..real }]);
     call!(ann, observe, &copied).unwrap();
     let warnings = call!(ann, list_warnings, <_>::default()).unwrap().warnings;
-    assert_eq!(Vec::from_iter(warnings.iter().map(|it| (it.kind(), &it.device[..]))), [(WarningKind::UnapprovedDevice, "copy")]);
+    assert_eq!(
+        Vec::from_iter(warnings.iter().map(|it| (it.kind(), &it.device[..]))),
+        [(WarningKind::UnapprovedDevice, "copy")]
+    );
     call!(ann, dismiss_warning, warnings[0].clone()).unwrap();
     call!(ann, observe, &copied).unwrap();
     assert_eq!(ann.warnings(), []);

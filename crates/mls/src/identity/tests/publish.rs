@@ -33,7 +33,11 @@ fn no_fault_loses_a_user_key_that_the_server_has() {
         server.state().fault_percent = 35;
         for round in 0..6 {
             *phone.host.failing_writes.lock() = usize::from((seed + round) % 5 == 0);
-            let _ = if round % 2 == 0 { call!(phone, refresh) } else { call!(phone, replace_user_key, <_>::default()).map(drop) };
+            let _ = if round % 2 == 0 {
+                call!(phone, refresh)
+            } else {
+                call!(phone, replace_user_key, <_>::default()).map(drop)
+            };
             phone.restart();
             if round % 3 == 2 {
                 server.deliver_delayed();

@@ -35,7 +35,8 @@ export const encryption = {
   review: "Review",
   keyChanged: (name: string): string => `Your safety number with ${name} has changed.`,
   ownKeyChanged: "Your keys were replaced elsewhere. If that was not you, tell your administrator.",
-  unapprovedDevice: (name: string): string => `A device that ${name} has not approved was found. It gets no new messages.`,
+  unapprovedDevice: (name: string): string =>
+    `A device that ${name} has not approved was found. It gets no new messages.`,
   unknownMember: "A device of no participant was found. It is removed before the next message.",
   memberReturned: (name: string): string => `${name} was removed, and is back without having been added.`,
   archiveFull: "Your archive is full. A new device will not get your latest messages.",
@@ -62,7 +63,8 @@ export const encryption = {
   notApproved: "This device is not approved yet.",
   cannotWrite: "Approve this device first.",
   approveThis: "Approve this device",
-  enterCode: "On a device where you already read your messages, open Settings, then Encryption, and scan or enter this code.",
+  enterCode:
+    "On a device where you already read your messages, open Settings, then Encryption, and scan or enter this code.",
   code: "Approval code",
   keepCode: "Show this code to nobody else.",
   isApproved: "This device is approved.",

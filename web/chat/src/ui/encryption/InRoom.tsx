@@ -4,7 +4,6 @@ import { useSignal } from "@preact/signals";
 import {
   type Cause,
   ConversationKind,
-  Encryption,
   type ListMembersResponse,
   type Member,
   type Warning,
@@ -13,6 +12,7 @@ import {
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Chat } from "../../model/chat.js";
+import { coalesce } from "../../model/coalesce.js";
 import type { Room } from "../../model/room.js";
 import { isolated, sentence } from "../../text/words.js";
 import { t } from "../../texts/index.js";
@@ -137,7 +137,7 @@ export function EncryptionSettings({ room }: { room: Room }): VNode | null {
   if (!shown || !canBe || !chat.encryption.isOffered.value) return null;
   const enable = (): Promise<void> =>
     client
-      .call(Encryption.method.enable, { conversation })
+      .enableEncryption({ conversation })
       .then(room.refresh, (error) =>
         Promise.reject(error.reason === "ENCRYPTION_FORBIDDEN" && !room.partner ? new Error(words.cannotBe) : error),
       );
@@ -160,17 +160,20 @@ export function EncryptionSettings({ room }: { room: Room }): VNode | null {
 function Members({ room }: { room: Room }): VNode {
   const { encryption, people } = room.chat;
   const [listed, problem] = [useSignal<ListMembersResponse | undefined>(undefined), useSignal("")];
-  const [version, participants, rows] = [encryption.version.value, room.participants.value, useSignal(ROWS)];
+  const rows = useSignal(ROWS);
   useEffect(() => {
-    let isLatest = version >= 0 && !!participants;
-    encryption.keys.listMembers({ conversation: room.id }).then(
-      (response) => isLatest && ([listed.value, problem.value] = [response, ""]),
-      (error) => isLatest && (problem.value = sentence(error)),
+    const load = coalesce(
+      async () => {
+        listed.value = await encryption.keys.listMembers({ conversation: room.id });
+        problem.value = "";
+      },
+      (error) => (problem.value = sentence(error)),
     );
+    const stops = [encryption.version.subscribe(load), room.participants.subscribe(load)];
     return () => {
-      isLatest = false;
+      for (const stop of stops) stop();
     };
-  }, [encryption, room, version, participants, listed, problem]);
+  }, [encryption, room, listed, problem]);
   if (problem.value) return <p class="problem">{problem}</p>;
   if (!listed.value) return <p class="quiet">{t.core.loading}</p>;
   const { members, leftOut } = listed.value;

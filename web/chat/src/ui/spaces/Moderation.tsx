@@ -58,7 +58,9 @@ export function PermissionSettings({ room }: { room: Room }): VNode | null {
           none={t.spaces.off}
           value={(now.slowModeS ?? 0) * SECOND}
         />
-        {isOwner && !room.isEncrypted && <Check key={now.public} label={words.public} name="public" defaultChecked={now.public} />}
+        {isOwner && !room.isEncrypted && (
+          <Check key={now.public} label={words.public} name="public" defaultChecked={now.public} />
+        )}
       </Form>
     </details>
   );
