@@ -25,7 +25,7 @@ pub(crate) use erase::{forget, restart, set_retention, sweep};
 pub(crate) use record::{check, record, record_hidden};
 pub(crate) use render::{Renderer, mentions};
 pub(crate) use search::{Rank, search};
-pub(crate) use sections::{Section, changed, export, import, mark_all_changed, mark_archived};
+pub(crate) use sections::{changed, export, import, mark_all_changed, mark_archived};
 use stentor_proto::v1;
 
 use crate::{
