@@ -320,7 +320,7 @@ fn candidates(env: Env<'_>, list: &v1::ListGroupKeysResponse) -> Vec<Candidate> 
 /// Builds a commit and leaves it pending. Returns it with the member ids that it adds.
 ///
 /// A key package can be valid alone and still spoil a commit, by copying another's key for example. Those are left out.
-fn stage(
+pub(super) fn stage(
     context: &Context,
     mls: &mut MlsGroup,
     storage: &Storage,

@@ -11,6 +11,8 @@ mod merge;
 mod post;
 mod signal;
 mod storage;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 
@@ -84,6 +86,7 @@ struct Memory {
     needs_commit: bool,
     new_epoch: bool,
     synced_ms: u64,
+    /// No attempt to join again is made before this time.
     rejoin_ms: u64,
 }
 
@@ -122,21 +125,6 @@ impl Group {
             group.open(context)?;
         }
         Ok(group)
-    }
-
-    /// The last seq that was processed.
-    pub(crate) fn position(&self) -> u64 {
-        self.state.position
-    }
-
-    /// The seq from which messages are encrypted; 0 before the first request.
-    pub(crate) fn encrypted_seq(&self) -> u64 {
-        self.state.encrypted_seq
-    }
-
-    /// Whether the device has the keys of the epoch at its position.
-    pub(crate) fn is_member(&self) -> bool {
-        self.mls.is_some()
     }
 
     /// Forgets everything about the group.
