@@ -120,6 +120,7 @@ pub fn adds_data(command: &Command) -> bool {
         Some(Op::ChangeCall(call)) => {
             matches!(call.change, Some(stentor_proto::internal::change_call::Change::Start(_)))
         }
+        Some(Op::ChangeKeys(keys)) => keys.change.as_ref().is_some_and(crate::user::keys::adds_data),
         Some(Op::FileReport(_) | Op::RestoreLedger(_)) => true,
         Some(Op::Schedule(schedule)) => !schedule.cancel,
         Some(Op::ChangeLink(link)) => !link.revoke,

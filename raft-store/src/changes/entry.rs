@@ -66,6 +66,8 @@ fn of_row(key: &[u8]) -> Option<(&[u8], Vec<u8>)> {
     let (tag, end) = match parts.kind.policy().sub {
         // An outbox key has the user behind the seq.
         Sub::Id if parts.kind == Kind::Outbox => (PREFIX, key.len().min(kind + 1 + size_of::<u64>())),
+        // Its id names nobody, and a backup should not read a whole archive for one part.
+        Sub::Id if parts.kind == Kind::ArchiveData => (ROW, key.len()),
         Sub::Empty | Sub::Seq | Sub::Time | Sub::File => (ROW, key.len()),
         _ => (PREFIX, kind + 1),
     };

@@ -11,6 +11,7 @@ mod feed;
 mod files;
 mod guard;
 mod inbox;
+mod keys;
 mod lifetime;
 mod meaning;
 mod naive;

@@ -225,6 +225,7 @@ fn row_words(kind: Kind) -> &'static str {
         Kind::Draft => "drafts of existing users",
         Kind::Blocked => "blocks by existing users",
         Kind::Social | Kind::Contact | Kind::Invitations => "contacts and invitations of existing users",
+        Kind::UserKeys | Kind::ArchiveEntry | Kind::ArchiveData => "encryption keys and archives of existing users",
         _ => "other rows of existing users",
     }
 }

@@ -103,21 +103,24 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Contact => internal::ContactRow { version: 3, own: 3, pending: true, ..Default::default() }.into(),
         Kind::Invitations => internal::InvitationsRow { entries: vec![Default::default()] }.into(),
         Kind::Avatar | Kind::UserAvatar => internal::AvatarRow { image: "x".into() }.into(),
-        Kind::PushTokens => internal::PushTokensRow { registrations: vec![Default::default()] }.into(),
-        Kind::PushPreferences => internal::PushPreferencesRow { user: Some(Default::default()), ..Default::default() }.into(),
-        Kind::PushOwners => internal::PushOwnersRow { owners: vec![Default::default()] }.into(),
-        Kind::UserKeys | Kind::KeyPackages | Kind::KeyChange | Kind::ArchiveEntry | Kind::ArchiveData => sample_of_keys(kind),
+        _ if kind.class() == Some(Class::User) => sample_of_devices(kind),
         _ => sample_of_other_class(kind),
     })
 }
 
-fn sample_of_keys(kind: Kind) -> Row {
+/// The same for a user's push tokens and keys.
+#[rustfmt::skip]
+fn sample_of_devices(kind: Kind) -> Row {
     match kind {
+        Kind::PushTokens => internal::PushTokensRow { registrations: vec![Default::default()] }.into(),
+        Kind::PushPreferences => internal::PushPreferencesRow { user: Some(Default::default()), ..Default::default() }.into(),
+        Kind::PushOwners => internal::PushOwnersRow { owners: vec![Default::default()] }.into(),
         Kind::UserKeys => internal::UserKeysRow { clock: 1, ..Default::default() }.into(),
         Kind::KeyPackages => internal::KeyPackagesRow { no: 1, ..Default::default() }.into(),
         Kind::KeyChange => internal::KeyChangeRow { version: 1, ..Default::default() }.into(),
         Kind::ArchiveEntry => internal::ArchiveEntryRow { version: 1, bytes: 1 }.into(),
-        _ => internal::ArchiveDataRow { data: "x".into() }.into(),
+        Kind::ArchiveData => internal::ArchiveDataRow { data: "x".into() }.into(),
+        _ => panic!("{kind:?} has no sample"),
     }
 }
 

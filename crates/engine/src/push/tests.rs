@@ -191,6 +191,7 @@ fn a_preview_hides_what_must_not_be_on_a_lock_screen() {
         Event { vanish_after_read_ms: 1, ..event("x") },
         Event { content_type: "text/x-encrypted".into(), ..event("x") },
         Event { content: Some(Content::Body("x".into())), ..event("") },
+        Event { content_type: "message/mls".into(), files: vec![Default::default()], ..event("x") },
         event(" \n"),
     ] {
         assert_eq!(shown(&hidden), (Kind::Hidden, String::new()), "{hidden:?}");

@@ -69,6 +69,19 @@ pub fn is_revoked(revocation: &KeyRevocation, device: &KeyedDevice) -> bool {
         || is_named && device.issued_ms <= revocation.issued_upto_ms
 }
 
+/// Whether a change is refused when space is low. The replacement of a stolen user key is not.
+pub(crate) fn adds_data(change: &Change) -> bool {
+    match change {
+        Change::PutPart(put) => !put.data.is_empty(),
+        Change::Publish(publication) => publication.request.as_deref().is_some_and(|it| {
+            let replaces =
+                !it.expect_user_key.is_empty() && !it.user_key.is_empty() && it.user_key != it.expect_user_key;
+            !it.key_packages.is_empty() && !replaces
+        }),
+        _ => false,
+    }
+}
+
 impl Operation for ChangeKeys {
     const SCOPE: Scope = Scope::User;
     const SINCE: ApplyLevel = LEVEL_5;

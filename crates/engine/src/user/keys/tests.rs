@@ -295,6 +295,17 @@ fn a_full_archive_can_shrink() {
 }
 
 #[test]
+fn a_full_disk_or_quota_stops_the_archive_and_refills_but_no_removal() {
+    let publish = |request| Change::Publish(KeyPublication { request: Some(Box::new(request)), ..Default::default() });
+    let put = |bytes| Change::PutPart(PutArchivePartRequest { data: filled(1, bytes), ..Default::default() });
+    let refill = with_packages(signed(1), 1, 1);
+    let replacement = PublishKeysRequest { expect_user_key: filled(2, 32), ..refill.clone() };
+    let changes = [put(1), publish(refill), put(0), publish(replacement), Change::Revoke(KeyRevocation::default())];
+    let adds = changes.map(|it| crate::space::adds_data(&change(&ids().0, &ids().1, it)));
+    assert_eq!(adds, [true, true, false, false, false]);
+}
+
+#[test]
 fn a_malformed_publication_is_refused_with_its_field() {
     let device = |key, signature, proof| {
         let (key, signature, approval_proof) = (filled(0, key), filled(0, signature), filled(0, proof));
