@@ -19,6 +19,8 @@ use crate::{Cause, MLS_TYPE, Result, context::Context, identity::Identity, pb, r
 const PAGE: u64 = 256;
 /// The pause after a failed attempt to join again.
 const REJOIN_PAUSE_MS: u64 = 5_000;
+/// The same, if the group has no room.
+const FULL_PAUSE_MS: u64 = 600_000;
 
 type Decrypted = Option<Result<pb::Payload, Cause>>;
 
@@ -56,10 +58,10 @@ impl Group {
             self.align(context, &info, rewritten).await?;
         }
         self.follow(env, entries, upto).await?;
-        if Box::pin(self.tidy(env)).await.is_err() {
-            let rejoin_ms = self.memory.rejoin_ms;
+        if let Err(error) = Box::pin(self.tidy(env)).await {
             *self = Self::load(context, &self.conversation).await?;
-            self.memory.rejoin_ms = rejoin_ms;
+            let pause_ms = if error.is(Reason::TooManyDevices) { FULL_PAUSE_MS } else { REJOIN_PAUSE_MS };
+            (self.memory.rejoin_ms, self.memory.review) = (context.host.now_ms().saturating_add(pause_ms), true);
         }
         Ok(())
     }
@@ -137,14 +139,11 @@ impl Group {
     async fn tidy(&mut self, env: Env<'_>) -> Result<()> {
         self.review(env).await?;
         let now_ms = env.context.host.now_ms();
-        if self.state.rejoin && env.identity.is_approved() && now_ms.abs_diff(self.memory.rejoin_ms) >= REJOIN_PAUSE_MS
-        {
-            self.memory.rejoin_ms = now_ms;
+        if self.state.rejoin && env.identity.is_approved() && now_ms >= self.memory.rejoin_ms {
             self.catch_up(env, false).await?;
             if self.state.rejoin {
                 self.ready(env).await?;
             }
-            self.memory.rejoin_ms = 0;
         }
         Ok(())
     }
