@@ -9,12 +9,17 @@ use std::{
 use stentor_engine::{limits, session::client::Config};
 use stentor_proto::ids::ConversationId;
 use stentor_transport::{Host, tls::ClientTls};
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::{
+    sync::{Semaphore, mpsc, oneshot},
+    task::JoinHandle,
+};
 
+#[cfg(feature = "store")]
+use crate::store::{self, Store, layer::MakeLayer};
 use crate::{
     Client, ClientError, CursorStore, From, MemoryCursors,
     dial::{self, Dialer, Known},
-    driver::Driver,
+    driver::{Driver, First},
     files::Transfers,
     shared::{Command, OnFailure, Shared},
     token::TokenSource,
@@ -32,7 +37,7 @@ pub struct Builder {
     ca: Option<PathBuf>,
     tls: Option<ClientTls>,
     token: TokenSource,
-    cursors: Arc<dyn CursorStore>,
+    cursors: Option<Arc<dyn CursorStore>>,
     streams: Vec<(ConversationId, From)>,
     window: usize,
     connect_timeout: Duration,
@@ -41,6 +46,11 @@ pub struct Builder {
     config: Config,
     on_failure: Option<OnFailure>,
     host: Host,
+    quic_only: bool,
+    #[cfg(feature = "store")]
+    pub(crate) store: store::Options,
+    #[cfg(feature = "store")]
+    pub(crate) layer: Option<MakeLayer>,
 }
 
 impl std::fmt::Debug for Builder {
@@ -61,7 +71,7 @@ impl Builder {
             ca: None,
             tls: None,
             token: TokenSource::Fixed("".into()),
-            cursors: Arc::new(MemoryCursors::new()),
+            cursors: None,
             streams: Vec::new(),
             window: 256,
             connect_timeout: Duration::from_secs(30),
@@ -71,13 +81,24 @@ impl Builder {
             config: Config { agent, cursor_interval_ms: 0, ..Config::default() },
             on_failure: None,
             host: Host::real(),
+            quic_only: false,
+            #[cfg(feature = "store")]
+            store: store::Options::default(),
+            #[cfg(feature = "store")]
+            layer: None,
         }
     }
 
-    /// Adds a gateway: `host:port` for QUIC, `wss://host:port` for WebSocket where UDP is blocked, or `https://host:port`
+    /// Adds a gateway: `host:port` for QUIC or else WebSocket, `wss://host:port` for WebSocket alone, or `https://host:port`
     /// for a node that is asked for gateways. With several, the client starts at a random one and fails over to the next.
     pub fn gateway(mut self, address: impl ToString) -> Self {
         self.gateways.push(address.to_string());
+        self
+    }
+
+    /// Never falls back to WebSocket for a `host:port`, as a measurement of QUIC needs.
+    pub fn quic_only(mut self) -> Self {
+        self.quic_only = true;
         self
     }
 
@@ -130,9 +151,9 @@ impl Builder {
         self
     }
 
-    /// Sets where cursors are stored between runs. By default they are kept in memory.
+    /// Sets where cursors are stored between runs. By default they are kept in the device store, or else in memory.
     pub fn cursors(mut self, cursors: impl CursorStore) -> Self {
-        self.cursors = Arc::new(cursors);
+        self.cursors = Some(Arc::new(cursors));
         self
     }
 
@@ -229,36 +250,64 @@ impl Builder {
     /// Connects and returns when a gateway has accepted the session. It fails without waiting for the timeout if no gateway
     /// has a trusted certificate. The client's task is spawned on the current tokio runtime, which needs timers and IO.
     pub async fn connect(self) -> Result<Client, ClientError> {
+        let (timeout, (first, welcomed)) = (self.connect_timeout, oneshot::channel());
+        let (client, task) = Box::pin(self.start(Some(first))).await?;
+        let error = match tokio::time::timeout(timeout, welcomed).await {
+            Ok(Ok(Ok(()))) => return Ok(client),
+            Ok(Ok(Err(error))) => error,
+            Ok(Err(_)) => ClientError::Unreachable("the client's task ended".into()),
+            Err(_) => {
+                task.abort();
+                let why = client.shared.connection.lock().reason.take();
+                ClientError::Unreachable(why.unwrap_or_else(|| "none answered in time".into()))
+            }
+        };
+        #[cfg(feature = "store")]
+        if let Some(store) = &client.store {
+            store.close().await;
+        }
+        Err(error)
+    }
+
+    /// Returns a client without waiting for the network; it connects in the background. With a device store, it can read and
+    /// send at once. A refusal of the session arrives later, through [`Client::ended`].
+    pub async fn open(self) -> Result<Client, ClientError> {
+        Ok(Box::pin(self.start(None)).await?.0)
+    }
+
+    /// Starts the client's task. `first` gets the outcome of the first connection.
+    async fn start(self, first: Option<First>) -> Result<(Client, JoinHandle<()>), ClientError> {
         let tls = self.check()?;
         let shared = Arc::new(Shared::new(self.config.credit_bytes, self.host.clone(), self.on_failure));
         let (commands, receiver) = mpsc::channel::<Command>(COMMANDS);
-        let (first, welcomed) = oneshot::channel();
-        let dialer = Dialer::new(self.gateways, tls.clone(), self.host.clone());
+        let cursors = self.cursors;
+        #[cfg(feature = "store")]
+        let (store, tap) =
+            Store::start(self.store, self.layer, &shared, &commands, self.request_timeout).await?.unzip();
+        #[cfg(feature = "store")]
+        let cursors = cursors.or_else(|| store.as_ref()?.cursors());
+        let cursors = cursors.unwrap_or_else(|| Arc::new(MemoryCursors::new()));
+        let mut dialer = Dialer::new(self.gateways, tls.clone(), self.host.clone());
+        dialer.races &= !self.quic_only;
         let transfers = Transfers::new(dialer.known(), tls, self.token.clone(), self.host, self.transfer_timeout);
-        let mut driver =
-            Driver::new(self.config, dialer, self.token, self.cursors, Arc::clone(&shared), receiver, first);
+        let mut driver = Driver::new(self.config, dialer, self.token, cursors, Arc::clone(&shared), receiver, first);
+        #[cfg(feature = "store")]
+        driver.tap_into(tap);
         for (conversation, from) in &self.streams {
             driver.subscribe(conversation, *from)?;
         }
-        let task = tokio::spawn(driver.run());
-        let outcome = tokio::time::timeout(self.connect_timeout, welcomed).await;
-        match outcome {
-            Ok(Ok(Ok(()))) => {}
-            Ok(Ok(Err(error))) => return Err(error),
-            Ok(Err(_)) => return Err(ClientError::Unreachable("the client's task ended".into())),
-            Err(_) => {
-                task.abort();
-                let why = shared.connection.lock().reason.take().unwrap_or_else(|| "none answered in time".into());
-                return Err(ClientError::Unreachable(why));
-            }
-        }
-        Ok(Client {
+        let client = Client {
             shared,
             commands,
             window: Arc::new(Semaphore::new(self.window)),
             window_sends: self.window as u32,
             request_timeout: self.request_timeout,
             transfers,
-        })
+            #[cfg(feature = "store")]
+            store,
+            #[cfg(feature = "store")]
+            is_local: false,
+        };
+        Ok((client, tokio::spawn(driver.run())))
     }
 }

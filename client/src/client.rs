@@ -11,8 +11,8 @@ use stentor_proto::v1;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::{
-    Builder, ClientError, Connection, ConversationId, From, Identity, Incoming, Message, Refusal, SendOptions, Sent,
-    Seq, access,
+    Builder, ClientError, ClientId, Connection, ConversationId, From, Identity, Incoming, Message, Refusal,
+    SendOptions, Sent, Seq, access,
     error::Result,
     relations::checked,
     shared::{Command, SendTicket, Shared},
@@ -27,12 +27,25 @@ pub struct Client {
     pub(crate) window_sends: u32,
     pub(crate) request_timeout: Duration,
     pub(crate) transfers: crate::files::Transfers,
+    #[cfg(feature = "store")]
+    pub(crate) store: Option<Arc<crate::store::Store>>,
+    /// Only the store answers calls.
+    #[cfg(feature = "store")]
+    pub(crate) is_local: bool,
 }
 
 /// The future result of a pipelined send. Dropping it does not cancel the send.
 #[derive(Debug)]
 pub struct SendHandle {
     answer: oneshot::Receiver<Result<Sent>>,
+    client_id: Option<ClientId>,
+}
+
+impl SendHandle {
+    /// The client id that the event will have: the message's own, or the one that a device store has given it.
+    pub fn client_id(&self) -> Option<&ClientId> {
+        self.client_id.as_ref()
+    }
 }
 
 impl Future for SendHandle {
@@ -115,22 +128,34 @@ impl Client {
     }
 
     /// Queues a message behind earlier ones of the same conversation and returns a future of its result. It waits only while
-    /// the send window is full. An error means that nothing was queued.
+    /// the send window is full, or with a device store until the message is on disk. An error means that nothing was queued.
     pub async fn send_pipelined(&self, conversation: &ConversationId, message: Message) -> Result<SendHandle> {
         self.queue(conversation, self.made(message)).await
     }
 
     async fn queue(&self, conversation: &ConversationId, send: v1::Send) -> Result<SendHandle> {
-        let Ok(window) = Arc::clone(&self.window).acquire_owned().await else { return Err(self.over()) };
         let (reply, answer) = oneshot::channel();
+        let slot = || Arc::clone(&self.window).acquire_owned();
+        #[cfg(feature = "store")]
+        if let Some(store) = &self.store {
+            let window = if store.is_durable() { None } else { Some(slot().await.map_err(|_| self.over())?) };
+            let client_id = Box::pin(store.queue(conversation, send, reply, window)).await?;
+            return Ok(SendHandle { answer, client_id });
+        }
+        let window = Some(slot().await.map_err(|_| self.over())?);
+        let client_id = (!send.client_id.is_empty()).then(|| ClientId::new(&send.client_id).ok()).flatten();
         let send = Box::new(send);
         let ticket = SendTicket { reply, conversation: conversation.clone(), _window: window };
         self.command(Command::Send { send, ticket }).await?;
-        Ok(SendHandle { answer })
+        Ok(SendHandle { answer, client_id })
     }
 
     /// Waits until all sends so far have a result, or the session has ended.
     pub async fn flush(&self) {
+        #[cfg(feature = "store")]
+        if let Some(store) = &self.store {
+            return store.flush().await;
+        }
         // All of the window is free exactly when nothing is unanswered.
         drop(self.window.acquire_many(self.window_sends).await);
     }
@@ -183,9 +208,13 @@ impl Client {
     /// Moves the user's read cursor, which all of the user's devices share, to `seq`.
     pub fn read(&self, conversation: &ConversationId, seq: Seq) {
         self.shared.note_move(conversation, Seq(0), seq);
+        #[cfg(feature = "store")]
+        if let Some(store) = &self.store {
+            store.note_read(conversation, seq);
+        }
     }
 
-    /// The app, user and device that the server reported.
+    /// The app, user and device that the server reported, or that own the device store.
     pub fn identity(&self) -> Option<&Identity> {
         self.shared.identity.get()
     }
@@ -212,7 +241,7 @@ impl Client {
     }
 
     /// Sends and persists pending cursor moves, then closes the connection and ends the session. Unacknowledged sends are
-    /// abandoned; call [`Client::flush`] first to wait for them.
+    /// abandoned, or stay in the device store; call [`Client::flush`] first to wait for them.
     pub async fn close(&self) {
         let (done, closed) = oneshot::channel();
         if self.command(Command::Close { done }).await.is_ok() {
@@ -226,6 +255,6 @@ impl Client {
 
     /// The error for operations after the end of the session.
     pub(crate) fn over(&self) -> ClientError {
-        self.shared.ended.get().map_or(ClientError::Closed, |refusal| ClientError::Ended(refusal.clone()))
+        self.shared.over()
     }
 }

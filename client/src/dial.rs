@@ -23,6 +23,8 @@ use tokio::time::{Instant, sleep_until};
 const RECONNECT: Backoff = Backoff { first_ms: 200, max_ms: 10_000 };
 /// The connect timeout when there is another gateway to try. It grows by this much with each failure.
 const FAILOVER_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// QUIC gets this long before a WebSocket is tried beside it.
+const HEAD_START: Duration = Duration::from_millis(500);
 /// A connection that lasted this long resets the backoff.
 pub(crate) const STABLE_AFTER: Duration = Duration::from_secs(5);
 
@@ -121,6 +123,8 @@ pub(crate) struct Dialer {
     /// The next attempt skips the backoff.
     at_once: bool,
     draws: Draws,
+    /// A `host:port` is also tried by WebSocket.
+    pub(crate) races: bool,
 }
 
 impl Dialer {
@@ -128,7 +132,9 @@ impl Dialer {
         let next = host.rng().random_range(0..gateways.len().max(1));
         let (draws, named) = (Draws::new(host.random()), Arc::<[String]>::from(gateways));
         let known = Known::new(named.clone());
-        Self { gateways: named, known, way: "", tls, host, next, failures: 0, at_once: true, draws }
+        // A simulated network has no WebSocket.
+        let races = !host.is_simulated();
+        Self { gateways: named, known, way: "", tls, host, next, failures: 0, at_once: true, draws, races }
     }
 
     pub(crate) fn known(&self) -> Known {
@@ -151,11 +157,11 @@ impl Dialer {
         let gateways = Arc::clone(&self.gateways);
         let (at, tls, host) = (self.next % gateways.len().max(1), self.tls.clone(), self.host.clone());
         self.way = if gateways.get(at).is_some_and(|next| next.starts_with(WEBSOCKET)) { WEBSOCKET } else { "" };
-        let begins_at = Instant::now() + Duration::from_millis(wait_ms);
+        let (begins_at, races) = (Instant::now() + Duration::from_millis(wait_ms), self.races);
         let attempt = async move {
             sleep_until(begins_at).await;
             let gateway = gateways.get(at).ok_or_else(|| "no gateway".to_owned())?;
-            let connecting = connect(&host, gateway, &tls, failover);
+            let connecting = connect(&host, gateway, &tls, failover, races);
             let linked = match limit {
                 Some(limit) => {
                     let late = |_| Err(NoLink::from("it does not answer".to_owned()));
@@ -217,11 +223,11 @@ impl Dialer {
     }
 }
 
-async fn connect(host: &Host, gateway: &str, tls: &ClientTls, failover: Duration) -> Result<Link, NoLink> {
-    let Some(locator) = gateway.strip_prefix(LOCATOR) else { return connect_to(host, gateway, tls).await };
+async fn connect(host: &Host, gateway: &str, tls: &ClientTls, failover: Duration, races: bool) -> Result<Link, NoLink> {
+    let Some(locator) = gateway.strip_prefix(LOCATOR) else { return connect_to(host, gateway, tls, races).await };
     let mut last = NoLink::from("it knows no gateway".to_owned());
     for found in locate(host, locator, tls).await? {
-        match tokio::time::timeout(failover, connect_to(host, &found, tls)).await {
+        match tokio::time::timeout(failover, connect_to(host, &found, tls, races)).await {
             Ok(Ok(link)) => return Ok(link),
             Ok(Err(no_link)) => last = no_link,
             Err(_) => last = format!("{found} does not answer").into(),
@@ -255,15 +261,42 @@ async fn locate(host: &Host, locator: &str, tls: &ClientTls) -> Result<Vec<Strin
     Ok(found.gateways.into_iter().map(|gateway| gateway.address).collect())
 }
 
-async fn connect_to(host: &Host, gateway: &str, tls: &ClientTls) -> Result<Link, NoLink> {
+async fn connect_to(host: &Host, gateway: &str, tls: &ClientTls, races: bool) -> Result<Link, NoLink> {
     let address = address(gateway).map_err(|bad| bad.to_string())?;
-    if gateway.starts_with(WEBSOCKET) {
+    let by_websocket = async {
         let (writer, reader) = websocket::connect(&address, tls).await?;
-        return Ok(Link { connection: None, writer, reader });
+        Ok(Link { connection: None, writer, reader })
+    };
+    let by_quic = async {
+        let connection = host.connect_quic(address.clone(), tls).await?;
+        let (writer, reader) = connection.open().await?;
+        Ok(Link { connection: Some(connection), writer, reader })
+    };
+    match (gateway.starts_with(WEBSOCKET), races) {
+        (true, _) => by_websocket.await,
+        (false, true) => race(Box::pin(by_quic), Box::pin(by_websocket)).await,
+        (false, false) => by_quic.await,
     }
-    let connection = host.connect_quic(address, tls).await?;
-    let (writer, reader) = connection.open().await?;
-    Ok(Link { connection: Some(connection), writer, reader })
+}
+
+/// Returns the first link that opens. `second` starts when `first` has failed or has had its head start. If both fail, the
+/// error is that of `first`. An untrusted certificate ends the race, since a gateway has the same one on all transports.
+async fn race<T>(
+    mut first: impl Future<Output = Result<T, NoLink>> + Unpin,
+    mut second: impl Future<Output = Result<T, NoLink>> + Unpin,
+) -> Result<T, NoLink> {
+    let outcome = match tokio::time::timeout(HEAD_START, &mut first).await {
+        Ok(outcome) => outcome,
+        Err(_) => tokio::select! {
+            biased;
+            outcome = &mut first => outcome,
+            outcome = &mut second => return if outcome.is_ok() { outcome } else { first.await },
+        },
+    };
+    match outcome {
+        Err(no_link) if !no_link.is_stranger => second.await.map_err(|_| no_link),
+        outcome => outcome,
+    }
 }
 
 /// Parses a gateway's address, ignoring its prefix.

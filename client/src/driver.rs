@@ -4,6 +4,8 @@
 
 mod outputs;
 mod reconnect;
+#[cfg(test)]
+mod tests;
 
 use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
 
@@ -45,6 +47,9 @@ const HELD_SLACK_BYTES: u64 = 1024 * 1024;
 /// The length of a session nonce.
 const NONCE_BYTES: usize = 16;
 
+/// Receives the result of `connect`.
+pub(crate) type First = oneshot::Sender<Result<(), ClientError>>;
+
 /// Why a connection ended.
 enum End {
     /// The connection failed; the next gateway is tried.
@@ -65,8 +70,12 @@ pub(crate) struct Driver {
     store: Arc<dyn CursorStore>,
     shared: Arc<Shared>,
     commands: mpsc::Receiver<Command>,
-    /// Receives the result of `connect`; `None` afterwards.
-    first: Option<oneshot::Sender<Result<(), ClientError>>>,
+    /// `None` after the first connection, and after `open`.
+    first: Option<First>,
+    /// The stores were bound to the device.
+    is_bound: bool,
+    #[cfg(feature = "store")]
+    tap: Option<Box<crate::store::pump::Tap>>,
     began: Instant,
     credit_bytes: u64,
     /// When the batched cursor moves are flushed.
@@ -98,7 +107,7 @@ impl Driver {
         store: Arc<dyn CursorStore>,
         shared: Arc<Shared>,
         commands: mpsc::Receiver<Command>,
-        first: oneshot::Sender<Result<(), ClientError>>,
+        first: Option<First>,
     ) -> Self {
         let credit_bytes = config.credit_bytes;
         Self {
@@ -109,7 +118,10 @@ impl Driver {
             store,
             shared,
             commands,
-            first: Some(first),
+            first,
+            is_bound: false,
+            #[cfg(feature = "store")]
+            tap: None,
             began: Instant::now(),
             credit_bytes,
             gather_at: None,
@@ -407,6 +419,10 @@ impl Driver {
             let _ = self.shared.ended.set(refusal);
         }
         self.commands.close();
+        #[cfg(feature = "store")]
+        if let Some(tap) = &mut self.tap {
+            Box::pin(tap.stop()).await;
+        }
         self.gather();
         self.session.finish();
         let _ = self.outputs();
@@ -424,6 +440,10 @@ impl Driver {
             }
         }
         self.shared.deliver(&mut self.batch);
+        #[cfg(feature = "store")]
+        if let Some(tap) = self.tap.take() {
+            Box::pin(tap.close()).await;
+        }
         let Self { shared, store, closing, .. } = self;
         drop(store);
         shared.close();
@@ -445,30 +465,5 @@ impl Driver {
             | Command::Away(_)
             | Command::WatchPresence(_) => {}
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use stentor_transport::{Host, pki::Pki, tls::ClientTls};
-
-    use super::*;
-    use crate::MemoryCursors;
-
-    #[test]
-    fn an_idle_client_costs_little_beside_its_connection() {
-        let dir = tempfile::tempdir().unwrap();
-        let pki = Pki::create(dir.path()).unwrap();
-        let dialer = Dialer::new(vec!["localhost:1".into()], ClientTls::public(pki.ca_path()).unwrap(), Host::real());
-        let (config, store) = (Config::default(), Arc::new(MemoryCursors::new()));
-        let shared = Arc::new(Shared::new(config.credit_bytes, Host::real(), None));
-        let ((_commands, receiver), (first, _welcomed)) = (mpsc::channel(1), oneshot::channel());
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        let _inside = runtime.enter();
-        let driver = Driver::new(config, dialer, TokenSource::Fixed("token".into()), store, shared, receiver, first);
-        let (task, command) = (size_of_val(&driver.run()), size_of::<Command>());
-        // 29 kB are the connection's own.
-        assert!(task <= 6 * 1024, "the task holds {task} bytes");
-        assert!(command <= 64, "a channel holds 32 of {command} bytes");
     }
 }

@@ -23,6 +23,8 @@
 //!   event was created, [`ClientError::Unknown`] that one may have been. [`Client::send_pipelined`] keeps many in flight.
 //! - **Streams** resume after a reconnect. Keep calling [`Client::next`]: the buffer is bounded, and the server holds the rest.
 //! - **Cursors** move only through [`Client::delivered`]. After a restart, a stream starts at the last stored cursor.
+//! - **Offline**: with the feature `store`, a client starts without a network and its sends survive a crash; see `store`.
+//! - **Screens** show a [`Timeline`], which joins history and live events and applies edits, reactions and votes.
 //! - **Files** are uploaded and downloaded through [`Client::transfers`]; see [`files`].
 //! - **Backends** follow all events of an app through [`Builder::feed`]; see [`feed`].
 //! - **Other methods**, and fields added after release 0.2, are available through [`Client::call`] and [`rpc`].
@@ -58,6 +60,9 @@ mod rtc;
 mod search;
 mod shared;
 mod signals;
+#[cfg(feature = "store")]
+pub mod store;
+mod timeline;
 mod token;
 mod users;
 
@@ -80,4 +85,5 @@ pub use stentor_proto::ids::{
     AppId, ClientId, ConversationId, DeviceId, Epoch, SendNo, Seq, SessionNo, StampMs, UserId, Version,
 };
 pub use stentor_transport::{Host, tls::ClientTls};
+pub use timeline::{Timeline, TimelineOptions};
 pub use users::{Status, View};

@@ -501,7 +501,7 @@ pub enum Incoming {
         /// The reason.
         reason: String,
     },
-    /// The cursor store failed. The client continues, but events may be delivered again after a restart.
+    /// The cursor store or the device store failed. The client continues, but events may be delivered again after a restart.
     StoreFailed(StoreError),
     /// A signal for this user or device alone; see [`crate::Client::signal_with`]. A hint.
     #[non_exhaustive]
@@ -512,6 +512,17 @@ pub enum Incoming {
         signal: Signal,
         /// False if it went to all devices of the user.
         only_this_device: bool,
+    },
+    /// A send in the outbox of a device store has its result, and no handle waits for it, as after a restart. A hint: a failed
+    /// send stays in the outbox until it is cancelled.
+    #[non_exhaustive]
+    SendFinished {
+        /// The conversation.
+        conversation: ConversationId,
+        /// The client id of the send.
+        client_id: ClientId,
+        /// As from [`crate::Client::send`].
+        result: Result<Sent, crate::ClientError>,
     },
     /// A signal with an id was not passed on. A hint.
     #[non_exhaustive]

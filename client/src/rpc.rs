@@ -67,23 +67,41 @@ impl Client {
     pub(crate) async fn request<M: method::Method>(&self, mut request: M::Request) -> Result<M::Response> {
         let host = &self.shared.host;
         M::fill_key(&mut request, || format!("{:032x}", host.random::<u128>()), host.wall_ms());
-        let result = self.attempt(M::into_call(request), M::RETRY).await?;
+        let conversation = M::conversation(&request).map(str::to_owned);
+        let result = self.route(M::into_call(request), M::RETRY, conversation).await?;
         M::from_result(result).ok_or_else(|| ClientError::Damaged("the response belongs to another method".into()))
     }
 
+    /// Passes a call to the device store, if there is one.
+    #[cfg_attr(not(feature = "store"), allow(unused_variables))]
+    async fn route(&self, call: Call, class: RetryClass, conversation: Option<String>) -> Result<response::Result> {
+        #[cfg(feature = "store")]
+        match &self.store {
+            Some(store) => return Box::pin(store.request(self, call, class, conversation)).await,
+            None if self.is_local => return Err(crate::store::not_stored()),
+            None => {}
+        }
+        self.attempt(call, class).await
+    }
+
+    /// One attempt of a call.
+    async fn once(&self, call: Box<Call>) -> Result<Reply> {
+        #[cfg(feature = "store")]
+        if let Some(layer) = self.layer() {
+            return if self.commands.is_closed() { Err(self.over()) } else { Ok(layer.call(*call).await) };
+        }
+        let (reply, answer) = oneshot::channel();
+        self.command(Command::Request { call, reply }).await?;
+        Ok(answer.await.unwrap_or(Reply::Lost { maybe_done: true }))
+    }
+
     /// The retry loop. It is not generic, so that it is compiled once.
-    async fn attempt(&self, call: Call, class: RetryClass) -> Result<response::Result> {
+    pub(crate) async fn attempt(&self, call: Call, class: RetryClass) -> Result<response::Result> {
         let until = Instant::now() + self.request_timeout;
         let mut draws = Draws::new(self.shared.host.random());
         let (once, mut in_doubt) = (class == RetryClass::Unspecified, false);
         for attempt in 0.. {
-            let (reply, answer) = oneshot::channel();
-            let command = Command::Request { call: Box::new(call.clone()), reply };
-            let asked = async {
-                self.command(command).await?;
-                Ok(answer.await.unwrap_or(Reply::Lost { maybe_done: true }))
-            };
-            let Ok(reply) = timeout_at(until, asked).await else { break };
+            let Ok(reply) = timeout_at(until, self.once(Box::new(call.clone()))).await else { break };
             in_doubt |= class != RetryClass::Read && matches!(reply, Ok(Reply::Lost { maybe_done: true }));
             let wait = Duration::from_millis(RETRY_BACKOFF.wait_ms(attempt, &mut draws));
             let is_last = once || Instant::now() + wait >= until;

@@ -6,7 +6,7 @@ use std::{
     mem::discriminant,
     sync::{
         OnceLock,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use stentor_engine::session::client::{DeviceSession, Full, SendAnswer};
 use stentor_proto::{
     ids::{ConversationId, Seq},
+    reason::Reason,
     v1::{self, request::Call, response},
 };
 use stentor_transport::Host;
@@ -48,8 +49,8 @@ pub(crate) enum Command {
 pub(crate) struct SendTicket {
     pub(crate) reply: oneshot::Sender<Result<Sent, ClientError>>,
     pub(crate) conversation: ConversationId,
-    /// Released when the send has a result.
-    pub(crate) _window: OwnedSemaphorePermit,
+    /// Released when the send has a result. The sends of an outbox have none.
+    pub(crate) _window: Option<OwnedSemaphorePermit>,
 }
 
 impl SendTicket {
@@ -57,6 +58,10 @@ impl SendTicket {
         let result = match answer {
             SendAnswer::Sent { send_no, seq, stamp, repeat } => Ok(Sent { seq, stamp_ms: stamp, repeat, send_no }),
             SendAnswer::Refused(refusal) => Err(ClientError::Refused(refusal.into())),
+            // The server would have returned the result of an earlier attempt instead.
+            SendAnswer::Unknown(refusal) if refusal.reason == Reason::EncryptionRequired.code() => {
+                Err(ClientError::Refused(refusal.into()))
+            }
             SendAnswer::Unknown(refusal) => Err(ClientError::Unknown(refusal.message)),
         };
         self.fail_or(result);
@@ -112,6 +117,8 @@ pub(crate) struct Shared {
     pub(crate) identity: OnceLock<Identity>,
     pub(crate) ended: OnceLock<Refusal>,
     pub(crate) retry_reason: Mutex<Option<Refusal>>,
+    /// The size of the items that the device store has not passed to the inbox yet.
+    pub(crate) backlog_bytes: AtomicU64,
     /// The task is woken when this much credit has been consumed.
     credit_step: u64,
 }
@@ -136,6 +143,7 @@ impl Shared {
             identity: OnceLock::new(),
             ended: OnceLock::new(),
             retry_reason: Mutex::default(),
+            backlog_bytes: AtomicU64::new(0),
             credit_step: (credit_bytes / 4).max(1),
         }
     }
@@ -198,6 +206,7 @@ impl Shared {
                 | Incoming::Received { .. }
                 | Incoming::Expired { .. }
                 | Incoming::ViewChanged { .. }
+                | Incoming::SendFinished { .. }
                 | Incoming::StoreFailed(_)
                     if crowded =>
                 {
@@ -248,7 +257,20 @@ impl Shared {
         if inbox.consumed_bytes > 0 {
             session.consumed(std::mem::take(&mut inbox.consumed_bytes));
         }
-        inbox.held_bytes
+        inbox.held_bytes + self.backlog_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Notes that items have left the device store, and returns the credit of those that will not reach the inbox.
+    #[cfg(feature = "store")]
+    pub(crate) fn leave_backlog(&self, backlog_bytes: u64, dropped_credit: u64) {
+        self.backlog_bytes.fetch_sub(backlog_bytes, Ordering::Relaxed);
+        self.inbox.lock().consumed_bytes += dropped_credit;
+        self.wake.notify_one();
+    }
+
+    /// The error for operations after the end of the session.
+    pub(crate) fn over(&self) -> ClientError {
+        self.ended.get().map_or(ClientError::Closed, |refusal| ClientError::Ended(refusal.clone()))
     }
 
     /// Records a cursor move, keeping the highest position.

@@ -74,6 +74,11 @@ impl Client {
             id: options.id,
         });
         signals::check(&signal).map_err(|refusal| ClientError::Refused(refusal.into()))?;
+        #[cfg(feature = "store")]
+        let signal = match self.layer() {
+            Some(layer) => Box::new(layer.signal_out(*signal).await?),
+            None => signal,
+        };
         self.command(Command::Signal { signal }).await
     }
 }

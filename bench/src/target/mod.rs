@@ -197,7 +197,7 @@ impl Target {
         let gateways = self.gateways();
         let gateway = gateways.get(number % gateways.len().max(1));
         let gateway = gateway.ok_or_else(|| BenchError::Cluster("the cluster has no gateway".into()))?;
-        Ok(Client::builder().gateway(gateway).connect_timeout(CONNECT_WITHIN))
+        Ok(Client::builder().gateway(gateway).quic_only().connect_timeout(CONNECT_WITHIN))
     }
 }
 

@@ -6,9 +6,14 @@ use tokio::time::Instant;
 
 use super::{Driver, End};
 use crate::{
-    AppId, ClientError, ConversationId, DeviceId, Identity, Incoming, Reason, Seq, UserId,
+    AppId, ClientError, ConversationId, DeviceId, Identity, Incoming, Reason, Seq, StoreError, UserId,
     released::list,
     shared::{Reply, SendTicket},
+};
+#[cfg(feature = "store")]
+use crate::{
+    shared::RequestTicket,
+    store::pump::{Raw, Tap},
 };
 
 impl Driver {
@@ -16,6 +21,8 @@ impl Driver {
     pub(super) fn outputs(&mut self) -> Option<End> {
         let mut end = None;
         while let Some(output) = self.session.poll() {
+            #[cfg(feature = "store")]
+            let Some(output) = self.divert(output) else { continue };
             match output {
                 Output::Step { conversation, step, credit_bytes } => {
                     let item = match step {
@@ -73,14 +80,25 @@ impl Driver {
         if let Some(refusal) = self.session.take_retry_reason() {
             *self.shared.retry_reason.lock() = Some(refusal.into());
         }
-        if self.first.is_none() {
-            self.shared.deliver(&mut self.batch);
+        // Nothing of a connection is delivered before its device was checked.
+        if self.first.is_none() && self.welcomed.is_none() {
+            self.deliver();
         }
         end
     }
 
+    pub(super) fn deliver(&mut self) {
+        #[cfg(feature = "store")]
+        self.tap.iter_mut().for_each(|tap| tap.flush());
+        self.shared.deliver(&mut self.batch);
+    }
+
     /// Delivers an item that costs no credit.
-    fn notify(&mut self, item: Incoming) {
+    pub(super) fn notify(&mut self, item: Incoming) {
+        #[cfg(feature = "store")]
+        if let Some(tap) = &mut self.tap {
+            return tap.push(Raw::Other(item));
+        }
         self.batch.push((item, 0));
     }
 
@@ -98,23 +116,71 @@ impl Driver {
         ticket.fail_or(Err(error));
     }
 
-    /// Handles `Welcome`. The session ends if the cursor store is unusable or belongs to another device.
+    /// Handles `Welcome`. The session ends if a store is unusable or belongs to another device.
     pub(super) fn welcome(&mut self, welcome: &v1::Welcome) -> Option<End> {
-        // This comes first, because the caller of `connect` may check the state as soon as it is woken.
-        self.shared.connection.lock().online(Instant::now(), &welcome.gateway);
-        self.dialer.learn(welcome.gateways.clone());
-        if let Some(first) = self.first.take() {
-            let bound = identity(welcome).and_then(|identity| {
-                self.store.bind(&identity)?;
-                let _ = self.shared.identity.set(identity);
-                Ok(())
-            });
-            let failed = bound.is_err();
-            if first.send(bound).is_err() || failed {
-                return Some(End::Closed);
-            }
+        let bound = self.bind(welcome);
+        if bound.is_ok() {
+            // This comes first, because the caller of `connect` may check the state as soon as it is woken.
+            self.shared.connection.lock().online(Instant::now(), &welcome.gateway);
+            #[cfg(feature = "store")]
+            self.tap.iter().for_each(|tap| tap.online(welcome));
+            self.dialer.learn(welcome.gateways.clone());
         }
-        self.shared.deliver(&mut self.batch);
+        let end = match (self.first.take(), bound) {
+            (None, Ok(())) => None,
+            (None, Err(error)) => {
+                let reason = if matches!(error, ClientError::Store(StoreError::OtherDevice { .. })) {
+                    "OTHER_DEVICE"
+                } else {
+                    "STORAGE"
+                };
+                let refusal = v1::Refusal { reason: reason.into(), message: error.to_string(), ..Default::default() };
+                Some(End::Final(refusal.into()))
+            }
+            (Some(first), bound) => {
+                let failed = bound.is_err();
+                (first.send(bound).is_err() || failed).then_some(End::Closed)
+            }
+        };
+        match end {
+            Some(_) => self.batch.clear(),
+            None => self.deliver(),
+        }
+        end
+    }
+
+    /// Binds the stores to the device. A device store is checked on every connection, since a token source can change the user.
+    fn bind(&mut self, welcome: &v1::Welcome) -> Result<(), ClientError> {
+        #[cfg(feature = "store")]
+        if let Some(tap) = &self.tap {
+            tap.bind(&identity(welcome)?)?;
+        }
+        if !self.is_bound {
+            let identity = identity(welcome)?;
+            self.store.bind(&identity)?;
+            let _ = self.shared.identity.set(identity);
+            self.is_bound = true;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "store")]
+impl Driver {
+    /// Passes all items for the application through a device store.
+    pub(crate) fn tap_into(&mut self, tap: Option<Tap>) {
+        self.tap = tap.map(Box::new);
+    }
+
+    /// Takes the outputs that the device store needs as the gateway has sent them, and returns the others.
+    fn divert(&mut self, output: Output<SendTicket, RequestTicket>) -> Option<Output<SendTicket, RequestTicket>> {
+        let Some(tap) = &mut self.tap else { return Some(output) };
+        tap.push(match output {
+            Output::Step { conversation, step, credit_bytes } => Raw::Step { conversation, step, credit_bytes },
+            Output::ViewChanged { conversation, view } => Raw::View { conversation, view, is_local: false },
+            Output::Signaled { conversation, signaled } => Raw::Signal { conversation, signaled },
+            other => return Some(other),
+        });
         None
     }
 }

@@ -26,8 +26,10 @@ impl Driver {
             let since = Instant::now();
             let end = self.online(&mut link, token).await;
             self.shared.connection.lock().offline(Instant::now());
+            #[cfg(feature = "store")]
+            self.tap.iter().for_each(|tap| tap.offline());
             self.session.disconnected();
-            self.dialing = None;
+            (self.dialing, self.welcomed) = (None, None);
             match end {
                 End::Closed => {
                     link.writer.finish().await;
@@ -63,8 +65,8 @@ impl Driver {
         // Requests that were under way are told first.
         let _ = self.outputs();
         if self.first.is_none() {
-            self.batch.push((Incoming::Disconnected { reason }, 0));
-            self.shared.deliver(&mut self.batch);
+            self.notify(Incoming::Disconnected { reason });
+            self.deliver();
         }
     }
 

@@ -31,6 +31,9 @@ pub(crate) trait Layer: Send + Sync + 'static {
     /// The layer's background work. It is dropped before the store closes.
     fn run(self: Arc<Self>) -> BoxFuture<'static, ()>;
 
+    /// What it was created with.
+    fn wire(&self) -> &Wire;
+
     /// One attempt of any request.
     fn call(&self, call: Call) -> BoxFuture<'_, Reply>;
 
@@ -42,8 +45,11 @@ pub(crate) trait Layer: Send + Sync + 'static {
     fn send(&self, send: v1::Send) -> BoxFuture<'_, Result<v1::Sent, Failure>>;
 
     /// Returns the same items of a stream in plain text. Every failure is retried, and holds only this conversation.
-    fn receive<'a>(&'a self, id: &'a ConversationId, items: Vec<v1::Item>)
-    -> BoxFuture<'a, Result<Vec<v1::Item>, Failure>>;
+    fn receive<'a>(
+        &'a self,
+        id: &'a ConversationId,
+        items: Vec<v1::Item>,
+    ) -> BoxFuture<'a, Result<Vec<v1::Item>, Failure>>;
 
     /// Rewrites a view that the server has sent.
     fn view(&self, changed: v1::ViewChanged) -> BoxFuture<'_, v1::ViewChanged>;

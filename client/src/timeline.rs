@@ -1,0 +1,425 @@
+//! A window on a conversation or a thread, as a screen shows it: history and live events joined without a gap or a duplicate,
+//! with edits, deletions, reactions, pins and votes applied. Its size is bounded: loading at one end drops events at the other.
+
+mod line;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use stentor_proto::{ids::key_crc, method::messages, v1};
+
+use self::line::Line;
+use crate::{
+    About, Client, ConversationId, Event, EventKind, Hidden, HiddenReason, Incoming, Item, Seq, StampMs,
+    conversations::verify, error::Result, rpc::default,
+};
+
+/// The settings of a [`Timeline`]. Start from `default()` and assign the fields that you need.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TimelineOptions {
+    /// Shows only the replies to this event.
+    pub thread: Option<Seq>,
+    /// The items in one load, by default 30.
+    pub page_size: u32,
+    /// The items in the window, by default 150.
+    pub max_items: usize,
+}
+
+impl Default for TimelineOptions {
+    fn default() -> Self {
+        Self { thread: None, page_size: 30, max_items: 150 }
+    }
+}
+
+/// One load reads at most this many pages, each larger than the last, past events that have no line of their own.
+const SCAN_PAGES: u32 = 5;
+
+/// A window on a conversation or a thread; see [`Client::timeline`].
+///
+/// Pass it everything that [`Client::next`] returns. The client must follow the conversation.
+///
+/// ```no_run
+/// # async fn show(client: stentor_client::Client, id: stentor_client::ConversationId) -> Result<(), stentor_client::ClientError> {
+/// let mut timeline = client.timeline(&id, Default::default());
+/// timeline.latest().await?;
+/// while let Some(incoming) = client.next().await {
+///     if timeline.apply(&incoming) {
+///         timeline.refresh().await?;
+///         println!("{} items", timeline.items().len());
+///     }
+/// }
+/// # Ok(()) }
+/// ```
+#[derive(Debug)]
+pub struct Timeline {
+    client: Client,
+    conversation: ConversationId,
+    window: Window,
+}
+
+/// The state of a timeline, without IO.
+#[derive(Debug, Default)]
+struct Window {
+    options: TimelineOptions,
+    lines: Vec<Line>,
+    /// The window stands for the seqs from `from` to `to`.
+    from: u64,
+    to: u64,
+    /// All changes up to this seq are in the lines.
+    seen: u64,
+    /// The highest seq that was heard of. No page may be older.
+    head: u64,
+    /// The events before this seq are gone.
+    first: u64,
+    has_older: bool,
+    has_newer: bool,
+    is_loaded: bool,
+    /// The reader is not at the end, so live events must not push out what they read.
+    stays: bool,
+    /// Any line may have missed a change.
+    is_stale: bool,
+    /// Lines whose votes or replies only the server can count.
+    recount: BTreeSet<u64>,
+}
+
+/// Lines of history, and the seqs that they stand for.
+#[derive(Debug, Default)]
+struct Page {
+    lines: Vec<Line>,
+    /// `None` if it had no item.
+    span: Option<(u64, u64)>,
+    head: u64,
+    more: bool,
+}
+
+impl Client {
+    /// Creates an empty timeline. [`Timeline::latest`] or [`Timeline::around`] fills it.
+    pub fn timeline(&self, conversation: &ConversationId, options: TimelineOptions) -> Timeline {
+        let page_size = options.page_size.max(1);
+        let options = TimelineOptions { page_size, max_items: options.max_items.max(page_size as usize), ..options };
+        Timeline { client: self.clone(), conversation: conversation.clone(), window: Window { options, ..default() } }
+    }
+}
+
+impl Timeline {
+    /// The items in ascending order, without the events that only change others.
+    pub fn items(&self) -> impl DoubleEndedIterator<Item = &Item> + ExactSizeIterator {
+        self.window.lines.iter().map(|line| &line.item)
+    }
+
+    /// The event with this seq, if it is in the window.
+    pub fn get(&self, seq: Seq) -> Option<&Event> {
+        self.window.lines.iter().filter_map(Line::event).find(|event| event.seq == seq)
+    }
+
+    /// Whether [`Timeline::older`] has more.
+    pub fn has_older(&self) -> bool {
+        self.window.has_older
+    }
+
+    /// Whether [`Timeline::newer`] has more. Live events are then not added.
+    pub fn has_newer(&self) -> bool {
+        self.window.has_newer
+    }
+
+    /// The last seq that the window stands for. A reader at its end has read up to here.
+    pub fn upto(&self) -> Seq {
+        Seq(self.window.to)
+    }
+
+    /// Sets whether the reader is at the end, which is the default. Otherwise live events do not push out older ones.
+    pub fn set_follows(&mut self, follows: bool) {
+        self.window.stays = !follows;
+    }
+
+    /// Applies an item of [`Client::next`], and ignores those of other conversations. Returns true if the window may have
+    /// changed or needs [`Timeline::refresh`].
+    pub fn apply(&mut self, incoming: &Incoming) -> bool {
+        let user = self.client.identity().map_or("", |identity| identity.user.as_str());
+        let window = &mut self.window;
+        match incoming {
+            Incoming::Event { conversation, event } if *conversation == self.conversation => {
+                window.live(Item::Event(event.clone()), user);
+            }
+            Incoming::Hidden { conversation, hidden } if *conversation == self.conversation => {
+                window.live(Item::Hidden(*hidden), user);
+            }
+            Incoming::Expired { conversation, first } if *conversation == self.conversation => window.expire(first.0),
+            Incoming::ViewChanged { conversation, .. } if *conversation == self.conversation => {
+                // The user may have cleared or deleted messages for themselves, which only history tells.
+                window.is_stale = true;
+            }
+            Incoming::State { conversation, head, .. } if *conversation == self.conversation => {
+                window.head = window.head.max(head.0);
+                return false;
+            }
+            Incoming::Ended { conversation, refusal } if *conversation == self.conversation => {
+                if refusal.reason == crate::Reason::UnknownConversation.code() {
+                    *window = Window { options: window.options.clone(), ..default() };
+                }
+            }
+            Incoming::UpToDate | Incoming::Connected { .. } => {
+                window.is_stale |= matches!(incoming, Incoming::UpToDate) && window.seen < window.head;
+                return window.is_stale || !window.recount.is_empty();
+            }
+            _ => return false,
+        }
+        self.vanish();
+        true
+    }
+
+    /// When the next message of the window vanishes. Call [`Timeline::refresh`] then.
+    pub fn vanishes_at(&self) -> Option<StampMs> {
+        self.window
+            .lines
+            .iter()
+            .filter_map(Line::event)
+            .filter(|event| !event.deleted)
+            .filter_map(|it| it.vanishes)
+            .min()
+    }
+
+    fn vanish(&mut self) {
+        self.window.vanish(self.client.shared.host.wall_ms());
+    }
+
+    /// Erases what has vanished, and reads what live events cannot tell: votes, and everything after a gap in the stream or an
+    /// erasure. Usually there is nothing to read. After an error the window is unchanged, and the next call tries again.
+    pub async fn refresh(&mut self) -> Result<()> {
+        self.vanish();
+        if self.window.is_loaded && self.window.is_stale {
+            let Window { has_newer, stays, to, .. } = self.window;
+            let wanted = self.window.lines.len().max(self.window.options.page_size as usize);
+            self.replace((has_newer || stays).then_some(to + 1), wanted).await?;
+        }
+        while let Some(&seq) = self.window.recount.first() {
+            let page = self.read(Some(seq - 1), None, 1, 0).await?;
+            self.window.recounted(seq, page);
+        }
+        self.vanish();
+        Ok(())
+    }
+
+    /// Moves the window to the newest events.
+    pub async fn latest(&mut self) -> Result<()> {
+        self.replace(None, self.window.options.page_size as usize).await
+    }
+
+    /// Moves the window to an event.
+    pub async fn around(&mut self, seq: Seq) -> Result<()> {
+        let size = self.window.options.page_size;
+        self.replace(Some(seq.0.saturating_add(u64::from(size.div_ceil(2)))), size as usize).await
+    }
+
+    /// Adds a page at the start.
+    pub async fn older(&mut self) -> Result<()> {
+        if self.window.has_older {
+            let page = self.scan(None, Some(self.window.from), self.window.options.page_size as usize).await?;
+            self.window.prepend(page);
+            self.vanish();
+        }
+        Ok(())
+    }
+
+    /// Adds a page at the end.
+    pub async fn newer(&mut self) -> Result<()> {
+        if self.window.has_newer {
+            let page = self.scan(Some(self.window.to), None, self.window.options.page_size as usize).await?;
+            self.window.extend(page);
+            self.vanish();
+        }
+        Ok(())
+    }
+
+    async fn replace(&mut self, before: Option<u64>, wanted: usize) -> Result<()> {
+        let page = self.scan(None, before, wanted).await?;
+        self.window.replace(page, before);
+        self.vanish();
+        Ok(())
+    }
+
+    /// Reads pages until it has `wanted` lines. A failure after the first page ends the load there.
+    async fn scan(&self, after: Option<u64>, before: Option<u64>, wanted: usize) -> Result<Page> {
+        let thread = self.window.options.thread.map_or(0, |seq| seq.0);
+        let mut all = self.read(after, before, wanted, thread).await?;
+        for pages in 1..SCAN_PAGES {
+            let Some((first, last)) = all.span.filter(|_| all.more && all.lines.len() < wanted) else { break };
+            let limit = (wanted - all.lines.len()) << (2 * pages);
+            let Ok(page) = self.read(after.map(|_| last), after.is_none().then_some(first), limit, thread).await else {
+                break;
+            };
+            all.join(page, after.is_some(), wanted);
+        }
+        Ok(all)
+    }
+
+    async fn read(&self, after_seq: Option<u64>, before_seq: Option<u64>, limit: usize, thread: u64) -> Result<Page> {
+        let request = v1::HistoryRequest {
+            conversation: self.conversation.to_string(),
+            after_seq,
+            before_seq,
+            limit: limit.try_into().unwrap_or(u32::MAX),
+            at_least_seq: self.window.head,
+            with_deleted: true,
+            with_erasures: true,
+            thread,
+            ..default()
+        };
+        let response = self.client.request::<messages::History>(request).await?;
+        let app = self.client.identity().map_or("", |identity| identity.app.as_str());
+        Page::of(response, key_crc(app.as_bytes(), self.conversation.as_str().as_bytes()), after_seq, thread == 0)
+    }
+}
+
+impl Page {
+    fn of(response: v1::HistoryResponse, crc: u32, after: Option<u64>, is_dense: bool) -> Result<Self> {
+        let counted = line::counted(&response);
+        let page = verify(response, crc, after.map(Seq), is_dense)?;
+        let mut lines: Vec<_> = page.items.into_iter().map(|item| Line::loaded(item, page.head.0, &counted)).collect();
+        let span = lines.first().zip(lines.last()).map(|(first, last)| (first.first(), last.last()));
+        lines.retain(Line::is_shown);
+        Ok(Self { lines, span, head: page.head.0, more: page.more })
+    }
+
+    /// Adds the lines of the next page, up to `wanted` in all.
+    fn join(&mut self, mut next: Self, is_forward: bool, wanted: usize) {
+        let (Some((first, last)), Some(mut span)) = (self.span, next.span) else {
+            self.more = false;
+            return;
+        };
+        let surplus = (self.lines.len() + next.lines.len()).saturating_sub(wanted);
+        self.more = next.more || surplus > 0;
+        if is_forward {
+            let dropped = next.lines.drain(next.lines.len() - surplus..).next();
+            span.1 = dropped.map_or(span.1, |line| line.first() - 1);
+            self.lines.append(&mut next.lines);
+            (self.span, self.head) = (Some((first, span.1)), next.head);
+        } else {
+            let dropped = next.lines.drain(..surplus).next_back();
+            span.0 = dropped.map_or(span.0, |line| line.last() + 1);
+            self.lines.splice(..0, next.lines);
+            self.span = Some((span.0, last));
+        }
+    }
+}
+
+impl Window {
+    fn replace(&mut self, page: Page, before: Option<u64>) {
+        self.begin_with(&page);
+        self.has_newer = before.is_some_and(|before| before <= page.head);
+        self.to = if self.has_newer { page.span.map_or(0, |span| span.1) } else { page.head };
+        (self.seen, self.head, self.lines) = (page.head, self.head.max(page.head), page.lines);
+        (self.is_loaded, self.is_stale) = (true, false);
+        self.recount.clear();
+        self.expire(self.first);
+    }
+
+    fn begin_with(&mut self, page: &Page) {
+        self.from = page.span.map_or(1, |span| span.0);
+        self.has_older = if self.options.thread.is_some() { page.more } else { self.from > 1 };
+    }
+
+    fn prepend(&mut self, page: Page) {
+        self.begin_with(&page);
+        self.head = self.head.max(page.head);
+        self.lines.splice(..0, page.lines);
+        if let Some(dropped) = self.lines.get(self.options.max_items) {
+            (self.to, self.has_newer) = (dropped.first() - 1, true);
+            self.lines.truncate(self.options.max_items);
+        }
+        self.expire(self.first);
+    }
+
+    fn extend(&mut self, page: Page) {
+        self.to = if page.more { page.span.map_or(self.to, |span| span.1) } else { page.head };
+        (self.has_newer, self.head) = (self.to < page.head, self.head.max(page.head));
+        self.append(page.lines);
+    }
+
+    fn append(&mut self, lines: Vec<Line>) {
+        self.lines.extend(lines);
+        let surplus = self.lines.len().saturating_sub(self.options.max_items);
+        if let Some(dropped) = self.lines.drain(..surplus).next_back() {
+            (self.from, self.has_older) = (dropped.last() + 1, true);
+        }
+    }
+
+    fn recounted(&mut self, seq: u64, page: Page) {
+        self.recount.remove(&seq);
+        let held = self.lines.iter_mut().find(|line| line.last() == seq);
+        if let Some((held, fresh)) = held.zip(page.lines.into_iter().find(|line| line.last() == seq)) {
+            *held = fresh;
+        }
+    }
+
+    fn live(&mut self, item: Item, user: &str) {
+        let line = Line::live(item);
+        let seq = line.last();
+        self.head = self.head.max(seq);
+        if !self.is_loaded {
+            return;
+        }
+        // What removes content is applied even after a gap.
+        if let Some(event) = line.event() {
+            self.relate(event, user);
+        }
+        // The events of a gap may have changed any line.
+        self.is_stale |= line.first() > self.seen + 1;
+        if line.first() > self.seen + 1 {
+            return;
+        }
+        self.seen = self.seen.max(seq);
+        if self.has_newer || seq <= self.to {
+            return;
+        }
+        let is_reply = |thread| line.event().is_some_and(|event| event.about == Some(About::Reply(thread)));
+        let belongs = line.is_shown() && self.options.thread.is_none_or(is_reply);
+        self.has_newer = belongs && self.stays && self.lines.len() >= self.options.max_items;
+        if !self.has_newer {
+            self.to = seq;
+            self.append(belongs.then_some(line).into_iter().collect());
+        }
+    }
+
+    fn relate(&mut self, later: &Event, user: &str) {
+        // After a creation, earlier events belong to a deleted conversation with this id.
+        if later.about == Some(About::Cleared) || later.kind == EventKind::Created {
+            return self.expire(later.seq.0);
+        }
+        let held = |seq: Seq| self.lines.iter().find(|line| line.last() == seq.0 && line.as_of < later.seq.0);
+        let recounted = match later.about {
+            Some(About::Vote(poll, _) | About::PollEnd(poll)) => Some(poll),
+            // A deleted reply no longer counts.
+            Some(About::Deletion(seq)) => match held(seq).and_then(Line::event).and_then(|it| it.about.as_ref()) {
+                Some(About::Reply(root)) => Some(*root),
+                _ => None,
+            },
+            _ => None,
+        };
+        let recounted = recounted.and_then(held).map(Line::last);
+        self.recount.extend(recounted);
+        // Only the server knows which reactions, votes and replies were an erased user's.
+        self.is_stale |= matches!(later.about, Some(About::Erasure(_))) && later.seq.0 > self.seen;
+        self.lines.iter_mut().for_each(|line| line.relate(later, user));
+    }
+
+    /// One hidden range takes the place of the events before `first`, as in history. A thread has no hidden ranges.
+    fn expire(&mut self, first: u64) {
+        self.first = self.first.max(first);
+        if !self.lines.iter().any(|line| line.event().is_some() && line.last() < self.first) {
+            return;
+        }
+        self.lines.retain(|line| line.last() >= self.first);
+        if self.options.thread.is_none() {
+            let hidden = Hidden { from: Seq(1), to: Seq(self.first - 1), reason: HiddenReason::Retention };
+            self.lines.insert(0, Line::live(Item::Hidden(hidden)));
+        }
+        (self.from, self.has_older) = (1, false);
+    }
+
+    fn vanish(&mut self, now_ms: u64) {
+        self.lines.iter_mut().for_each(|line| line.vanish(now_ms));
+    }
+}

@@ -1,0 +1,1 @@
+//! The cases that the timelines of both SDKs must pass.
