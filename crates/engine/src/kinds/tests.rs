@@ -83,9 +83,6 @@ fn sample(kind: Kind) -> Option<Row> {
             ..Default::default()
         }.into(),
         Kind::CallTimer => internal::CallTimerRow::default().into(),
-        Kind::Group => internal::GroupRow { commits: vec![OLD], ..Default::default() }.into(),
-        Kind::GroupInfo => internal::GroupInfoRow { group_info: "x".into() }.into(),
-        Kind::Welcome => internal::WelcomeRow { welcome: "x".into() }.into(),
         Kind::Purge => internal::PurgeRow { seq: OLD }.into(),
         Kind::Scheduled => internal::ScheduledRow::default().into(),
         Kind::UsedLinks => internal::UsedLinksRow::default().into(),
@@ -104,7 +101,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Invitations => internal::InvitationsRow { entries: vec![Default::default()] }.into(),
         Kind::Avatar | Kind::UserAvatar => internal::AvatarRow { image: "x".into() }.into(),
         _ if kind.class() == Some(Class::User) => sample_of_devices(kind),
-        _ => sample_of_other_class(kind),
+        _ => sample_of_others(kind),
     })
 }
 
@@ -124,11 +121,14 @@ fn sample_of_devices(kind: Kind) -> Row {
     }
 }
 
-/// The same for the kinds that belong to neither a conversation nor a user.
+/// The same for the rows of an MLS group, and the kinds that belong to neither a conversation nor a user.
 #[rustfmt::skip]
-fn sample_of_other_class(kind: Kind) -> Row {
+fn sample_of_others(kind: Kind) -> Row {
     let user = Bytes::from(USER);
     match kind {
+        Kind::Group => internal::GroupRow { commits: vec![OLD], ..Default::default() }.into(),
+        Kind::GroupInfo => internal::GroupInfoRow { group_info: "x".into() }.into(),
+        Kind::Welcome => internal::WelcomeRow { welcome: "x".into() }.into(),
         Kind::Cluster => ClusterRow::default().into(),
         Kind::App => AppRow::default().into(),
         Kind::Broker => BrokerRow::default().into(),

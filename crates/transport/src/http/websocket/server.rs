@@ -119,7 +119,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn who_only_receives_is_not_given_up() {
         let (ours, theirs) = tokio::io::duplex(1024);
-        let (mut writer, mut reader, carry) = frames(WebSocketStream::from_raw_socket(ours, Role::Server, None).await);
+        let (mut writer, mut reader, carry) =
+            frames(WebSocketStream::from_raw_socket(ours, Role::Server, None).await, usize::MAX);
         let mut device = WebSocketStream::from_raw_socket(theirs, Role::Client, None).await;
         tokio::spawn(carry);
         tokio::spawn(async move { while let Some(Ok(_)) = device.next().await {} });
