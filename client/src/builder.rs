@@ -290,6 +290,8 @@ impl Builder {
         let mut dialer = Dialer::new(self.gateways, tls.clone(), self.host.clone());
         dialer.races &= !self.quic_only;
         let transfers = Transfers::new(dialer.known(), tls, self.token.clone(), self.host, self.transfer_timeout);
+        #[cfg(feature = "encryption")]
+        let transfers = transfers.with_layer(store.as_ref().and_then(|store| store.layer.as_ref()).map(Arc::downgrade));
         let mut driver = Driver::new(self.config, dialer, self.token, cursors, Arc::clone(&shared), receiver, first);
         #[cfg(feature = "store")]
         driver.tap_into(tap);

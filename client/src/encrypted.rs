@@ -3,7 +3,11 @@
 
 use stentor_proto::{method::encryption, v1};
 
-use crate::{About, Client, ConversationId, Create, Created, Event, Seq, error::Result, rpc::default};
+use crate::{
+    About, Client, ConversationId, Create, Created, Event, Seq,
+    error::Result,
+    rpc::{EncryptionMode, default},
+};
 
 /// The content type of ciphertext.
 const MLS_TYPE: &str = "message/mls";
@@ -29,6 +33,12 @@ impl Event {
 }
 
 impl Client {
+    /// The app's encryption policy, as of the latest connection.
+    pub fn encryption_mode(&self) -> EncryptionMode {
+        // A mode of a later release is a policy too.
+        EncryptionMode::try_from(*self.shared.encryption_mode.lock()).unwrap_or(EncryptionMode::Allow)
+    }
+
     /// Like [`Client::create_conversation`], with end-to-end encryption. A direct conversation that exists becomes encrypted.
     pub async fn create_encrypted(&self, create: Create) -> Result<Created> {
         self.create(create, true).await

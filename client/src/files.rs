@@ -15,6 +15,10 @@
 //! ```
 
 mod download;
+#[cfg(feature = "encryption")]
+mod forward;
+#[cfg(feature = "encryption")]
+mod sealed;
 pub(crate) mod transfers;
 mod upload;
 
@@ -95,8 +99,13 @@ impl Client {
         self.call::<methods::List>(request).await
     }
 
-    /// Copies a file into a conversation as an unsent upload of this user. Its bytes do not pass through the client.
+    /// Copies a file into a conversation as an unsent upload of this user. Its bytes do not pass through the client, unless
+    /// only one of the file and the conversation is encrypted.
     pub async fn copy_file(&self, from: &ConversationId, id: &str, to: &ConversationId) -> Result<File> {
+        #[cfg(feature = "encryption")]
+        if let Some(copy) = Box::pin(self.recode_file(from, id, to)).await? {
+            return Ok(copy);
+        }
         let (conversation, to_conversation) = (from.to_string(), to.to_string());
         let request = rpc::CopyFileRequest { conversation, id: id.into(), to_conversation, ..default() };
         self.call::<methods::Copy>(request).await
@@ -105,9 +114,12 @@ impl Client {
     /// Sends the content of a message to another conversation, with copies of its files. Mentions become plain text.
     ///
     /// # Errors
-    /// [`ClientError::Config`] for an event that is no message, or is deleted.
+    /// [`ClientError::Config`] for an event that is no message, or is deleted or undecryptable.
     pub async fn forward(&self, from: &ConversationId, event: &Event, to: &ConversationId) -> Result<Sent> {
-        if event.deleted || !matches!(event.kind, EventKind::Message | EventKind::Action) {
+        if event.deleted
+            || event.undecryptable().is_some()
+            || !matches!(event.kind, EventKind::Message | EventKind::Action)
+        {
             return Err(ClientError::Config(format!("event {} is not a message that can be forwarded", event.seq)));
         }
         let mut files = Vec::new();

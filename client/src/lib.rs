@@ -43,6 +43,8 @@ mod cursors;
 mod dial;
 mod driver;
 mod encrypted;
+#[cfg(feature = "encryption")]
+pub mod encryption;
 mod erasure;
 mod error;
 mod extras;

@@ -524,6 +524,9 @@ pub enum Incoming {
         /// As from [`crate::Client::send`].
         result: Result<Sent, crate::ClientError>,
     },
+    /// Something about this device's keys; see [`crate::encryption`].
+    #[cfg(feature = "encryption")]
+    Encryption(crate::encryption::Notice),
     /// A signal with an id was not passed on. A hint.
     #[non_exhaustive]
     SignalRefused {

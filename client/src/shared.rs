@@ -117,6 +117,8 @@ pub(crate) struct Shared {
     pub(crate) identity: OnceLock<Identity>,
     pub(crate) ended: OnceLock<Refusal>,
     pub(crate) retry_reason: Mutex<Option<Refusal>>,
+    /// As in the latest `Welcome`.
+    pub(crate) encryption_mode: Mutex<i32>,
     /// The size of the items that the device store has not passed to the inbox yet.
     pub(crate) backlog_bytes: AtomicU64,
     /// The task is woken when this much credit has been consumed.
@@ -143,6 +145,7 @@ impl Shared {
             identity: OnceLock::new(),
             ended: OnceLock::new(),
             retry_reason: Mutex::default(),
+            encryption_mode: Mutex::default(),
             backlog_bytes: AtomicU64::new(0),
             credit_step: (credit_bytes / 4).max(1),
         }
@@ -211,6 +214,13 @@ impl Shared {
                     if crowded =>
                 {
                     continue;
+                }
+                #[cfg(feature = "encryption")]
+                Incoming::Encryption(notice) if crowded => {
+                    // Only the latest of equal ones counts.
+                    inbox
+                        .items
+                        .retain(|(other, _)| !matches!(other, Incoming::Encryption(earlier) if earlier == notice));
                 }
                 Incoming::AddressedSignal { .. } | Incoming::SignalRefused { .. } if crowded => {
                     let same = |(other, _): &&(Incoming, u64)| discriminant(other) == discriminant(&item);

@@ -151,6 +151,12 @@ impl Timeline {
                 // The user may have cleared or deleted messages for themselves, which only history tells.
                 window.is_stale = true;
             }
+            #[cfg(feature = "encryption")]
+            Incoming::Encryption(crate::encryption::Notice::Readable(only))
+                if only.as_ref().is_none_or(|id| *id == self.conversation) =>
+            {
+                window.is_stale = true;
+            }
             Incoming::State { conversation, head, .. } if *conversation == self.conversation => {
                 window.head = window.head.max(head.0);
                 return false;

@@ -122,6 +122,7 @@ impl Driver {
         if bound.is_ok() {
             // This comes first, because the caller of `connect` may check the state as soon as it is woken.
             self.shared.connection.lock().online(Instant::now(), &welcome.gateway);
+            *self.shared.encryption_mode.lock() = welcome.encryption;
             #[cfg(feature = "store")]
             self.tap.iter().for_each(|tap| tap.online(welcome));
             self.dialer.learn(welcome.gateways.clone());

@@ -2,6 +2,9 @@
 
 use std::ops::{Bound, RangeBounds};
 
+use bytes::Bytes;
+#[cfg(feature = "encryption")]
+use stentor_mls::files::Part;
 use stentor_transport::exchange::Response;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
@@ -11,6 +14,9 @@ use crate::ConversationId;
 impl Transfers {
     /// Writes a range of a file to `target`, and returns the number of bytes. `..` is the whole file, and `n..` resumes a
     /// download that has `n` bytes. A range may end beyond the file, but must begin within it.
+    ///
+    /// An encrypted file is downloaded whole, whatever the range. After an error, discard what was written of it: its digest
+    /// is checked at the end.
     pub async fn download(
         &self,
         conversation: &ConversationId,
@@ -30,11 +36,18 @@ impl Transfers {
             Bound::Unbounded => None,
         };
         let path = path(conversation, id)?;
-        Receiving { attempts: self.attempts(), path, start, next: start, end, target, progress }.run().await
+        #[cfg(feature = "encryption")]
+        if let Some(sealed) = self.sealed(conversation).await?
+            && let Some(key) = sealed.key(id).await?
+        {
+            let wanted = (Part::Content, start..end.unwrap_or(u64::MAX));
+            return Box::pin(sealed.download(id, key, wanted, target, progress)).await;
+        }
+        self.receive(path, (start, end), Unchanged, target, progress).await
     }
 
     /// Writes what [`File::url`](super::File::url) or [`File::thumbnail_url`](super::File::thumbnail_url) names to `target`,
-    /// and returns the number of bytes. It needs no token.
+    /// and returns the number of bytes. It needs no token, and does not decrypt.
     pub async fn download_url(
         &self,
         url: &str,
@@ -44,8 +57,7 @@ impl Transfers {
         if !url.starts_with("files/") {
             return Err(TransferError::Config("this is not the address of a file".into()));
         }
-        let path = format!("/{url}");
-        Receiving { attempts: self.attempts(), path, start: 0, next: 0, end: None, target, progress }.run().await
+        self.receive(format!("/{url}"), (0, None), Unchanged, target, progress).await
     }
 
     /// Writes a file's thumbnail to `target`, and returns the number of bytes.
@@ -56,11 +68,49 @@ impl Transfers {
         target: impl AsyncWrite + Unpin,
     ) -> Result<u64, TransferError> {
         let (path, progress) = (format!("{}/thumbnail", path(conversation, id)?), |_: Progress| ());
-        Receiving { attempts: self.attempts(), path, start: 0, next: 0, end: None, target, progress }.run().await
+        #[cfg(feature = "encryption")]
+        if let Some(sealed) = self.sealed(conversation).await?
+            && let Some(key) = sealed.key(id).await?
+        {
+            return Box::pin(sealed.download(id, key, (Part::Thumbnail, 0..u64::MAX), target, progress)).await;
+        }
+        self.receive(path, (0, None), Unchanged, target, progress).await
+    }
+
+    /// Writes the stored bytes from `start` to `end` through a filter, and returns how many it has written.
+    pub(super) async fn receive(
+        &self,
+        path: String,
+        (start, end): (u64, Option<u64>),
+        filter: impl Filter,
+        target: impl AsyncWrite + Unpin,
+        progress: impl FnMut(Progress),
+    ) -> Result<u64, TransferError> {
+        let attempts = self.attempts();
+        Receiving { attempts, path, start, next: start, end, filter, written: 0, target, progress }.run().await
     }
 }
 
-struct Receiving<T, P> {
+/// Turns stored bytes into those that the application gets.
+pub(super) trait Filter {
+    fn pass(&mut self, chunk: Bytes) -> Result<Bytes, TransferError>;
+    /// Returns the rest.
+    fn finish(self) -> Result<Bytes, TransferError>;
+}
+
+struct Unchanged;
+
+impl Filter for Unchanged {
+    fn pass(&mut self, chunk: Bytes) -> Result<Bytes, TransferError> {
+        Ok(chunk)
+    }
+
+    fn finish(self) -> Result<Bytes, TransferError> {
+        Ok(Bytes::new())
+    }
+}
+
+struct Receiving<F, T, P> {
     attempts: Attempts,
     path: String,
     start: u64,
@@ -68,19 +118,23 @@ struct Receiving<T, P> {
     next: u64,
     /// The offset after the last byte, once it is known.
     end: Option<u64>,
+    filter: F,
+    written: u64,
     target: T,
     progress: P,
 }
 
-impl<T: AsyncWrite + Unpin, P: FnMut(Progress)> Receiving<T, P> {
+impl<F: Filter, T: AsyncWrite + Unpin, P: FnMut(Progress)> Receiving<F, T, P> {
     async fn run(mut self) -> Result<u64, TransferError> {
         while self.end.is_none_or(|end| self.next < end) {
             if let Err(setback) = Box::pin(self.attempt()).await {
                 self.attempts.recover(setback).await?;
             }
         }
+        let rest = self.filter.finish()?;
+        self.target.write_all(&rest).await?;
         self.target.flush().await?;
-        Ok(self.next - self.start)
+        Ok(self.written + rest.len() as u64)
     }
 
     async fn attempt(&mut self) -> Result<(), Setback> {
@@ -99,8 +153,10 @@ impl<T: AsyncWrite + Unpin, P: FnMut(Progress)> Receiving<T, P> {
                 return Err(Setback::Retry("the response ended early".into()));
             };
             chunk.truncate(usize::try_from(end - self.next).unwrap_or(usize::MAX));
-            self.target.write_all(&chunk).await.map_err(TransferError::Io)?;
             self.next += chunk.len() as u64;
+            let chunk = self.filter.pass(chunk)?;
+            self.target.write_all(&chunk).await.map_err(TransferError::Io)?;
+            self.written += chunk.len() as u64;
             self.attempts.progressed();
             (self.progress)(Progress { done: self.next - self.start, total: end - self.start });
         }

@@ -69,7 +69,13 @@ struct Settings {
     token: TokenSource,
     host: Host,
     patience: Duration,
+    /// The client's encryption. It is weak, so that a transfer does not keep the store open.
+    #[cfg(feature = "encryption")]
+    layer: Option<WeakLayer>,
 }
+
+#[cfg(feature = "encryption")]
+type WeakLayer = std::sync::Weak<dyn crate::store::layer::Layer>;
 
 impl std::fmt::Debug for Transfers {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -79,7 +85,25 @@ impl std::fmt::Debug for Transfers {
 
 impl Transfers {
     pub(crate) fn new(gateways: Known, tls: ClientTls, token: TokenSource, host: Host, patience: Duration) -> Self {
-        Self(Arc::new(Settings { gateways, tls, token, host, patience }))
+        Self(Arc::new(Settings {
+            gateways,
+            tls,
+            token,
+            host,
+            patience,
+            #[cfg(feature = "encryption")]
+            layer: None,
+        }))
+    }
+
+    #[cfg(feature = "encryption")]
+    pub(crate) fn with_layer(&self, layer: Option<WeakLayer>) -> Self {
+        Self(Arc::new(Settings { layer, ..Settings::clone(&self.0) }))
+    }
+
+    #[cfg(feature = "encryption")]
+    pub(super) fn layer(&self) -> Option<&WeakLayer> {
+        self.0.layer.as_ref()
     }
 
     /// The same with another [timeout](crate::Builder::transfer_timeout).

@@ -34,9 +34,9 @@ pub struct Upload {
     pub content_type: String,
     /// How to show it; `None`: by its content.
     pub kind: Option<FileKind>,
-    /// Of a video, in pixels.
+    /// Of a video, and in an encrypted conversation also of a picture, in pixels.
     pub width: u32,
-    /// Of a video, in pixels.
+    /// As `width`.
     pub height: u32,
     /// Of audio and video.
     pub duration: Duration,
@@ -44,6 +44,10 @@ pub struct Upload {
     pub waveform: Vec<u8>,
     /// An idempotency key: a later upload with the same key continues this one and has its id.
     pub client_id: Option<ClientId>,
+    /// For an encrypted conversation, where the server cannot make one: a picture of at most 1 MiB. Elsewhere it is ignored.
+    pub thumbnail: Bytes,
+    /// As `thumbnail`: a blurred preview in the ThumbHash format.
+    pub thumbhash: Vec<u8>,
 }
 
 impl Upload {
@@ -108,6 +112,19 @@ impl Transfers {
         upload: &Upload,
         size: u64,
     ) -> Result<String, TransferError> {
+        #[cfg(feature = "encryption")]
+        if let Some(sealed) = self.sealed(conversation).await? {
+            return Box::pin(sealed.create(upload, size)).await;
+        }
+        self.create_plain(conversation, upload, size).await
+    }
+
+    pub(super) async fn create_plain(
+        &self,
+        conversation: &ConversationId,
+        upload: &Upload,
+        size: u64,
+    ) -> Result<String, TransferError> {
         let key = upload.client_id.as_ref().map_or_else(|| self.new_key(), |id| id.as_str().to_owned());
         let headers =
             tus(&[("upload-length", size.to_string()), ("upload-metadata", upload.metadata(conversation, key))]);
@@ -130,7 +147,33 @@ impl Transfers {
         mut source: impl AsyncRead + AsyncSeek + Unpin,
         progress: impl FnMut(Progress),
     ) -> Result<(), TransferError> {
+        #[cfg(feature = "encryption")]
+        if let Some(sealed) = self.sealed(conversation).await? {
+            return Box::pin(sealed.resume(id, source, progress)).await;
+        }
         let (path, size) = (path(conversation, id)?, source.seek(SeekFrom::End(0)).await?);
+        self.send(path, Plain(source), size, progress).await
+    }
+
+    /// How many bytes of an upload the server has.
+    #[cfg(feature = "encryption")]
+    pub(super) async fn uploaded(&self, conversation: &ConversationId, id: &str) -> Result<u64, TransferError> {
+        let (path, mut attempts) = (path(conversation, id)?, self.attempts());
+        loop {
+            match exchange(&mut attempts, ("HEAD", &path), tus(&[]), COMPLETION_TIMEOUT).await {
+                Ok(head) => return number(&head, "upload-offset"),
+                Err(setback) => attempts.recover(setback).await?,
+            }
+        }
+    }
+
+    pub(super) async fn send(
+        &self,
+        path: String,
+        source: impl Source,
+        size: u64,
+        progress: impl FnMut(Progress),
+    ) -> Result<(), TransferError> {
         let mut sending = Sending { attempts: self.attempts(), path, source, size, stored: 0, progress };
         loop {
             match Box::pin(sending.attempt()).await {
@@ -143,6 +186,10 @@ impl Transfers {
     /// Removes an upload that was not sent.
     pub async fn remove_upload(&self, conversation: &ConversationId, id: &str) -> Result<(), TransferError> {
         let (path, mut attempts) = (path(conversation, id)?, self.attempts());
+        #[cfg(feature = "encryption")]
+        if let Some(sealed) = self.with_keys(conversation)? {
+            sealed.forget(id).await?;
+        }
         loop {
             match exchange(&mut attempts, ("DELETE", &path), tus(&[]), STALL_TIMEOUT).await {
                 Ok(_) => return Ok(()),
@@ -151,13 +198,20 @@ impl Transfers {
         }
     }
 
-    /// Sets the poster of an uploaded video before it is sent: a picture of at most 1 MiB.
+    /// Sets the poster of an uploaded video before it is sent: a picture of at most 1 MiB. In an encrypted conversation, use
+    /// [`Upload::thumbnail`] instead.
     pub async fn set_thumbnail(
         &self,
         conversation: &ConversationId,
         id: &str,
         picture: impl Into<Bytes>,
     ) -> Result<(), TransferError> {
+        #[cfg(feature = "encryption")]
+        if self.sealed(conversation).await?.is_some() {
+            let refusal =
+                Reason::EncryptionRequired.with("an encrypted file gets its thumbnail from `Upload::thumbnail`");
+            return Err(TransferError::Refused(refusal.into()));
+        }
         let (path, picture): (_, Bytes) = (format!("{}/thumbnail", path(conversation, id)?), picture.into());
         let mut attempts = self.attempts();
         loop {
@@ -210,6 +264,22 @@ async fn write(request: &mut Request, mut data: Bytes) -> Result<bool, Setback> 
     Ok(true)
 }
 
+/// The bytes of an upload, as the server stores them.
+pub(super) trait Source {
+    async fn read_at(&mut self, offset: u64, length: usize) -> Result<Bytes, TransferError>;
+}
+
+struct Plain<S>(S);
+
+impl<S: AsyncRead + AsyncSeek + Unpin> Source for Plain<S> {
+    async fn read_at(&mut self, offset: u64, length: usize) -> Result<Bytes, TransferError> {
+        let mut buffer = vec![0; length];
+        self.0.seek(SeekFrom::Start(offset)).await?;
+        self.0.read_exact(&mut buffer).await.map_err(unreadable)?;
+        Ok(buffer.into())
+    }
+}
+
 struct Sending<S, P> {
     attempts: Attempts,
     path: String,
@@ -220,7 +290,7 @@ struct Sending<S, P> {
     progress: P,
 }
 
-impl<S: AsyncRead + AsyncSeek + Unpin, P: FnMut(Progress)> Sending<S, P> {
+impl<S: Source, P: FnMut(Progress)> Sending<S, P> {
     async fn attempt(&mut self) -> Result<(), Setback> {
         let head = exchange(&mut self.attempts, ("HEAD", &self.path), tus(&[]), COMPLETION_TIMEOUT).await?;
         let length = number(&head, "upload-length")?;
@@ -262,13 +332,11 @@ impl<S: AsyncRead + AsyncSeek + Unpin, P: FnMut(Progress)> Sending<S, P> {
             ("content-length", (end - offset).to_string()),
             ("upload-offset", offset.to_string()),
         ]);
-        self.source.seek(SeekFrom::Start(offset)).await.map_err(TransferError::Io)?;
         let mut request = self.attempts.request(("PATCH", &self.path), headers, true).await?;
         while offset < end {
             let length = READ_BYTES.min(end - offset);
-            let mut buffer = vec![0; length as usize];
-            self.source.read_exact(&mut buffer).await.map_err(unreadable)?;
-            if !write(&mut request, buffer.into()).await? {
+            let data = self.source.read_at(offset, length as usize).await?;
+            if !write(&mut request, data).await? {
                 return within(STALL_TIMEOUT, request.response()).await;
             }
             offset += length;
@@ -280,7 +348,7 @@ impl<S: AsyncRead + AsyncSeek + Unpin, P: FnMut(Progress)> Sending<S, P> {
     }
 }
 
-fn unreadable(error: io::Error) -> TransferError {
+pub(super) fn unreadable(error: io::Error) -> TransferError {
     match error.kind() {
         io::ErrorKind::UnexpectedEof => {
             io::Error::new(error.kind(), "the file became shorter during its upload").into()

@@ -46,6 +46,9 @@ pub struct ContextArgs {
     /// Trust this certificate authority; default: that of --dir, or those that this machine trusts
     #[arg(long, value_name = "FILE", env = "STENTOR_CA")]
     pub ca: Option<PathBuf>,
+    /// Keep the device's encryption keys and decrypted history in this file; default: in --dir, or in ~/.local/share/stentor
+    #[arg(long, value_name = "FILE", env = "STENTOR_KEY_STORE")]
+    pub key_store: Option<PathBuf>,
     /// Print results as JSON
     #[arg(long)]
     pub json: bool,

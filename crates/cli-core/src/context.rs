@@ -1,6 +1,8 @@
 //! Resolves the acting user and the cluster from options, environment and a development cluster's folder. Contradictory
 //! options are a usage error.
 
+pub(crate) mod key_store;
+
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use stentor_proto::ids::{DeviceId, UserId};

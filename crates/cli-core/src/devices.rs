@@ -59,7 +59,7 @@ fn try_hold(folder: &Path, device: &DeviceId) -> Result<Result<HeldDevice, Strin
 }
 
 /// Ids have no slash and no control character; what is left that a path would understand is a leading dot.
-fn folder_name(id: &str) -> String {
+pub(crate) fn folder_name(id: &str) -> String {
     let id = id.replace('%', "%25");
     match id.strip_prefix('.') {
         Some(rest) => format!("%2E{rest}"),

@@ -1,6 +1,7 @@
 //! Formats an event, or a range of hidden events, as a line of output. Control characters in user content never reach
 //! the terminal.
 
+pub mod encryption;
 pub mod parts;
 pub mod rtc;
 pub mod words;
@@ -81,6 +82,8 @@ struct Line<'a> {
     system: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     files: Vec<FileLine<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undecryptable: Option<&'a str>,
 }
 
 /// What an event does about an earlier one, or its conversation.
@@ -104,6 +107,9 @@ fn about(about: &About) -> BTreeMap<&'static str, Value> {
         About::Details(changed) => [("details", details(&(**changed).clone().into()))].into(),
         About::Access(changed) => access(changed),
         About::Call(change) => [("call", rtc::value(change))].into(),
+        About::EncryptionEnabled => [("enables_encryption", json!(true))].into(),
+        About::Commit { reset } => [("commit", json!({ "reset": reset }))].into(),
+        About::Encrypted(seq) => [("annotates", json!(seq.0))].into(),
         About::Erasure(erasure) => {
             let lists = [&erasure.contents, &erasure.senders, &erasure.subjects];
             let [contents, senders, subjects] = lists.map(|seqs| seqs.iter().map(|seq| seq.0).collect::<Vec<_>>());
@@ -209,9 +215,11 @@ pub fn print_of_app(
     files: &Descriptions,
 ) -> Result<(), Failure> {
     if !output.json() {
-        return output.text(&human(event, files));
+        return if event.is_bookkeeping() { Ok(()) } else { output.text(&human(event, files)) };
     }
-    let body = std::str::from_utf8(&event.body).ok();
+    // A script must not take the cause for what the sender wrote.
+    let has_body = matches!(event.undecryptable(), None | Some("ENCRYPTION_OFF"));
+    let body = std::str::from_utf8(if has_body { &event.body[..] } else { &[] }).ok();
     let related = event.related.as_deref();
     let some = |text| Some(text).filter(|text: &&str| !text.is_empty());
     output.value(&Line {
@@ -245,6 +253,7 @@ pub fn print_of_app(
         silent: event.extras().silent,
         system: event.extras().system,
         files: files.lines(event),
+        undecryptable: event.undecryptable(),
     })
 }
 
@@ -314,6 +323,10 @@ pub fn done(about: &About, subject: &str) -> String {
         },
         About::Access(changed) => access_done(changed, &one_line(words::name(subject))),
         About::Call(change) => rtc::done(change, subject),
+        About::EncryptionEnabled => "turned on end-to-end encryption".to_owned(),
+        About::Commit { reset: true } => "reset the encryption".to_owned(),
+        About::Commit { reset: false } => "renewed the keys".to_owned(),
+        About::Encrypted(seq) => format!("reacted to {seq}, which cannot be decrypted"),
         About::Erasure(_) => "was removed from earlier events".to_owned(),
         _ => "did something that this version does not know".to_owned(),
     }

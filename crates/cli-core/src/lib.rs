@@ -14,6 +14,7 @@ pub mod listing;
 pub mod lock_file;
 pub mod output;
 pub mod push;
+pub mod route;
 pub mod session;
 pub mod shutdown;
 pub mod text;

@@ -7,34 +7,170 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use stentor_client::{Builder, Client, ClientError, FileCursors, MemoryCursors};
+use stentor_client::{
+    Builder, Client, ClientError, ConversationId, FileCursors, MemoryCursors, UserId, encryption::Status, rpc,
+};
 use stentor_transport::{Address, probe};
 
 use crate::{
     args::ContextArgs,
-    context::{self, SessionContext},
+    context::{self, SessionContext, key_store},
     credential::Credential,
     devices::HeldDevice,
+    event_line::encryption,
     failure::Failure,
     output::Output,
+    text::one_line,
     wait_notice::NOTICE_DELAY,
 };
 
 /// How long a machine may take to say that nobody listens at a port.
 const REFUSED_WITHIN: Duration = Duration::from_millis(400);
+/// How long a command that has done its work waits for the archive.
+const ARCHIVE_WAIT: Duration = Duration::from_secs(30);
+
+/// When a command starts a device that has no key store yet. One that has a store always uses it.
+#[derive(Debug, Clone, Copy)]
+pub enum Need<'a> {
+    /// Never.
+    Never,
+    /// If one of these conversations is encrypted.
+    For(&'a [&'a ConversationId]),
+    /// If the direct conversation with this user is encrypted.
+    Direct(&'a UserId),
+    /// If the app has an encryption policy.
+    IfPolicy,
+    /// In any case, perhaps for this conversation.
+    Always(Option<&'a ConversationId>),
+}
 
 /// A connected client and the device that it is.
 pub struct Connected {
     /// The SDK's client.
     pub client: Client,
+    /// The client has the device's key store.
+    pub has_keys: bool,
+    /// A conversation of the [`Need`] is encrypted.
+    pub is_encrypted: bool,
+    has_archive: bool,
+    output: Output,
     _held: Option<HeldDevice>,
+}
+
+impl Connected {
+    /// Ends the session. After work in an encrypted conversation, it updates the archive and prints the warnings first.
+    pub async fn close(self) {
+        let keys = self.client.keys();
+        if self.has_archive && !matches!(tokio::time::timeout(ARCHIVE_WAIT, keys.sync_archive()).await, Ok(Ok(()))) {
+            self.output.notice("the history archive is not up to date; `stentor encryption sync` tries again");
+        }
+        if self.is_encrypted {
+            for warning in keys.warnings().await.unwrap_or_default() {
+                self.output.notice(&format!("warning: {}", one_line(&encryption::warning(&warning))));
+            }
+        }
+        self.client.close().await;
+    }
+
+    /// Finds out whether the conversations are encrypted. If so, it publishes the device's keys before the command can end.
+    async fn prepare(&mut self, conversations: &[&ConversationId]) -> Result<(), Failure> {
+        let keys = self.client.keys();
+        for conversation in conversations {
+            self.is_encrypted |= unless_refused(keys.is_encrypted(conversation).await)?;
+        }
+        if self.is_encrypted {
+            let status = keys.status().await.map_err(failure)?;
+            self.has_archive = status.approved && status.has_recovery_key;
+            if !status.approved {
+                self.output.news(&awaits_approval(self.client.identity().map_or("", |me| me.device.as_str()), &status));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What a device that is not approved tells its user.
+pub fn awaits_approval(device: &str, status: &Status) -> String {
+    let code = &status.approval_code;
+    format!(
+        "{device} awaits approval: run `stentor encryption approve {code}` as another device, or `stentor encryption recover`"
+    )
+}
+
+/// A conversation that cannot be read counts as plain. The command's own request gets the refusal that belongs to it.
+fn unless_refused(is_encrypted: Result<bool, ClientError>) -> Result<bool, Failure> {
+    match is_encrypted {
+        Err(ClientError::Refused(refusal)) if !refusal.retryable => Ok(false),
+        other => other.map_err(failure),
+    }
 }
 
 /// Connects as the context says, with at most `window` sends unanswered.
 pub async fn connect(args: &ContextArgs, window: usize) -> Result<Connected, Failure> {
-    let SessionContext { gateways, ca, credential, held, device } = context::session(args)?;
-    let builder = Client::builder().window(window).device(device.map(|device| device.to_string()).unwrap_or_default());
-    let mut builder = match credential {
+    connect_with(args, window, Need::Never).await
+}
+
+/// Like [`connect`], with keys if the conversation is encrypted.
+pub async fn connect_to(args: &ContextArgs, window: usize, id: &ConversationId) -> Result<Connected, Failure> {
+    connect_with(args, window, Need::For(&[id])).await
+}
+
+/// Like [`connect`]. Commands that do not need keys create none, since a user's first keys must approve all later devices.
+pub async fn connect_with(args: &ContextArgs, window: usize, need: Need<'_>) -> Result<Connected, Failure> {
+    let (context, output) = (context::session(args)?, Output::new(args.json));
+    let store = key_store::path(args, context.held.as_ref().map(|held| held.device.as_str()));
+    let has_store = store.as_ref().is_some_and(|path| path.exists());
+    let connected = |client, has_keys, _held| Connected {
+        client,
+        has_keys,
+        is_encrypted: false,
+        has_archive: false,
+        output,
+        _held,
+    };
+    if !has_store && !matches!(need, Need::Always(_)) {
+        let client = patiently(builder(&context, window)?, &context.gateways, output).await?;
+        if !needs_keys(&client, need).await? {
+            return Ok(connected(client, false, context.held));
+        }
+        client.close().await;
+    }
+    let store = store.ok_or_else(|| Failure::misuse("say where the device's keys are kept: --key-store FILE"))?;
+    let client = patiently(builder(&context, window)?.key_store(store).encryption(), &context.gateways, output).await?;
+    let mut connected = connected(client, true, context.held);
+    match need {
+        Need::For(conversations) => connected.prepare(conversations).await?,
+        Need::Always(conversation) => connected.prepare(conversation.as_slice()).await?,
+        Need::Never | Need::Direct(_) | Need::IfPolicy => {}
+    }
+    Ok(connected)
+}
+
+async fn needs_keys(client: &Client, need: Need<'_>) -> Result<bool, Failure> {
+    if client.encryption_mode() == rpc::EncryptionMode::Unspecified {
+        return Ok(false);
+    }
+    let conversations: Vec<ConversationId> = match need {
+        Need::Never => Vec::new(),
+        Need::For(conversations) => conversations.iter().copied().cloned().collect(),
+        Need::Direct(user) => client.identity().map(|me| ConversationId::direct(&me.user, user)).into_iter().collect(),
+        Need::IfPolicy | Need::Always(_) => return Ok(true),
+    };
+    for conversation in conversations {
+        let mut request = rpc::ShowRequest::default();
+        (request.conversation, request.linearizable) = (conversation.to_string(), true);
+        if unless_refused(client.call::<rpc::conversations::Show>(request).await.map(|shown| shown.encrypted))? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn builder(context: &SessionContext, window: usize) -> Result<Builder, Failure> {
+    let SessionContext { gateways, ca, credential, held, device } = context;
+    let device = device.as_ref().map(|device| device.to_string()).unwrap_or_default();
+    let builder = Client::builder().window(window).device(device);
+    let mut builder = match credential.clone() {
         Credential::Token(token) => builder.token(token),
         Credential::Key(signer) => builder.token_source(move || {
             let signed = signer.sign().map_err(|failure| failure.message());
@@ -44,15 +180,13 @@ pub async fn connect(args: &ContextArgs, window: usize) -> Result<Connected, Fai
     if let Some(ca) = ca {
         builder = builder.ca_file(ca);
     }
-    for gateway in &gateways {
+    for gateway in gateways {
         builder = builder.gateway(gateway);
     }
-    builder = match &held {
+    Ok(match held {
         Some(held) => builder.cursors(FileCursors::open(&held.folder).map_err(Failure::failed)?),
         None => builder.cursors(MemoryCursors::new()),
-    };
-    let client = patiently(builder, &gateways, Output::new(args.json)).await?;
-    Ok(Connected { client, _held: held })
+    })
 }
 
 /// Connects. What takes long is explained, and what cannot come to anything is given up.

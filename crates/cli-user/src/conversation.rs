@@ -8,18 +8,20 @@ use std::cmp::Reverse;
 
 use serde_json::{Value, json};
 use stentor_cli_core::{
-    api::Api,
+    api::{Api, checked},
+    args::{ContextArgs, InArgs},
     context,
     event_line::{details, short, span},
     failure::Failure,
     listing::{all_conversations, all_participants},
     output::Output,
+    route::Route,
     session,
     text::one_line,
 };
 use stentor_proto::{
     ids::{ConversationId, UserId},
-    method::conversations,
+    method::{conversations, encryption},
     v1::{self, ConversationKind, CreateRequest, ParticipantRequest, ShowRequest},
 };
 
@@ -34,11 +36,15 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
     let needs_admin = matches!(&verb, ConversationVerb::Create { setup, .. } if setup.without_caller);
     let api = Api::new(&if needs_admin { context::admin(verb.context())? } else { context::api(verb.context())? })?;
     match verb {
-        ConversationVerb::Create { kind, id, participants, history, setup, .. } => {
+        ConversationVerb::Create { kind, id, participants, history, setup, context } => {
             let request = with_setup(create_request(kind, id, participants, history)?, setup);
-            let answer = api.call::<conversations::Create>(request).await?;
+            let answer = api.call::<conversations::Create>(request.clone()).await?;
+            if request.encrypted && !request.without_caller {
+                Box::pin(create_keys(&context, &answer.conversation, output)).await;
+            }
             created(output, &answer)
         }
+        ConversationVerb::Encrypt(at) => Box::pin(encrypt(&api, at, output)).await,
         ConversationVerb::Add { at, participant, role } => {
             let request = participant_request(&at.conversation, &participant, role)?;
             let answer = api.call::<conversations::AddParticipant>(request).await?;
@@ -57,26 +63,48 @@ pub(crate) async fn run(verb: ConversationVerb, output: Output) -> Result<(), Fa
         ConversationVerb::Space(verb) => update::space(&api, verb, output).await,
         ConversationVerb::Invite { at, invited, lasts } => {
             let (id, user) = (ConversationId::new(&at.conversation)?, UserId::new(&invited)?);
-            let session = Box::pin(session::connect(&at.context, 1)).await?;
+            let session = Box::pin(session::connect_with(&at.context, 1, session::Need::Direct(&user))).await?;
             session.client.invite(&id, &user, lasts).await.map_err(session::failure)?;
-            session.client.close().await;
+            session.close().await;
             output.result(&json!({ "invited": invited }), "invited")
         }
-        ConversationVerb::Show(at) => {
-            let request = ShowRequest { conversation: at.conversation, linearizable: true };
-            let shown = api.call::<conversations::Show>(request.clone()).await?;
-            // An outsider of a public conversation has no role, and cannot list its participants.
-            let is_outsider = shown.role() == v1::Role::Unspecified && shown.since_seq > 0;
-            let users = if is_outsider { None } else { all_participants(&api, &request.conversation).await? };
-            print_one(output, &shown, users.as_deref())
-        }
+        ConversationVerb::Show(at) => Box::pin(show(&api, at, output)).await,
         ConversationVerb::List { archived, .. } => list_all(&api, archived, output).await,
-        ConversationVerb::Delete(at) => delete::delete(&api, at.conversation, output).await,
-        ConversationVerb::Clear { at, for_everybody } => {
-            delete::clear(&api, at.conversation, for_everybody, output).await
-        }
+        ConversationVerb::Delete(at) => delete::delete(&api, at, output).await,
+        ConversationVerb::Clear { at, for_everybody } => delete::clear(&api, at, for_everybody, output).await,
         ConversationVerb::Access(verb) => access::run(&api, verb, output).await,
         verb => view::set(&api, verb, output).await,
+    }
+}
+
+async fn show(api: &Api, at: InArgs, output: Output) -> Result<(), Failure> {
+    let request = ShowRequest { conversation: at.conversation, linearizable: true };
+    let mut shown = api.call::<conversations::Show>(request.clone()).await?;
+    if shown.encrypted {
+        // The draft is on the device.
+        let route = Route::about(api, &at.context, None).await;
+        let again = route.call::<conversations::Show>(request.clone()).await;
+        shown = route.finish(again).await?;
+    }
+    // An outsider of a public conversation has no role, and cannot list its participants.
+    let is_outsider = shown.role() == v1::Role::Unspecified && shown.since_seq > 0;
+    let users = if is_outsider { None } else { all_participants(api, &request.conversation).await? };
+    print_one(output, &shown, users.as_deref())
+}
+
+async fn encrypt(api: &Api, at: InArgs, output: Output) -> Result<(), Failure> {
+    let request = v1::EnableEncryptionRequest { conversation: checked(at.conversation.clone())?, ..Default::default() };
+    api.call::<encryption::Enable>(request).await?;
+    create_keys(&at.context, &at.conversation, output).await;
+    output.result(&json!({ "conversation": at.conversation, "encrypted": true }), "encrypted")
+}
+
+/// Gives the acting device keys now, so that it can read the first message of somebody else.
+async fn create_keys(context: &ContextArgs, conversation: &str, output: Output) {
+    let Some(id) = ConversationId::new(conversation).ok().filter(|_| context.as_user.is_none()) else { return };
+    match session::connect_with(context, 1, session::Need::Always(Some(&id))).await {
+        Ok(session) => session.close().await,
+        Err(failure) => output.notice(&format!("the device's keys could not be checked: {}", failure.message())),
     }
 }
 
@@ -109,6 +137,7 @@ fn with_setup(mut request: CreateRequest, setup: SetupArgs) -> CreateRequest {
     request.participants.extend(setup.owners);
     request.details = setup.title.map(|title| v1::Details { title: Some(title), ..Default::default() });
     request.permissions = setup.public.then(|| v1::Permissions { public: Some(true), ..Default::default() });
+    request.encrypted = setup.encrypted;
     CreateRequest { without_caller: setup.without_caller, conceal_subscribers: setup.conceal_subscribers, ..request }
 }
 
@@ -172,6 +201,9 @@ pub(crate) fn value(c: &v1::Conversation) -> Value {
     }
     if !c.mentions.is_empty() {
         value["mentions"] = json!(c.mentions);
+    }
+    if c.encrypted {
+        value["encrypted"] = json!(true);
     }
     if c.space {
         value["space"] = json!(true);
@@ -243,8 +275,9 @@ fn print(output: Output, conversations: &[v1::Conversation], listed: bool) -> Re
         });
     }
     let row = |c: &v1::Conversation| {
+        let kind = format!("{}{}", kind(c), if c.encrypted { ", encrypted" } else { "" });
         let mut row =
-            vec![c.conversation.clone(), kind(c), c.head.to_string(), c.participants.to_string(), role(c.role())];
+            vec![c.conversation.clone(), kind, c.head.to_string(), c.participants.to_string(), role(c.role())];
         if listed {
             row.push(format!("{}{}", c.unread, if c.mentions.is_empty() { "" } else { " @" }));
             row.push(c.view.as_ref().and_then(view::line).unwrap_or_default());

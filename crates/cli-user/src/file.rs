@@ -15,7 +15,7 @@ use stentor_cli_core::{
     failure::Failure,
     files::{self, FileLine},
     output::Output,
-    session::{self, failure},
+    session::{self, Need, failure},
     shutdown,
 };
 use stentor_client::{
@@ -77,7 +77,8 @@ pub struct GetArgs {
 pub(crate) async fn run(verb: FileVerb, output: Output) -> Result<(), Failure> {
     let (FileVerb::Get(GetArgs { at, .. }) | FileVerb::List { at, .. } | FileVerb::Forward { at, .. }) = &verb;
     let id = ConversationId::new(&at.conversation)?;
-    let session = Box::pin(session::connect(&at.context, 1)).await?;
+    let target = if let FileVerb::Forward { to, .. } = &verb { ConversationId::new(to)? } else { id.clone() };
+    let session = Box::pin(session::connect_with(&at.context, 1, Need::For(&[&id, &target]))).await?;
     let client = &session.client;
     match &verb {
         FileVerb::Get(args) => {
@@ -89,14 +90,14 @@ pub(crate) async fn run(verb: FileVerb, output: Output) -> Result<(), Failure> {
             }
         }
         FileVerb::List { kind, limit, .. } => Box::pin(list(client, &id, kind, *limit as usize, output)).await?,
-        FileVerb::Forward { seq, to, .. } => {
-            let (to, event) = (ConversationId::new(to)?, message(client, &id, *seq).await?);
+        FileVerb::Forward { seq, .. } => {
+            let (to, event) = (target, message(client, &id, *seq).await?);
             let sent = Box::pin(client.forward(&id, &event, &to)).await.map_err(failure)?;
             output.result(&json!({ "conversation": to.as_str(), "seq": sent.seq.0 }), &format!("seq {}", sent.seq))?;
         }
     }
     output.flush()?;
-    client.close().await;
+    session.close().await;
     Ok(())
 }
 
@@ -151,6 +152,7 @@ async fn chosen(client: &Client, id: &ConversationId, args: &GetArgs) -> Result<
     let (all, none) = (&event.extras().files[..], |why: String| Failure::Refused(Reason::UnknownFile.with(why)));
     let ids = match args.index.map(|index| index as usize) {
         _ if event.deleted => return Err(none(format!("message {seq} is deleted"))),
+        _ if event.undecryptable().is_some() => return Err(none(format!("message {seq} cannot be decrypted"))),
         _ if all.is_empty() => return Err(none(format!("event {seq} has no files"))),
         Some(index) => all.get(index - 1..index).ok_or_else(|| none(format!("message {seq} has no file {index}")))?,
         None => all,

@@ -63,7 +63,7 @@ pub(crate) async fn run(args: HistoryArgs, output: Output) -> Result<(), Failure
         kind: args.kind.as_deref().map(event_line::kind_from_name).transpose()?,
         linearizable: args.linearizable,
     };
-    let session = Box::pin(session::connect(&args.context, 1)).await?;
+    let session = Box::pin(session::connect_to(&args.context, 1, &query.conversation)).await?;
     match (args.after_seq, args.limit) {
         _ if args.messages_only || args.around.is_some() || !args.seqs.is_empty() => {
             filtered(&session.client, &query, &args, output).await?;
@@ -72,7 +72,7 @@ pub(crate) async fn run(args: HistoryArgs, output: Output) -> Result<(), Failure
         (after, limit) => ascending(&session.client, &query, after, args.before_seq, limit, output).await?,
     }
     output.flush()?;
-    session.client.close().await;
+    session.close().await;
     Ok(())
 }
 
@@ -93,7 +93,7 @@ impl Query {
 }
 
 fn is_event(item: &Item) -> bool {
-    matches!(item, Item::Event(_))
+    matches!(item, Item::Event(event) if !event.is_bookkeeping())
 }
 
 fn first_seq(item: &Item) -> u64 {

@@ -9,8 +9,10 @@ use stentor_cli_core::{
     event_line::moment,
     failure::Failure,
     output::Output,
+    route::Route,
     text::{clip, one_line},
 };
+use stentor_client::encryption::{MLS_TYPE, UNDECRYPTABLE_TYPE};
 use stentor_proto::{
     method::{conversations, users},
     v1::{CountUnreadRequest, Event, InboxEntry, InboxRequest, UnreadTotal, event::Content},
@@ -45,10 +47,16 @@ pub(crate) async fn run(args: InboxArgs, output: Output) -> Result<(), Failure> 
         let value = json!({ "conversations": conversations, "messages": messages, "more_messages": more_messages });
         return output.result(&value, &total_line(total));
     }
+    let route = Route::about(&api, &args.context, None).await;
+    let listed = list(&route, &args, output).await;
+    route.finish(listed).await
+}
+
+async fn list(route: &Route<'_>, args: &InboxArgs, output: Output) -> Result<(), Failure> {
     let (mut entries, mut after) = (Vec::new(), String::new());
     let total = loop {
         let limit = args.limit.saturating_sub(entries.len() as u32);
-        let page = api
+        let page = route
             .call::<conversations::Inbox>(InboxRequest {
                 after,
                 limit,
@@ -96,7 +104,9 @@ fn row(entry: InboxEntry) -> Vec<String> {
     let shown = entry.conversation.unwrap_or_default();
     let preview = |message: Event| {
         let files = if message.files.is_empty() { "" } else { "[file] " };
-        format!("{}: {files}{}", message.sender, text(&message).unwrap_or(&message.content_type))
+        let is_sealed = shown.encrypted && matches!(&*message.content_type, MLS_TYPE | UNDECRYPTABLE_TYPE);
+        let text = if is_sealed { "‹encrypted›" } else { text(&message).unwrap_or(&message.content_type) };
+        format!("{}: {files}{text}", message.sender)
     };
     let preview = clip(&one_line(&entry.last_message.map(preview).unwrap_or_default()), PREVIEW_COLUMNS);
     let unread = format!("{}{}", shown.unread, if shown.mentions.is_empty() { "" } else { " @" });

@@ -5,6 +5,7 @@ pub mod canary;
 mod contact;
 mod conversation;
 mod directory;
+mod encryption;
 mod file;
 mod history;
 mod inbox;
@@ -24,6 +25,7 @@ use crate::{
     contact::args::{ContactVerb, InvitationVerb, RequestVerb},
     conversation::args::ConversationVerb,
     directory::{AvatarVerb, DirectoryArgs},
+    encryption::EncryptionVerb,
     file::FileVerb,
     history::HistoryArgs,
     inbox::InboxArgs,
@@ -82,6 +84,9 @@ pub enum UserVerb {
     /// Register push tokens, set preferences, and explain notifications
     #[command(subcommand)]
     Push(PushVerb),
+    /// Approve devices, recover keys and verify users for end-to-end encryption
+    #[command(subcommand)]
+    Encryption(EncryptionVerb),
 }
 
 /// Runs the command.
@@ -103,6 +108,7 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::Contact(verb) => Box::pin(contact::contacts(verb, output)),
         UserVerb::Invitation(verb) => Box::pin(contact::invitations(verb, output)),
         UserVerb::Push(verb) => Box::pin(push::run(verb, output)),
+        UserVerb::Encryption(verb) => Box::pin(encryption::run(verb, output)),
         UserVerb::Request(verb) => Box::pin(contact::requests(verb, output)),
     }
 }

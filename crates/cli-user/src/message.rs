@@ -14,10 +14,12 @@ use stentor_cli_core::{
     event_line::moment,
     failure::Failure,
     output::Output,
+    route::Route,
     text::one_line,
     unix_time,
 };
 use stentor_proto::{
+    ids::ConversationId,
     method::messages,
     v1::{
         DeleteForMeRequest, DeleteRequest, EditRequest, EndPollRequest, ListPinsRequest, ListScheduledRequest,
@@ -31,6 +33,24 @@ use crate::message::{args::MessageVerb, content::args::ContentVerb};
 pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure> {
     let needs_admin = matches!(verb, MessageVerb::Content(ContentVerb::Send { system: true, .. }));
     let api = Api::new(&if needs_admin { context::admin(verb.context())? } else { context::api(verb.context())? })?;
+    let route = match &verb {
+        MessageVerb::Reply { at, .. }
+        | MessageVerb::React { at, .. }
+        | MessageVerb::Edit { at, .. }
+        | MessageVerb::Vote { at, .. }
+        | MessageVerb::EndPoll { at, .. }
+        | MessageVerb::Schedule { to: at, .. } => Route::to(&api, &at.context, &at.conversation).await?,
+        MessageVerb::Content(verb) => Route::to(&api, &verb.at().context, &verb.at().conversation).await?,
+        MessageVerb::Delete { at, .. } => {
+            Route::about(&api, &at.context, Some(&ConversationId::new(&at.conversation)?)).await
+        }
+        _ => Route::direct(&api),
+    };
+    let done = Box::pin(call(&route, verb, output)).await;
+    route.finish(done).await
+}
+
+async fn call(api: &Route<'_>, verb: MessageVerb, output: Output) -> Result<(), Failure> {
     match verb {
         MessageVerb::Reply { at, seq, text, entities } => {
             let conversation = checked(at.conversation)?;
@@ -75,18 +95,18 @@ pub(crate) async fn run(verb: MessageVerb, output: Output) -> Result<(), Failure
             tell(output, api.call::<messages::Pin>(request).await?.seq)
         }
         MessageVerb::Schedule { .. } | MessageVerb::Scheduled { .. } | MessageVerb::Unschedule { .. } => {
-            later(&api, verb, output).await
+            later(api, verb, output).await
         }
-        MessageVerb::Report(args) => Box::pin(report::run(&api, args, output)).await,
-        MessageVerb::Pins(at) => pins(&api, checked(at.conversation)?, output).await,
-        MessageVerb::Content(verb) => content::send(&api, verb, output).await,
+        MessageVerb::Report(args) => Box::pin(report::run(api.api(), args, output)).await,
+        MessageVerb::Pins(at) => pins(api, checked(at.conversation)?, output).await,
+        MessageVerb::Content(verb) => content::send(api, verb, output).await,
         MessageVerb::Read(verb) => Box::pin(read::run(verb, output)).await,
-        MessageVerb::Saved(context) => Box::pin(read::saved(&api, &context, output)).await,
-        verb => polls(&api, verb, output).await,
+        MessageVerb::Saved(context) => Box::pin(read::saved(api.api(), &context, output)).await,
+        verb => polls(api, verb, output).await,
     }
 }
 
-async fn pins(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
+async fn pins(api: &Route<'_>, conversation: String, output: Output) -> Result<(), Failure> {
     let pins = api.call::<messages::ListPins>(ListPinsRequest { conversation }).await?.pins;
     pins.into_iter().try_for_each(|pin| {
         let line = format!("{}{}", pin.seq, if pin.hidden { "  hidden" } else { "" });
@@ -94,7 +114,7 @@ async fn pins(api: &Api, conversation: String, output: Output) -> Result<(), Fai
     })
 }
 
-async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failure> {
+async fn polls(api: &Route<'_>, verb: MessageVerb, output: Output) -> Result<(), Failure> {
     match verb {
         MessageVerb::Vote { at, seq, options, of } => {
             let from_zero = |option: u32| option.checked_sub(1).ok_or_else(|| Failure::misuse("options count from 1"));
@@ -113,7 +133,7 @@ async fn polls(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
     }
 }
 
-async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failure> {
+async fn later(api: &Route<'_>, verb: MessageVerb, output: Output) -> Result<(), Failure> {
     match verb {
         MessageVerb::Schedule { to, text, fields, after, at, client_id } => {
             let fields = fields.into_iter().collect();
@@ -151,7 +171,7 @@ async fn later(api: &Api, verb: MessageVerb, output: Output) -> Result<(), Failu
     }
 }
 
-async fn scheduled(api: &Api, conversation: &str, all: bool) -> Result<Vec<ScheduledMessage>, Failure> {
+async fn scheduled(api: &Route<'_>, conversation: &str, all: bool) -> Result<Vec<ScheduledMessage>, Failure> {
     let (mut messages, mut after) = (Vec::new(), String::new());
     loop {
         let request = ListScheduledRequest { conversation: conversation.to_owned(), after, all, id: 0 };

@@ -8,7 +8,7 @@ use stentor_cli_core::{
     event_line,
     failure::Failure,
     output::Output,
-    session,
+    session::{self, Need},
     text::one_line,
 };
 use stentor_client::{
@@ -64,7 +64,8 @@ pub(crate) async fn run(args: SearchArgs, output: Output) -> Result<(), Failure>
     // For the server, 0 is no bound.
     (request.from_ms, request.before_ms) = (args.since.unwrap_or(0), args.before.map_or(0, |ms| ms.max(1)));
     (request.has_file, request.newest_first) = (args.has_file, args.newest_first);
-    let session = Box::pin(session::connect(&args.context, 1)).await?;
+    let only = ConversationId::new(&request.conversation).ok();
+    let session = Box::pin(session::connect_with(&args.context, 1, Need::For(only.as_ref().as_slice()))).await?;
     let (mut left, mut is_building, mut heading) = (args.limit, false, request.conversation.clone());
     loop {
         request.limit = left.min(PAGE);
@@ -91,7 +92,7 @@ pub(crate) async fn run(args: SearchArgs, output: Output) -> Result<(), Failure>
         (false, false) => output.news("more messages match; --limit prints more"),
         (false, true) => {}
     }
-    session.client.close().await;
+    session.close().await;
     Ok(())
 }
 

@@ -32,6 +32,8 @@ use tokio::{
     time::{Instant, MissedTickBehavior},
 };
 
+const ENCRYPTION_REQUIRED: stentor_proto::reason::Reason = stentor_proto::reason::Reason::EncryptionRequired;
+
 /// A line of input.
 struct Line {
     /// From 1.
@@ -109,8 +111,11 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
         ClientId::new(id)?;
     }
     let window = args.window as usize;
-    let locals = files::open(&args)?;
-    let session = Box::pin(session::connect(&args.context, window)).await?;
+    let mut locals = files::open(&args)?;
+    let session = Box::pin(session::connect_to(&args.context, window, &conversation)).await?;
+    if session.is_encrypted {
+        locals.iter_mut().for_each(files::Local::add_preview);
+    }
     let (lines_in, lines) = mpsc::channel(window);
     read_lines(&args, lines_in);
     let (pending_in, pending) = mpsc::channel(window);
@@ -118,12 +123,14 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
     let transfers = session.client.transfers().with_timeout(timeout);
     let files = Box::pin(files::upload(&transfers, &conversation, locals, output)).await?;
     let bar = output.progress(0, "sent");
-    let sending = send_lines(&session.client, &conversation, (&args, files), lines, pending_in);
-    let printing = print_answers(&session.client, pending, timeout, output, &bar);
-    tokio::pin!(sending, printing);
-    let tally = tokio::select! {
-        tally = &mut printing => tally?,
-        () = &mut sending => printing.await?,
+    let tally = {
+        let sending = send_lines(&session.client, &conversation, (&args, files), lines, pending_in);
+        let printing = print_answers(&session.client, pending, timeout, output, &bar);
+        tokio::pin!(sending, printing);
+        tokio::select! {
+            tally = &mut printing => tally?,
+            () = &mut sending => printing.await?,
+        }
     };
     bar.finish_and_clear();
     output.flush()?;
@@ -135,7 +142,7 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
             "no answer for {timeout:?}; what became of the lines without one is unknown{last}"
         )));
     }
-    session.client.close().await;
+    session.close().await;
     if tally.refused > 0 { Err(Failure::LinesRefused) } else { Ok(()) }
 }
 
@@ -242,7 +249,8 @@ async fn print_answers(
         bar.inc(1);
         match answer {
             Ok(sent) => {
-                let id = client_id.unwrap_or_else(|| format!("{device}-{}", sent.send_no));
+                // An encrypted send has no number.
+                let id = client_id.or_else(|| (sent.send_no.0 > 0).then(|| format!("{device}-{}", sent.send_no)));
                 let mut value =
                     json!({ "line": number, "client_id": id, "seq": sent.seq.0, "stamp_ms": sent.stamp_ms.0 });
                 if sent.repeat {
@@ -252,6 +260,10 @@ async fn print_answers(
                     true => output.value(&value)?,
                     false => output.text(&format!("{number:>7}  seq {}", sent.seq))?,
                 }
+            }
+            // The conversation was encrypted after a command without keys began, so further lines must not leave.
+            Err(ClientError::Refused(refusal)) if refusal.reason == ENCRYPTION_REQUIRED.code() => {
+                return Err(Failure::Refused(refusal.into()));
             }
             Err(ClientError::Refused(refusal)) => {
                 tally.refused += 1;

@@ -4,8 +4,15 @@
 use std::time::Duration;
 
 use clap::Args;
-use stentor_cli_core::{args::ContextArgs, event_line, failure::Failure, output::Output, session};
-use stentor_client::{Client, From, Incoming};
+use stentor_cli_core::{
+    args::ContextArgs,
+    event_line,
+    failure::Failure,
+    output::Output,
+    session::{self, Connected, Need},
+    text::one_line,
+};
+use stentor_client::{About, Client, From, Incoming, encryption::Notice};
 use stentor_proto::ids::{ConversationId, Seq};
 use tokio::time::Instant;
 
@@ -34,10 +41,8 @@ pub struct TailArgs {
 pub(crate) async fn run(args: TailArgs, output: Output) -> Result<(), Failure> {
     let conversation = ConversationId::new(&args.conversation)?;
     let kind = args.kind.as_deref().map(event_line::kind_from_name).transpose()?;
-    let session = Box::pin(session::connect(&args.context, 1)).await?;
-    session.client.set_foreground(true);
     let from = args.after_seq.map_or(From::Head, |seq| From::Seq(Seq(seq)));
-    session.client.subscribe(&conversation, from).await.map_err(session::failure)?;
+    let mut session = Box::pin(follow(&args, &conversation, from, Need::For(&[&conversation]))).await?;
     let deadline = args.timeout.map(|seconds| Instant::now() + Duration::from_secs(seconds));
     let mut left = args.count;
     while left != Some(0) {
@@ -51,9 +56,14 @@ pub(crate) async fn run(args: TailArgs, output: Output) -> Result<(), Failure> {
             Some(Incoming::Event { conversation, event }) => {
                 if kind.is_none_or(|kind| kind == event.kind) {
                     event_line::print(output, &session.client, &conversation, &event).await?;
-                    left = left.map(|n| n - 1);
+                    left = left.map(|n| n - u64::from(!event.is_bookkeeping()));
                 }
                 session.client.delivered(&conversation, event.seq);
+                if event.about == Some(About::EncryptionEnabled) && !session.has_keys {
+                    session.close().await;
+                    let need = Need::Always(Some(&conversation));
+                    session = Box::pin(follow(&args, &conversation, From::Seq(event.seq), need)).await?;
+                }
             }
             Some(Incoming::Hidden { conversation, hidden }) => {
                 if kind.is_none() {
@@ -63,13 +73,23 @@ pub(crate) async fn run(args: TailArgs, output: Output) -> Result<(), Failure> {
             }
             Some(Incoming::Ended { refusal, .. }) => return Err(Failure::Refused(refusal.into())),
             Some(Incoming::Disconnected { .. }) => output.news("disconnected; connecting again"),
+            Some(Incoming::Encryption(Notice::Warning(warning))) => {
+                output.notice(&format!("warning: {}", one_line(&event_line::encryption::warning(&warning))));
+            }
             Some(_) => {}
             None => return Err(ended(&session.client)),
         }
     }
     output.flush()?;
-    session.client.close().await;
+    session.close().await;
     Ok(())
+}
+
+async fn follow(args: &TailArgs, id: &ConversationId, from: From, need: Need<'_>) -> Result<Connected, Failure> {
+    let session = session::connect_with(&args.context, 1, need).await?;
+    session.client.set_foreground(true);
+    session.client.subscribe(id, from).await.map_err(session::failure)?;
+    Ok(session)
 }
 
 fn ended(client: &Client) -> Failure {

@@ -1,7 +1,7 @@
 //! A user's own settings for a conversation: `stentor conversation archive`, `favourite`, `draft` and the like.
 
 use serde_json::{Value, json};
-use stentor_cli_core::{api::Api, event_line::moment, failure::Failure, output::Output, text::one_line};
+use stentor_cli_core::{api::Api, event_line::moment, failure::Failure, output::Output, route::Route, text::one_line};
 use stentor_proto::{
     ids::ConversationId,
     method::users,
@@ -12,9 +12,15 @@ use crate::conversation::args::{ConversationVerb, KeptArgs};
 
 /// Calls a verb that changes it; others are nobody's here.
 pub(crate) async fn set(api: &Api, verb: ConversationVerb, output: Output) -> Result<(), Failure> {
+    let context = verb.context().clone();
     let Some(request) = request(verb) else { return Ok(()) };
     ConversationId::new(&request.conversation)?;
-    api.call::<users::SetView>(request.clone()).await?;
+    let route = match request.draft {
+        Some(_) => Route::to(api, &context, &request.conversation).await?,
+        None => Route::direct(api),
+    };
+    let set = route.call::<users::SetView>(request.clone()).await;
+    route.finish(set).await?;
     output.result(&json!({ "conversation": request.conversation }), "set")
 }
 

@@ -19,6 +19,7 @@ mod config;
 mod demo;
 mod docs;
 mod doctor;
+mod encrypted;
 mod erasure;
 mod face;
 mod feed;

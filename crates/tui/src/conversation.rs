@@ -224,7 +224,9 @@ impl Conversation {
         if let Some(ends) = row.ends {
             self.end(vec![ends]);
         }
-        self.preview = Some(row.clone());
+        if !row.is_blank() {
+            self.preview = Some(row.clone());
+        }
         if self.last + 1 == row.from {
             self.push_back(row);
         }
@@ -285,7 +287,7 @@ impl Conversation {
                     self.push_front(Row { to: row.to.min(seq - 1), ..row });
                 }
                 if self.preview.is_none() {
-                    self.preview = self.rows.back().cloned();
+                    self.preview = self.rows.iter().rfind(|row| !row.is_blank()).cloned();
                 }
                 self.trim(false);
             }

@@ -10,7 +10,7 @@ use super::{
 };
 
 /// What the help says.
-pub(crate) const HELP: [(&str, &str); 15] = [
+pub(crate) const HELP: [(&str, &str); 16] = [
     ("Enter", "send; in the list: open"),
     ("Alt-Enter, Ctrl-J", "a new line"),
     ("Tab", "between list and message"),
@@ -23,6 +23,7 @@ pub(crate) const HELP: [(&str, &str); 15] = [
     ("/me waves", "an action"),
     ("/reply 7 yes", "also /edit, /react, /vote, /press"),
     ("/delete 7", "also /pin, /save, /read, /show"),
+    ("/encrypt", "also /approve, /accept, /dismiss"),
     ("Esc", "forget what was not sent"),
     ("Ctrl-L", "draw everything anew"),
     ("Ctrl-C", "leave"),

@@ -11,6 +11,7 @@ mod areas;
 mod command;
 mod composer;
 mod conversation;
+mod encryption;
 mod keys;
 mod lines;
 mod model;
@@ -72,7 +73,7 @@ async fn execute(args: ChatArgs, output: Output) -> Result<(), Failure> {
     }
     let stop = stop_signal()?;
     output.news("connecting…");
-    let session = Box::pin(session::connect(&args.context, WINDOW)).await?;
+    let session = Box::pin(session::connect_with(&args.context, WINDOW, session::Need::IfPolicy)).await?;
     let client = &session.client;
     client.set_foreground(true);
     let Some(me) = client.identity().cloned() else { return Err(Failure::failed("the session names no device")) };
@@ -89,7 +90,7 @@ async fn execute(args: ChatArgs, output: Output) -> Result<(), Failure> {
     if let Some(refusal) = model.ended {
         return Err(Failure::Refused(refusal.into()));
     }
-    session.client.close().await;
+    session.close().await;
     match waiting {
         0 => Ok(()),
         n => Err(Failure::failed(format_args!("what became of {n} messages without an answer is unknown"))),

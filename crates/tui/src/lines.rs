@@ -105,6 +105,7 @@ impl<'a> Paper<'a> {
     pub(crate) fn block(&self, index: usize) -> Vec<Line<'static>> {
         let mut lines = self.above(index);
         match self.rows.get(index) {
+            Some(row) if row.is_blank() => {}
             Some(row) => self.row(row, &mut lines),
             None => {
                 if let Some(sending) = self.sending.get(index - self.rows.len()) {

@@ -11,6 +11,7 @@ use super::{
     command::Command,
     composer::Composer,
     conversation::{Conversation, Fate, Page},
+    encryption::{self, Encryption},
     lines::{Paper, Zone},
     people::People,
     row::Row,
@@ -53,6 +54,12 @@ pub(crate) enum Input {
     Created(Result<Listed, String>),
     /// A user was added, or not.
     Added { user: String, result: Result<(), String> },
+    /// These conversations are encrypted.
+    Encrypted(Vec<ConversationId>),
+    /// The state of this device's keys.
+    Keys(encryption::Keys),
+    /// A command was carried out.
+    Done(String),
     /// The session is over.
     Ended(Option<Refusal>),
 }
@@ -74,6 +81,10 @@ pub(crate) enum Effect {
     Refresh { conversation: ConversationId, seq: u64, uncovered: bool },
     /// Do what this line says about a message.
     Do { conversation: ConversationId, seq: u64, command: Command, line: String },
+    /// Do what this line says about encryption.
+    Encryption { conversation: ConversationId, command: encryption::Command, line: String },
+    /// Ask for the state of the keys.
+    ReadKeys,
     /// Make a conversation.
     Create { id: Option<ConversationId>, with: Vec<UserId> },
     /// Add a user.
@@ -134,6 +145,7 @@ pub(crate) struct Model {
     /// Something to say, and until when.
     pub(crate) notice: Option<(String, u64)>,
     pub(crate) people: People,
+    pub(crate) encryption: Encryption,
     /// When the others were last told that a message is being written.
     pub(super) typed_ms: u64,
     /// When the user's conversations were last asked for; `None` while an answer is awaited.
@@ -165,6 +177,7 @@ impl Model {
             is_behind: true,
             notice: None,
             people: People::default(),
+            encryption: Encryption::default(),
             typed_ms: 0,
             listed_ms: Some(0),
             has_listed: false,

@@ -58,6 +58,7 @@ impl Row {
         let subject = text::one_line(words::name(&event.subject));
         let said = match event.kind {
             _ if event.deleted => deleted(&sender),
+            _ if event.is_bookkeeping() => Said::Hidden(String::new()),
             EventKind::Message | EventKind::Action => message(event, files),
             EventKind::Created => Said::Notice(format!("{sender} created the conversation")),
             EventKind::ParticipantAdded if event.sender == event.subject => Said::Notice(format!("{subject} joined")),
@@ -129,6 +130,11 @@ impl Row {
         !self.is_own && matches!(self.said, Said::Text(_) | Said::Action(_) | Said::Bytes(_))
     }
 
+    /// Whether it only fills its seq, as a commit does, and takes no line.
+    pub(crate) fn is_blank(&self) -> bool {
+        matches!(&self.said, Said::Hidden(text) if text.is_empty())
+    }
+
     /// About how much memory it takes.
     pub(crate) fn bytes(&self) -> usize {
         size_of::<Self>() + self.said.text().len() + self.sender.len()
@@ -142,6 +148,7 @@ fn deleted(sender: &str) -> Said {
 /// A message with what it answers, its links, and what later events say of it.
 fn message(event: &Event, files: &Descriptions) -> Said {
     let mut said = match words::content(event) {
+        Some(words) if event.undecryptable().is_some() => Said::Bytes(text::one_line(&words)),
         Some(words) => Said::Text(text::harmless(&words)),
         None => body(&event.content_type, &covered(event), event.kind == EventKind::Action),
     };

@@ -1,6 +1,7 @@
 //! Tests of model and view together: user input and server events in, screen contents out.
 
 mod changes;
+mod encryption;
 mod model;
 mod view;
 

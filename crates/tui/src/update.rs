@@ -2,12 +2,12 @@
 
 use std::cmp::Reverse;
 
-use stentor_client::{Connection, Conversation as Listed, ConversationId, Incoming, Refusal};
+use stentor_client::{About, Connection, Conversation as Listed, ConversationId, Incoming, Refusal};
 
 use super::{
     command::{self, Command},
     conversation::{Conversation, Page, Place},
-    keys,
+    encryption, keys,
     model::{Effect, Focus, Input, MOST_CONVERSATIONS, MOST_SENDING, Model},
     people::{self, SAY_TYPING_MS, TYPING},
     row::Row,
@@ -68,6 +68,9 @@ impl Model {
             Input::Created(Err(why)) => self.say(format!("not created: {why}")),
             Input::Added { user, result: Ok(()) } => self.say(format!("{user} takes part now")),
             Input::Added { user, result: Err(why) } => self.say(format!("{user} was not added: {why}")),
+            Input::Encrypted(ids) => self.encrypted(ids, &mut effects),
+            Input::Keys(keys) => self.encryption.keys = keys,
+            Input::Done(what) => self.say(what),
             Input::Ended(refusal) => self.end(refusal, &mut effects),
         }
         if self.written() > written && now_ms >= self.typed_ms + SAY_TYPING_MS {
@@ -124,6 +127,9 @@ impl Model {
     fn incoming(&mut self, incoming: Incoming, effects: &mut Vec<Effect>) {
         match incoming {
             Incoming::Event { conversation, event } => {
+                if matches!(event.about, Some(About::EncryptionEnabled | About::Commit { .. })) {
+                    self.encrypted([conversation.clone()], effects);
+                }
                 let by_us = *event.sender == *self.me.user.as_str() && *event.device == *self.me.device.as_str();
                 let row = Row::event(&event, &self.me, &Default::default());
                 // Commands are not among the messages that wait.
@@ -163,6 +169,7 @@ impl Model {
             {
                 self.people.types(conversation, text::one_line(&signal.sender), self.now_ms);
             }
+            Incoming::Encryption(notice) => self.key_notice(notice, effects),
             Incoming::UpToDate => self.is_behind = false,
             Incoming::Connected { .. } => self.is_behind = true,
             Incoming::Disconnected { .. } => self.people.forget(),
@@ -293,6 +300,13 @@ impl Model {
         let Some(c) = self.opened_mut() else { return };
         if c.draft.text().trim().is_empty() {
             return;
+        }
+        match encryption::parse(c.draft.text()) {
+            Some(Err(usage)) => return self.say(usage),
+            Some(Ok(command)) => {
+                return effects.push(Effect::Encryption { conversation: c.id.clone(), command, line: c.draft.take() });
+            }
+            None => {}
         }
         match command::parse(c.draft.text()) {
             Some(Err(usage)) => return self.say(usage),

@@ -15,6 +15,7 @@ use super::{
     areas::{Areas, PROMPT},
     composer::Composer,
     conversation::{Conversation, Place},
+    encryption::LOCK,
     keys::HELP,
     lines::{DIM, colour},
     model::{Dialog, Focus, Model},
@@ -100,9 +101,14 @@ fn entry(model: &Model, c: &Conversation, width: usize) -> Line<'static> {
         Some(dot) => dot,
         None => (if c.kind == ConversationKind::Direct { "@ " } else { "# " }, DIM),
     };
-    let name = width.saturating_sub(columns(&count) + columns(mark));
+    let mark = match (model.is_encrypted(&c.id), c.kind) {
+        (false, _) => mark.to_owned(),
+        (true, ConversationKind::Direct) => format!("{mark}{LOCK}"),
+        (true, _) => LOCK.to_owned(),
+    };
+    let name = width.saturating_sub(columns(&count) + columns(&mark));
     Line::from(vec![
-        Span::styled(clip(mark, width), style),
+        Span::styled(clip(&mark, width), style),
         Span::raw(fit(&c.title(model.me.user.as_str()), name)),
         Span::styled(count, Style::new().fg(Color::Yellow).add_modifier(Modifier::BOLD)),
     ])
@@ -122,6 +128,11 @@ fn preview(c: &Conversation, width: usize) -> String {
 
 fn title(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     let Some(c) = model.opened() else { return };
+    if let Some(alert) = model.alert() {
+        let alert = clip(&super::text::one_line(&alert), usize::from(area.width));
+        return write(frame, area, Line::styled(alert, BOLD.fg(Color::Red)));
+    }
+    let lock = if model.is_encrypted(&c.id) { format!("{LOCK} encrypted") } else { String::new() };
     let here = match model.people.typing(&c.id, model.now_ms) {
         Some(typing) => typing,
         None => present(model, c),
@@ -132,7 +143,7 @@ fn title(model: &Model, frame: &mut Frame<'_>, area: Rect) {
         ConversationKind::Channel => format!("channel, {} participants", c.participants),
         ConversationKind::Group | ConversationKind::Unspecified => format!("{} participants", c.participants),
     };
-    let parts = [here, kind, super::text::one_line(c.id.as_str())];
+    let parts = [lock, here, kind, super::text::one_line(c.id.as_str())];
     let kind: String = parts.iter().filter(|part| !part.is_empty()).map(|part| format!("  {part}")).collect();
     let width = usize::from(area.width);
     let name = clip(&c.title(model.me.user.as_str()), width);

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use stentor_cli_core::{failure::Failure, files::Descriptions};
+use stentor_cli_core::{failure::Failure, files::Descriptions, route::transcode};
 use stentor_client::{
     Client, ClientError, Conversation, ConversationId, Create, EntityKind, From, History, Identity, Item, Message,
-    Role, Seq, UserId,
+    Role, Seq, UserId, rpc,
 };
 use tokio::sync::{Semaphore, mpsc};
 
 use super::{
     conversation::{Fate, Page},
+    encryption,
     model::{Effect, Input, MOST_CONVERSATIONS, MOST_SENDING},
     people::TYPING,
     row::Row,
@@ -65,7 +66,7 @@ impl Work {
                 }
             }
             Effect::List => self.later(true, async move |work| {
-                let listed = list(&work.client).await;
+                let listed = work.list().await;
                 Some(Input::Listed(listed.map_err(words)))
             }),
             Effect::Subscribe(conversation) => self.later(false, async move |work| {
@@ -86,6 +87,15 @@ impl Work {
                     Err(error) => Some(Input::NotDone { conversation, line, why: words(error) }),
                 })
             }
+            Effect::Encryption { conversation, command, line } => self.later(true, async move |work| {
+                let done = match command.run(&work.client, &conversation).await {
+                    Ok(what) => Input::Done(what),
+                    Err(error) => return Some(Input::NotDone { conversation, line, why: words(error) }),
+                };
+                let _ = work.inputs.send(done).await;
+                encryption::read_keys(&work.client).await
+            }),
+            Effect::ReadKeys => self.later(false, async move |work| encryption::read_keys(&work.client).await),
             Effect::Meet(conversation) => self.later(false, async move |work| work.meet(conversation).await),
             Effect::Create { id, with } => self.later(true, async move |work| {
                 Some(Input::Created(create(&work.client, id, with).await.map_err(words)))
@@ -163,25 +173,31 @@ impl Work {
         }
         Some(Input::People { conversation, users })
     }
-}
 
-async fn list(client: &Client) -> Result<(Vec<Conversation>, bool), ClientError> {
-    let mut all = Vec::new();
-    let mut after = String::new();
-    loop {
-        let page = client.list(&after, 0).await?;
-        all.extend(page.conversations);
-        after = page.next;
-        if after.is_empty() || all.len() >= MOST_CONVERSATIONS {
-            let more = !after.is_empty() || all.len() > MOST_CONVERSATIONS;
-            all.truncate(MOST_CONVERSATIONS);
-            return Ok((all, more));
+    /// The released type of a conversation does not say whether it is encrypted, so that is a separate input.
+    async fn list(&self) -> Result<(Vec<Conversation>, bool), ClientError> {
+        let (mut all, mut request) = (Vec::new(), rpc::ListRequest::default());
+        loop {
+            let page = self.client.call::<rpc::conversations::List>(request.clone()).await?;
+            let encrypted = page.conversations.iter().filter(|listed| listed.encrypted);
+            let encrypted = encrypted.filter_map(|listed| ConversationId::new(&listed.conversation).ok()).collect();
+            let _ = self.inputs.send(Input::Encrypted(encrypted)).await;
+            all.extend(page.conversations.iter().filter_map(|listed| transcode::<Conversation>(listed).ok()));
+            request.after = page.next;
+            if request.after.is_empty() || all.len() >= MOST_CONVERSATIONS {
+                let more = !request.after.is_empty() || all.len() > MOST_CONVERSATIONS;
+                all.truncate(MOST_CONVERSATIONS);
+                return Ok((all, more));
+            }
         }
     }
 }
 
 async fn create(client: &Client, id: Option<ConversationId>, with: Vec<UserId>) -> Result<Conversation, ClientError> {
-    let created = client.create_conversation(wanted(id, with)).await?;
+    let created = match client.encryption_mode() {
+        rpc::EncryptionMode::Require => client.create_encrypted(wanted(id, with)).await?,
+        _ => client.create_conversation(wanted(id, with)).await?,
+    };
     client.show(&created.conversation).await
 }
 

@@ -14,6 +14,9 @@ pub fn name(user: &str) -> &str {
 
 /// What a message of a known type says.
 pub fn content(event: &Event) -> Option<String> {
+    if let Some(cause) = event.undecryptable() {
+        return Some(super::encryption::undecryptable(cause));
+    }
     let mut parts = match Content::read(&event.content_type, &event.body)? {
         Content::Poll { question, options, ends_ms, .. } => {
             let result = event.related.as_ref().and_then(|related| related.poll.clone()).unwrap_or_default();

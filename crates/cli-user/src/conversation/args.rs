@@ -64,6 +64,8 @@ pub enum ConversationVerb {
         #[arg(long = "for", value_name = "TIME", value_parser = duration, default_value = "3d")]
         lasts: Duration,
     },
+    /// Encrypt all later messages end to end; this cannot be undone
+    Encrypt(InArgs),
     /// Show one conversation
     Show(InArgs),
     /// List the user's conversations
@@ -136,6 +138,9 @@ pub struct SetupArgs {
     /// Create it with an admin token, without joining it; needs --owner, or two participants if it is direct
     #[arg(long)]
     pub(crate) without_caller: bool,
+    /// Encrypt its messages end to end; for a direct conversation or a group
+    #[arg(long)]
+    pub(crate) encrypted: bool,
 }
 
 /// What changes of a conversation.
@@ -232,6 +237,7 @@ impl ConversationVerb {
             Self::Add { at, .. }
             | Self::Remove { at, .. }
             | Self::Invite { at, .. }
+            | Self::Encrypt(at)
             | Self::Show(at)
             | Self::Delete(at)
             | Self::Clear { at, .. }

@@ -2,9 +2,9 @@
 
 pub(crate) mod args;
 
-use stentor_cli_core::{api::Api, failure::Failure, output::Output, session};
+use stentor_cli_core::{failure::Failure, output::Output, route::Route, session};
 use stentor_client::{
-    Message,
+    ConversationId, History, Item, Message, Seq,
     content::{Button, Content},
 };
 use stentor_engine::conversation::entities::is_link;
@@ -17,7 +17,7 @@ use super::{checked, existing, from_now, tell};
 use crate::message::content::args::{ContentVerb, EntityArgs};
 
 /// Sends it, or puts it in the place of an earlier message.
-pub(super) async fn send(api: &Api, verb: ContentVerb, output: Output) -> Result<(), Failure> {
+pub(super) async fn send(api: &Route<'_>, verb: ContentVerb, output: Output) -> Result<(), Failure> {
     let conversation = checked(verb.at().conversation.clone())?;
     if let ContentVerb::Location { update: Some(seq), latitude, longitude, name, live_for, .. } = verb {
         let (was_named, was_live_ms) = location(api, &conversation, seq).await?;
@@ -32,13 +32,24 @@ pub(super) async fn send(api: &Api, verb: ContentVerb, output: Output) -> Result
 }
 
 /// The name of a location that was sent, and until when it is live.
-async fn location(api: &Api, conversation: &str, seq: u64) -> Result<(String, u64), Failure> {
-    let (conversation, after_seq) = (conversation.to_owned(), Some(existing(seq)? - 1));
-    let request = HistoryRequest { conversation, after_seq, limit: 1, ..HistoryRequest::default() };
-    let sent = api.call::<messages::History>(request).await?.events.pop().unwrap_or_default();
-    if let Some(event::Content::Body(body)) = &sent.content
-        && let Some(Content::Location { name, live_until_ms, .. }) = Content::read(&sent.content_type, body)
-    {
+async fn location(api: &Route<'_>, conversation: &str, seq: u64) -> Result<(String, u64), Failure> {
+    let after = existing(seq)? - 1;
+    let content = if let Some(client) = api.client() {
+        let page = client.history(&ConversationId::new(conversation)?, History::after(Seq(after)).limit(1)).await;
+        match page.map_err(session::failure)?.items.pop() {
+            Some(Item::Event(sent)) => Content::read(&sent.content_type, &sent.body),
+            _ => None,
+        }
+    } else {
+        let (conversation, after_seq) = (conversation.to_owned(), Some(after));
+        let request = HistoryRequest { conversation, after_seq, limit: 1, ..HistoryRequest::default() };
+        let sent = api.call::<messages::History>(request).await?.events.pop().unwrap_or_default();
+        match &sent.content {
+            Some(event::Content::Body(body)) => Content::read(&sent.content_type, body),
+            _ => None,
+        }
+    };
+    if let Some(Content::Location { name, live_until_ms, .. }) = content {
         return Ok((name, live_until_ms));
     }
     Err(Failure::misuse(format_args!("event {seq} is no location")))

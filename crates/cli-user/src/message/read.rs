@@ -19,7 +19,7 @@ use crate::message::args::ReadVerb;
 /// Calls the verb.
 pub(super) async fn run(verb: ReadVerb, output: Output) -> Result<(), Failure> {
     let id = ConversationId::new(&verb.at().conversation)?;
-    let session = Box::pin(session::connect(&verb.at().context, 1)).await?;
+    let session = Box::pin(session::connect_to(&verb.at().context, 1, &id)).await?;
     let client = &session.client;
     match verb {
         ReadVerb::Thread { seq, read, .. } => thread(client, &id, Seq(existing(seq)?), read, output).await?,
@@ -38,7 +38,7 @@ pub(super) async fn run(verb: ReadVerb, output: Output) -> Result<(), Failure> {
         }
     }
     output.flush()?;
-    client.close().await;
+    session.close().await;
     Ok(())
 }
 
@@ -55,7 +55,7 @@ pub(super) async fn saved(api: &Api, context: &ContextArgs, output: Output) -> R
             event_line::print_items(output, &session.client, &id, &page.map_err(failure)?.items).await?;
         }
     }
-    session.client.close().await;
+    session.close().await;
     Ok(())
 }
 

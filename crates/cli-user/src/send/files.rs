@@ -10,7 +10,7 @@ use ring::digest;
 use stentor_cli_core::{failure::Failure, files, output::Output};
 use stentor_client::{
     ClientId, ConversationId,
-    files::{Progress, TransferError, Transfers, Upload},
+    files::{FileKind, Progress, TransferError, Transfers, Upload},
 };
 use stentor_proto::reason::Reason;
 
@@ -18,6 +18,9 @@ use super::SendArgs;
 
 /// The most files of one message.
 const MAX_FILES: usize = 10;
+/// A larger picture is sent as a plain file in an encrypted conversation.
+const MAX_PICTURE_BYTES: u64 = 64 * 1024 * 1024;
+const MAX_PIXELS: u64 = 50_000_000;
 
 /// An open file and its description.
 pub(super) struct Local {
@@ -25,6 +28,26 @@ pub(super) struct Local {
     file: std::fs::File,
     size: u64,
     upload: Upload,
+}
+
+impl Local {
+    /// Gives a picture the size and the thumbnail that the server would find, if it could read the file.
+    pub(super) fn add_preview(&mut self) {
+        let may_be_picture = matches!(self.upload.kind, None | Some(FileKind::Picture | FileKind::Sticker));
+        if !may_be_picture || !self.upload.content_type.starts_with("image/") {
+            return;
+        }
+        let mut bytes = vec![0; self.size.min(MAX_PICTURE_BYTES) as usize];
+        let read = self.file.read_exact_at(&mut bytes, 0).ok().filter(|()| self.size <= MAX_PICTURE_BYTES);
+        let upload = &mut self.upload;
+        match read.and_then(|()| stentor_worker::preview(&bytes, MAX_PIXELS)) {
+            Some(preview) => {
+                (upload.width, upload.height) = (preview.width, preview.height);
+                (upload.thumbnail, upload.thumbhash) = (preview.thumbnail, preview.thumbhash.into());
+            }
+            None => upload.kind = Some(FileKind::Unspecified),
+        }
+    }
 }
 
 /// Opens all files before anything is uploaded.

@@ -2,7 +2,7 @@
 
 use stentor_client::{About, Erasure, Seq};
 
-use super::{Conversation, Row};
+use super::{Conversation, Row, Said};
 
 /// Rows that are asked for again at a time.
 const AT_ONCE: usize = 4;
@@ -51,6 +51,11 @@ impl Conversation {
     pub(crate) fn mark_stale(&mut self, seq: u64) {
         self.stale.insert(seq);
         self.stale.retain(|seq| (self.first..=self.last).contains(seq));
+    }
+
+    /// Messages that were not text are to be asked for again, since they may have become decryptable.
+    pub(crate) fn mark_unreadable_stale(&mut self) {
+        self.stale.extend(self.rows.iter().filter(|row| matches!(row.said, Said::Bytes(_))).map(|row| row.from));
     }
 
     /// Tells rows when they vanish, as later ones say it.

@@ -1,0 +1,129 @@
+//! What the chat shows of end-to-end encryption, and its commands `/encrypt`, `/approve`, `/accept` and `/dismiss`.
+
+use std::collections::HashSet;
+
+use stentor_cli_core::event_line::encryption as words;
+use stentor_client::{Client, ClientError, ConversationId, UserId, encryption::Notice};
+
+use super::{
+    model::{Effect, Input, Model},
+    text,
+};
+
+/// Marks an encrypted conversation.
+pub(crate) const LOCK: &str = "🔒";
+
+/// The state of this device's encryption.
+#[derive(Debug, Default)]
+pub(crate) struct Encryption {
+    pub(crate) conversations: HashSet<ConversationId>,
+    pub(crate) keys: Keys,
+}
+
+/// What the user must know about the keys.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Keys {
+    /// Set while this device awaits approval.
+    pub(crate) approval_code: Option<String>,
+    /// Ready for display.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// A command about encryption.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Command {
+    Encrypt,
+    Approve(String),
+    /// Accepts a user's changed key.
+    Accept(UserId),
+    Dismiss,
+}
+
+/// A command, or how it is used; `None`: the line is none of these.
+pub(crate) fn parse(line: &str) -> Option<Result<Command, String>> {
+    let line = line.strip_prefix('/')?;
+    let (verb, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
+    Some(match (verb, rest.trim()) {
+        ("encrypt", "") => Ok(Command::Encrypt),
+        ("dismiss", "") => Ok(Command::Dismiss),
+        ("encrypt" | "dismiss", _) => Err(format!("write /{verb} alone")),
+        ("approve", "") => Err("write /approve CODE, with the code that the other device shows".into()),
+        ("approve", code) => Ok(Command::Approve(code.into())),
+        ("accept", user) => UserId::new(user).map(Command::Accept).map_err(|_| "write /accept USER".into()),
+        _ => return None,
+    })
+}
+
+impl Command {
+    /// Carries it out, and returns what to tell the user.
+    pub(crate) async fn run(self, client: &Client, id: &ConversationId) -> Result<String, ClientError> {
+        let keys = client.keys();
+        match self {
+            Self::Encrypt => client.enable_encryption(id).await.map(|_| "the conversation is encrypted".into()),
+            Self::Approve(code) => keys.approve(&code).await.map(|device| format!("{device} is approved")),
+            Self::Accept(user) => {
+                let number = keys.safety_number(&user).await?.number;
+                keys.trust(&user, &number, false).await?;
+                Ok(format!("accepted the key of {user}"))
+            }
+            Self::Dismiss => {
+                for warning in keys.warnings().await? {
+                    keys.dismiss(warning).await?;
+                }
+                Ok("the warnings are dismissed".into())
+            }
+        }
+    }
+}
+
+/// Reads the state of the keys. `None` if the client has none, or cannot reach the server.
+pub(crate) async fn read_keys(client: &Client) -> Option<Input> {
+    let warnings = client.keys().warnings().await.ok()?;
+    let status = client.keys().status().await.ok()?;
+    Some(Input::Keys(Keys {
+        approval_code: (!status.approved).then_some(status.approval_code),
+        warnings: warnings.iter().map(|warning| text::one_line(&words::warning(warning))).collect(),
+    }))
+}
+
+impl Model {
+    pub(crate) fn is_encrypted(&self, id: &ConversationId) -> bool {
+        self.encryption.conversations.contains(id)
+    }
+
+    /// Notes encrypted conversations. With the first one, the state of the keys begins to matter.
+    pub(super) fn encrypted(&mut self, ids: impl IntoIterator<Item = ConversationId>, effects: &mut Vec<Effect>) {
+        let known = &mut self.encryption.conversations;
+        let had_none = known.is_empty();
+        known.extend(ids);
+        if had_none && !known.is_empty() {
+            effects.push(Effect::ReadKeys);
+        }
+    }
+
+    pub(super) fn key_notice(&mut self, notice: Notice, effects: &mut Vec<Effect>) {
+        match notice {
+            Notice::Warning(_) => effects.push(Effect::ReadKeys),
+            Notice::Status(status) => {
+                self.encryption.keys.approval_code = (!status.approved).then_some(status.approval_code)
+            }
+            Notice::Readable(only) => {
+                let concerned = self.conversations.values_mut().filter(|c| only.as_ref().is_none_or(|id| *id == c.id));
+                concerned.for_each(|c| c.mark_unreadable_stale());
+            }
+            _ => {}
+        }
+    }
+
+    /// What stands above the messages of an encrypted conversation until the user has dealt with it.
+    pub(crate) fn alert(&self) -> Option<String> {
+        self.open.as_ref().filter(|id| self.is_encrypted(id))?;
+        let Keys { approval_code, warnings } = &self.encryption.keys;
+        match (approval_code, &warnings[..]) {
+            (Some(code), _) => Some(format!("approve this device on another one: {code}")),
+            (None, []) => None,
+            (None, [only]) => Some(format!("{only} · /dismiss")),
+            (None, [first, rest @ ..]) => Some(format!("{first}, and {} more · /dismiss", rest.len())),
+        }
+    }
+}
