@@ -93,10 +93,6 @@ export class Timeline extends Emitter<{ change: [] }> {
       client.on("stale", (of) => (!of || of === conversation) && this.#reload(true)),
       client.on("expired", (of, firstSeq) => of === conversation && this.#expired(firstSeq)),
       client.on("view", ({ conversation: of, view }) => of === conversation && view && this.#dropOwn(view)),
-      client.on("encryption", ({ notice }) => {
-        if (notice.case === "reload" && [conversation, ""].includes(notice.value))
-          void this.#load("reread", () => this.#reread());
-      }),
       client.on("status", (status) => status.state === "online" && this.#reconnected()),
     ];
     void this.latest();
@@ -417,12 +413,6 @@ export class Timeline extends Emitter<{ change: [] }> {
     const recounted = isOfPoll ? later.aboutSeq : later.relation === Relation.DELETED && held(later.aboutSeq)?.aboutSeq;
     if (recounted && held(recounted)) void this.refresh(recounted);
     if (later.erasure) void this.#load("erasure", () => this.#recount());
-  }
-
-  /** Messages have become readable, also some that were left out. A window in the past stays where it is. */
-  #reread(): Promise<void> {
-    this.#found.clear();
-    return this.hasNewer ? this.#recount() : this.#replace({});
   }
 
   /** Reads the window again: only the server knows which reactions, votes and replies were an erased user's. */

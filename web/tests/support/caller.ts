@@ -1,7 +1,7 @@
 // A page that makes calls with the served SDK alone, under the chat's content security policy.
 
 import { expect, type Page } from "@playwright/test";
-import type { Client } from "@stentor/client";
+import type { Client, ClientOptions } from "@stentor/client";
 import type { Call, CallManager, CallManagerOptions, StartOptions } from "@stentor/client/calls";
 
 declare global {
@@ -31,7 +31,9 @@ export interface Seen {
   live?: string[];
 }
 
-async function setUp([token, options]: [string, CallManagerOptions]): Promise<void> {
+type Setup = [token: string, options: CallManagerOptions, client: Partial<ClientOptions>];
+
+async function setUp([token, options, more]: Setup): Promise<void> {
   const load = (path: string): Promise<typeof import("@stentor/client") & typeof import("@stentor/client/calls")> =>
     import(path);
   const [{ Client }, { CallManager }] = await Promise.all([load("/stentor.js"), load("/stentor-calls.js")]);
@@ -48,7 +50,7 @@ async function setUp([token, options]: [string, CallManagerOptions]): Promise<vo
   MediaStreamTrack.prototype.clone = function () {
     return captured[captured.push(clone.call(this)) - 1] as MediaStreamTrack;
   };
-  globalThis.client = new Client({ url: location.origin, token });
+  globalThis.client = new Client({ url: location.origin, token, ...more });
   globalThis.calls = new CallManager(client, options);
   calls.current.subscribe(() => Object.assign(globalThis, { call: calls.current.getSnapshot() ?? globalThis.call }));
   calls.incoming.subscribe(() => rung.push(...calls.incoming.getSnapshot().map(({ conversation }) => conversation)));
@@ -78,12 +80,13 @@ export class Caller {
     readonly url: string,
     readonly token: string,
     readonly options: CallManagerOptions = {},
+    readonly clientOptions: Partial<ClientOptions> = {},
   ) {}
 
   /** Loads or reloads the page, and waits until its client is up to date. */
   async load(): Promise<this> {
     await this.page.goto(`${this.url}/chat/`);
-    await this.page.evaluate(setUp, [this.token, { camera: CAMERA, ...this.options }] as [string, CallManagerOptions]);
+    await this.page.evaluate(setUp, [this.token, { camera: CAMERA, ...this.options }, this.clientOptions] as Setup);
     return this;
   }
 

@@ -133,7 +133,6 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
     client.on("expired", (id, firstSeq) => live(() => this.#expired(id, firstSeq)));
     client.on("stale", (id) => (id ? this.#items.has(id) && this.#markStale(id) : this.#reload()));
     client.on("ended", (id, { reason }) => GONE.includes(reason) && live(() => this.#ended(id)));
-    client.on("encryption", ({ notice }) => notice.case === "reload" && live(() => void this.#reload()));
     client.on("status", (status) => this.#status(status));
     if (client.status.state === "online") this.#clockOffsetMs = client.status.clockOffsetMs ?? 0;
     const check = (): void => void (globalThis.document?.hidden || this.#check());

@@ -1,0 +1,70 @@
+// Devices with end-to-end encryption, in Node and in pages that have only the served SDK.
+
+import { type BrowserContext, expect, type Page } from "@playwright/test";
+import * as sdk from "../../../clients/web/src/node.js";
+import { test as base } from "./chat.js";
+import type { Cluster } from "./cluster.js";
+
+declare global {
+  var stentor: typeof sdk;
+}
+
+/** Sets the app's policy, and waits until a gateway announces it. `url` is where this process reaches that gateway. */
+export async function setPolicy(cluster: Cluster, mode: "allow" | "require", url = cluster.url()): Promise<void> {
+  await cluster.run("admin", "config", "set", `encryption.mode=${mode}`);
+  const token = await cluster.token("policy");
+  const announced = async (): Promise<unknown> => {
+    const client = new sdk.Client({ url, token });
+    await client.ready;
+    const { status } = client;
+    await client.close();
+    return status.state === "online" && status.encryption;
+  };
+  await expect.poll(announced).toBe(mode === "allow" ? sdk.EncryptionMode.ALLOW : sdk.EncryptionMode.REQUIRE);
+}
+
+/** The last 100 messages, with the cause in place of one that cannot be decrypted. */
+export async function textsOf(client: sdk.Client, conversation: string): Promise<string[]> {
+  const { events } = await client.history({ conversation, limit: 100, messagesOnly: true });
+  return events.filter(sdk.isMessage).map((event) => sdk.whyUndecryptable(event) ?? String(event.content.value));
+}
+
+/** Opens a page whose `client` has published its keys. `stentor` has the exports of the served modules. */
+export async function openPage(context: BrowserContext, url: string, token: string): Promise<Page> {
+  const page = await context.newPage();
+  await page.goto(`${url}/chat/`);
+  await page.evaluate(async (token) => {
+    const path = "/stentor-encryption.js";
+    globalThis.stentor = await import(path);
+    globalThis.client = new stentor.Client({ url: location.origin, token, transport: "websocket", encryption: true });
+    await stentor.keysOf(client).getStatus();
+  }, token);
+  return page;
+}
+
+export function textsIn(page: Page, conversation: string): Promise<string[]> {
+  return page.evaluate(async (conversation) => {
+    const { events } = await client.history({ conversation, limit: 100 });
+    return events.filter(stentor.isMessage).map((it) => stentor.whyUndecryptable(it) ?? String(it.content.value));
+  }, conversation);
+}
+
+interface Fixtures {
+  /** A connected device in Node. Without other options it has encryption, and its keys are published. */
+  device(user: string, options?: Partial<sdk.ClientOptions>): Promise<sdk.Client>;
+}
+
+export const test = base.extend<Fixtures>({
+  device: async ({ cluster }, use) => {
+    const clients: sdk.Client[] = [];
+    await use(async (user, options) => {
+      const token = await cluster.token(user, options?.device ?? "node");
+      const encryption = { store: new sdk.MemoryRowStore() };
+      const client = new sdk.Client({ url: cluster.url(), token, encryption, ...options });
+      clients.push(client);
+      await (options ? client.ready : sdk.keysOf(client).getStatus());
+      return client;
+    });
+    await Promise.all(clients.map((client) => client.close()));
+  },
+});

@@ -1,0 +1,84 @@
+// A proxy in front of a test's gateway that keeps what clients send: after TLS, and with WebSocket frames unmasked.
+
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { join } from "node:path";
+import * as tls from "node:tls";
+import type { Cluster } from "./cluster.js";
+
+export class Tap {
+  readonly #streams: Buffer[][] = [];
+  readonly #sockets = new Set<Socket>();
+  readonly #servers: Server[] = [];
+  /** For browsers and Node. */
+  url = "";
+  /** For `--server`. */
+  address = "";
+
+  static async open(cluster: Cluster): Promise<Tap> {
+    const [tap, host, port] = [new Tap(), "127.0.0.1", Number(new URL(cluster.url()).port)];
+    const [cert, key, ca] = ["gateway-1.pem", "gateway-1.key", "ca.pem"].map((it) =>
+      readFileSync(join(cluster.dir, "pki", it)),
+    );
+    const plain = createServer((client) => tap.#pass(client, connect(port, host)));
+    const secure = tls.createServer({ cert, key, ALPNProtocols: ["h2", "http/1.1"] }, (client) =>
+      tap.#pass(client, tls.connect({ host, port, ca, ALPNProtocols: [client.alpnProtocol || "http/1.1"] })),
+    );
+    tap.url = `http://${host}:${await tap.#listen(plain)}`;
+    tap.address = `wss://${host}:${await tap.#listen(secure)}`;
+    return tap;
+  }
+
+  get bytes(): Buffer {
+    return Buffer.concat(this.#streams.map((chunks) => unmasked(Buffer.concat(chunks))));
+  }
+
+  close(): void {
+    for (const server of this.#servers) server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  async #listen(server: Server): Promise<number> {
+    this.#servers.push(server);
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    return (server.address() as AddressInfo).port;
+  }
+
+  #pass(client: Socket, gateway: Socket): void {
+    const chunks: Buffer[] = [];
+    this.#streams.push(chunks);
+    client.on("data", (chunk) => chunks.push(chunk));
+    for (const [from, to] of [
+      [client, gateway],
+      [gateway, client],
+    ] as const) {
+      this.#sockets.add(from.setNoDelay());
+      from.on("error", () => to.destroy()).pipe(to);
+    }
+  }
+}
+
+function unmasked(stream: Buffer): Buffer {
+  const upgrade = stream.toString("latin1").search(/upgrade: websocket/i);
+  if (upgrade < 0) return stream;
+  let at = stream.indexOf("\r\n\r\n", upgrade) + 4;
+  const parts: Uint8Array[] = [stream.subarray(0, at)];
+  while (at + 6 <= stream.length) {
+    const short = stream.readUInt8(at + 1) & 127;
+    const mask = at + (short === 127 ? 10 : short === 126 ? 4 : 2);
+    if (mask + 4 > stream.length) break;
+    const length = short === 127 ? stream.readUInt32BE(at + 6) : short === 126 ? stream.readUInt16BE(at + 2) : short;
+    at = mask + 4 + length;
+    parts.push(stream.subarray(mask + 4, at).map((byte, index) => byte ^ stream.readUInt8(mask + (index % 4))));
+  }
+  return Buffer.concat(parts);
+}
+
+/** The words that are in the bytes, as they are or in base64 at any offset. */
+export function found(bytes: Buffer, words: string[]): string[] {
+  const encoded = (word: string, skip: number): string => Buffer.from(word.slice(skip)).toString("base64").slice(0, -4);
+  return words.filter((word) =>
+    [word, ...[0, 1, 2].map((skip) => encoded(word, skip))].some((it) => bytes.includes(it)),
+  );
+}
