@@ -11,6 +11,7 @@ import { expect } from "@playwright/test";
 import { group } from "./support/chat.js";
 import type { Cluster } from "./support/cluster.js";
 import { documented, ROOT } from "./support/docs.js";
+import { setPolicy } from "./support/encrypted.js";
 import { test } from "./support/users.js";
 
 const manifest = (folder: string) => JSON.parse(readFileSync(join(ROOT, folder, "package.json"), "utf8"));
@@ -40,6 +41,9 @@ async function expectRunsInNode(cluster: Cluster, folder: string, user: string):
   expect(await run(folder, ["node", "bot.mjs"], env)).toBe(`${user}: hello from Node\n`);
   writeFileSync(join(folder, "files.mjs"), documented("Sending files", "js"));
   expect(await run(folder, ["node", "files.mjs"], env)).toBe("ca.pem -----BEGIN CERTIFICATE-----\n");
+  await setPolicy(cluster, "allow");
+  writeFileSync(join(folder, "encrypted.mjs"), documented("TypeScript SDK", "js", "encryption"));
+  expect(await run(folder, ["node", "encrypted.mjs"], env)).toBe(`only for members: ${user}\n`);
 }
 
 test("the repository's root describes the same package as clients/web", () => {

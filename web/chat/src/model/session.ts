@@ -60,6 +60,7 @@ export function openSession(token: string): Session {
     identity,
     offline: offline(),
     maxBacklog: MAX_BACKLOG,
+    encryption: true,
   });
   const session = { client, user: account.verifiedUser() ?? identity.user, token, renewal };
   current = session;
