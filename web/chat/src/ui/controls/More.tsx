@@ -17,7 +17,9 @@ const ITEMS = [
 
 export function More({ chat }: { chat: Chat }): VNode {
   const [anchor, chosen] = [useSignal<Element | undefined>(undefined), useSignal(-1)];
-  const View = ITEMS[chosen.value]?.View;
+  // A space is a group that cannot be encrypted.
+  const items = ITEMS.filter(({ View }) => View !== NewSpace || !chat.encryption.isRequired.value);
+  const View = items[chosen.value]?.View;
   const choose = (at: number): void => {
     [anchor.value, chosen.value] = [undefined, at];
   };
@@ -36,7 +38,7 @@ export function More({ chat }: { chat: Chat }): VNode {
       {anchor.value && (
         <Dialog title={t.controls.more} anchor={anchor.value} onClose={() => (anchor.value = undefined)}>
           <div role="toolbar" aria-orientation="vertical" onKeyDown={(key) => moveFocus(key, "button")}>
-            {ITEMS.map(({ label }, at) => (
+            {items.map(({ label }, at) => (
               <button key={label} type="button" class="plain" onClick={() => choose(at)}>
                 {label}
               </button>

@@ -211,7 +211,9 @@ function Adding({ space }: { space: Room }): VNode {
     if (!title && !chosen.value.length) throw new Error(t.controls.chooseConversation);
     if (title && !Object.keys(made.current).length) {
       const details = { title, openTo: field("open") ? space.id : undefined };
-      const { conversation } = await client.create({ kind: ConversationKind.GROUP, historyFull: true, details });
+      const encrypted = space.chat.encryption.isRequired.value;
+      const request = { kind: ConversationKind.GROUP, historyFull: !encrypted, encrypted, details };
+      const { conversation } = await client.create(request);
       made.current = { [conversation]: title };
     }
     const conversations = { ...namesOf(chosen.value), ...made.current };
