@@ -61,7 +61,7 @@ pub enum UserVerb {
     /// List conversations by last activity, with last message and unread count
     Inbox(InboxArgs),
     /// Show who is online, and set your own presence
-    Presence(PresenceArgs),
+    Presence(Box<PresenceArgs>),
     /// Show user profiles, and change your own
     #[command(subcommand)]
     Profile(ProfileVerb),
@@ -100,7 +100,7 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::History(args) => Box::pin(history::run(args, output)),
         UserVerb::Search(args) => Box::pin(search::run(args, output)),
         UserVerb::Inbox(args) => Box::pin(inbox::run(args, output)),
-        UserVerb::Presence(args) => Box::pin(presence::run(args, output)),
+        UserVerb::Presence(args) => Box::pin(presence::run(*args, output)),
         UserVerb::Profile(verb) => Box::pin(profile::run(verb, output)),
         UserVerb::Directory(args) => Box::pin(directory::search(args, output)),
         UserVerb::Avatar(verb) => Box::pin(directory::avatar(verb, output)),
