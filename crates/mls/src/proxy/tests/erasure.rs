@@ -6,11 +6,11 @@ use crate::vault;
 /// A message with an edit and a reaction, which both devices have read.
 fn discussed(ann: &Person, bob: &Person, send: v1::Send) -> u64 {
     let seq = ann.send(send);
-    ann.edit(seq, "secret edit").unwrap();
-    bob.react(seq, "secret-reaction", false);
+    ann.edit(seq, "hush edit").unwrap();
+    bob.react(seq, "hush-reaction", false);
     for person in [ann, bob] {
         assert_eq!(person.related(seq).reactions.len(), 1);
-        assert!(person.host.holds("secret edit"));
+        assert!(person.host.holds("hush edit"));
     }
     seq
 }
@@ -24,33 +24,33 @@ fn archive(person: &Person) -> Vec<Bytes> {
 #[test]
 fn a_deletion_erases_edits_and_reactions_and_no_archive_brings_them_back() {
     let (server, ann, bob) = pair();
-    let seq = discussed(&ann, &bob, text("secret"));
+    let seq = discussed(&ann, &bob, text("hush"));
     let before = archive(&bob);
     let tablet = server.host("bob", "tablet");
     block_on(vault::import(&tablet.context(), before.clone())).unwrap();
-    assert!(tablet.holds("secret edit"));
+    assert!(tablet.holds("hush edit"));
 
     ann.call::<messages::Delete>(v1::DeleteRequest { conversation: ROOM.into(), seq, ..<_>::default() }).unwrap();
     for person in [&ann, &bob] {
         person.page(1);
-        assert!(!person.host.holds("secret"));
+        assert!(!person.host.holds("hush"));
     }
     block_on(vault::import(&bob.device.context, before)).unwrap();
     block_on(vault::import(&tablet.context(), archive(&bob))).unwrap();
-    assert!(!bob.host.holds("secret") && !tablet.holds("secret"));
+    assert!(!bob.host.holds("hush") && !tablet.holds("hush"));
 }
 
 #[test]
 fn a_message_vanishes_without_a_network_and_is_never_archived() {
     let (server, ann, bob) = pair();
-    let seq = discussed(&ann, &bob, v1::Send { vanish_after_ms: 5_000, ..text("secret") });
+    let seq = discussed(&ann, &bob, v1::Send { vanish_after_ms: 5_000, ..text("hush") });
     assert!(archive(&bob).is_empty());
     let (due_ms, requests) = (bob.maintain(false), server.count(""));
     assert_eq!(due_ms, server.state().now_ms + 5_000);
     server.state().now_ms = due_ms;
     for person in [&ann, &bob] {
         person.maintain(false);
-        assert!(!person.host.holds("secret"));
+        assert!(!person.host.holds("hush"));
     }
     assert_eq!(server.count(""), requests);
     assert!(bob.event(seq).unwrap().header.erased);
@@ -59,7 +59,7 @@ fn a_message_vanishes_without_a_network_and_is_never_archived() {
 #[test]
 fn retention_and_clearing_erase_only_what_they_cover() {
     let (server, ann, bob) = pair();
-    let seq = discussed(&ann, &bob, text("secret"));
+    let seq = discussed(&ann, &bob, text("hush"));
     server.state().now_ms += 60_000;
     let kept = ann.send(text("recent"));
     for person in [&ann, &bob] {
@@ -71,7 +71,7 @@ fn retention_and_clearing_erase_only_what_they_cover() {
     let view = Some(v1::ConversationView { cleared_seq: seq, ..<_>::default() });
     block_on(ann.device.view(v1::ViewChanged { conversation: ROOM.into(), view })).unwrap();
     for person in [&ann, &bob] {
-        assert!(!person.host.holds("secret") && person.host.holds("recent"));
+        assert!(!person.host.holds("hush") && person.host.holds("recent"));
     }
 }
 
@@ -79,10 +79,10 @@ fn retention_and_clearing_erase_only_what_they_cover() {
 fn the_erasure_of_a_user_removes_their_reaction() {
     let (server, ann, bob) = pair();
     let seq = ann.send(text("hello"));
-    let reaction = bob.react(seq, "secret-reaction", false);
+    let reaction = bob.react(seq, "hush-reaction", false);
     assert_eq!(ann.related(seq).reactions.len(), 1);
     let header = v1::EventHeader { relation: Relation::Erased.into(), about_seq: reaction, ..<_>::default() };
     let erasure = v1::Erasure { contents: vec![reaction], ..<_>::default() };
     server.state().conversation(ROOM).append(header, erasure.encode_to_vec().into());
-    assert!(ann.related(seq).reactions.is_empty() && !ann.host.holds("secret"));
+    assert!(ann.related(seq).reactions.is_empty() && !ann.host.holds("hush"));
 }
