@@ -12,7 +12,7 @@ const ONLY = {
 };
 
 const STORED_SENDS = `import("/stentor.js").then(async ({ IndexedDbStore }) => {
-  const [{ name }] = await indexedDB.databases();
+  const [{ name }] = (await indexedDB.databases()).sort((a, b) => a.name.length - b.name.length);
   return [...(await new IndexedDbStore(name).load()).keys()].filter((key) => key.startsWith("send/")).length;
 })`;
 

@@ -78,7 +78,7 @@ test("the SDK has less than 60 kB compressed", async ({ cluster }) => {
   expect(bytes).toBeLessThan(60_000);
 });
 
-test("the modules for stores, files and calls are small, and share the SDK's classes", async ({
+test("the modules for stores, the offline cache, files and calls are small, and share the SDK's classes", async ({
   cluster,
   newBrowser,
 }) => {
@@ -86,6 +86,7 @@ test("the modules for stores, files and calls are small, and share the SDK's cla
   await page.goto(`${cluster.url()}/chat/`);
   for (const [part, name, limit] of [
     ["stores", "Stores", 15_000],
+    ["offline", "offline", 13_000],
     ["files", "uploadFile", 8_000],
     ["calls", "CallManager", 16_000],
   ] as const) {

@@ -51,6 +51,7 @@ export class Device implements Port {
   /** As the layers have passed it on. */
   #status: Status = { state: "connecting" };
   readonly #options: ClientOptions;
+  #isWelcomed = false;
   #stored: Promise<void> | undefined;
 
   constructor(
@@ -70,12 +71,12 @@ export class Device implements Port {
     this.#session = new Session({ ...config, onlyListed, withContacts: !onlyListed, creditBytes: CREDIT_BYTES, seed });
     this.#kept = new Kept(
       store,
-      (error) => tell({ type: "error", refusal: refusal("STORAGE", describe(error)) }),
+      (error) => this.#fromBelow({ type: "error", refusal: refusal("STORAGE", describe(error)) }),
       !!options.offline,
     );
     this.#driver = new Driver(this.#session, new Dialer(urlsOf(options), openersOf(options), this.#kept), options, {
-      output: (output) => this.#at(this.#layers.length - 1).up(output),
-      status: (status) => this.#at(this.#layers.length - 1).up({ type: "status", status }),
+      output: (output) => this.#fromBelow(output),
+      status: (status) => this.#fromBelow({ type: "status", status }),
     });
     this.#started = this.#start(setup).catch((error) =>
       this.#driver.close(refusal("NOT_LOADED", describe(error), true)),
@@ -121,6 +122,10 @@ export class Device implements Port {
   /** Above the first layer is this device, and below the last one its session. */
   #at(index: number): Pipe {
     return this.#layers[index] ?? this.#ends;
+  }
+
+  #fromBelow(notice: Up): void {
+    this.#at(this.#layers.length - 1).up(notice);
   }
 
   #restart(conversation: string, after: bigint | undefined): void {
@@ -182,7 +187,7 @@ export class Device implements Port {
     const unsent = { ticket, send, triedAt: ageMs === undefined ? undefined : now() - ageMs };
     this.#kept.putSend(ticket, send);
     this.#whenStored(() => this.tell({ type: "queued", ticket, send }));
-    if (this.#status.state === "online" && !this.#unsent.length) this.#release(unsent);
+    if (this.#isWelcomed) this.#release(unsent);
     else this.#unsent.push(unsent);
   }
 
@@ -210,7 +215,7 @@ export class Device implements Port {
     if (!isServed) this.#restart(conversation, start === "head" ? undefined : start);
     if (after !== "cursor") this.#restored.delete(conversation);
     // From below, so that it overtakes no event that a layer holds back.
-    if (!resumes) this.#at(this.#layers.length - 1).up({ type: "subscribed", client, conversation });
+    if (!resumes) this.#fromBelow({ type: "subscribed", client, conversation });
   }
 
   #unsubscribe(conversation: string, client: string): void {
@@ -255,11 +260,13 @@ export class Device implements Port {
     switch (output.type) {
       case "status":
         this.#status = output.status;
+        this.#isWelcomed &&= output.status.state === "online";
         break;
       case "events":
         output.items = undefined;
         break;
       case "welcome":
+        this.#isWelcomed = true;
         this.#clockOffsetMs = Number(output.welcome.serverMs) - now();
         for (const unsent of this.#unsent.splice(0)) this.#release(unsent);
         return;

@@ -169,6 +169,22 @@ test("a revoked token empties the cache, and signing out removes it", async () =
   expect(await hasCache()).toBe(false);
 });
 
+test("a store that is full costs the cache, and the send still goes out", async () => {
+  const first = new Bench();
+  await first.fill(1);
+  const bench = new Bench(first.user, { store: { load: async () => new Map(), save: () => Promise.reject("full") } });
+  const errors: string[] = [];
+  bench.client.on("error", ({ reason }) => errors.push(reason));
+  await bench.below;
+  bench.client.send("c0", "one").catch(() => {});
+  await expect.poll(() => bench.client.pending).toHaveLength(1);
+  await expect(bench.client.inbox({})).rejects.toMatchObject({ reason: "NOT_STORED" });
+  await bench.connect();
+  bench.client.send("c0", "two").catch(() => {});
+  expect([await bench.next("send"), await bench.next("send")].map(({ send }) => send.text)).toEqual(["one", "two"]);
+  expect(errors).toContain("STORAGE");
+});
+
 test("wrong options have a reason", async () => {
   for (const maxEvents of [0, 1.5, Number.NaN]) expect(() => offline({ maxEvents })).toThrow(/maxEvents/);
   await expect(new Bench("").client.ready).rejects.toMatchObject({ reason: "MALFORMED" });

@@ -192,6 +192,10 @@ export class OfflineLayer implements Layer {
       case "ended":
         if (GONE.includes(notice.refusal.reason)) void cache.change([notice.conversation], (cached) => cached.remove());
         break;
+      case "error":
+        // The quota may be used up. Sends and keys matter more than copies.
+        if (notice.refusal.reason === "STORAGE") void cache.clear();
+        break;
       case "stale":
         void cache.dropEvents(notice.conversation).then((ids = []) => {
           for (const id of ids) sync.doubt(id);
