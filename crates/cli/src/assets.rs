@@ -9,6 +9,9 @@ macro_rules! built {
     };
 }
 
+/// The chat has the same module under another name. It is embedded once.
+const MLS: File = built!("/stentor-mls.wasm");
+
 /// Every file of `web/dist`.
 pub(crate) static ASSETS: &[File] = &[
     File { is_for_anybody: true, ..built!("/stentor.js") },
@@ -17,11 +20,18 @@ pub(crate) static ASSETS: &[File] = &[
     File { is_for_anybody: true, ..built!("/stentor-offline.js") },
     File { is_for_anybody: true, ..built!("/stentor-calls.js") },
     File { is_for_anybody: true, ..built!("/stentor-livekit.js") },
+    File { is_for_anybody: true, ..built!("/stentor-livekit-worker.js") },
+    File { is_for_anybody: true, ..built!("/stentor-encryption.js") },
+    File { is_for_anybody: true, ..MLS },
+    File { path: "/chat/chat.wasm", ..MLS },
     built!("/chat/index.html"),
     built!("/chat/chat.js"),
     built!("/chat/chat.css"),
     built!("/chat/emoji.js"),
     built!("/chat/livekit.js"),
+    built!("/chat/frame-worker.js"),
+    built!("/chat/qr.js"),
+    built!("/chat/runtime.js"),
     built!("/chat/icon.svg"),
     built!("/chat/worker.js"),
     built!("/chat/manifest.webmanifest"),
@@ -52,6 +62,8 @@ mod tests {
         assert_eq!(built, ASSETS.iter().map(|file| file.path.to_owned()).collect());
         for file in ASSETS {
             assert_eq!(file.is_for_anybody, file.path.starts_with("/stentor"), "{}", file.path);
+            let stored = std::fs::read(format!("{}/../../web/dist{}", env!("CARGO_MANIFEST_DIR"), file.path)).unwrap();
+            assert!(file.bytes == stored, "{}", file.path);
         }
     }
 }

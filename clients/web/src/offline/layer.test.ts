@@ -1,10 +1,10 @@
-// A client with the option `offline`, above a layer that plays the gateway.
+// A client with the option `offline`, for whose layer the test plays the gateway.
 
 import "fake-indexeddb/auto";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { afterEach, expect, test } from "vitest";
 import { Client } from "../client.js";
-import type { Down, LayerContext, LayerModule } from "../device/layer.js";
+import type { Down, LayerContext, Up } from "../device/layer.js";
 import { MemoryStore, type Store } from "../device/store.js";
 import { refusal } from "../error.js";
 import { InboxResponseSchema } from "../gen/stentor/v1/api_pb.js";
@@ -15,27 +15,29 @@ import type { ClientOptions } from "../options.js";
 import { Timeline } from "../timeline.js";
 import { offline } from "./index.js";
 
+type Below = Pick<LayerContext, "identity" | "up">;
+
 const clients: Client[] = [];
 
 /** A client that never gets a token, and so never dials. */
 class Bench {
   readonly client: Client;
   readonly passed: Down[] = [];
-  readonly below: Promise<LayerContext>;
+  readonly below: Promise<Below>;
 
   constructor(
     readonly user = randomId(),
     options: Partial<ClientOptions> = {},
   ) {
-    let encryption: LayerModule | undefined;
+    const module = offline();
+    const real = module.open;
     this.below = new Promise((opened) => {
-      const open: LayerModule["open"] = (context) => {
-        setTimeout(opened, 0, context);
-        const up: LayerContext["up"] = (notice) =>
-          (this.#isConnected && notice.type === "status") || context.up(notice);
-        return { down: (command) => this.passed.push(command), up, close: async () => {} };
+      module.open = async (context) => {
+        const layer = await real({ ...context, down: (command) => this.passed.push(command) });
+        setTimeout(opened, 0, { identity: context.identity, up: (notice: Up) => layer.up(notice) });
+        const up = (notice: Up): unknown => (this.#isConnected && notice.type === "status") || layer.up(notice);
+        return { up, down: (command) => layer.down(command), close: () => layer.close() };
       };
-      encryption = { open, erase: async () => {} };
     });
     const token = (): Promise<string> => Promise.reject(new Error("no network"));
     const identity = { app: "a", user, device: "d" };
@@ -43,8 +45,7 @@ class Bench {
       url: "https://gateway.invalid",
       token,
       identity,
-      offline: offline(),
-      encryption,
+      offline: module,
       ...options,
     });
     clients.push(this.client);
@@ -52,7 +53,7 @@ class Bench {
 
   #isConnected = false;
 
-  async connect(): Promise<LayerContext> {
+  async connect(): Promise<Below> {
     const below = await this.below;
     this.#isConnected = true;
     const status = { state: "online", gateway: "g", transport: "websocket", upToDate: true } as const;
