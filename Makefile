@@ -103,6 +103,7 @@ soak: setup
 	@$(MAKE) kafka-test
 	@$(MAKE) push-test
 	@$(MAKE) calls-test
+	@$(MAKE) encryption-test
 	@$(MAKE) presence-test
 	@$(MAKE) opensearch-test
 	@$(MAKE) rebuild-test
@@ -160,6 +161,11 @@ calls-test:
 	@scripts/setup.sh test && livekit=$${STENTOR_LIVEKIT:-$$(scripts/livekit.sh)} && \
 	  STENTOR_LIVEKIT=$$livekit scripts/web.sh browser rtc calls $(ARGS) && \
 	  STENTOR_FIGURES=1 scripts/web.sh browser calls.spec -g demo
+
+.PHONY: encryption-test
+encryption-test: setup
+	@STENTOR_SEEDS=0..100 scripts/cargo.sh test -p stentor-mls --lib -- groups::tests::seeded
+	@scripts/cargo.sh test --test cli -- --ignored --nocapture --test-threads=1 encrypted $(ARGS)
 
 .PHONY: presence-test
 presence-test: setup

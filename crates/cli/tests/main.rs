@@ -20,6 +20,7 @@ mod demo;
 mod docs;
 mod doctor;
 mod encrypted;
+mod encrypted_groups;
 mod erasure;
 mod face;
 mod feed;

@@ -113,7 +113,8 @@ impl Group {
 
     /// Finds the first position of a new device, or a new one if the server's log is not the one that was followed.
     async fn align(&mut self, context: &Context, info: &v1::GetGroupResponse, rewritten: bool) -> Result<()> {
-        if self.started && !rewritten && info.head >= self.state.position && info.epoch >= self.state.epoch {
+        let continues = info.head >= self.state.position && info.epoch >= self.state.epoch;
+        if self.started && !rewritten && continues && info.encrypted_seq == self.state.encrypted_seq {
             return Ok(());
         }
         if self.started {
@@ -129,6 +130,7 @@ impl Group {
         }
         // Nothing before its first Welcome is readable for a device.
         (self.started, self.state.encrypted_seq) = (true, info.encrypted_seq);
+        self.state.rejoin = info.welcome_seq == 0 && info.group_epoch > 0;
         match info.welcome_seq {
             0 => (self.state.position, self.state.epoch) = (info.head, info.epoch),
             seq => (self.state.position, self.state.epoch) = (seq - 1, info.welcome_epoch.saturating_sub(1)),
@@ -140,7 +142,12 @@ impl Group {
         self.review(env).await?;
         let now_ms = env.context.host.now_ms();
         if self.state.rejoin && env.identity.is_approved() && now_ms >= self.memory.rejoin_ms {
-            self.catch_up(env, false).await?;
+            let info = self.catch_up(env, false).await?;
+            // The next sender adds a device that is not in the tree.
+            if info.needs_commit && self.state.absence() == GroupAbsence::NotAMember {
+                self.state.rejoin = false;
+                self.save(env.context).await?;
+            }
             if self.state.rejoin {
                 self.ready(env).await?;
             }

@@ -119,6 +119,11 @@ impl Group {
                     Box::pin(self.catch_up(env, false)).await?;
                     self.remove_outgoing(&id);
                 }
+                // The caller has changed a field that the server compares, such as the time.
+                Err(error) if !first && error.is(Reason::ClientIdReused) => {
+                    Box::pin(self.catch_up(env, false)).await?;
+                    return self.first_result(&id, payload)?.ok_or(error);
+                }
                 Err(Error::Refused(refusal)) if first && !refusal.retryable => {
                     self.remove_outgoing(&id);
                     self.save(context).await?;

@@ -1,6 +1,5 @@
 //! The ways back into a group: after an invalid commit, a long absence, a lost Welcome or a restore.
 
-use bytes::Bytes;
 use stentor_proto::{reason::Reason, v1};
 
 use super::{CHAT, Peer, chat, epoch, group_epoch};
@@ -114,6 +113,7 @@ fn a_new_device_can_send_before_anybody_has_added_it() {
 fn after_a_restore_the_group_begins_again_and_a_returned_user_is_reported() {
     let (server, [ann, bob, cat]) = chat(["ann", "bob", "cat"]);
     ann.send("one");
+    cat.read();
     let backup = server.state().conversation(CHAT).clone();
     server.state().conversation(CHAT).remove("cat");
     ann.send("lost");
@@ -141,7 +141,7 @@ fn a_restore_that_loses_the_switch_gets_no_plain_text() {
     assert!(ann.try_send("two").unwrap_err().is(Reason::Unavailable));
     ann.send("two");
     assert_eq!(bob.read(), ["two"]);
-    assert!(server.state().conversation(CHAT).events.values().all(|event| event.body != Bytes::from("two")));
+    assert!(server.state().conversation(CHAT).events.values().all(|event| event.body != "two"));
 }
 
 #[test]
