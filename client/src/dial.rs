@@ -349,4 +349,28 @@ mod tests {
         dialer.learn(vec!["b:1".into()]);
         assert_eq!(*dialer.gateways, ["wss://b:1", "wss://a:1"]);
     }
+
+    /// The winner of a race between two attempts that end after these times, and how long it took.
+    async fn raced(first: (u64, Result<(), bool>), second: (u64, Result<(), bool>)) -> (String, u64) {
+        let attempt = |name: &'static str, (ms, outcome): (u64, Result<(), bool>)| {
+            Box::pin(async move {
+                tokio::time::sleep(Duration::from_millis(ms)).await;
+                outcome.map(|()| name.to_owned()).map_err(|is_stranger| NoLink { why: format!("no {name}"), is_stranger })
+            })
+        };
+        let began = Instant::now();
+        let winner = race(attempt("quic", first), attempt("websocket", second)).await;
+        (winner.unwrap_or_else(|no_link| no_link.why), began.elapsed().as_millis() as u64)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn quic_has_a_head_start_and_websocket_takes_over() {
+        let (opens, fails, is_untrusted) = (Ok(()), Err(false), Err(true));
+        assert_eq!(raced((400, opens), (1, opens)).await, ("quic".into(), 400));
+        assert_eq!(raced((9_000, opens), (50, opens)).await, ("websocket".into(), 550));
+        assert_eq!(raced((10, fails), (50, opens)).await, ("websocket".into(), 60));
+        assert_eq!(raced((900, opens), (1, fails)).await, ("quic".into(), 900));
+        assert_eq!(raced((600, fails), (300, fails)).await, ("no quic".into(), 800));
+        assert_eq!(raced((10, is_untrusted), (1, opens)).await, ("no quic".into(), 10));
+    }
 }

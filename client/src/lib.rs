@@ -34,6 +34,8 @@
 
 mod access;
 mod builder;
+#[cfg(test)]
+mod cases;
 mod client;
 mod connection;
 mod contacts;

@@ -6,6 +6,8 @@ mod connections;
 mod gateway;
 mod requests;
 mod sends;
+#[cfg(feature = "store")]
+mod store;
 mod streams;
 
 use std::{sync::Arc, time::Duration};

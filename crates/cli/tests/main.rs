@@ -35,6 +35,7 @@ mod kubernetes;
 mod limits;
 mod message;
 mod node;
+mod offline;
 mod outage;
 mod profiles;
 mod push;
