@@ -101,7 +101,9 @@ pub(crate) fn line(item: &Item) -> String {
     let related = event.related.as_deref().cloned().unwrap_or_default();
     let mut parts = vec![format!("{} {}: {content}", event.seq, event.sender)];
     parts.extend(related.edited.then(|| "edited".into()));
-    parts.extend(related.reactions.iter().map(|it| format!("{}{}{}", it.reaction, it.count, if it.own { "!" } else { "" })));
+    parts.extend(
+        related.reactions.iter().map(|it| format!("{}{}{}", it.reaction, it.count, if it.own { "!" } else { "" })),
+    );
     parts.extend(related.pinned.then(|| "pinned".into()));
     parts.extend((related.replies > 0).then(|| format!("replies={}/{}", related.replies, related.unread_replies)));
     parts.join(" ")

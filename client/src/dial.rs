@@ -355,7 +355,9 @@ mod tests {
         let attempt = |name: &'static str, (ms, outcome): (u64, Result<(), bool>)| {
             Box::pin(async move {
                 tokio::time::sleep(Duration::from_millis(ms)).await;
-                outcome.map(|()| name.to_owned()).map_err(|is_stranger| NoLink { why: format!("no {name}"), is_stranger })
+                outcome
+                    .map(|()| name.to_owned())
+                    .map_err(|is_stranger| NoLink { why: format!("no {name}"), is_stranger })
             })
         };
         let began = Instant::now();

@@ -271,8 +271,11 @@ fn the_sdk_alone_has_no_server_code() {
         has_feature || SERVER_ONLY.contains(&line.split(' ').next().unwrap())
     };
     none(tree.lines().filter(is_server).map(|line| format!("the SDK must not depend on {line}")));
-    let is_optional = |line: &&str| ["rusqlite", "libsqlite3", "openmls", "stentor-mls"].iter().any(|it| line.starts_with(it));
-    none(tree.lines().filter(is_optional).map(|line| format!("without its features, the SDK must not depend on {line}")));
+    let is_optional =
+        |line: &&str| ["rusqlite", "libsqlite3", "openmls", "stentor-mls"].iter().any(|it| line.starts_with(it));
+    none(
+        tree.lines().filter(is_optional).map(|line| format!("without its features, the SDK must not depend on {line}")),
+    );
 }
 
 #[test]

@@ -139,7 +139,10 @@ async fn late_pages_and_the_stream_in_any_order_never_bring_deleted_content_back
             let wanted: Vec<_> = wanted.iter().map(cases::line).collect();
             for after in 0..head {
                 let stored = lines(log, v1::HistoryRequest { after_seq: Some(after), limit: 1, ..default() });
-                assert!(stored.iter().flatten().all(|line| wanted.contains(line)), "seed {seed}: {stored:?} {wanted:?}");
+                assert!(
+                    stored.iter().flatten().all(|line| wanted.contains(line)),
+                    "seed {seed}: {stored:?} {wanted:?}"
+                );
             }
         }
         Ok(())
@@ -158,9 +161,15 @@ async fn what_is_not_loaded_is_neither_hidden_nor_skipped() {
         let shape = |request| read(log, request).map(|(items, more)| (items.len(), more));
         assert_eq!([default(), before(8), before(3)].map(shape), [Some((2, true)), None, Some((2, false))]);
         assert_eq!([after(0), after(2), after(9)].map(shape), [Some((2, true)), None, Some((0, false))]);
-        let exact = [v1::HistoryRequest { linearizable: true, ..default() }, v1::HistoryRequest { at_least_seq: 10, ..default() }];
+        let exact = [
+            v1::HistoryRequest { linearizable: true, ..default() },
+            v1::HistoryRequest { at_least_seq: 10, ..default() },
+        ];
         assert_eq!(exact.map(shape), [None, None]);
-        assert_eq!([after(u64::MAX), before(0), before(u64::MAX)].map(shape), [Some((0, false)), Some((0, false)), Some((2, true))]);
+        assert_eq!(
+            [after(u64::MAX), before(0), before(u64::MAX)].map(shape),
+            [Some((0, false)), Some((0, false)), Some((2, true))]
+        );
 
         log.hide(2, 8, v1::HiddenReason::NotParticipant.into())?;
         log.save_page(&cases::page(&[message(5, "e")], 9), true)?;
@@ -206,7 +215,8 @@ async fn eviction_takes_the_oldest_events_of_the_largest_conversation() {
 }
 
 fn entry(id: &str, activity_ms: u64, view: v1::ConversationView) -> v1::InboxEntry {
-    let conversation = v1::Conversation { conversation: id.into(), head: 3, read: 1, unread: 2, view: Some(view), ..default() };
+    let conversation =
+        v1::Conversation { conversation: id.into(), head: 3, read: 1, unread: 2, view: Some(view), ..default() };
     let (kind, content) = (v1::EventKind::Message.into(), Some(Content::Text(format!("last of {id}"))));
     let last = v1::Event { seq: 3, kind, sender: "bob".into(), content, ..default() };
     v1::InboxEntry { conversation: Some(conversation), last_message: Some(last), activity_ms, ..default() }

@@ -12,7 +12,8 @@ fn page_of(response: v1::HistoryResponse) -> Page {
 #[test]
 fn the_shared_cases_pass() {
     for case in cases::all() {
-        let (thread, max_items) = (case["thread"].as_u64().map(Seq), case["maxEvents"].as_u64().unwrap_or(150) as usize);
+        let (thread, max_items) =
+            (case["thread"].as_u64().map(Seq), case["maxEvents"].as_u64().unwrap_or(150) as usize);
         let options = TimelineOptions { thread, max_items, ..default() };
         let mut window = Window { options, stays: case["stays"] == true, ..default() };
         window.replace(page_of(cases::history(&case)), None);

@@ -62,7 +62,10 @@ async fn a_send_that_the_server_has_forgotten_is_found_in_history_or_reported_as
     let serve = async {
         loop {
             let send = next_send(&mut peer, &[event_of(&first)]).await;
-            assert!(send.first_try_ms == first.first_try_ms && (send.client_id == first.client_id) == (send.body == "arrived"));
+            assert!(
+                send.first_try_ms == first.first_try_ms
+                    && (send.client_id == first.client_id) == (send.body == "arrived")
+            );
             peer.refuse(&send, Reason::DedupWindowPassed, 0).await;
         }
     };

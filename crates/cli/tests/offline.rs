@@ -42,7 +42,9 @@ async fn until(what: &str, is_true: impl AsyncFn() -> bool) {
 /// The texts of the messages that have content.
 fn texts<'a>(items: impl IntoIterator<Item = &'a Item>) -> Vec<String> {
     let text = |item: &Item| match item {
-        Item::Event(event) if event.kind == EventKind::Message && !event.deleted => String::from_utf8(event.body.to_vec()).ok(),
+        Item::Event(event) if event.kind == EventKind::Message && !event.deleted => {
+            String::from_utf8(event.body.to_vec()).ok()
+        }
         _ => None,
     };
     items.into_iter().filter_map(text).collect()
@@ -102,7 +104,8 @@ impl Drop for Device {
 
 /// Starts this test again as the device, and waits until it has done its step.
 fn start_device(cluster: &Processes, step: &str, gateway: SocketAddr, store: &Path) -> Device {
-    let file: serde_json::Value = serde_json::from_slice(&std::fs::read(cluster.dir.join("cluster.json")).unwrap()).unwrap();
+    let file: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(cluster.dir.join("cluster.json")).unwrap()).unwrap();
     let (authority, token) = (file["ca"].as_str().unwrap(), cluster.token("ann", "phone"));
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", "offline::sends_queued_offline_arrive_once_and_in_order_after_kills", "--nocapture"]);
@@ -114,7 +117,9 @@ fn start_device(cluster: &Processes, step: &str, gateway: SocketAddr, store: &Pa
 }
 
 async fn play_device(settings: &str) {
-    let [step, gateway, authority, token, store] = settings.lines().collect::<Vec<_>>()[..] else { panic!("{settings}") };
+    let [step, gateway, authority, token, store] = settings.lines().collect::<Vec<_>>()[..] else {
+        panic!("{settings}")
+    };
     let client = Client::builder().gateway(gateway).ca_file(authority).token(token).store(store).open().await.unwrap();
     let id = ConversationId::new("chat").unwrap();
     if step == "queue" {
@@ -260,7 +265,8 @@ async fn removed_content_leaves_the_disks_of_present_absent_and_offline_devices(
     devices[1] = builder(1).connect().await.unwrap();
     for at in 0..2 {
         for name in &REMOVALS[..7] {
-            until(&format!("the removal of {name} on device {at}"), async || !on_disk(&stores[at], &secret(name))).await;
+            until(&format!("the removal of {name} on device {at}"), async || !on_disk(&stores[at], &secret(name)))
+                .await;
         }
         assert_eq!(history(&devices[at].local(), &messages[7].0).await, ["secret of kept, edited"]);
         until(&format!("the removal of the name on device {at}"), async || !on_disk(&stores[at], "evelyn")).await;
