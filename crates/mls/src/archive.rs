@@ -302,8 +302,14 @@ impl<'a> Run<'a> {
             None => Bytes::new(),
         };
         let request = v1::PutArchivePartRequest { expect_user_key: self.secrets.public_key.clone(), id, data };
-        self.context.call::<encryption::PutArchivePart>(request).await?;
-        self.note(key, row).await
+        match self.context.call::<encryption::PutArchivePart>(request).await {
+            // Its retries would hold an approval until the operator acts.
+            Err(error) if error.is(Reason::StorageQuota) => {
+                Err(Reason::ArchiveFull.with("the app has reached its storage quota").into())
+            }
+            Err(error) => Err(error),
+            Ok(_) => self.note(key, row).await,
+        }
     }
 
     async fn note(&mut self, key: String, row: Option<ArchivePartRow>) -> Result<()> {

@@ -1,7 +1,7 @@
 //! The archive between the devices of one user.
 
 use futures_util::future::join;
-use stentor_proto::v1;
+use stentor_proto::{reason::Reason, v1};
 
 use crate::{
     identity::{
@@ -171,13 +171,14 @@ fn a_full_archive_warns_and_stops_no_approval() {
     let (server, mut ann, bob) = start();
     let seq = bob.say("too much");
     ann.follow(&server);
-    change(&server, "ann", |user| user.archive_is_full = true);
+    change(&server, "ann", |user| user.archive_refusal = Some(Reason::StorageQuota));
     let tablet = ann.add(&server, "tablet");
     assert!(tablet.status().approved);
     assert_eq!(ann.warnings(), [(WarningKind::ArchiveFull, "ann".into())]);
+    change(&server, "ann", |user| user.archive_refusal = Some(Reason::ArchiveFull));
     assert_eq!(reason(call!(ann, sync_archive, <_>::default())), "ARCHIVE_FULL");
 
-    change(&server, "ann", |user| user.archive_is_full = false);
+    change(&server, "ann", |user| user.archive_refusal = None);
     ann.restart();
     ann.sync();
     tablet.sync();

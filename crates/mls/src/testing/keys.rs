@@ -14,8 +14,8 @@ pub(crate) struct User {
     pub(crate) recovery_secrets: Bytes,
     /// The version and the data of each part.
     pub(crate) archive: BTreeMap<Bytes, (u64, Bytes)>,
-    /// Further parts are refused.
-    pub(crate) archive_is_full: bool,
+    /// Further parts are refused with this.
+    pub(crate) archive_refusal: Option<Reason>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -161,9 +161,10 @@ impl State {
     ) -> Outcome<v1::PutArchivePartResponse> {
         Reason::BodyTooLarge.at_most("data", request.data.len(), 256 * 1024, "bytes")?;
         let version = self.requests.len() as u64;
-        let User { archive, archive_is_full, .. } = self.own_user(caller, &request.expect_user_key)?;
-        if *archive_is_full && !request.data.is_empty() && !archive.contains_key(&request.id) {
-            return Err(Reason::ArchiveFull.into());
+        let User { archive, archive_refusal, .. } = self.own_user(caller, &request.expect_user_key)?;
+        if let Some(reason) = archive_refusal.filter(|_| !request.data.is_empty() && !archive.contains_key(&request.id))
+        {
+            return Err(reason.into());
         }
         if request.data.is_empty() {
             archive.remove(&request.id);
