@@ -36,6 +36,7 @@ help:
 	@echo "make search-test   measure message search with a million messages (ARGS='--messages 50k --data DIR'; ARGS=--help: all)"
 	@echo "make push-test     notify a group of 10,000, and count the log entries"
 	@echo "make calls-test    the browser tests of calls, also those through a real LiveKit, which it builds once"
+	@echo "make encryption-test  20 encrypting devices under kills; the times to send, add and join at up to 500 devices"
 	@echo "make presence-test simulate presence for 10 million users; needs 12 GB (STENTOR_PRESENCE_USERS=1000000: fewer)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
@@ -164,7 +165,7 @@ calls-test:
 
 .PHONY: encryption-test
 encryption-test: setup
-	@STENTOR_SEEDS=0..100 scripts/cargo.sh test -p stentor-mls --lib -- groups::tests::seeded
+	@STENTOR_SEEDS=0..100 scripts/cargo.sh test -p stentor-mls --lib -- --include-ignored groups::
 	@scripts/cargo.sh test --test cli -- --ignored --nocapture --test-threads=1 encrypted $(ARGS)
 
 .PHONY: presence-test

@@ -209,6 +209,11 @@ impl Device {
         let mut due_ms = vault::sweep(&self.context).await?;
         if request.online {
             due_ms = due_ms.min(self.identity.maintain(&self.context, request.connected).await?);
+            for conversation in Group::unsettled(&self.context).await? {
+                let mut locked = self.lock(&conversation).await?;
+                let result = locked.group.settle(&self.context, &self.identity).await;
+                locked.release(result)?;
+            }
         }
         Ok(pb::MaintainResponse { due_ms: due_ms.min(self.context.host.now_ms().saturating_add(MAINTAIN_MS)) })
     }

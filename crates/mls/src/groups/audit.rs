@@ -125,7 +125,8 @@ impl Group {
                 result => drop(result?),
             }
         }
-        if self.memory.strangers.contains(&credential.user) {
+        let gone = self.has_departed(context, user) && !self.roster.participants.iter().any(|listed| listed == user);
+        if gone || self.memory.strangers.contains(&credential.user) {
             Ok(false)
         } else if user.is_empty() {
             Ok(matches!(judge(), Verdict::Valid | Verdict::Unpinned))

@@ -12,7 +12,7 @@ use stentor_proto::{
     v1::{self, EventKind, Relation, item::Item},
 };
 
-use super::{Env, Group, parse};
+use super::{Env, Group, own_id, parse};
 use crate::{Cause, MLS_TYPE, Result, context::Context, identity::Identity, pb, rows::GroupAbsence, vault};
 
 /// The most items of one History request, and so of one write.
@@ -21,6 +21,8 @@ const PAGE: u64 = 256;
 const REJOIN_PAUSE_MS: u64 = 5_000;
 /// The same, if the group has no room.
 const FULL_PAUSE_MS: u64 = 600_000;
+/// A device that only reads replaces its leaf key after one to two of these.
+const MONTH_MS: u64 = 30 * 24 * 3_600_000;
 
 type Decrypted = Option<Result<pb::Payload, Cause>>;
 
@@ -141,7 +143,14 @@ impl Group {
     async fn tidy(&mut self, env: Env<'_>) -> Result<()> {
         self.review(env).await?;
         let now_ms = env.context.host.now_ms();
-        if self.state.rejoin && env.identity.is_approved() && now_ms >= self.memory.rejoin_ms {
+        if !env.identity.is_approved() || now_ms < self.memory.rejoin_ms {
+            return Ok(());
+        }
+        // The time differs among devices, so that those who have joined together do not race.
+        let leaf_ms = MONTH_MS + MONTH_MS / 256 * u64::from(own_id(env.context)[0]);
+        if self.mls.is_some() && now_ms.saturating_sub(self.state.updated_ms) >= leaf_ms {
+            self.ready(env).await?;
+        } else if self.state.rejoin {
             let info = self.catch_up(env, false).await?;
             // The next sender adds a device that is not in the tree.
             if info.needs_commit && self.state.absence() == GroupAbsence::NotAMember {
@@ -165,7 +174,7 @@ impl Group {
             }
             if self.state.position == before {
                 // History has what this item leaves out.
-                let next = given.front().map_or(upto, |entry| entry.range().0.clamp(before + 1, upto));
+                let next = given.front().map_or(upto, |entry| entry.range().1.clamp(before + 1, upto));
                 for item in self.history(env.context, next).await? {
                     let entry = decode(&item, crc)?;
                     if entry.range().0 <= upto {

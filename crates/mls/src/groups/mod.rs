@@ -43,6 +43,10 @@ const FORWARD_DISTANCE: u32 = 1000;
 /// Messages are padded to a multiple of this many bytes.
 const PADDING: usize = 32;
 const WEEK_MS: u64 = 7 * 24 * 3_600_000;
+/// The kind of the rows that name the conversations with own messages that the log has not returned yet.
+const UNSETTLED: &str = "g/u";
+/// The time after a send at which a device without a stream reads the message back.
+const SETTLE_MS: u64 = 5_000;
 /// How often one call tries again while other devices win the race for the next epoch.
 const ROUNDS: usize = 12;
 
@@ -64,6 +68,8 @@ pub(crate) struct Group {
     commit: Option<rows::GroupCommit>,
     outgoing: BTreeMap<String, rows::GroupOutgoing>,
     posted: BTreeMap<String, rows::GroupPosted>,
+    /// Whether the conversation has its row under [`UNSETTLED`].
+    unsettled: bool,
     storage: Storage,
     /// `None` while the device is no member.
     mls: Option<Box<MlsGroup>>,
@@ -102,6 +108,7 @@ impl Group {
             commit: None,
             outgoing: BTreeMap::new(),
             posted: BTreeMap::new(),
+            unsettled: false,
             storage: Storage::default(),
             mls: None,
             batch: Batch::default(),
@@ -120,6 +127,7 @@ impl Group {
                 _ => {}
             }
         }
+        group.unsettled = group.unread_posts() > 0;
         if !values.is_empty() {
             group.storage = Storage::new(values);
             group.open(context)?;
@@ -166,7 +174,16 @@ impl Group {
         let prefix = self.key("m/");
         self.storage.flush(&prefix, &mut self.batch);
         self.batch.put(self.key("s"), &self.state);
+        let unsettled = self.unread_posts() > 0;
+        let changed = unsettled != std::mem::replace(&mut self.unsettled, unsettled);
+        if changed {
+            let key = context::prefix(UNSETTLED, &self.conversation);
+            if unsettled { self.batch.put(key, &self.conversation) } else { self.batch.remove(key) }
+        }
         self.batch.write(context).await?;
+        if changed && unsettled {
+            context.host.notify(pb::notice::Notice::MaintainMs(context.host.now_ms() + SETTLE_MS));
+        }
         if std::mem::take(&mut self.memory.new_epoch) {
             context.host.notify(pb::notice::Notice::NewEpoch(self.conversation.clone()));
         }

@@ -10,8 +10,13 @@ use stentor_proto::{
     v1::{self, Relation},
 };
 
-use super::{Env, Group, MESSAGES_PER_EPOCH, OUT_OF_ORDER, ROUNDS, WEEK_MS, contended};
-use crate::{Error, MLS_TYPE, Result, context::Context, identity::Identity, ids, pb, rows};
+use super::{Env, Group, MESSAGES_PER_EPOCH, OUT_OF_ORDER, ROUNDS, UNSETTLED, WEEK_MS, contended};
+use crate::{
+    Error, MLS_TYPE, Result,
+    context::{self, Context},
+    identity::Identity,
+    ids, pb, rows,
+};
 
 /// The most results that are kept for repeats.
 const POSTED: u64 = 128;
@@ -133,6 +138,35 @@ impl Group {
             }
         }
         Err(contended())
+    }
+
+    /// The conversations that need [`Self::settle`].
+    pub(crate) async fn unsettled(context: &Context) -> Result<Vec<String>> {
+        let rows = context.list(&format!("{UNSETTLED}/")).await?;
+        rows.into_iter().map(|(key, value)| context::decode(&key, value)).collect()
+    }
+
+    /// Reads own messages back, so that their plaintext moves to the vault, where it vanishes and expires like any other.
+    pub(crate) async fn settle(&mut self, context: &Context, identity: &Identity) -> Result<()> {
+        if self.unread_posts() == 0 {
+            return Ok(());
+        }
+        let keep_ms = match Box::pin(self.catch_up(Env { context, identity }, false)).await {
+            Ok(_) => WEEK_MS,
+            Err(Error::Refused(refusal)) if !refusal.retryable => {
+                *self = Self::load(context, &self.conversation).await?;
+                // A user who has left can come back and read them.
+                if refusal.reason == Reason::UnknownConversation.code() { 0 } else { WEEK_MS }
+            }
+            Err(error) => return Err(error),
+        };
+        let now_ms = context.host.now_ms();
+        let old = self.outgoing.iter().filter(|(_, row)| now_ms.abs_diff(row.created_ms) >= keep_ms);
+        let old: Vec<String> = old.map(|(id, _)| id.clone()).collect();
+        for id in &old {
+            self.remove_outgoing(id);
+        }
+        if old.is_empty() { Ok(()) } else { self.save(context).await }
     }
 
     fn is_overtaken(&self, row: &rows::GroupOutgoing) -> bool {

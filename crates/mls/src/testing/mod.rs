@@ -110,10 +110,6 @@ impl Server {
         Arc::new(TestHost { server: self.clone(), caller, rows, notices, failing_writes })
     }
 
-    pub(crate) fn context(&self, user: &str, device: &str) -> Context {
-        self.host(user, device).context()
-    }
-
     /// How many requests have arrived whose path ends so.
     pub(crate) fn count(&self, method: &str) -> usize {
         self.state().requests.iter().filter(|(path, _)| path.ends_with(method)).count()

@@ -170,6 +170,56 @@ fn the_plaintext_of_a_deleted_or_refused_send_leaves_the_store() {
 }
 
 #[test]
+fn a_device_without_a_stream_erases_its_vanished_message() {
+    let (server, [mut ann, _bob]) = chat(["ann", "bob"]);
+    block_on(ann.device.send(v1::Send { client_id: "1".into(), vanish_after_ms: 60_000, ..message("fleeting") }))
+        .unwrap();
+    ann.restart();
+    for kept in [true, false] {
+        block_on(ann.device.maintain(pb::MaintainRequest { online: true, ..<_>::default() })).unwrap();
+        assert_eq!(ann.host.holds("fleeting"), kept);
+        server.state().now_ms += 61_000;
+    }
+    assert!(!ann.host.rows.lock().keys().any(|key| key.starts_with("g/u/")));
+}
+
+#[test]
+fn a_device_that_only_reads_replaces_its_key_within_two_months() {
+    let (server, [ann, bob]) = chat(["ann", "bob"]);
+    ann.send("one");
+    for (weeks, expected) in [(0, 1), (4, 1), (5, 2), (0, 2)] {
+        server.state().now_ms += weeks * WEEK_MS;
+        bob.read();
+        assert_eq!(epoch(&server), expected);
+    }
+    assert_eq!(ann.read(), ["one"]);
+}
+
+#[test]
+#[ignore = "makes the keys of 502 devices; `make encryption-test` runs it"]
+fn a_full_group_leaves_further_devices_out_and_makes_room_for_a_first_one() {
+    let (server, [ann]) = chat(["ann"]);
+    let mut peers = Vec::new();
+    for user in (0..498).map(|number| format!("u{number:03}")) {
+        peers.push(Peer::new(&server, &user));
+        server.state().conversation(CHAT).add(&user);
+    }
+    let second = peers[0].sibling("laptop");
+    ann.send("one");
+    let third = peers[1].sibling("laptop");
+    ann.send("two");
+    assert_eq!(second.read(), ["one", "two"]);
+    assert_eq!(third.read(), ["!NOT_A_MEMBER"; 2]);
+    assert!(third.try_send("no room").unwrap_err().is(Reason::TooManyDevices));
+    let last = Peer::new(&server, "last");
+    server.state().conversation(CHAT).add("last");
+    last.send("three");
+    assert_eq!(second.read(), ["one", "two", "!NOT_A_MEMBER"]);
+    let members = ann.members();
+    assert_eq!((members.members.len(), members.left_out.len()), (500, 0));
+}
+
+#[test]
 fn a_sender_commits_after_500_messages_and_after_a_week() {
     let (server, [ann, bob]) = chat(["ann", "bob"]);
     for n in 0..MESSAGES_PER_EPOCH {

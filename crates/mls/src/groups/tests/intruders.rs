@@ -131,6 +131,20 @@ fn a_removal_is_committed_although_the_server_does_not_ask_for_it() {
 }
 
 #[test]
+fn a_removed_user_cannot_speak_before_the_next_commit() {
+    let (server, [ann, bob]) = chat(["ann", "bob"]);
+    ann.send("one");
+    let seq = bob.send("late");
+    let mut state = server.state();
+    let conversation = state.conversation(CHAT);
+    let late = conversation.events.remove(&seq).unwrap();
+    conversation.remove("bob");
+    conversation.append(late.header, late.body);
+    drop(state);
+    assert_eq!(ann.read(), ["one", "!FORGED"]);
+}
+
+#[test]
 fn a_message_that_is_moved_repeated_or_plain_is_shown_as_such_and_blocks_nothing() {
     let (server, [ann, bob, _cat]) = chat(["ann", "bob", "cat"]);
     let first = ann.send("one");
