@@ -12,6 +12,7 @@
 //! # Ok(()) }
 //! ```
 
+mod erases;
 mod host;
 mod layer;
 mod meets;

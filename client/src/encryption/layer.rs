@@ -17,6 +17,7 @@ use stentor_proto::{
 use tokio::{sync::OnceCell, time::sleep};
 
 use super::{
+    erases::Erasing,
     host::{Alarm, Host, storage},
     meets,
     methods::{self, about},
@@ -142,7 +143,12 @@ impl Encryption {
                 reply => return Ok(reply),
             },
         };
-        Ok(match device.call(call).await {
+        let erasing = Erasing::of(&call);
+        let outcome = device.call(call).await;
+        if let Some(request) = erasing.and_then(|erasing| erasing.after(&outcome)) {
+            forget(device, request).await;
+        }
+        Ok(match outcome {
             Ok(result) => Reply::Answer(Ok(result)),
             Err(error) => reply_of(error, true),
         })
@@ -244,9 +250,7 @@ impl Layer for Encryption {
             let Ok(Some(device)) = self.device().await else { return };
             let mut request: pb::ForgetRequest = default();
             (request.conversation, request.before_seq) = (id.to_string(), before_seq);
-            if let Err(error) = ask::<methods::Forget>(device, request).await {
-                tracing::debug!(%error, "decrypted copies are not erased yet");
-            }
+            forget(device, request).await;
         }
         .boxed()
     }
@@ -256,6 +260,12 @@ impl Layer for Encryption {
 async fn ask<M: Method>(device: &Device, request: M::Request) -> Result<M::Response> {
     let response = M::from_result(device.call(M::into_call(request)).await?);
     response.ok_or_else(|| Reason::Damaged.with("the response belongs to another method").into())
+}
+
+async fn forget(device: &Device, request: pb::ForgetRequest) {
+    if let Err(error) = ask::<methods::Forget>(device, request).await {
+        tracing::debug!(%error, "decrypted copies are not erased yet");
+    }
 }
 
 fn refusal_of(error: Error) -> v1::Refusal {

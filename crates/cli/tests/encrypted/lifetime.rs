@@ -30,12 +30,12 @@ fn decrypted_copies_are_erased_with_their_messages() {
     arrives("tea", "zq7stays", "");
     setup.says(&format!("message delete tea {deleted}"));
     setup.says(&format!("message delete tea {hidden} --for-me --user bob"));
+    assert!(!setup.device_has("bob", "zq7hidden") && !setup.device_has("ann", "zq7deleted"), "without another read");
     setup.says("admin erase-user walter");
     setup.says("conversation clear cleared --for-everybody");
     setup.says("conversation delete dropped");
     for (conversation, text) in [
         ("tea", "zq7deleted"),
-        ("tea", "zq7hidden"),
         ("tea", "zq7erased"),
         ("cleared", "zq7cleared"),
         ("dropped", "zq7dropped"),
