@@ -5,7 +5,7 @@ import { Tab, test } from "./support/chat.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
 
 /** A camera that shows what `window.filmed` draws: the path of a QR code and its size. */
-const CAMERA = `navigator.mediaDevices.getUserMedia = async () => {
+const CAMERA = `if (navigator.mediaDevices) navigator.mediaDevices.getUserMedia = async () => {
   const [canvas, [path, size]] = [document.createElement("canvas"), window.filmed];
   canvas.width = canvas.height = size * 8;
   const pen = canvas.getContext("2d");

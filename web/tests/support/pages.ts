@@ -19,7 +19,7 @@ export async function watch(context: BrowserContext): Promise<string[]> {
   });
   const pages = process.env.STENTOR_PAGES;
   if (pages) {
-    await context.route(/\/(chat|console|livekit|runtime|frame-worker|stentor[\w-]*)\.(js|css|wasm)$/, (route) =>
+    await context.route(/\/(chat|console|livekit|qr|runtime|frame-worker|stentor[\w-]*)\.(js|css|wasm)$/, (route) =>
       route.fulfill({ path: join(pages, new URL(route.request().url()).pathname.replace(/^\/team/, "")) }),
     );
   }
