@@ -212,6 +212,17 @@ test("a user's sessions show, a device is removed and tokens are revoked", async
   await expect.poll(() => call("Users/ListDevices", {}, tablet)).toContain("TOKEN_REVOKED");
 });
 
+test("the encryption policy is set", async () => {
+  await follow("Apps");
+  await expect(page.getByText("Forbidden", { exact: true })).toBeVisible();
+  await press("Change the policy");
+  await dialog().getByRole("combobox").selectOption("Allowed");
+  await expectUsable();
+  await confirm("The encryption policy is saved");
+  await expect(page.getByText("Allowed", { exact: true })).toBeVisible();
+  expect(await cluster.run("admin", "config", "show", "--json")).toContain("ENCRYPTION_MODE_ALLOW");
+});
+
 test("keys are added and removed, but not the operator's own", async () => {
   const { app } = cluster.file;
   const pair = generateKeyPairSync("ed25519");
