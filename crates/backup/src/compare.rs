@@ -316,6 +316,10 @@ impl Digest {
         {
             head.next_seq = gap.from;
         }
+        if let Some(head) = head.as_mut().filter(|head| head.encrypted_seq > 0) {
+            // A restore also skips epochs, and ends the MLS group.
+            (head.epoch, head.changes, head.group_epoch, head.needs_commit) = (0, 0, 0, true);
+        }
         (head, gaps)
     }
 

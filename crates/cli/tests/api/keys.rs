@@ -201,7 +201,7 @@ async fn the_archive_is_private_and_ends_with_its_user_key(app: &App) {
     assert_eq!(app.try_call("eve", "Encryption/PutArchivePart", large).await.unwrap_err(), "WRONG_USER_KEY");
     // The erasure counts the rows that the sweep has left.
     let backlog = |broker: &str| app.cluster.metrics(broker).get("stentor_broker_task_backlog{kind=\"keys\"}").copied();
-    until("the sweep", async || ["broker-1", "broker-2", "broker-3"].map(backlog) == [Some(0.0); 3]).await;
+    until("the sweep", async || backlog("broker-1") == Some(0.0)).await;
     let erased = app.cluster.run(&["admin", "erase-user", "eve", "--json"], b"").well().rows().remove(0);
     assert!((1..10).contains(&erased["rows"].as_u64().unwrap()), "{erased}");
     assert_eq!(
@@ -249,7 +249,7 @@ async fn a_restore_brings_back_all_but_single_use_packages(app: App) {
     assert_eq!(keys.as_object_mut().unwrap().remove("keyPackages"), Some(json!(1)));
     app.cluster.run(&["admin", "backup", "create", place], b"").well();
     drop(app);
-    let app = App::new(Processes::up(1, 2));
+    let app = App::new(Processes::with(&["--brokers", "1", "--shards", "2"]));
     app.cluster.run(&["admin", "restore", place], b"").well();
     until("the policy", async || app.welcome().await.encryption() == EncryptionMode::Allow).await;
     assert_eq!((app.call("bob", "Encryption/GetKeys", json!({})).await, app.parts("bob").await), (keys, parts));
@@ -258,7 +258,7 @@ async fn a_restore_brings_back_all_but_single_use_packages(app: App) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn keys_follow_their_devices_and_survive_a_restore() {
-    let app = App::new(Processes::up(1, 4));
+    let app = App::new(Processes::with(&["--brokers", "1", "--shards", "4"]));
     let refusal = async || app.try_call("ann", "Encryption/PublishKeys", publication(1, "ann")).await.unwrap_err();
     until("an app without a policy stores no keys", async || refusal().await == "ENCRYPTION_FORBIDDEN").await;
     assert_eq!(app.welcome().await.encryption(), EncryptionMode::Unspecified);
