@@ -303,7 +303,7 @@ async fn a_removed_device_is_reported_although_both_leaders_are_killed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "a measurement: make encryption-test"]
-async fn the_keys_of_500_devices_are_listed_and_claimed() {
+async fn the_keys_of_an_encrypted_group_of_500_are_listed_and_claimed() {
     let app = App::new(Processes::up(1, 16));
     app.allow().await;
     let users: Vec<String> = (1..500).map(|n| format!("user-{n}")).collect();

@@ -15,12 +15,12 @@ const KEY: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 pub(super) fn groups() -> Vec<Vec<Case>> {
     let devices = |count: usize, user: &str| json!({ "devices": vec![json!({ "user": user, "device": "d" }); count] });
     vec![vec![
-        group("keys"),
-        within("keys", "Encryption/ListGroupKeys", json!({}), Refused("NOT_ENCRYPTED")),
+        group("keyless"),
+        within("keyless", "Encryption/ListGroupKeys", json!({}), Refused("NOT_ENCRYPTED")),
         within("no-keys", "Encryption/ListGroupKeys", json!({}), Refused("UNKNOWN_CONVERSATION")),
-        within("keys", "Encryption/ClaimKeyPackages", devices(1, "bob"), Refused("NOT_ENCRYPTED")),
-        within("keys", "Encryption/ClaimKeyPackages", devices(1, "a/b"), Refused("BAD_ID")),
-        within("keys", "Encryption/ClaimKeyPackages", devices(501, "bob"), Refused("TOO_MANY_DEVICES")),
+        within("keyless", "Encryption/ClaimKeyPackages", devices(1, "bob"), Refused("NOT_ENCRYPTED")),
+        within("keyless", "Encryption/ClaimKeyPackages", devices(1, "a/b"), Refused("BAD_ID")),
+        within("keyless", "Encryption/ClaimKeyPackages", devices(501, "bob"), Refused("TOO_MANY_DEVICES")),
         ("Encryption/GetKeys", json!({}), Fields(json!({ "keys": { "user": "ann", "userKey": null } }))),
         ("Encryption/GetKeys", json!({ "user": "bob" }), Fields(json!({ "keys": { "user": "bob", "devices": null } }))),
         ("Encryption/GetKeys", json!({ "user": "a/b" }), Refused("BAD_ID")),
