@@ -280,16 +280,15 @@ async fn needs_session(_: v1::WatchProfilesRequest) -> Result<v1::WatchProfilesR
     Err(Reason::Malformed.with("`users` can be watched only on a device's connection; use `Users/GetProfiles`"))
 }
 
-/// A device sends with the `Send` frame, where its rate limits apply.
+/// A device sends with the `Send` frame. Only ciphertext travels without a number, since it may have to be encrypted again.
 async fn send(h: &Handlers, claims: &Claims, request: v1::Send, via: Via) -> Result<Sent, Refusal> {
-    match via {
-        Via::Frame(_) => Err(Reason::Malformed.with("`rpc.method` is `Messages/Send`; a device uses the `Send` frame")),
-        Via::Grpc | Via::Json => {
-            let (send_no, result) = (request.send_no, h.send(claims, request).await);
-            crate::rates::charge_stranger(h, claims, send_no, &result);
-            result
-        }
+    let is_ciphertext = request.send_no == 0 && request.content_type == stentor_proto::encryption::MESSAGE_TYPE;
+    if matches!(via, Via::Frame(_)) && !is_ciphertext {
+        return Err(Reason::Malformed.with("`rpc.method` is `Messages/Send`; a device uses the `Send` frame"));
     }
+    let (send_no, result) = (request.send_no, h.send(claims, request).await);
+    crate::rates::charge_stranger(h, claims, send_no, &result);
+    result
 }
 
 /// A response can be larger than a frame, and a long poll would hold up the session's other calls.
