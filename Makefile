@@ -13,7 +13,7 @@ help:
 	@echo "                   (ARGS=--exit ends after that; ARGS is passed on to 'stentor dev --demo')"
 	@echo "make dev           build the binary quickly, as bin/stentor"
 	@echo "make build         build the binary as it is shipped and print where it is"
-	@echo "make test          all checks, then all tests"
+	@echo "make test          all checks and all tests"
 	@echo "make one CRATE=engine [TEST=NAME] [T=FILTER]  the unit tests of a crate, or its tests/NAME, that match FILTER"
 	@echo "make web           build chat, console and TypeScript SDK into web/dist, which the binary embeds"
 	@echo "make wasm          build the WebAssembly module of end-to-end encryption, then web/dist"

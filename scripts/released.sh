@@ -43,6 +43,8 @@ run_node() {
 prints_ok() { [ "$("$@" | tail -1)" = ok ]; }
 token() { "$stentor" token --user "$1" --device "$2"; }
 
+# With the argument `build`, the script only fills the build cache.
+[ "${1:-}" != build ] || { build_rust; exit; }
 step "released Rust programs compile" build_rust
 "$stentor" cluster up --shards 2 >/dev/null || exit 1
 server=("$(sed -n 's/.*"quic": "\(.*\)".*/\1/p' "$STENTOR_DIR/cluster.json")" "$STENTOR_DIR/pki/ca.pem")

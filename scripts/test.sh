@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Everything that must hold: the source's checks, then all tests, the demo on the bundled sample, the API as clients in other
+# Everything that must hold: the source's checks and all tests, the demo on the bundled sample, the API as clients in other
 # languages see it, the programs of released versions, the pages in a browser, and the files in deploy/.
 # Ends with the seconds of each stage and one line `N passed, N failed, N skipped`. Must never hide a failure of an early step.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
-log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+log=$(mktemp) lints=$(mktemp)
+trap 'rm -f "$log" "$lints"' EXIT
 
 stages_ok=0 times=
 stage() {
@@ -51,8 +51,18 @@ demo() {
   echo "$report"
 }
 
-if stage lints scripts/verify.sh && stage build cargo_test --no-run; then
-  stage "Rust tests" tests_in_parallel
+# The tests often wait, so the lints and one more build use the idle CPU.
+tests_and_lints() {
+  { nice -n 19 scripts/released.sh build; nice -n 19 scripts/verify.sh; } >"$lints" 2>&1 &
+  local job=$! status=0
+  tests_in_parallel || status=1
+  wait "$job" || status=1
+  cat "$lints"
+  return "$status"
+}
+
+if stage build cargo_test --no-run; then
+  stage "Rust tests and lints" tests_and_lints
   stage "deadline tests" tests_alone
   stage "fsync counter" fsync_counter
   stage "doc tests" scripts/cargo.sh test --doc
