@@ -6,18 +6,17 @@ use stentor_proto::{
     encryption::MEMBER_ID_BYTES,
     ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{
-        Command, CommitGroup, ConversationRow, GroupInfoRow, GroupRow, NoteKeyChange, ParticipantRow, command::Op,
+        Actor, Command, CommitGroup, ConversationRow, GroupInfoRow, GroupRow, NoteKeyChange, command::Op,
     },
     reason::Reason,
-    v1::{CommitEvent, EventHeader, Refusal, Relation},
+    v1::{CommitEvent, EventHeader, Permission, Refusal, Relation},
 };
 
 use super::{MEMBERS, is_encrypted, note_change, welcomes};
 use crate::{
-    access,
     apply::{ApplyError, Txn},
     command,
-    conversation::{accepted, client_id, head, load, next_header, prefetch_actor, send::crc_of},
+    conversation::{accepted, client_id, guard::rights_of, head, load, next_header, prefetch_actor, send::crc_of},
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
     key::{Entity, RowKey},
@@ -89,11 +88,15 @@ impl Operation for CommitGroup {
             Known::Reused => return Err(Reason::ClientIdReused.into()),
             Known::Absent | Known::NoKey => {}
         }
-        // An admin token is not exempt: only participants are members.
-        let participant = state::read::<ParticipantRow>(txn.rows, &entity.participant(command::text(&actor.user)))?;
-        participant.and_then(access::role).ok_or(Reason::NotAParticipant)?;
-        let mut group = state::read::<GroupRow>(txn.rows, &entity.group())?.cloned().unwrap_or_default();
         let now_ms = txn.ctx.shown().0;
+        // An admin token is not exempt: only participants are members.
+        let rights = rights_of(txn, &entity, &Actor { admin: false, ..actor.clone() }, &head)?;
+        rights.role().ok_or(Reason::NotAParticipant)?;
+        // Otherwise an unwanted user could reach the other one with commits and resets.
+        if head.blocked || rights.awaits_acceptance() {
+            rights.may(Permission::Send, txn.ctx.shown())?;
+        }
+        let mut group = state::read::<GroupRow>(txn.rows, &entity.group())?.cloned().unwrap_or_default();
         judge(self, commit.reset, (&head, &group), now_ms)?;
         let insert = keys::admit(txn, &entity, actor, key, hash)??;
         // From here on nothing is read.

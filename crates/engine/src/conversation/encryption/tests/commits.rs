@@ -2,7 +2,7 @@
 
 use stentor_proto::{
     Message,
-    internal::{ConfirmWelcome, NoteKeyChange, Restrict},
+    internal::{Admission, Blocked, ConfirmWelcome, NoteKeyChange, Restrict},
     v1::{Restriction, Role},
 };
 
@@ -79,6 +79,22 @@ fn every_participant_can_commit_and_nobody_else() {
     assert_eq!(chat.op(Op::Annotate(chat.annotating("bob", 5))), "MUTED");
     assert_eq!(chat.change("bob", Change::Remove), "ok");
     assert_eq!(["bob", "eve", "admin"].map(|user| chat.commit(user, &[])), ["NOT_A_PARTICIPANT"; 3]);
+}
+
+#[test]
+fn an_unwanted_user_cannot_commit() {
+    let admissions = [("bob".to_owned(), Admission::Invite as i32)].into();
+    let mut chat = Chat::of(Create { encrypted: true, admissions, ..creation(ConversationKind::Direct) });
+    for _ in 0..3 {
+        assert_eq!([chat.commit("ann", &[]), chat.send("ann", chat.ciphertext())], ["ok"; 2], "commits do not count");
+    }
+    assert_eq!([chat.commit("ann", &[]), chat.commit("bob", &[])], ["MESSAGE_REQUEST_PENDING", "ok"]);
+    assert_eq!(chat.commit("ann", &[]), "MESSAGE_REQUEST_PENDING", "a commit does not accept the request");
+    assert_eq!([chat.send("bob", chat.ciphertext()), chat.commit("ann", &[])], ["ok"; 2]);
+    for (seq, lifted, reason) in [(1, false, "PERMISSION_DENIED"), (2, true, "ok")] {
+        chat.op(Op::Blocked(Blocked { user: "bob".into(), seq, lifted }));
+        assert_eq!(chat.commit("ann", &[]), reason);
+    }
 }
 
 #[test]
