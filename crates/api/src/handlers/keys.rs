@@ -1,5 +1,5 @@
-//! The methods of `Encryption` that concern users: their keys, key packages and archives (docs/internals/encryption.md, "Keys on
-//! the server").
+//! The methods of `Encryption` that concern users: their keys, key packages and archives
+//! (docs/internals/encryption.md, "Keys on the server").
 
 use std::{
     collections::{BTreeMap, BTreeSet},

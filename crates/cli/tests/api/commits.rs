@@ -46,6 +46,7 @@ async fn connect(
     follows: &[(&str, u64)],
 ) -> Device {
     let stentor_proto::frame::ClientFrame::Hello(hello) = hello(cluster.token(user, name), [1; 16]) else { panic!() };
+    device.reader.set_max_frame_bytes(2 << 20);
     device.send(v1::Hello { max_frame_bytes: 2 << 20, ..hello }).await;
     device.welcome().await.unwrap();
     device.send(resume(follows, true)).await;

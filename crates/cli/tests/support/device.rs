@@ -22,7 +22,7 @@ pub(crate) struct Device {
     /// None by WebSocket.
     _connection: Option<QuicConnection>,
     writer: FrameWriter,
-    reader: FrameReader,
+    pub(crate) reader: FrameReader,
     user: String,
     /// The last seq that came, by conversation.
     pub(crate) last: BTreeMap<String, u64>,

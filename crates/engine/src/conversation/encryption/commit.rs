@@ -5,9 +5,7 @@ use stentor_proto::{
     Message,
     encryption::MEMBER_ID_BYTES,
     ids::{AppId, ApplyLevel, ConversationId, Seq},
-    internal::{
-        Actor, Command, CommitGroup, ConversationRow, GroupInfoRow, GroupRow, NoteKeyChange, command::Op,
-    },
+    internal::{Actor, Command, CommitGroup, ConversationRow, GroupInfoRow, GroupRow, NoteKeyChange, command::Op},
     reason::Reason,
     v1::{CommitEvent, EventHeader, Permission, Refusal, Relation},
 };
