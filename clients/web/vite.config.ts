@@ -1,9 +1,14 @@
 // The SDK as gateways serve it: /stentor.js, and modules that add to it and import their shared code from it.
 
 import { readFileSync } from "node:fs";
-import { fromBinary, toBinary } from "@bufbuild/protobuf";
+import { clearField, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
-import { type DescriptorProto, FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
+import {
+  type DescriptorProto,
+  FieldDescriptorProto_Label,
+  FieldDescriptorProtoSchema,
+  FileDescriptorProtoSchema,
+} from "@bufbuild/protobuf/wkt";
 import { defineConfig, minifySync, type Plugin } from "vite";
 import { CREDIT, PAGES } from "../../web/shared/page.ts";
 
@@ -44,14 +49,14 @@ function trimmed(encoded: string, isKept: (service: string) => boolean): string 
   return base64Encode(toBinary(FileDescriptorProtoSchema, file));
 }
 
-/** No module exports `Admin`, `Feed` or `Encryption`, and only /stentor-calls.js exports `Calls`. */
+/** No module exports `Admin`, `Feed` or `Gateways`, and only /stentor-calls.js exports `Calls`. */
 const trimApi: Plugin = {
   name: "trim-api",
   enforce: "pre",
   transform(code, id) {
     if (!id.includes("/api_pb.ts")) return undefined;
     const isKept = (service: string): boolean =>
-      id.endsWith(FOR_CALLS) ? service === "Calls" : !["Admin", "Feed", "Calls", "Encryption"].includes(service);
+      id.endsWith(FOR_CALLS) ? service === "Calls" : !["Admin", "Feed", "Gateways", "Calls"].includes(service);
     return code.replace(/(?<=fileDesc\(")[^"]+/, (encoded) => trimmed(encoded, isKept));
   },
 };
@@ -66,12 +71,23 @@ const copyForCalls: Plugin = {
   },
 };
 
+/** The same descriptor without the label `optional`, which is the default. */
+function withoutLabels(encoded: string): string {
+  const file = fromBinary(FileDescriptorProtoSchema, base64Decode(encoded));
+  for (const field of file.messageType.flatMap((message) => message.field))
+    if (field.label === FieldDescriptorProto_Label.OPTIONAL) clearField(field, FieldDescriptorProtoSchema.field.label);
+  return base64Encode(toBinary(FileDescriptorProtoSchema, file));
+}
+
 /** Base64 hides repeated names from gzip, so the bundle has the descriptors' bytes and encodes them when it loads. */
 const rawDescriptors: Plugin = {
   name: "raw-descriptors",
   transform: (code, id) =>
     id.includes("_pb.ts")
-      ? code.replace(/(?<=fileDesc\()"([^"]+)"/, (_, encoded) => `btoa(${JSON.stringify(atob(encoded))})`)
+      ? code.replace(
+          /(?<=fileDesc\()"([^"]+)"/,
+          (_, encoded) => `btoa(${JSON.stringify(atob(withoutLabels(encoded)))})`,
+        )
       : undefined,
 };
 

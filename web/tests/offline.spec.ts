@@ -3,9 +3,10 @@
 import { join } from "node:path";
 import { type BrowserContext, chromium, expect, type Page } from "@playwright/test";
 import type * as sdk from "../../clients/web/src/index.js";
-import { ConversationKind } from "../../clients/web/src/node.js";
+import { Client, ConversationKind, keysOf, MemoryRowStore } from "../../clients/web/src/node.js";
 import { figure, group, numbered, stored, Tab } from "./support/chat.js";
 import { LAUNCH } from "./support/chromium.js";
+import { setPolicy, textsOf } from "./support/encrypted.js";
 import { expectAccessible, WIDE, watch } from "./support/pages.js";
 import { test } from "./support/users.js";
 
@@ -50,6 +51,20 @@ async function killer(context: BrowserContext): Promise<() => Promise<unknown>> 
   };
 }
 
+/** A stored script of another version is not used while the gateway responds, and is replaced. */
+async function expectUpgrade({ page, box }: Tab): Promise<void> {
+  const script = (): Promise<string> =>
+    page.evaluate(
+      async () => (await (await caches.match("chat.js", { ignoreVary: true }))?.text())?.slice(0, 12) ?? "",
+    );
+  await expect.poll(script).toContain("Stentor");
+  await page.evaluate(async () => (await caches.open("stentor-chat")).put("chat.js", new Response("// old")));
+  await page.reload();
+  await expect(box).toBeVisible();
+  expect(await page.evaluate(() => navigator.serviceWorker.controller?.state)).toBe("activated");
+  await expect.poll(script).toContain("Stentor");
+}
+
 test("the chat opens offline, and 100 sends survive two killed browsers", async ({ cluster }) => {
   await Promise.all(["trail", "camp"].map((id) => group(cluster, id, "ida", "jon")));
   await cluster.send("jon", "camp", ["never opened"]);
@@ -66,9 +81,7 @@ test("the chat opens offline, and 100 sends survive two killed browsers", async 
     let tab = await launch();
     await tab.page.goto(`${address}#token=${await cluster.token("ida")}`);
     await expect(tab.texts).toHaveText(numbered("earlier", 3));
-    await expect
-      .poll(() => tab.page.evaluate(() => caches.match("chat.js", { ignoreVary: true }).then(Boolean)))
-      .toBe(true);
+    await expectUpgrade(tab);
     await expect.poll(() => dump(tab.page, "/offline")).toMatch(/never opened.*never opened/);
     await Promise.all([tab.page.context().close(), cluster.run("cluster", "kill", "gateway-1")]);
 
@@ -130,7 +143,13 @@ function sdkIn(page: Page, token: string) {
         const sdk = await import(path);
         const source = (): Promise<string> =>
           isOnline ? Promise.resolve(token) : Promise.reject(new Error("offline"));
-        const options = { url: location.origin, token: source, identity: sdk.identityOf(token), maxBacklog: 20 };
+        const options = {
+          url: location.origin,
+          token: source,
+          identity: sdk.identityOf(token),
+          maxBacklog: 20,
+          encryption: true,
+        };
         globalThis.device = { sdk, client: new sdk.Client({ ...options, offline: sdk.offline() }) };
         await device.client.inbox({});
       },
@@ -140,18 +159,14 @@ function sdkIn(page: Page, token: string) {
     [
       ...new Set([...(await dump(page, "/offline")).matchAll(/<([a-z]{3,})>/g)].map(([, word]) => word as string)),
     ].sort();
-  const talk = (): Promise<unknown[]> =>
-    page.evaluate(async () => {
-      const { events } = await device.client.history({ conversation: "talk" });
-      const shown = events.filter((event) => device.sdk.isMessage(event));
-      return shown.map((event) => [
-        String(event.seq),
-        event.sender,
-        device.sdk.text(event),
-        event.reactions.length,
-        event.pinned,
-      ]);
-    });
+  const talk = (conversation: string): Promise<unknown[]> =>
+    page.evaluate(async (conversation) => {
+      const { events } = await device.client.history({ conversation });
+      return events.filter(device.sdk.isMessage).map((event) => {
+        const { seq, sender, reactions, pinned } = event;
+        return { seq: String(seq), sender, text: device.sdk.text(event), reactions: reactions.length, pinned };
+      });
+    }, conversation);
   return { start, words, talk };
 }
 
@@ -193,9 +208,9 @@ test("a device removes what was deleted, erased or left meanwhile, and what vani
   await expect.poll(words).toEqual(["aged", "stays"]);
   await owner.send("talk", { text: "<vanishes>", vanishAfterMs: 5_000n });
   await expect.poll(words).toContain("vanishes");
-  const online = await talk();
+  const online = await talk("talk");
   await start(false);
-  expect(await talk()).toEqual(online);
+  expect(await talk("talk")).toEqual(online);
   expect(await dump(page, "/offline")).toContain("more 30");
 
   await start(true);
@@ -206,4 +221,36 @@ test("a device removes what was deleted, erased or left meanwhile, and what vani
   await expect.poll(words).toEqual(["stays"]);
   await page.evaluate(() => device.client.signOut());
   expect(await dump(page, "")).toBe("[[]]");
+});
+
+test("an encrypted conversation is read and written offline", async ({ cluster, newBrowser }) => {
+  await setPolicy(cluster, "allow");
+  const page = await (await newBrowser()).newPage();
+  await page.goto(`${cluster.url("gateway-2")}/chat/`);
+  const { start, words, talk } = sdkIn(page, await cluster.token("eve"));
+  const encryption = { store: new MemoryRowStore() };
+  const peer = new Client({ url: cluster.url("gateway-2"), token: await cluster.token("fay"), encryption });
+  try {
+    await Promise.all([start(true), keysOf(peer).getStatus()]);
+    const publish = (path: string): Promise<unknown> =>
+      import(path).then(({ keysOf }) => keysOf(device.client).getStatus());
+    await page.evaluate(publish, "/stentor-encryption.js");
+    const { conversation } = await peer.create({
+      kind: ConversationKind.DIRECT,
+      participants: ["eve"],
+      encrypted: true,
+    });
+    const { seq } = await peer.send(conversation, "<regret>");
+    await peer.send(conversation, "<secret>");
+    await peer.delete({ conversation, seq });
+    await expect.poll(words).toEqual(["secret"]);
+    await start(false);
+    expect(await talk(conversation)).toMatchObject([{ text: "" }, { sender: "fay", text: "<secret>" }]);
+    await page.evaluate((id) => void device.client.send(id, "reply").catch(() => {}), conversation);
+    await expect.poll(() => page.evaluate(() => device.client.pending.length)).toBe(1);
+    await start(true);
+    await expect.poll(async () => (await textsOf(peer, conversation)).slice(-2)).toEqual(["<secret>", "reply"]);
+  } finally {
+    await peer.close();
+  }
 });

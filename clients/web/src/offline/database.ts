@@ -4,6 +4,7 @@
 
 const TABLES = ["conversations", "events", "values"] as const;
 const OPEN_MS = 10_000;
+const CLOSE_MS = 3_000;
 const JOBS_PER_TRANSACTION = 100;
 /** Further jobs fail. The cache then has a gap, which a catch-up closes. */
 const MAX_WAITING = 5_000;
@@ -51,10 +52,13 @@ export class Database {
     });
   }
 
-  /** Finishes the jobs that wait. */
+  /** Finishes the jobs that wait, unless the transaction of a frozen tab holds them up. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#running;
+    let late: ReturnType<typeof setTimeout> | undefined;
+    await Promise.race([this.#running, new Promise((resolve) => (late = setTimeout(resolve, CLOSE_MS)))]);
+    clearTimeout(late);
+    for (const job of this.#waiting.splice(0)) job.reject(new Error("the cache is closed"));
     this.#disconnect();
   }
 
