@@ -293,84 +293,93 @@ stentor.v1"
 _"
 _"
 _"
-_"
-	CallState\f
-call ("
-mode (2.stentor.v1.CallMode\r
-video (\b
+_"î
+	CallState
 
-relay_only (\b
+call( 
+mode(2.stentor.v1.CallMode\v
+video(\b
 
-started_by (	
+relay_only(\b
 
-started_ms (
-\vanswered_ms\x07 ('
-\x07devices\b (\v2.stentor.v1.CallDevice
-\frings_for_ms	 (
+started_by(	
+
+started_ms(
+\vanswered_ms\x07('
+\x07devices\b (\v2.stentor.v1.CallDevice
+\frings_for_ms	(\r
 \x07room_no
- (\r
-\vmax_devices\v (\r">
+(\r
+\vmax_devices\v(\r"8
 
-CallDevice\f
-user (	
-device (	
+CallDevice
 
-joined_seq ("§
-StartCallRequest
-\fconversation (	\r
-video (\b
+user(	\f
+device(	
 
-relay_only (\b
-\fpeer_to_peer (\b
-silent (\b
-\x07ring_ms (\r
-\blease_ms\x07 (\r
-	client_id\b (	"Z
-JoinCallRequest
-\fconversation (	\f
-call (
-\blease_ms (\r
-	client_id (	"È
-JoinCallResponse#
-call (\v2.stentor.v1.CallState\v
-seq (
+joined_seq("
+StartCallRequest
+\fconversation(	\v
+video(\b
 
-joined_seq (
-renew_after_ms (\r*
-\vice_servers (\v2.stentor.v1.IceServer*
-\x07livekit (\v2.stentor.v1.LiveKitAccess"?
+relay_only(\b
+\fpeer_to_peer(\b\f
+silent(\b\r
+\x07ring_ms(\r
+\blease_ms\x07(\r
+	client_id\b(	"R
+JoinCallRequest
+\fconversation(	
+
+call(
+\blease_ms(\r
+	client_id(	"¾
+JoinCallResponse!
+call(\v2.stentor.v1.CallState	
+seq(
+
+joined_seq(
+renew_after_ms(\r*
+\vice_servers (\v2.stentor.v1.IceServer(
+\x07livekit(\v2.stentor.v1.LiveKitAccess";
 	IceServer\f
-urls (	
-\busername (	
+urls (	
+\busername(	
 
-credential (	"+
-\rLiveKitAccess\v
-url (	\r
-token (	"F
-DeclineCallRequest
-\fconversation (	\f
-call (\f
-busy (\b"X
-LeaveCallRequest
-\fconversation (	\f
-call (
+credential(	"'
+\rLiveKitAccess	
+url(	\v
+token(	"@
+DeclineCallRequest
+\fconversation(	
 
-joined_seq (\f
-user (	"4
-EndCallRequest
-\fconversation (	\f
-call ("\\
-RenewCallRequest
-\fconversation (	\f
-call (
+call(
 
-joined_seq (
-\blease_ms (\r"&
-GetCallRequest
-\fconversation (	"@
-\fCallResponse#
-call (\v2.stentor.v1.CallState\v
-seq ("
+busy(\b"P
+LeaveCallRequest
+\fconversation(	
+
+call(
+
+joined_seq(
+
+user(	"0
+EndCallRequest
+\fconversation(	
+
+call("T
+RenewCallRequest
+\fconversation(	
+
+call(
+
+joined_seq(
+\blease_ms(\r"$
+GetCallRequest
+\fconversation(	"<
+\fCallResponse!
+call(\v2.stentor.v1.CallState	
+seq("
 _"
 _"
 _"

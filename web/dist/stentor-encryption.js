@@ -1,109 +1,118 @@
 /*! Stentor (Apache-2.0), with Protobuf-ES (Apache-2.0 and BSD-3-Clause; Buf Technologies, Google). */
 import{A as e,AccessChangeSchema as t,ActivitySchema as n,AnswerApplicantRequestSchema as r,ApplicantSchema as i,AttachmentSchema as a,BanSchema as o,BlockRequestSchema as s,BlockResponseSchema as c,C as l,CallChangeSchema as u,CallReason as d,CallReasonSchema as f,CallStep as p,CallStepSchema as ee,Client as te,CommitEventSchema as ne,ContactState as re,ContactsChangedSchema as ie,ConversationKind as ae,ConversationKindSchema as oe,ConversationSchema as se,ConversationStateSchema as ce,ConversationViewSchema as le,Conversations as ue,CountReceiptsRequestSchema as de,CountReceiptsResponseSchema as et,CreateLinkRequestSchema as tt,CreateLinkResponseSchema as nt,CreateRequestSchema as rt,CreateResponseSchema as it,CreditSchema as at,CursorRefusedSchema as ot,CursorSchema as st,CursorsMovedSchema as ct,D as lt,DeleteRequestSchema as ut,DetailsSchema as dt,EditRequestSchema as en,Encryption as tn,EncryptionMode as nn,EncryptionModeSchema as rn,EndPollRequestSchema as an,EntityKind as on,EntityKindSchema as sn,ErasureSchema as cn,EventHeaderSchema as ln,EventKind as un,EventKindSchema as dn,EventSchema as er,EventsSchema as m,ExpiredSchema as tr,ExplainRequestSchema as nr,ExplainResponseSchema as rr,ExplanationSchema as ir,F as ar,FatalSchema as or,FileKind as h,FileKindSchema as sr,Files as g,GetPresenceRequestSchema as cr,GetPresenceResponseSchema as lr,GetProfilesRequestSchema as ur,GetProfilesResponseSchema as dr,GoAwaySchema as ei,HelloSchema as ti,HiddenReason as ni,HiddenReasonSchema as ri,HiddenSchema as ii,HistoryRequestSchema as ai,HistoryResponseSchema as _,I as v,IndexedDbStore as oi,ItemSchema as si,JoinLinkSchema as ci,JoinRequestSchema as li,JoinResponseSchema as ui,ListApplicantsRequestSchema as di,ListApplicantsResponseSchema as ea,ListBansRequestSchema as ta,ListBansResponseSchema as na,ListBlockedRequestSchema as ra,ListBlockedResponseSchema as ia,ListLinksRequestSchema as aa,ListLinksResponseSchema as oa,ListParticipantsRequestSchema as sa,ListParticipantsResponseSchema as ca,ListRequestSchema as la,ListResponseSchema as ua,ListScheduledRequestSchema as da,ListScheduledResponseSchema as eo,MemoryStore as to,Messages as no,Moderation as ro,MoveCursorsSchema as io,O as y,P as b,ParticipantRequestSchema as ao,ParticipantResponseSchema as oo,ParticipantSchema as so,Permission as co,PermissionSchema as lo,PermissionsSchema as uo,PinRequestSchema as es,PingSchema as ts,PollResultSchema as ns,PongSchema as rs,Presence as is,PresenceChangedSchema as as,PresenceState as os,PresenceStateSchema as ss,ProfileSchema as cs,ProfilesChangedSchema as ls,Push as us,PushLevel as ds,PushLevelSchema as ec,R as x,ReactRequestSchema as tc,ReactionSchema as nc,ReadThreadRequestSchema as rc,ReadThreadResponseSchema as ic,ReceiptCountSchema as ac,ReceivedPositionSchema as oc,ReceivedSchema as sc,RefusalSchema as S,RelateResponseSchema as cc,RelatedSchema as lc,Relation as uc,RelationSchema as dc,ReportCategory as el,RequestSchema as C,ResponseSchema as w,RestrictRequestSchema as tl,Restriction as nl,RestrictionSchema as rl,ResumeSchema as il,RevokeLinkRequestSchema as al,Role as ol,RoleSchema as sl,RpcSchema as cl,ScheduleRequestSchema as ll,ScheduleResponseSchema as ul,ScheduledMessageSchema as dl,Search as eu,SendItemSchema as tu,SendRefusedSchema as nu,SendRunSchema as ru,SendSchema as T,SendStateRequestSchema as iu,SendStateResponseSchema as au,SentSchema as E,SetPermissionsRequestSchema as ou,SetPresenceRequestSchema as su,SetPresenceResponseSchema as cu,SetViewRequestSchema as lu,SetViewResponseSchema as uu,ShowRequestSchema as du,SignalRefusedSchema as D,SignalSchema as ed,SignaledSchema as td,StentorError as nd,SubscribeSchema as rd,TYPING as id,TextEntitySchema as ad,Timeline as od,UnscheduleRequestSchema as sd,UnscheduleResponseSchema as cd,UnsubscribeSchema as ld,UpToDateSchema as ud,UpdateProfileRequestSchema as dd,UpdateProfileResponseSchema as ef,UpdateRequestSchema as tf,UpdateResponseSchema as nf,UserPresenceSchema as rf,UserProfileSchema as af,Users as of,V as O,ViewChangedSchema as k,VoteRequestSchema as sf,WelcomeSchema as cf,b as lf,canForward as uf,contentOf as df,d as ep,file_stentor_v1_client as tp,file_stentor_v1_event as np,forwarded as rp,forwardedFrom as ip,i as ap,identityOf as op,inThread as sp,isLink as cp,isMessage as lp,isThreadOnly as up,j as dp,k as A,m as em,messageOf as tm,n as nm,p as rm,relate as im,s as am,segments as om,text as sm,toByteOffsets as cm,toStringOffsets as lm,u as um,v as dm,y as eh}from"./stentor.js";import{FileCache as th,downloadFile as nh,i as rh,n as ih,r as ah,removeUpload as oh,t as sh,uploadFile as ch,withAbsoluteUrls as lh}from"./stentor-files.js";var j=ar(btoa(`
-stentor/device/v1/device.protostentor.device.v1"ó
-\x07Payload#
-kind (2.stentor.v1.EventKind&
-\brelation (2.stentor.v1.Relation
-	about_seq (
-\fcontent_type (	\f
-body (\f(
+stentor/device/v1/device.protostentor.device.v1"å
+\x07Payload!
+kind(2.stentor.v1.EventKind$
+\brelation(2.stentor.v1.Relation
+	about_seq(
+\fcontent_type(	
+
+body(\f(
 \bentities (\v2.stentor.v1.TextEntity6
 fields\x07 (\v2&.stentor.device.v1.Payload.FieldsEntry
-files\b (\v2.stentor.v1.File
-\breaction	 (	
+files\b (\v2.stentor.v1.File
+\breaction	(	
 \x07choices
- (\r
-\x07subject\v (	-
+ (\r\r
+\x07subject\v(	-
 \vFieldsEntry\v
 key (	\r
 value (	:8"
-Done"+
-ConversationRequest
-\fconversation (	"
-GetStatusRequest"z
-Status
-\bapproved (\b
-\rapproval_code (	
-has_recovery_key (\b-
-\x07devices (\v2.stentor.device.v1.OwnDevice"A
-	OwnDevice
-device (	
-\bapproved (\b
+Done")
+ConversationRequest
+\fconversation(	"
+GetStatusRequest"t
+Status
+\bapproved(\b
+\rapproval_code(	
+has_recovery_key(\b-
+\x07devices (\v2.stentor.device.v1.OwnDevice";
+	OwnDevice\f
+device(	
+\bapproved(\b
 
-created_ms ("
-ApproveRequest\f
-code (	"!
-ApproveResponse
-device (	"
-CreateRecoveryKeyRequest"
-\vRecoveryKey\v
-key (	"
+created_ms("
+ApproveRequest
+
+code(	"
+ApproveResponse\f
+device(	"
+CreateRecoveryKeyRequest"
+\vRecoveryKey	
+key(	"
 ReplaceUserKeyRequest"
-SyncArchiveRequest"&
-GetSafetyNumberRequest\f
-user (	"A
-\fSafetyNumber
-number (	
-\bverified (\b
-\x07changed (\b">
-\fTrustRequest\f
-user (	
-number (	
-\bverified (\b"b
+SyncArchiveRequest"$
+GetSafetyNumberRequest
+
+user(	";
+\fSafetyNumber\f
+number(	
+\bverified(\b\r
+\x07changed(\b"8
+\fTrustRequest
+
+user(	\f
+number(	
+\bverified(\b"\`
 ListMembersResponse*
 \x07members (\v2.stentor.device.v1.Member
-\bleft_out (	\r
-epoch ("i
-Member\f
-user (	
-device (	
-\bverified (\b/
-\x07warning (2.stentor.device.v1.WarningKind"|
-\x07Warning,
-kind (2.stentor.device.v1.WarningKind
-\fconversation (	\f
-user (	
-device (	
-\x07time_ms ("
+\bleft_out (	\v
+epoch("a
+Member
+
+user(	\f
+device(	
+\bverified(\b-
+\x07warning(2.stentor.device.v1.WarningKind"r
+\x07Warning*
+kind(2.stentor.device.v1.WarningKind
+\fconversation(	
+
+user(	\f
+device(	\r
+\x07time_ms("
 ListWarningsRequest"D
 ListWarningsResponse,
-\bwarnings (\v2.stentor.device.v1.Warning"\`
-MaintainRequest
-online (\b
-	connected (\b
-\fretention_ms (H\0B
-\r_retention_ms""
-MaintainResponse
-due_ms ("G
-\rForgetRequest
-\fconversation (	
+\bwarnings (\v2.stentor.device.v1.Warning"Z
+MaintainRequest\f
+online(\b
+	connected(\b
+\fretention_ms(H\0B
+\r_retention_ms" 
+MaintainResponse\f
+due_ms("C
+\rForgetRequest
+\fconversation(	
 
-before_seq (\f
-seqs ("(
-IsEncryptedResponse
-	encrypted (\b"F
-AddFileRequest
-\fconversation (	
-file (\v2.stentor.v1.File"f
-\fDeviceSignal
-\fconversation (	\f
-user (	
-device (	
-\fcontent_type (	\f
-body (\f"7
-GetCallKeyRequest
-\fconversation (	\f
-call ("%
-\x07CallKey\r
-epoch (\v
-key (\f"Õ
-Notice-
-\x07warning (\v2.stentor.device.v1.WarningH\0+
-status (\v2.stentor.device.v1.StatusH\0
-reload (	H\0
-	new_epoch (	H\0
-\vmaintain_ms (H\0'
-view (\v2.stentor.v1.ViewChangedH\0B\b
+before_seq(\f
+seqs ("&
+IsEncryptedResponse
+	encrypted(\b"B
+AddFileRequest
+\fconversation(	
+file(\v2.stentor.v1.File"\\
+\fDeviceSignal
+\fconversation(	
+
+user(	\f
+device(	
+\fcontent_type(	
+
+body(\f"3
+GetCallKeyRequest
+\fconversation(	
+
+call("!
+\x07CallKey\v
+epoch(	
+key(\f"É
+Notice+
+\x07warning(\v2.stentor.device.v1.WarningH\0)
+status(\v2.stentor.device.v1.StatusH\0
+reload(	H\0
+	new_epoch(	H\0
+\vmaintain_ms(H\0%
+view(\v2.stentor.v1.ViewChangedH\0B\b
 notice*Ï
 \vWarningKind
 WARNING_KIND_UNSPECIFIED\0
