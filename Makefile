@@ -97,6 +97,7 @@ soak: setup
 	@STENTOR_SEEDS=$${STENTOR_SEEDS:-0..1000} scripts/cargo.sh test --test simulation -- --nocapture
 	@STENTOR_SEEDS=0..500 scripts/cargo.sh test --test store operations::
 	@scripts/fuzz.sh
+	@scripts/oldest-rust.sh
 	@$(MAKE) chaos
 	@$(MAKE) split-test
 	@$(MAKE) files-test

@@ -23,7 +23,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 VERSION: str = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-RUST_SDK = ("client", "proto", "crates/engine", "crates/transport")
+RUST_SDK = ("client", "proto", "crates/engine", "crates/mls", "crates/transport")
 NOT_CHECKED = "NOT CHECKED"
 
 # The content of an archive, by path.

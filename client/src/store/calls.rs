@@ -1,6 +1,8 @@
 //! The application's calls with a store. The server answers while the client is connected, and its responses are cached. The
 //! store answers while the client is offline, and when the server does not.
 
+use std::time::Duration;
+
 use prost::Message;
 use rusqlite::params;
 use stentor_proto::{
@@ -16,8 +18,10 @@ use super::{
     inbox::{self, LOCAL_PAGE},
     keeper, refused,
 };
-use crate::{Client, ClientError, ConversationId, error::Result};
+use crate::{Client, ClientError, Connection, ConversationId, error::Result};
 
+/// A read that the store cannot answer waits until the client has been offline this long.
+const PATIENCE: Duration = Duration::from_secs(2);
 /// The most profiles that are cached.
 const PROFILES: u64 = 10_000;
 
@@ -68,6 +72,14 @@ impl Read {
             .or_else(|| participants().map(|it| Self::Participants(it.conversation)))
     }
 
+    fn may_be_stale(&self) -> bool {
+        !matches!(
+            self,
+            Self::History(v1::HistoryRequest { linearizable: true, .. })
+                | Self::Show(v1::ShowRequest { linearizable: true, .. })
+        )
+    }
+
     /// Whether it continues a listing that the store has begun.
     fn is_local(&self) -> bool {
         matches!(self, Self::Inbox(v1::InboxRequest { after, .. }) | Self::List(v1::ListRequest { after, .. })
@@ -82,7 +94,7 @@ impl Read {
             }
             Self::Inbox(it) => result_of::<conversations::Inbox>(is_rpc, inbox::inbox(tx, scope, it)?),
             Self::List(it) => result_of::<conversations::List>(is_rpc, inbox::list(tx, scope, it)?),
-            Self::Show(it) if it.linearizable => None,
+            _ if !self.may_be_stale() => None,
             Self::Show(it) => result_of::<conversations::Show>(is_rpc, Log::new(tx, scope, &it.conversation).show()?),
             Self::Unread => result_of::<users::CountUnread>(is_rpc, inbox::count_unread(tx, scope)?),
             Self::Profiles(users) => result_of::<users::GetProfiles>(is_rpc, profiles(tx, scope, users)?),
@@ -189,14 +201,21 @@ impl Store {
         }
         let offline = async {
             self.until_online(false).await;
-            match self.look_up(read.clone(), is_rpc).await {
-                Ok(Some(stored)) => stored,
-                _ => std::future::pending().await,
+            if let Ok(Some(stored)) = self.look_up(read.clone(), is_rpc).await {
+                return Ok(stored);
             }
+            if !read.as_ref().is_some_and(Read::may_be_stale) {
+                std::future::pending::<()>().await;
+            }
+            while !matches!(client.connection(), Connection::Offline { lasted, reason: Some(_), .. } if lasted >= PATIENCE)
+            {
+                tokio::time::sleep(PATIENCE / 8).await;
+            }
+            Err(not_stored())
         };
         let outcome = tokio::select! {
             biased;
-            stored = offline => return Ok(stored),
+            stored = offline => return stored,
             outcome = client.attempt(call.clone(), class) => outcome,
         };
         match &outcome {

@@ -26,6 +26,9 @@ pub(super) mod class {
 
 /// What a row costs besides its content, with its indexes.
 const ROW_BYTES: usize = 160;
+/// An edit does not say when its message vanishes. Without the message, it keeps its content only this long, for a page that
+/// is under way.
+const ORPHAN_MS: u64 = 60_000;
 /// The highest number that SQLite holds.
 pub(super) const MAX: u64 = i64::MAX as u64;
 /// The columns that [`Stored::of`] reads.
@@ -186,18 +189,22 @@ impl<'a> Log<'a> {
             None => {}
         }
         let is_edit = header.relation() == Relation::Edit;
-        let vanishes = header.vanishes_ms > 0 && !header.erased && (is_message(header) || is_edit);
+        let edited = if is_edit && !header.erased { Some(self.row(header.about_seq)?) } else { None };
+        let vanishes = match &edited {
+            Some(None) => self.scope.now_ms.saturating_add(ORPHAN_MS),
+            _ if is_message(header) && !header.erased => header.vanishes_ms,
+            _ => 0,
+        };
         let is_related = header.relation() == Relation::Reply || is_annotation(header);
         let related = related.map(Message::encode_to_vec);
         let bytes = ROW_BYTES + record.len() + related.as_ref().map_or(0, Vec::len);
-        let (about, vanishes) =
-            (is_related.then_some(header.about_seq), vanishes.then_some(header.vanishes_ms.min(MAX)));
+        let (about, vanishes) = (is_related.then_some(header.about_seq), (vanishes > 0).then_some(vanishes.min(MAX)));
         let (class, time) = (self.class(header), header.shown_ms().min(MAX));
         let sql = "INSERT INTO events (conversation, seq, first, as_of, class, about, time_ms, vanishes_ms, bytes, related, record)
             VALUES (?1, ?2, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)";
         self.tx.change(sql, params![self.id, seq, as_of, class, about, time, vanishes, bytes, related, record])?;
         // An edit can arrive after its message has lost its content here, as when this device's clock is ahead.
-        if is_edit && !header.erased && self.row(header.about_seq)?.is_some_and(|row| has_lost_content(&row)) {
+        if edited.flatten().is_some_and(|row| has_lost_content(&row)) {
             self.erase(seq)?;
         }
         Ok(())
@@ -295,7 +302,21 @@ impl<'a> Log<'a> {
         self.erase_edits(seq.min(MAX), seq.min(MAX))
     }
 
-    fn erase_edits(&self, from: u64, to: u64) -> Sql<()> {
+    /// Removes the content of an event whose time has come. An edit stays if its message has arrived meanwhile.
+    pub(super) fn vanish(&self, seq: u64) -> Sql<()> {
+        let record = self.row(seq)?.and_then(|row| row.record);
+        let header = record.map(|record| self.decode(&record)).transpose()?.map(|event| event.header);
+        let edit = header.filter(|header| header.relation() == Relation::Edit);
+        if edit.map(|edit| self.row(edit.about_seq)).transpose()?.flatten().is_none_or(|row| has_lost_content(&row)) {
+            self.erase(seq)?;
+        }
+        self.tx
+            .change("UPDATE events SET vanishes_ms = NULL WHERE conversation = ? AND seq = ?", params![self.id, seq])
+            .map(drop)
+    }
+
+    /// Removes the content of the edits of the events from `from` to `to`.
+    pub(super) fn erase_edits(&self, from: u64, to: u64) -> Sql<()> {
         if from > to {
             return Ok(());
         }

@@ -38,7 +38,7 @@ pub(super) fn expire(tx: &Tx, scope: &Scope) -> Sql<Option<u64>> {
     let now = scope.now_ms.min(MAX);
     let pair = |row: &rusqlite::Row<'_>| Ok((row.get::<_, String>(0)?, row.get::<_, u64>(1)?));
     for (id, seq) in tx.all("SELECT conversation, seq FROM events WHERE vanishes_ms <= ?", [now], pair)? {
-        Log::new(tx, scope, &id).erase(seq)?;
+        Log::new(tx, scope, &id).vanish(seq)?;
     }
     let mut due = tx.number("SELECT min(vanishes_ms) FROM events WHERE vanishes_ms IS NOT NULL", [])?;
     let of_app = tx.number("SELECT retention_ms FROM owner", [])?.unwrap_or(0);
@@ -57,17 +57,17 @@ pub(super) fn expire(tx: &Tx, scope: &Scope) -> Sql<Option<u64>> {
 }
 
 /// Removes the oldest events of the largest conversations until the cache fits. An event never outlasts its later changes.
-pub(super) fn evict(tx: &Tx, max_bytes: u64) -> Sql<()> {
+pub(super) fn evict(tx: &Tx, scope: &Scope, max_bytes: u64) -> Sql<()> {
     while tx.number("SELECT sum(bytes) FROM conversations", [])?.is_some_and(|bytes| bytes > max_bytes) {
         let largest = "SELECT id FROM conversations ORDER BY bytes DESC LIMIT 1";
         let id: String = tx.one(largest, [], |row| row.get(0))?.unwrap_or_default();
-        let sql =
-            "DELETE FROM events WHERE conversation = ?1 AND seq IN (SELECT seq FROM events WHERE conversation = ?1
-            ORDER BY seq LIMIT (SELECT count(*) / 4 + 1 FROM events WHERE conversation = ?1))";
+        let sql = "SELECT seq FROM events WHERE conversation = ?1
+            ORDER BY seq LIMIT 1 OFFSET (SELECT count(*) / 4 FROM events WHERE conversation = ?1)";
+        let Some(last) = tx.number(sql, [&id])? else { break };
         tx.erased();
-        if tx.change(sql, [id])? == 0 {
-            break;
-        }
+        tx.change("DELETE FROM events WHERE conversation = ? AND seq <= ?", params![id, last])?;
+        // Nothing would tell when they vanish.
+        Log::new(tx, scope, &id).erase_edits(1, last)?;
     }
     Ok(())
 }
@@ -89,7 +89,10 @@ impl Store {
     pub(super) async fn sweep(&self) -> Infallible {
         loop {
             let max_bytes = self.cache_bytes;
-            let due = self.keep(move |tx, scope| evict(tx, max_bytes).and_then(|()| expire(tx, scope))).await.flatten();
+            let due = self
+                .keep(move |tx, scope| evict(tx, scope, max_bytes).and_then(|()| expire(tx, scope)))
+                .await
+                .flatten();
             let wait =
                 due.map(|due| Duration::from_millis(due.saturating_sub(self.now_ms())).clamp(REST / 5, MAX_SLEEP));
             tokio::select! {

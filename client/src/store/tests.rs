@@ -195,6 +195,19 @@ async fn the_shorter_retention_applies_and_names_the_next_time() {
 }
 
 #[tokio::test]
+async fn an_edit_keeps_its_content_only_with_its_message() {
+    with_log(|log| {
+        stream(log, &[about(8, "EDIT", 1, "alone"), about(9, "EDIT", 7, "in company")])?;
+        log.save_page(&cases::page(&[message(7, "late")], 7), true)?;
+        assert_eq!(keeper::expire(log.tx, &scope(100_000))?, None);
+        assert!(!holds(log.tx, "alone"));
+        assert_eq!(lines(log, default()).unwrap(), ["7 bob: in company edited"]);
+        Ok(())
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn eviction_takes_the_oldest_events_of_the_largest_conversation() {
     with_log(|log| {
         stream(log, &(1..=100).map(|seq| message(seq, &"x".repeat(1_000))).collect::<Vec<_>>())?;
@@ -202,7 +215,9 @@ async fn eviction_takes_the_oldest_events_of_the_largest_conversation() {
         small.create()?;
         small.hide(1, 5, 1)?;
         log.tx.change("INSERT INTO layer VALUES ('key', zeroblob(100000))", [])?;
-        keeper::evict(log.tx, 30_000)?;
+        stream(log, &[about(101, "EDIT", 1, "of an evicted one")])?;
+        keeper::evict(log.tx, log.scope, 30_000)?;
+        assert!(!holds(log.tx, "of an evicted one"));
         let number = |sql| log.tx.number(sql, []).unwrap().unwrap();
         assert!((20_000..=30_000).contains(&number("SELECT sum(bytes) FROM events")));
         assert_eq!(number("SELECT sum(bytes) FROM events"), number("SELECT sum(bytes) FROM conversations"));

@@ -154,3 +154,12 @@ async fn a_read_that_gets_no_response_is_answered_from_the_store() {
     let missing = client.local().history(&id("other"), History::last(10)).await;
     assert_eq!(missing.unwrap_err().refusal().unwrap().reason, "NOT_STORED");
 }
+
+#[tokio::test]
+async fn a_read_that_is_not_stored_fails_soon_after_the_connection() {
+    let (gateway, dir) = (Gateway::new(), tempfile::tempdir().unwrap());
+    let (client, peer) = gateway.connected(gateway.client().quic_only().store(dir.path().join("device.db"))).await;
+    peer.cut();
+    let missing = client.history(&id("c"), History::last(10)).await;
+    assert_eq!(missing.unwrap_err().refusal().unwrap().reason, "NOT_STORED");
+}
