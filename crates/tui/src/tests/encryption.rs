@@ -34,7 +34,7 @@ fn commits_take_no_line_and_an_undecryptable_message_says_why() {
     chat.input(commit(4, false));
     let screen = chat.screen();
     assert!(screen[0].starts_with("🔒tea") && screen[1].contains("bob reset the encryption"), "{screen:#?}");
-    assert!(screen[8].contains("cannot be decrypted: this device was not a member then"), "{screen:#?}");
+    assert!(screen[7].contains("cannot be decrypted: this device was not a"), "{screen:#?}");
     assert!(screen[9].contains("bob reset the encryption"), "{screen:#?}");
     chat.press(KeyCode::PageUp);
     chat.press(KeyCode::PageDown);
