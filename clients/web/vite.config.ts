@@ -122,8 +122,10 @@ const beside: Plugin = {
     if (id.endsWith("/encryption/wasm.ts")) return code.replace(/new URL\("\.\.[^)]+\)/, near("stentor-mls.wasm"));
     if (!id.endsWith("/rtc/frame-keys.ts")) return undefined;
     // A page of another origin can start the gateway's script only through one of its own.
-    const own = `(url) => url.origin === location.origin ? url : "data:text/javascript,import " + JSON.stringify(url)`;
-    return code.replace(/new URL\([^)]+\)/, `(${own})(${near(WORKER)})`);
+    const trusted = `const url = ${near(WORKER)};
+      const own = url.origin === location.origin ? url.href : "data:text/javascript,import " + JSON.stringify(url);
+      const script = globalThis.trustedTypes?.createPolicy("stentor", { createScriptURL: () => own }).createScriptURL("");`;
+    return code.replace(/new URL\([^)]+\)/, "script ?? own") + trusted;
   },
 };
 

@@ -3,7 +3,7 @@
 import { expect } from "@playwright/test";
 import { Caller } from "./support/caller.js";
 import { setPolicy } from "./support/encrypted.js";
-import { test as base, expectMedia, LIVEKIT, received } from "./support/rtc.js";
+import { test as base, expectMedia, LIVEKIT } from "./support/rtc.js";
 
 interface Recorded extends Caller {
   /** The WebSocket frames that it has sent. */
@@ -56,6 +56,16 @@ test.describe("with LiveKit", () => {
   test.skip(!LIVEKIT, "it is part of `make calls-test`");
   test.use({ servers: "livekit" });
 
+  test("two chats hold a call", async ({ cluster, caller, visit }) => {
+    await create(await caller("host"), "meeting", ["max", "nia"], true);
+    const both = [await visit("max", { more: "open=meeting" }), await visit("nia", { more: "open=meeting" })] as const;
+    for (const { box } of both) await expect(box).toBeVisible();
+    await both[0].button("Video call").click();
+    await both[1].button("Voice only").click();
+    await expectMedia(both[1].page, { video: 1, audio: 1 });
+    expect(both[1].page.workers().map((worker) => worker.url())).toContain(`${cluster.url()}/chat/frame-worker.js`);
+  });
+
   test("frames are encrypted, and their key follows the group", async ({ cluster, caller }) => {
     const [cy, dee, eve] = [await caller("cy"), await caller("dee"), await caller("eve")];
     await create(cy, "room", ["dee", "spy"], true);
@@ -68,21 +78,20 @@ test.describe("with LiveKit", () => {
     expect(await eve.start("room")).toEqual(expect.any(BigInt));
     await Promise.all([cy, dee, eve].map(({ page }) => expectMedia(page, { video: 2, audio: 2 })));
 
-    // A device that takes the conversation for a plain one gets the packets, as LiveKit does, and can decode none.
+    // A device that takes the conversation for a plain one gets the packets, as LiveKit does, and its decoder fails on them.
     const spy = await caller("spy", false);
     await spy.page.evaluate(() => Object.assign(client, { show: async () => ({ encrypted: false }) }) && undefined);
     expect(await spy.start("room")).toEqual(expect.any(BigInt));
-    const packets = (): Promise<number> =>
+    const undecodable = (): Promise<number> =>
       spy.page.evaluate(async () => {
         const stats = (await call.stats()).flatMap((report) => [
           ...(report as unknown as Map<string, Record<string, unknown>>).values(),
         ]);
-        return stats.filter((it) => it.type === "inbound-rtp" && it.kind === "video" && Number(it.framesReceived) > 20)
-          .length;
+        const videos = stats.filter(({ type, kind }) => type === "inbound-rtp" && kind === "video");
+        return videos.filter((it) => Number(it.framesReceived) > 20 + 3 * Number(it.framesDecoded ?? 0)).length;
       });
-    await expect.poll(packets).toBe(3);
+    await expect.poll(undecodable).toBe(3);
     await Promise.all([cy, dee, eve].map(({ page }) => expectMedia(page, { video: 2, audio: 2 })));
-    console.log(await received(spy.page));
     // Its plain tracks are not played.
     expect(
       await cy.page.evaluate(() =>
