@@ -160,7 +160,7 @@ test("tabs share the keys, and the next one continues when the first closes", as
   await expect.poll(() => second.evaluate("heard")).toEqual(["shared", "hello"]);
   const texts = numbered("tab", 20);
   const sent = second.evaluate((texts) => Promise.all(texts.map((text) => client.send("shared", text))), texts);
-  await second.waitForFunction("heard.length > 4");
+  await second.waitForFunction(() => Reflect.get(globalThis, "heard").length > 4);
   await first.close();
   await sent;
   expect(await textsOf(friend, "shared")).toEqual(["hello", ...texts]);

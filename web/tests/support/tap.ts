@@ -13,7 +13,7 @@ export class Tap {
   readonly #servers: Server[] = [];
   /** For browsers and Node. */
   url = "";
-  /** For `--server`. */
+  /** For `--server`. Nothing answers QUIC there, so WebSocket wins the race. */
   address = "";
 
   static async open(cluster: Cluster): Promise<Tap> {
@@ -26,7 +26,7 @@ export class Tap {
       tap.#pass(client, tls.connect({ host, port, ca, ALPNProtocols: [client.alpnProtocol || "http/1.1"] })),
     );
     tap.url = `http://${host}:${await tap.#listen(plain)}`;
-    tap.address = `wss://${host}:${await tap.#listen(secure)}`;
+    tap.address = `${host}:${await tap.#listen(secure)}`;
     return tap;
   }
 

@@ -41,18 +41,19 @@ export async function uploadEncrypted(
   const prepared = resumes ? before : await prepare(content, options);
   unfinished.set(content, prepared);
   const { signal, retryMs, onRetry, onProgress } = options;
-  const stored = await uploadBytes(client, conversation, new Blob([prepared.bytes], { type: ENCRYPTED }), {
+  const opaque: UploadOptions = {
     ...{ signal, retryMs, onRetry, name: "encrypted", kind: FileKind.UNSPECIFIED, resume: prepared.id },
     onCreated: (id) => {
       prepared.id = id;
       options.onCreated?.(id);
     },
     onProgress: (bytes, total) => onProgress?.(Math.floor((bytes / total) * content.size), content.size),
-  });
-  const file = { ...prepared.file, id: stored.id };
-  await client.call(Driver.method.addFile, { conversation, file });
+  };
+  const addKey = (id: string): Promise<unknown> =>
+    client.call(Driver.method.addFile, { conversation, file: { ...prepared.file, id } });
+  const file = await uploadBytes(client, conversation, new Blob([prepared.bytes], { type: ENCRYPTED }), opaque, addKey);
   unfinished.delete(content);
-  return { ...file, sender: stored.sender };
+  return file;
 }
 
 async function prepare(content: Blob, options: UploadOptions): Promise<Prepared> {

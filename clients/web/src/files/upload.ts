@@ -52,12 +52,13 @@ export async function uploadFile(
   return encryption.uploadEncrypted(client, conversation, content, options);
 }
 
-/** Uploads the bytes as they are. */
+/** Uploads the bytes as they are. `complete` runs before the file's description is read. */
 export async function uploadBytes(
   client: FileClient,
   conversation: string,
   content: Blob,
   options: UploadOptions,
+  complete?: (id: string) => Promise<unknown>,
 ): Promise<FileInfo> {
   const transfer = new Transfer(client, options);
   const id = options.resume ?? (await create(transfer, conversation, content, options));
@@ -67,6 +68,7 @@ export async function uploadBytes(
     await sendBytes(transfer, path, content, options);
     transfer.awaitsScan = false;
     if (options.thumbnail) await sendThumbnail(transfer, path, options.thumbnail);
+    if (complete) await transfer.retry(() => complete(id));
     const file = await transfer.retry(async () => {
       const [file] = (await client.call(Files.method.get, { conversation, ids: [id] })).files;
       if (file) return file;
