@@ -74,9 +74,8 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
   await expect(ann.room("Diary").getByRole("img", { name: "End-to-end encrypted" })).toBeVisible();
   await ann.say("Written before the phone");
   await expect(ann.message("Written before the phone")).toHaveAttribute("data-seq", /\d/);
-  await ann.button("Send options").click();
-  await expect(dialog(ann, "Send options").getByRole("button")).toHaveText([/vanish/]);
-  await closeDialogs(ann);
+  await expect(ann.button("Make the next message vanish")).toBeVisible();
+  await expect(ann.button("Send later or with a timer")).toHaveCount(0);
 
   const phone = await device("phone", { viewport: PHONE });
   await expect(phone.button("Approve this device to read encrypted messages")).toBeVisible();

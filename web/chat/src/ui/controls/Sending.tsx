@@ -34,6 +34,8 @@ interface OptionsProps {
 
 export function SendOptions({ pane, message, onScheduled }: OptionsProps): VNode {
   const [anchor, dialog] = [useSignal<Element | undefined>(undefined), useSignal<"schedule" | "vanish" | "">("")];
+  const canSchedule = !pane.room.isEncrypted;
+  const label = canSchedule ? t.controls.sendOptions : t.controls.makeVanish;
   const open = (which: typeof dialog.value): void => {
     [anchor.value, dialog.value] = [undefined, which];
   };
@@ -56,21 +58,19 @@ export function SendOptions({ pane, message, onScheduled }: OptionsProps): VNode
       <button
         type="button"
         class="round send-options"
-        aria-label={t.controls.sendOptions}
-        title={t.controls.sendOptions}
+        aria-label={label}
+        title={label}
         aria-haspopup="dialog"
-        onClick={({ currentTarget }) => (anchor.value = currentTarget)}
+        onClick={({ currentTarget }) => (canSchedule ? (anchor.value = currentTarget) : open("vanish"))}
       >
-        <Icon name="clock" />
+        <Icon name={canSchedule ? "clock" : "timer"} />
       </button>
       {anchor.value && (
         <Dialog title={t.controls.sendOptions} anchor={anchor.value} onClose={() => (anchor.value = undefined)}>
           <div role="toolbar" aria-orientation="vertical" onKeyDown={(key) => moveFocus(key, "button")}>
-            {!pane.room.isEncrypted && (
-              <button type="button" class="plain" onClick={() => open("schedule")}>
-                {t.controls.sendLater}
-              </button>
-            )}
+            <button type="button" class="plain" onClick={() => open("schedule")}>
+              {t.controls.sendLater}
+            </button>
             <button type="button" class="plain" onClick={() => open("vanish")}>
               {t.controls.makeVanish}
             </button>
