@@ -69,6 +69,9 @@ impl Group {
             self.roster.departed.push(Bytes::copy_from_slice(&id));
         } else if self.roster.participants.len() < 2 * MAX_DEVICES {
             self.roster.participants.push(user.into());
+            if self.roster.added.len() < 2 * MAX_DEVICES {
+                self.roster.added.push(Bytes::copy_from_slice(&id));
+            }
         }
         self.roster_changed();
     }
@@ -88,7 +91,7 @@ impl Group {
         }
     }
 
-    fn roster_changed(&mut self) {
+    pub(super) fn roster_changed(&mut self) {
         (self.memory.audited, self.memory.consulted) = (None, None);
         self.batch.put(self.key("r"), &self.roster);
     }

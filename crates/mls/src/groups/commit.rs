@@ -130,7 +130,13 @@ impl Group {
         let Some(mls) = &self.mls else { return Ok(()) };
         let mut leaves = HashMap::new();
         for member in mls.members() {
-            leaves.insert((member.credential.serialized_content().to_vec(), member.signature_key), member.index);
+            let credential = member.credential.serialized_content();
+            // A user who has been away gets new leaves.
+            if member.index == mls.own_leaf_index()
+                || !self.roster.added.iter().any(|user| credential.starts_with(user))
+            {
+                leaves.insert((credential.to_vec(), member.signature_key), member.index);
+            }
         }
         let leaf_of = |device: &Candidate| leaves.get(&(device.credential.clone(), device.key.to_vec())).copied();
         let me = own_id(context);

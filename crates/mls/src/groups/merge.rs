@@ -30,6 +30,10 @@ impl Group {
         }
         let own = if self.is_own(context, header, &commit)? { self.take_commit() } else { None };
         self.begin_epoch(context, header.epoch)?;
+        if !self.roster.added.is_empty() && !is_external(&commit.message) {
+            self.roster.added.clear();
+            self.roster_changed();
+        }
         match own {
             Some(own) => self.merge_own(context, own.next, commit.reset)?,
             None if commit.reset => self.leave(GroupAbsence::NotAMember),
@@ -207,4 +211,10 @@ impl Group {
             }
         }
     }
+}
+
+fn is_external(commit: &[u8]) -> bool {
+    parse(commit)
+        .and_then(|message| message.try_into_protocol_message().ok())
+        .is_some_and(|message| message.is_external())
 }

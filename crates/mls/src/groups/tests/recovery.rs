@@ -5,7 +5,7 @@ use stentor_proto::{reason::Reason, v1};
 use super::{CHAT, Peer, chat, epoch, group_epoch};
 use crate::{
     pb::WarningKind,
-    testing::{Server, block_on},
+    testing::{Fault, Server, block_on},
 };
 
 /// A commit of garbage, with a GroupInfo of garbage.
@@ -44,6 +44,20 @@ fn a_reader_that_has_missed_commits_joins_again_by_itself() {
     assert_eq!(bob.read(), ["!MISSED_COMMIT", "three"]);
     assert_eq!((group_epoch(&server), ann.members().members.len()), (1, 2));
     assert_eq!([ann.warnings(), bob.warnings()].concat(), []);
+}
+
+#[test]
+fn a_user_who_was_away_only_for_an_external_commit_misses_nothing() {
+    let (server, [ann, bob]) = chat(["ann", "bob"]);
+    ann.send("one");
+    assert_eq!(bob.read(), ["one"]);
+    let laptop = ann.sibling("laptop");
+    server.state().conversation(CHAT).remove("bob");
+    server.state().faults.push(("/Commit", Fault::LoseResponse));
+    laptop.try_send("never").unwrap_err();
+    server.state().conversation(CHAT).add("bob");
+    ann.send("two");
+    assert_eq!(bob.read(), ["one", "two"]);
 }
 
 #[test]

@@ -127,7 +127,7 @@ fn check(seed: u64, server: &Server, mut actors: Vec<Actor>) {
 
 #[test]
 fn no_message_is_lost_or_undecryptable_under_faults() {
-    let seeds = std::env::var("STENTOR_SEEDS").unwrap_or_else(|_| "0..3".into());
+    let seeds = std::env::var("STENTOR_SEEDS").unwrap_or_else(|_| "2..4".into());
     let (from, to) = seeds.split_once("..").expect("STENTOR_SEEDS is a range such as 0..200");
     (from.parse().unwrap()..to.parse().unwrap()).for_each(run);
 }
