@@ -26,7 +26,7 @@ use crate::{
 
 /// How long a machine may take to say that nobody listens at a port.
 const REFUSED_WITHIN: Duration = Duration::from_millis(400);
-/// How long a command that has done its work waits for the archive.
+/// How long a command waits for the archive.
 const ARCHIVE_WAIT: Duration = Duration::from_secs(30);
 
 /// When a command starts a device that has no key store yet. One that has a store always uses it.
@@ -61,8 +61,8 @@ impl Connected {
     /// Ends the session. After work in an encrypted conversation, it updates the archive and prints the warnings first.
     pub async fn close(self) {
         let keys = self.client.keys();
-        if self.has_archive && !matches!(tokio::time::timeout(ARCHIVE_WAIT, keys.sync_archive()).await, Ok(Ok(()))) {
-            self.output.notice("the history archive is not up to date; `stentor encryption sync` tries again");
+        if self.has_archive {
+            sync_archive(&self.client, self.output).await;
         }
         if self.is_encrypted {
             for warning in keys.warnings().await.unwrap_or_default() {
@@ -81,11 +81,25 @@ impl Connected {
         if self.is_encrypted {
             let status = keys.status().await.map_err(failure)?;
             self.has_archive = status.approved && status.has_recovery_key;
+            load_history(&self.client, &status, self.output).await;
             if !status.approved {
                 self.output.news(&awaits_approval(self.client.identity().map_or("", |me| me.device.as_str()), &status));
             }
         }
         Ok(())
+    }
+}
+
+/// Loads what the user's other devices have passed to this one. The SDK does that in the background, which a command does not wait for.
+pub async fn load_history(client: &Client, status: &Status, output: Output) {
+    if status.approved && (status.devices.len() > 1 || status.has_recovery_key) {
+        sync_archive(client, output).await;
+    }
+}
+
+async fn sync_archive(client: &Client, output: Output) {
+    if !matches!(tokio::time::timeout(ARCHIVE_WAIT, client.keys().sync_archive()).await, Ok(Ok(()))) {
+        output.notice("the history archive is not up to date; `stentor encryption sync` tries again");
     }
 }
 

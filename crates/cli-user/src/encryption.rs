@@ -119,13 +119,16 @@ pub(crate) async fn run(verb: EncryptionVerb, output: Output) -> Result<(), Fail
 async fn call(client: &Client, verb: EncryptionVerb, recovery_key: &str, output: Output) -> Result<(), Failure> {
     let keys = client.keys();
     // This publishes a new device's keys, and takes an approval that has arrived since the last command.
-    let status = keys.status().await.map_err(failure)?;
+    let mut status = keys.status().await.map_err(failure)?;
     match verb {
-        EncryptionVerb::Status { wait: Some(wait), .. } if !status.approved => {
-            output.notice(&format!("waiting for approval; the code is {}", status.approval_code));
-            print_status(client, &approval(client, wait).await?, output)
+        EncryptionVerb::Status { wait, .. } => {
+            if let Some(wait) = wait.filter(|_| !status.approved) {
+                output.notice(&format!("waiting for approval; the code is {}", status.approval_code));
+                status = approval(client, wait).await?;
+            }
+            session::load_history(client, &status, output).await;
+            print_status(client, &status, output)
         }
-        EncryptionVerb::Status { .. } => print_status(client, &status, output),
         EncryptionVerb::Approve { code, .. } => {
             let device = keys.approve(&code.join(" ")).await.map_err(failure)?;
             output.result(&json!({ "approved": device }), &format!("approved {}", one_line(&device)))
@@ -185,8 +188,6 @@ async fn approval(client: &Client, wait: Duration) -> Result<Status, Failure> {
         tokio::time::sleep(POLL).await;
         let status = client.keys().status().await.map_err(failure)?;
         if status.approved {
-            // The command would end before the history has arrived.
-            client.keys().sync_archive().await.map_err(failure)?;
             return Ok(status);
         }
     }

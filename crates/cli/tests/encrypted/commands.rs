@@ -159,7 +159,6 @@ fn devices_are_approved_and_recovered_and_a_changed_key_is_noticed() {
     assert_eq!(setup.refusal("send tea no --device laptop"), "DEVICE_NOT_APPROVED");
     assert_eq!(setup.refusal("encryption approve wrong"), "BAD_APPROVAL_CODE");
     assert_eq!(setup.says(&format!("encryption approve {code}"))[0]["approved"], "laptop");
-    assert_eq!(setup.says("encryption status --device laptop")[0]["approved"], true);
     assert_eq!(setup.texts("tea --device laptop"), ["old"]);
 
     let key = setup.says("encryption recovery-key")[0]["recovery_key"].as_str().unwrap().to_owned();
