@@ -4,8 +4,6 @@
 
 mod outputs;
 mod reconnect;
-#[cfg(test)]
-mod tests;
 
 use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
 
@@ -467,3 +465,6 @@ impl Driver {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -34,8 +34,6 @@
 
 mod access;
 mod builder;
-#[cfg(test)]
-mod cases;
 mod client;
 mod connection;
 mod contacts;
@@ -53,6 +51,7 @@ mod extras;
 pub mod feed;
 pub mod files;
 mod inbox;
+mod incoming;
 mod message;
 mod people;
 mod push;
@@ -80,7 +79,8 @@ pub use erasure::Erasure;
 pub use error::ClientError;
 pub use extras::Extras;
 pub use inbox::{FilteredPage, HistoryFilter};
-pub use message::{About, Event, From, Hidden, Incoming, Message, Related, SendOptions, Sent, Signal, Text};
+pub use incoming::{From, Incoming};
+pub use message::{About, Event, Hidden, Message, Related, SendOptions, Sent, Signal, Text};
 pub use released::*;
 pub use rtc::CallOptions;
 pub use signals::SignalOptions;
@@ -91,3 +91,6 @@ pub use stentor_proto::ids::{
 pub use stentor_transport::{Host, tls::ClientTls};
 pub use timeline::{Timeline, TimelineOptions};
 pub use users::{Status, View};
+
+#[cfg(test)]
+mod cases;

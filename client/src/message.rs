@@ -1,19 +1,18 @@
-//! The messages that an application sends and the items that it receives. Bodies are opaque bytes and are never altered.
+//! The messages that an application sends and the events that it receives. Bodies are opaque bytes and are never altered.
 
 use std::{fmt, ops::Deref, time::Duration};
 
 use bytes::Bytes;
 use stentor_proto::{
     Message as _,
-    ids::{ClientId, ConversationId, Epoch, SendNo, Seq, StampMs, Version},
+    ids::{ClientId, Epoch, SendNo, Seq, StampMs, Version},
     record,
     v1::{self, Relation},
 };
 
 use crate::{
-    AccessChange, ConversationKind, ConversationView, Details, Erasure, EventKind, Extras, HiddenReason, PollResult,
-    Reaction, ReceivedPosition, Refusal, Role, StoreError, TextEntity, UserPresence, extras, released::list,
-    rpc::CallChange,
+    AccessChange, ConversationKind, Details, Erasure, EventKind, Extras, HiddenReason, PollResult, Reaction, Role,
+    TextEntity, extras, released::list, rpc::CallChange,
 };
 
 /// A message to send.
@@ -312,7 +311,7 @@ impl About {
 /// The default `content_type`.
 const PLAIN_TEXT: &[u8] = b"text/plain; charset=utf-8";
 
-impl std::convert::From<record::Event> for Event {
+impl From<record::Event> for Event {
     fn from(event: record::Event) -> Self {
         let (shown_ms, about) = (event.header.shown_ms(), About::of(&event));
         let mut header = event.header;
@@ -370,7 +369,7 @@ pub struct Signal {
     pub body: Bytes,
 }
 
-impl std::convert::From<v1::Signaled> for Signal {
+impl From<v1::Signaled> for Signal {
     fn from(signaled: v1::Signaled) -> Self {
         let v1::Signaled { user, device, content_type, body, .. } = signaled;
         Self { sender: user, device, content_type, body }
@@ -388,164 +387,8 @@ pub struct Hidden {
     pub reason: HiddenReason,
 }
 
-impl std::convert::From<v1::Hidden> for Hidden {
+impl From<v1::Hidden> for Hidden {
     fn from(hidden: v1::Hidden) -> Self {
         Self { from: Seq(hidden.from), to: Seq(hidden.to), reason: hidden.reason().into() }
     }
-}
-
-/// An item that [`Client::next`](crate::Client::next) returns. Within a conversation, `Event` and `Hidden` cover every seq
-/// from the start of the subscription, in order and exactly once. Items that are marked as hints are dropped when the
-/// application is far behind.
-#[derive(Debug)]
-#[non_exhaustive]
-#[allow(clippy::large_enum_variant, reason = "events are the rule; a box would cost each of them an allocation")]
-pub enum Incoming {
-    /// The next event of a conversation.
-    Event {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The event.
-        event: Event,
-    },
-    /// The next range of a conversation is hidden from this reader.
-    Hidden {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The range.
-        hidden: Hidden,
-    },
-    /// The state of a conversation when its stream starts. A hint.
-    State {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The last seq that the reader may see.
-        head: Seq,
-        /// The delivered cursor that the server stores for this device.
-        delivered: Seq,
-        /// The user's read cursor.
-        read: Seq,
-    },
-    /// The server's response to cursor moves. A hint.
-    CursorsMoved {
-        /// The device's new delivered cursors.
-        delivered: Vec<(ConversationId, Seq)>,
-        /// The user's new read cursors.
-        read: Vec<(ConversationId, Seq)>,
-        /// The moves that were refused and had no effect.
-        refused: Vec<(ConversationId, Refusal)>,
-    },
-    /// A signal from another device; see [`crate::Client::signal`]. A hint.
-    Signal {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The signal and its sender.
-        signal: Signal,
-    },
-    /// Delivery and read receipts of a followed conversation with at most 100 participants. A hint. Positions may arrive out
-    /// of order, so keep the highest of each user.
-    Received {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The participants whose positions moved.
-        positions: Vec<ReceivedPosition>,
-    },
-    /// One of the user's devices called [`crate::Client::set_view`]. Only clients that follow all conversations receive it.
-    /// A hint. After a reconnect, [`crate::Client::list`] returns the current views.
-    ViewChanged {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The new view.
-        view: ConversationView,
-    },
-    /// Retention has removed the events before `first`: drop their copies. A hint, which every start of the stream repeats.
-    Expired {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The first event that stays.
-        first: Seq,
-    },
-    /// The presence of the users that [`crate::Client::watch_presence`] selects: all of them at first and after a reconnect,
-    /// and then those who changed.
-    Presence {
-        /// Their current presence.
-        users: Vec<UserPresence>,
-    },
-    /// Profiles of [`crate::Client::watch_profiles`] have changed: read them again.
-    ProfilesChanged {
-        /// The ids of their users.
-        users: Vec<String>,
-    },
-    /// The presence watch has ended.
-    PresenceEnded {
-        /// The reason.
-        refusal: Refusal,
-    },
-    /// The client has received everything that happened while the device was offline. A new stream from the head can begin
-    /// later: [`Self::State`] marks its start.
-    UpToDate,
-    /// A conversation's stream has ended, for example because the user was removed or the conversation does not exist.
-    Ended {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The reason.
-        refusal: Refusal,
-    },
-    /// A gateway accepted the session. No events were missed.
-    Connected {
-        /// The gateway's name.
-        gateway: String,
-    },
-    /// The connection was lost. The client reconnects automatically.
-    Disconnected {
-        /// The reason.
-        reason: String,
-    },
-    /// The cursor store or the device store failed. The client continues, but events may be delivered again after a restart.
-    StoreFailed(StoreError),
-    /// A signal for this user or device alone; see [`crate::Client::signal_with`]. A hint.
-    #[non_exhaustive]
-    AddressedSignal {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The signal and its sender.
-        signal: Signal,
-        /// False if it went to all devices of the user.
-        only_this_device: bool,
-    },
-    /// A send in the outbox of a device store has its result, and no handle waits for it, as after a restart. A hint: a failed
-    /// send stays in the outbox until it is cancelled.
-    #[non_exhaustive]
-    SendFinished {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The client id of the send.
-        client_id: ClientId,
-        /// As from [`crate::Client::send`].
-        result: Result<Sent, crate::ClientError>,
-    },
-    /// Something about this device's keys; see [`crate::encryption`].
-    #[cfg(feature = "encryption")]
-    Encryption(crate::encryption::Notice),
-    /// A signal with an id was not passed on. A hint.
-    #[non_exhaustive]
-    SignalRefused {
-        /// The conversation.
-        conversation: ConversationId,
-        /// The id of [`crate::SignalOptions`].
-        id: u64,
-        /// The reason.
-        refusal: Refusal,
-    },
-}
-
-/// Where a subscription starts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum From {
-    /// After the delivered cursor in the cursor store, or at the first event if there is none.
-    Cursor,
-    /// After this seq. `Seq(0)` starts at the first event.
-    Seq(Seq),
-    /// After the event that is the newest when the server accepts the subscription.
-    Head,
 }

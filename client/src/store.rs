@@ -24,8 +24,6 @@ pub(crate) mod layer;
 mod outbox;
 pub(crate) mod pump;
 mod sender;
-#[cfg(test)]
-mod tests;
 
 use std::{
     path::{Path, PathBuf},
@@ -280,3 +278,6 @@ impl Client {
         self.store.as_ref()?.layer.as_ref()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -2,8 +2,6 @@
 //! with edits, deletions, reactions, pins and votes applied. Its size is bounded: loading at one end drops events at the other.
 
 mod line;
-#[cfg(test)]
-mod tests;
 
 use std::collections::BTreeSet;
 
@@ -429,3 +427,6 @@ impl Window {
         self.lines.iter_mut().for_each(|line| line.vanish(now_ms));
     }
 }
+
+#[cfg(test)]
+mod tests;

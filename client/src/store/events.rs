@@ -132,9 +132,11 @@ impl<'a> Log<'a> {
                 Item::Hidden(hidden) if with_hidden => self.hide(hidden.from, hidden.to, hidden.reason)?,
                 Item::Hidden(_) => {}
                 Item::Record(record) => {
-                    let header = self.decode(record)?.header;
-                    let related = related.remove(&header.seq);
-                    self.put(&header, record, related, page.head)?;
+                    let event = self.decode(record)?;
+                    self.put(&event.header, record, related.remove(&event.header.seq), page.head)?;
+                    if self.class(&event.header) == class::REMOVAL {
+                        self.remove_by(&event)?;
+                    }
                 }
             }
         }

@@ -116,16 +116,19 @@ fn random_log(rng: &mut StdRng, length: u64) -> Vec<Value> {
 #[tokio::test]
 async fn late_pages_and_the_stream_in_any_order_never_bring_deleted_content_back() {
     with_log(|log| {
-        for seed in 0..30 {
+        for seed in 0..90 {
             super::events::drop_conversation(log.tx, "c")?;
             let mut rng = StdRng::seed_from_u64(seed);
             let (events, start) = (random_log(&mut rng, 24), rng.random_range(0..12));
             for streamed in start..events.len() {
                 stream(log, &events[streamed..=streamed])?;
-                let head = rng.random_range(1..=events.len());
-                let first = rng.random_range(0..head);
-                let page = &served(&events[..head])[first..head.min(first + 5)];
-                log.save_page(&cases::page(page, head as u64), true)?;
+                // With few pages, gaps remain for the keeper.
+                if rng.random_ratio(1, 1 + seed as u32 % 6) {
+                    let head = rng.random_range(1..=events.len());
+                    let first = rng.random_range(0..head);
+                    let page = &served(&events[..head])[first..head.min(first + 5)];
+                    log.save_page(&cases::page(page, head as u64), true)?;
+                }
                 for deletion in events[start..=streamed].iter().filter(|it| it["relation"] == "RELATION_DELETED") {
                     assert!(!holds(log.tx, &format!("<{}>", deletion["aboutSeq"])), "seed {seed}: {deletion}");
                 }
@@ -145,6 +148,17 @@ async fn late_pages_and_the_stream_in_any_order_never_bring_deleted_content_back
                 );
             }
         }
+        Ok(())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_page_of_missed_events_removes_what_they_delete() {
+    with_log(|log| {
+        stream(log, &[message(1, "gone"), message(2, "stays")])?;
+        log.save_page(&cases::page(&[about(3, "DELETED", 1, "")], 3), true)?;
+        assert_eq!(lines(log, default()).unwrap(), ["1 bob: deleted", "2 bob: stays"]);
         Ok(())
     })
     .await;
