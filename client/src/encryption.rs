@@ -25,12 +25,17 @@ pub use stentor_mls::pb::{
     CallKey, ListMembersResponse as Members, Member, OwnDevice, SafetyNumber, Status, Warning, WarningKind,
 };
 pub use stentor_mls::{MLS_TYPE, UNDECRYPTABLE_TYPE};
-use stentor_proto::method::Method;
+use stentor_proto::{
+    method::{Method, conversations, messages},
+    v1,
+};
 
 use crate::{Builder, Client, ClientError, ConversationId, UserId, error::Result, rpc::default};
 
 /// The least timeout of the methods that transfer the history archive.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(300);
+/// More pages than a user's list of conversations has.
+const MAX_PAGES: usize = 10_000;
 
 /// What the device reports about its keys, as [`Incoming::Encryption`](crate::Incoming::Encryption).
 #[derive(Debug, Clone, PartialEq)]
@@ -78,12 +83,14 @@ impl Keys<'_> {
     pub async fn approve(self, code: &str) -> Result<String> {
         let mut request = pb::ApproveRequest::default();
         request.code = code.into();
+        self.catch_up().await?;
         Ok(self.call_patiently::<methods::Approve>(request).await?.device)
     }
 
     /// Replaces the recovery key and returns the new one, which cannot be read again. From then on, the user's devices keep an
     /// encrypted archive of the history on the server.
     pub async fn create_recovery_key(self) -> Result<String> {
+        self.catch_up().await?;
         Ok(self.call_patiently::<methods::CreateRecoveryKey>(default()).await?.key)
     }
 
@@ -98,6 +105,29 @@ impl Keys<'_> {
     /// recovery key and the archive are lost, and peers are warned.
     pub async fn replace_user_key(self) -> Result<Status> {
         self.call::<methods::ReplaceUserKey>(default()).await
+    }
+
+    /// Decrypts what this device has not read yet in all conversations, so that it can be archived and searched. A client that
+    /// follows all conversations does that anyway.
+    pub async fn catch_up(self) -> Result<()> {
+        self.check()?;
+        let mut request = v1::ListRequest::default();
+        for _ in 0..MAX_PAGES {
+            let page = self.0.request::<conversations::List>(request.clone()).await?;
+            for listed in page.conversations.into_iter().filter(|listed| listed.encrypted) {
+                let last =
+                    v1::HistoryRequest { conversation: listed.conversation, limit: 1, linearizable: true, ..default() };
+                match self.call_patiently::<messages::History>(last).await {
+                    Err(ClientError::Refused(refusal)) if !refusal.retryable => {}
+                    read => drop(read?),
+                }
+            }
+            if page.next.is_empty() {
+                return Ok(());
+            }
+            request.after = page.next;
+        }
+        Err(ClientError::Damaged("the list of conversations does not end".into()))
     }
 
     /// Brings the archive up to date now, and loads what the user's other devices have added.
@@ -152,10 +182,13 @@ impl Keys<'_> {
         self.call::<methods::GetCallKey>(request).await
     }
 
+    fn check(self) -> Result<()> {
+        let missing = || ClientError::Config("the client was built without `Builder::encryption`".into());
+        self.0.layer().map(drop).ok_or_else(missing)
+    }
+
     async fn call<M: Method>(self, request: M::Request) -> Result<M::Response> {
-        if self.0.layer().is_none() {
-            return Err(ClientError::Config("the client was built without `Builder::encryption`".into()));
-        }
+        self.check()?;
         self.0.request::<M>(request).await
     }
 

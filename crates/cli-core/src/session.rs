@@ -8,7 +8,7 @@ use std::{
 
 use futures_util::future::join_all;
 use stentor_client::{
-    Builder, Client, ClientError, ConversationId, FileCursors, MemoryCursors, UserId, encryption::Status, rpc,
+    Builder, Client, ClientError, ConversationId, FileCursors, History, MemoryCursors, UserId, encryption::Status, rpc,
 };
 use stentor_transport::{Address, probe};
 
@@ -52,6 +52,8 @@ pub struct Connected {
     pub has_keys: bool,
     /// A conversation of the [`Need`] is encrypted.
     pub is_encrypted: bool,
+    /// The encrypted ones among them.
+    encrypted: Vec<ConversationId>,
     has_archive: bool,
     output: Output,
     _held: Option<HeldDevice>,
@@ -62,6 +64,10 @@ impl Connected {
     pub async fn close(self) {
         let keys = self.client.keys();
         if self.has_archive {
+            for conversation in &self.encrypted {
+                // The device's own messages join its history when it reads them back.
+                let _ = self.client.history(conversation, History::last(1).linearizable()).await;
+            }
             sync_archive(&self.client, self.output).await;
         }
         if self.is_encrypted {
@@ -76,8 +82,11 @@ impl Connected {
     async fn prepare(&mut self, conversations: &[&ConversationId]) -> Result<(), Failure> {
         let keys = self.client.keys();
         for conversation in conversations {
-            self.is_encrypted |= unless_refused(keys.is_encrypted(conversation).await)?;
+            if unless_refused(keys.is_encrypted(conversation).await)? {
+                self.encrypted.push((*conversation).clone());
+            }
         }
+        self.is_encrypted = !self.encrypted.is_empty();
         if self.is_encrypted {
             let status = keys.status().await.map_err(failure)?;
             self.has_archive = status.approved && status.has_recovery_key;
@@ -138,6 +147,7 @@ pub async fn connect_with(args: &ContextArgs, window: usize, need: Need<'_>) -> 
         client,
         has_keys,
         is_encrypted: false,
+        encrypted: Vec::new(),
         has_archive: false,
         output,
         _held,

@@ -142,6 +142,7 @@ async fn call(client: &Client, verb: EncryptionVerb, recovery_key: &str, output:
         }
         EncryptionVerb::Recover(_) => print_status(client, &keys.recover(recovery_key).await.map_err(failure)?, output),
         EncryptionVerb::Sync(_) => {
+            keys.catch_up().await.map_err(failure)?;
             keys.sync_archive().await.map_err(failure)?;
             output.result(&json!({ "synced": true }), "the archive is up to date")
         }

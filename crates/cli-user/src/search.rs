@@ -66,6 +66,9 @@ pub(crate) async fn run(args: SearchArgs, output: Output) -> Result<(), Failure>
     (request.has_file, request.newest_first) = (args.has_file, args.newest_first);
     let only = ConversationId::new(&request.conversation).ok();
     let session = Box::pin(session::connect_with(&args.context, 1, Need::For(only.as_ref().as_slice()))).await?;
+    if session.has_keys && only.is_none() {
+        Box::pin(session.client.keys().catch_up()).await.map_err(session::failure)?;
+    }
     let (mut left, mut is_building, mut heading) = (args.limit, false, request.conversation.clone());
     loop {
         request.limit = left.min(PAGE);

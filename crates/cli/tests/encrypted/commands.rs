@@ -154,19 +154,20 @@ fn devices_are_approved_and_recovered_and_a_changed_key_is_noticed() {
     setup.says("encryption status --user bob");
     setup.says("conversation create --id tea --participant bob --encrypted");
     setup.says("send tea old");
+    setup.says("send tea unread --user bob");
     let code = setup.says("encryption status --device laptop")[0]["approval_code"].as_str().unwrap().to_owned();
-    assert_eq!(setup.texts("tea --device laptop"), ["NOT_APPROVED"]);
+    assert_eq!(setup.texts("tea --device laptop"), ["NOT_APPROVED"; 2]);
     assert_eq!(setup.refusal("send tea no --device laptop"), "DEVICE_NOT_APPROVED");
     assert_eq!(setup.refusal("encryption approve wrong"), "BAD_APPROVAL_CODE");
     assert_eq!(setup.says(&format!("encryption approve {code}"))[0]["approved"], "laptop");
-    assert_eq!(setup.texts("tea --device laptop"), ["old"]);
+    assert_eq!(setup.texts("tea --device laptop"), ["old", "unread"]);
 
     let key = setup.says("encryption recovery-key")[0]["recovery_key"].as_str().unwrap().to_owned();
     setup.says("send tea new --device laptop");
     let recover = |key: &str| setup.0.run(&["encryption", "recover", "--device", "found", "--json"], key.as_bytes());
     assert_eq!(recover("not the key").error()["reason"], "BAD_RECOVERY_KEY");
     assert_eq!(recover(&key).well().rows()[0]["approved"], true);
-    assert_eq!(setup.texts("tea --device found"), ["old", "new"]);
+    assert_eq!(setup.texts("tea --device found"), ["old", "unread", "new"]);
 
     let number = setup.says("encryption safety-number ann --user bob")[0]["number"].as_str().unwrap().to_owned();
     assert_eq!(setup.refusal(&format!("encryption verify bob {}", "1".repeat(60))), "KEY_CHANGED");
