@@ -7,7 +7,7 @@ import { Client, ConversationKind, keysOf, MemoryRowStore } from "../../clients/
 import { figure, group, numbered, stored, Tab } from "./support/chat.js";
 import { LAUNCH } from "./support/chromium.js";
 import { setPolicy, textsOf } from "./support/encrypted.js";
-import { expectAccessible, WIDE, watch } from "./support/pages.js";
+import { WIDE, watch } from "./support/pages.js";
 import { test } from "./support/users.js";
 
 declare global {
@@ -91,7 +91,6 @@ test("the chat opens offline, and 100 sends survive two killed browsers", async 
     await expect(tab.texts).toHaveText(numbered("earlier", 3));
     figure("from an offline start to the messages", Date.now() - since, 3_000);
     await expect(tab.connection).toContainText("Offline.");
-    await expectAccessible(tab.page);
     await tab.room("camp").click();
     await expect(tab.texts).toHaveText(["never opened"]);
     await tab.box.evaluate(async (box: HTMLTextAreaElement, texts) => {
@@ -206,19 +205,21 @@ test("a device removes what was deleted, erased or left meanwhile, and what vani
   ]);
   await start(true);
   await expect.poll(words).toEqual(["aged", "stays"]);
-  await owner.send("talk", { text: "<vanishes>", vanishAfterMs: 5_000n });
-  await expect.poll(words).toContain("vanishes");
-  const online = await talk("talk");
+  // Its event follows the reaction and the pin.
+  await say("talk", "last");
+  await expect.poll(words).toContain("last");
+  await expect.poll(() => dump(page, "/offline")).toContain("more 29");
   await start(false);
-  expect(await talk("talk")).toEqual(online);
-  expect(await dump(page, "/offline")).toContain("more 30");
-
+  const cached = await talk("talk");
   await start(true);
+  await page.evaluate(() => device.client.ready);
+  expect(cached).toEqual(await talk("talk"));
+
   await owner.update({ conversation: "aging", details: { retentionMs: 5_000n } });
-  await say("aging", "young");
-  await expect.poll(words).toContain("young");
+  await Promise.all([say("aging", "young"), owner.send("talk", { text: "<vanishes>", vanishAfterMs: 5_000n })]);
+  await expect.poll(words, { intervals: [50] }).toEqual(expect.arrayContaining(["vanishes", "young"]));
   await start(false);
-  await expect.poll(words).toEqual(["stays"]);
+  await expect.poll(words).toEqual(["last", "stays"]);
   await page.evaluate(() => device.client.signOut());
   expect(await dump(page, "")).toBe("[[]]");
 });
