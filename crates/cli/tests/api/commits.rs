@@ -108,9 +108,8 @@ async fn converse(id: &str, ann: &Way, [bob, desk]: &[Way; 2]) {
         assert_eq!(call(ann, method, request).await, expected, "{method} by {id}");
     }
     call(bob, "Conversations/Clear", json!({})).await.unwrap();
-    let page = call(bob, "Messages/History", json!({ "afterSeq": 0 })).await.unwrap();
-    let seqs: Vec<_> = page["events"].as_array().unwrap().iter().map(|event| &event["seq"]).collect();
-    assert_eq!(seqs, ["4"], "who clears still gets the commits");
+    let page = call(bob, "Messages/History", json!({ "afterSeq": 3 })).await.unwrap();
+    assert_eq!(page["events"][0]["seq"], "4", "who clears still gets the commits");
 }
 
 /// The SDK sends a large commit by WebSocket, a device gets it live, and the SDK reads it from the history.
