@@ -61,7 +61,7 @@ export function SendOptions({ pane, message, onScheduled }: OptionsProps): VNode
         aria-label={label}
         title={label}
         aria-haspopup="dialog"
-        onClick={({ currentTarget }) => (canSchedule ? (anchor.value = currentTarget) : open("vanish"))}
+        onClick={canSchedule ? ({ currentTarget }) => (anchor.value = currentTarget) : () => open("vanish")}
       >
         <Icon name={canSchedule ? "clock" : "timer"} />
       </button>
