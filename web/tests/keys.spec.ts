@@ -82,11 +82,9 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
   await phone.room("Diary").click();
   await expect(phone.texts).toHaveText(["Approve this device to read this message."]);
   await expect(phone.box).toHaveCount(0);
-  await screenshot(phone.page, "keys-waiting");
   await phone.button("Approve this device").click();
   await expect(phone.page.getByLabel("Approval code")).toHaveText(/^(\w{4}-){6}\w\w$/);
   await expectAccessible(phone.page);
-  await screenshot(phone.page, "keys-code");
 
   const keys = await openKeys(ann);
   await keys.getByLabel("Code of a new device").fill("0000-0000-0000-0000-0000-0000-00");
@@ -107,7 +105,6 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
   await ann.button("Create a recovery key").click();
   const key = await keys.getByLabel("Recovery key").innerText();
   await expectAccessible(ann.page);
-  await screenshot(ann.page, "keys-devices");
   await ann.page.keyboard.press("Escape");
   await ann.button("Sign out").click();
   await expect(ann.page.getByRole("navigation")).toHaveCount(0);
@@ -117,7 +114,6 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
   await laptop.button("批准此设备以查看加密消息").click();
   await laptop.page.getByText("使用恢复密钥").click();
   await laptop.page.getByRole("textbox", { name: "恢复密钥" }).fill(key.toLowerCase().replaceAll("-", " "));
-  await screenshot(laptop.page, "keys-recover");
   await laptop.button("恢复").click();
   await expect(dialog(laptop, "加密")).toContainText("此设备已获批准");
   await closeDialogs(laptop);
@@ -161,7 +157,6 @@ test("a verified key that changes stops sends until it is accepted", async ({ vi
   await cat.say("Is that you?");
   await expect(cat.message("Is that you?")).toContainText("A safety number has changed");
   await expectAccessible(cat.page);
-  await screenshot(cat.page, "keys-warning");
   await cat.button("Review").click();
   await expect(ofCat).not.toHaveText(number);
   await cat.button("Accept without comparing").click();

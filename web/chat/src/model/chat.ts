@@ -248,5 +248,8 @@ export class Chat {
     });
     client.on("pending", () => (this.pending.value = client.pending));
     client.on("error", ({ reason }) => reason === "STORAGE" && this.report(t.list.noStorage));
+    client.on("error", ({ reason }) => {
+      if (reason === "NOT_LOADED" && this.current.value?.isEncrypted) this.report(t.encryption.notLoaded);
+    });
   }
 }

@@ -84,7 +84,7 @@ function ReadOnly({ pane: { task }, draft, why }: { pane: Pane; draft: Draft; wh
     <div class="composer note">
       {draft.text.value && <Unsent text={draft.text.value} onDiscard={discard} />}
       <p>
-        {t.composer.readOnly} <small>{why}</small>
+        {why !== t.encryption.cannotWrite && t.composer.readOnly} <small>{why}</small>
       </p>
     </div>
   );

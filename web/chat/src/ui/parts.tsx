@@ -204,6 +204,8 @@ interface FieldProps {
   value?: string;
   required?: boolean;
   placeholder?: string;
+  /** Some browsers check the spelling on a server. */
+  spellcheck?: boolean;
 }
 
 export function Field({ label, value, ...input }: FieldProps): VNode {

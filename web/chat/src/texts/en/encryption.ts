@@ -31,6 +31,7 @@ export const encryption = {
   leftOut: (names: string[], count: number): string =>
     `No device yet, so they cannot read: ${names.join(", ")}${count > names.length ? ` and ${count - names.length} more` : ""}.`,
 
+  notLoaded: "Encryption could not be started. Encrypted conversations wait until it is.",
   warnings: "Encryption warnings",
   review: "Review",
   keyChanged: (name: string): string => `Your safety number with ${name} has changed.`,
@@ -61,7 +62,7 @@ export const encryption = {
 
   approvalOffer: "Approve this device to read encrypted messages",
   notApproved: "This device is not approved yet.",
-  cannotWrite: "Approve this device first.",
+  cannotWrite: "Approve this device to read and write here.",
   approveThis: "Approve this device",
   enterCode:
     "On a device where you already read your messages, open Settings, then Encryption, and scan or enter this code.",

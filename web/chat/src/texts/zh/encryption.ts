@@ -31,6 +31,7 @@ export const encryption: Catalogue["encryption"] = {
   leftOut: (names, count) =>
     `尚无设备，因此无法查看：${names.join("、")}${count > names.length ? `等 ${count} 人` : ""}。`,
 
+  notLoaded: "加密未能启动。在它启动之前，加密会话暂时无法使用。",
   warnings: "加密警告",
   review: "查看",
   keyChanged: (name) => `你与${name}的安全码已更改。`,
@@ -59,7 +60,7 @@ export const encryption: Catalogue["encryption"] = {
 
   approvalOffer: "批准此设备以查看加密消息",
   notApproved: "此设备尚未获得批准。",
-  cannotWrite: "请先批准此设备。",
+  cannotWrite: "批准此设备后才能在这里查看和发送消息。",
   approveThis: "批准此设备",
   enterCode: "请在已能查看消息的设备上依次打开“设置”和“加密”，然后扫描或输入此批准码。",
   code: "批准码",

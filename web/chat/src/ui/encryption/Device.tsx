@@ -68,7 +68,7 @@ function Waiting({ chat, status }: Props): VNode {
         <details>
           <summary>{words.useRecoveryKey}</summary>
           <Form action={words.recover} onSubmit={recover}>
-            <Field label={words.recoveryKey} name="key" required />
+            <Field label={words.recoveryKey} name="key" required spellcheck={false} />
           </Form>
         </details>
       )}
