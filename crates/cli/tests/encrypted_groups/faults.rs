@@ -81,7 +81,9 @@ impl Run {
             if let Some(seq) = answer["seq"].as_u64() {
                 self.acknowledged.lock().unwrap().insert(text, seq);
             } else {
-                assert!(answer["error"].as_str().unwrap().contains("NOT_A_PARTICIPANT"), "{text}: {answer}");
+                // After a lost attempt, the SDK reports this refusal as an unknown outcome.
+                let error = answer["error"].as_str().unwrap();
+                assert!(error.contains("NOT_A_PARTICIPANT") || error.contains("not a participant"), "{text}: {answer}");
                 std::thread::sleep(Duration::from_millis(200));
             }
         }
