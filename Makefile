@@ -166,7 +166,7 @@ calls-test:
 
 .PHONY: encryption-test
 encryption-test: setup
-	@STENTOR_SEEDS=0..100 scripts/cargo.sh test -p stentor-mls --lib -- --include-ignored groups::
+	@STENTOR_SEEDS=0..100 scripts/cargo.sh test -p stentor-mls --lib -- --include-ignored --nocapture groups::
 	@scripts/cargo.sh test --test cli -- --ignored --nocapture --test-threads=1 encrypted $(ARGS)
 
 .PHONY: presence-test

@@ -1,5 +1,7 @@
 //! Messages, commits, signals and call keys among honest devices, with lost requests and restarts.
 
+use std::time::Instant;
+
 use stentor_proto::{method::messages, reason::Reason, v1};
 
 use super::{CHAT, Peer, chat, epoch, message, texts};
@@ -217,6 +219,30 @@ fn a_full_group_leaves_further_devices_out_and_makes_room_for_a_first_one() {
     assert_eq!(second.read(), ["one", "two", "!NOT_A_MEMBER"]);
     let members = ann.members();
     assert_eq!((members.members.len(), members.left_out.len()), (500, 0));
+}
+
+#[test]
+#[ignore = "a measurement; `make encryption-test` runs it"]
+fn a_send_computes_for_less_than_2_ms() {
+    let (server, [ann]) = chat(["ann"]);
+    let mut devices = 1;
+    for size in [2, 100, 500] {
+        for user in (devices..size).map(|number| format!("u{number}")) {
+            Peer::new(&server, &user);
+            server.state().conversation(CHAT).add(&user);
+        }
+        devices = size;
+        let timed = |number| {
+            let (send, began) =
+                (v1::Send { text: "x".repeat(100), ..message(&format!("{size} {number}")) }, Instant::now());
+            block_on(ann.device.send(send)).unwrap();
+            began.elapsed()
+        };
+        let mut times = Vec::from_iter((0..300).map(timed));
+        times.sort();
+        println!("{size} devices: a send computes for {:.2?}", times[150]);
+        assert!(times[150].as_millis() < 2);
+    }
 }
 
 #[test]
