@@ -75,7 +75,7 @@ export function Warnings({ room }: { room: Room }): VNode | null {
   return (
     <div class="warnings" role="status" aria-label={words.warnings}>
       {awaitsApproval && (
-        <div class="warning">
+        <div class="key-warning">
           <span>{words.notApproved}</span>
           <button type="button" aria-haspopup="dialog" onClick={() => (encryption.dialog.value = "device")}>
             {words.approveThis}
@@ -95,7 +95,7 @@ export function Warnings({ room }: { room: Room }): VNode | null {
 function WarningLine({ chat, warning }: { chat: Chat; warning: Warning }): VNode {
   const [{ encryption }, { kind, user }] = [chat, warning];
   return (
-    <div class="warning">
+    <div class="key-warning">
       <span>{warningText(chat, kind, user)}</span>
       {kind === WarningKind.KEY_CHANGED && user !== chat.user ? (
         <button type="button" aria-haspopup="dialog" onClick={() => (encryption.dialog.value = { user })}>
